@@ -1,4 +1,4 @@
-//! Generates the messages from `schemas/`.
+//! Generates the messages from `schemas/`. The crate has a link to that folder, so that its package contains it.
 
 #![expect(
     clippy::disallowed_methods,
@@ -13,7 +13,7 @@ use std::{env, fs};
 type Failure = Box<dyn std::error::Error>;
 
 fn main() -> Result<(), Failure> {
-    let schemas = Path::new(&env::var("CARGO_MANIFEST_DIR")?).join("../../schemas");
+    let schemas = Path::new(&env::var("CARGO_MANIFEST_DIR")?).join("schemas");
     let out = PathBuf::from(env::var("OUT_DIR")?);
     println!("cargo::rerun-if-changed={}", schemas.display());
     let glossary = match fs::read_to_string(schemas.join("about.toml")) {

@@ -15,12 +15,19 @@ END = b"end"
 DEADLINE_SECONDS = 30
 
 
-# Set when the broker takes clients over SASL_SSL only, with SCRAM-SHA-512.
-USER, PASSWORD, CA = (os.environ.get(f"E2E_{name}") for name in ("USER", "PASSWORD", "CA"))
+# CA is set when the broker requires TLS. A client then authenticates with USER and PASSWORD, or with KEYSTORE.
+USER, PASSWORD, CA, KEYSTORE = (os.environ.get(f"E2E_{name}") for name in ("USER", "PASSWORD", "CA", "KEYSTORE"))
 
 
 def librdkafka_security(mechanism="SCRAM-SHA-512"):
     """The settings of librdkafka for that, by its names."""
+    if KEYSTORE:
+        return {
+            "security.protocol": "SSL",
+            "ssl.ca.location": CA,
+            "ssl.certificate.location": KEYSTORE,
+            "ssl.key.location": KEYSTORE,
+        }
     if not USER:
         return {}
     return {
@@ -34,6 +41,8 @@ def librdkafka_security(mechanism="SCRAM-SHA-512"):
 
 def python_security():
     """The same for the clients that are written in Python."""
+    if KEYSTORE:
+        return {"security_protocol": "SSL"}
     if not USER:
         return {}
     return {

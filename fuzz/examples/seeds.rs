@@ -1,5 +1,9 @@
 //! Writes what fuzzing starts from into `corpus/`: the golden samples and frames, and batches of every codec.
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ottla_auth::scram::Mechanism;
+use ottla_fuzz::auth::{JWT_VECTORS, PLAIN_MODULE, scram_login};
 use ottla_fuzz::{captured, chosen_by, unhex};
 use ottla_wire::batch::{BatchBuilder, Header, NewRecord};
 use ottla_wire::codec::{Compression, compress};
@@ -32,6 +36,9 @@ fn main() {
         }
     }
     conversations();
+    logins();
+    tokens();
+    names();
     for codec in Compression::ALL {
         let mut batch = BatchBuilder::new(codec).producer(7, 1, 0).transactional(true);
         for value in [&b"one"[..], &[b'x'; 300]] {
@@ -59,6 +66,44 @@ fn conversations() {
         put("pcap", &format!("said-{number}"), &[&[0], &said[..]].concat());
         put("pcap", &format!("file-{number}"), &captured(&said));
     }
+}
+
+fn logins() {
+    put("sasl", "plain", b"alice\0alice\0secret");
+    put("sasl", "bearer", b"n,a=al=2Cice,\x01auth=Bearer a.b.c\x01trace=1\x01\x01");
+    put("sasl", "extensions", b"n,a=a=3D,n=a=3D,r=x,tokenauth=true\nc=biws,r=xserver,x=y,p=AAAA");
+    for mechanism in [Mechanism::Sha256, Mechanism::Sha512] {
+        put("sasl", mechanism.name(), &scram_login(mechanism).1);
+    }
+}
+
+fn tokens() {
+    let vectors: serde_json::Value = serde_json::from_str(JWT_VECTORS).unwrap();
+    for (name, token) in vectors["tokens"].as_object().unwrap() {
+        let token = token.as_str().unwrap();
+        put("jwt", name, token.as_bytes());
+        for (part, text) in ["header", "claims"].iter().zip(token.split('.')) {
+            put("jwt", &format!("{name}-{part}"), &URL_SAFE_NO_PAD.decode(text).unwrap());
+        }
+    }
+    for (number, key) in vectors["keys"].as_array().unwrap().iter().enumerate() {
+        put("jwt", &format!("key-{number}"), format!(r#"{{"keys":[{key}]}}"#).as_bytes());
+    }
+}
+
+fn names() {
+    let rows = |file: &'static str| {
+        file.lines().filter(|row| !row.starts_with('#')).map(|row| row.split('\t').collect::<Vec<_>>())
+    };
+    let certificates = rows(include_str!("../../crates/auth/tests/data/certificate.tsv"));
+    let subjects = rows(include_str!("../../crates/auth/tests/data/distinguished_names.tsv"));
+    for (number, row) in certificates.chain(subjects).enumerate() {
+        put("names", &format!("der-{number}"), &unhex(row[0]));
+    }
+    for (number, row) in rows(include_str!("../../crates/auth/tests/data/mapping_rules.tsv")).enumerate() {
+        put("names", &format!("rules-{number}"), row[..2].join("\t").as_bytes());
+    }
+    put("names", "jaas", format!(r#"{PLAIN_MODULE} required user_a="x\"y" user_b=z;"#).as_bytes());
 }
 
 fn put(target: &str, name: &str, seed: &[u8]) {

@@ -1,6 +1,8 @@
 //! What the targets share: a message chosen by the first bytes of the input, the typed codec by name, the cover check, and
 //! capture files made of what is said.
 
+pub mod auth;
+
 use bytes::Bytes;
 use ottla_microscope::capture::PcapngWriter;
 use ottla_microscope::conversation::{Connection, Time};

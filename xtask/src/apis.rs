@@ -83,11 +83,26 @@ fn page(served: &BTreeMap<String, ApiHeader>) -> String {
                 "| {} | {} | {} | {} | {} |\n",
                 api.key.0, api.name, one.versions, one.what, one.left_out
             )),
-            None => absent.push(api.name),
+            None => {
+                absent.push(format!("| {} | {} | {} |\n", api.key.0, api.name, why_not_served(api.key.0)))
+            }
         }
     }
-    page.push_str(&format!("\n## Not served\n\n{}.\n", absent.join(", ")));
+    page.push_str(&format!(
+        "\n## Not served\n\n| key | API | why |\n| ---: | --- | --- |\n{}",
+        absent.concat()
+    ));
     page
+}
+
+fn why_not_served(key: i16) -> &'static str {
+    match key {
+        4..=7 => "From a ZooKeeper controller to brokers; removed in Kafka 4.",
+        52..=54 | 59 | 70 | 82 => "Between the members of the KRaft quorum.",
+        56 | 58 | 62 | 63 | 67 | 73 => "From a broker to the controller.",
+        83..=87 => "Between brokers, for the state of share groups.",
+        _ => "Not there yet.",
+    }
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ pub(crate) struct Options {
 /// Compares every record that is left, by offset, key and value.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     let jars = kafka::fetch()?;
-    let (kafka, ottla) = (broker::start("kafka")?, broker::start("ottla")?);
+    let (kafka, ottla) = (broker::start("kafka", None)?, broker::start("ottla", None)?);
     let (judge, ours) = std::thread::scope(|scope| {
         let judge = scope.spawn(|| left(&jars, kafka.address, options.seed));
         let ours = left(&jars, ottla.address, options.seed);

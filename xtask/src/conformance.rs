@@ -27,6 +27,9 @@ pub(crate) struct Options {
     /// Play so many random histories instead of the scripts
     #[arg(long, conflicts_with_all = ["record", "kept"])]
     random: Option<u64>,
+    /// With --random: histories of consumer, share and streams groups in turn, instead of transactions
+    #[arg(long, requires = "random")]
+    groups: bool,
     /// The seed of the random histories
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -42,6 +45,9 @@ pub(crate) struct Options {
     /// Play the scripts of access control, to brokers with an authorizer and a listener with SASL
     #[arg(long)]
     secured: bool,
+    /// With --secured: play the columns for allow.everyone.if.no.acl.found=true
+    #[arg(long, requires = "secured")]
+    allow_everyone: bool,
     /// Play only scripts whose name or file begins like this
     #[arg(long, default_value = "")]
     only: String,
@@ -63,19 +69,31 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     if options.page {
         return write_page();
     }
-    let mut ottla = Ottla::start(options.secured)?;
+    let mut ottla = Ottla::start(options)?;
     let told = ottla.peer().served()?;
     let served = |api: &ApiInfo| suite::served(&told, api);
-    let suite = Suite::read(&folder(options.secured), &served)?;
+    let mut suite = Suite::read(&folder(options.secured), &served)?;
+    if options.allow_everyone {
+        suite.allow_everyone();
+    }
     if let Some(count) = options.random {
         return random::run(options, count, &suite, &mut ottla, &served);
     }
-    let kafka = if options.kept { None } else { Some(Kafka::start(options.secured)?) };
+    let kafka = if options.kept { None } else { Some(Kafka::start(options)?) };
     let outcome = play(options, &suite, kafka.as_ref(), &mut ottla, &served)?;
     report(options, &suite, &outcome)
 }
 
 impl Options {
+    /// The settings of both brokers.
+    fn settings(&self) -> Vec<(String, String)> {
+        let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
+        let mut settings =
+            if self.secured { suite::secured_settings() } else { suite::SETTINGS.map(owned).to_vec() };
+        settings.extend(self.allow_everyone.then(|| owned(suite::ALLOW_EVERYONE)));
+        settings
+    }
+
     fn wants(&self, file: &str, script: &Script) -> bool {
         let only = self.only.as_str();
         file.starts_with(only) || script.name.starts_with(only) || script.name == "warm-up"
@@ -163,7 +181,7 @@ fn play(
         }
         outcome.pairs += left.len();
         outcome.findings.append(&mut suite.compare(&left, &right).map_err(|e| format!("{file}: {e}"))?);
-        if options.record && options.only.is_empty() {
+        if options.record && file.starts_with(&options.only) {
             suite.keep(file, &left)?;
         }
     }
@@ -186,7 +204,11 @@ fn report(options: &Options, suite: &Suite, outcome: &Outcome) -> Result<(), Str
         outcome.per_api.len(),
         suite.differences.uses()
     );
-    let unused = if options.only.is_empty() { suite.differences.unused() } else { Vec::new() };
+    let unused = if options.only.is_empty() && !options.allow_everyone {
+        suite.differences.unused()
+    } else {
+        Vec::new()
+    };
     for one in &unused {
         println!("listed, but not found: {one}");
     }

@@ -28,10 +28,7 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     process::install_package("valgrind")?;
     let root = process::root();
-    process::run(
-        &root,
-        &["cargo", "build", "--release", "--quiet", "-p", "ottla-broker", "--example", "count"],
-    )?;
+    process::build_simulator_and_counter()?;
     let mut list = read(&std::fs::read_to_string(root.join(FILE)).unwrap_or_default())?;
     let mut moved = Vec::new();
     println!("{:<24} {:>12} {:>12}", "path", "committed", "now");

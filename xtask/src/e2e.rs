@@ -6,6 +6,7 @@ use clap::Args;
 use clients::{Client, Mark, Task, Verdict};
 use std::fs;
 use std::io::Write;
+use std::path::PathBuf;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 use table::Results;
 use tap::Tap;
@@ -14,13 +15,13 @@ use traffic::Traffic;
 pub(crate) mod broker;
 pub(crate) mod clients;
 mod proxy;
-mod secured;
+pub(crate) mod secured;
 mod table;
 mod tap;
 mod traffic;
 
 /// In the order of e2e/README.md.
-const SCENARIOS: [&str; 13] = [
+const SCENARIOS: [&str; 15] = [
     "produce-consume-none",
     "produce-consume-gzip",
     "produce-consume-snappy",
@@ -34,13 +35,15 @@ const SCENARIOS: [&str; 13] = [
     "ctp",
     "zombie-fenced",
     "read-committed-open",
+    "group-migration",
+    "share-consume",
 ];
 
 /// What to run.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// The broker under test: ottla, ottla-secured (SASL_SSL only), kafka, or HOST:PORT of one that runs; may be given
-    /// more than once.
+    /// The broker under test: ottla, ottla-secured (SASL_SSL), ottla-mtls (client certificates), kafka, or HOST:PORT of
+    /// one that runs; may be given more than once.
     #[arg(long, default_value = "ottla")]
     against: Vec<String>,
     /// Only this client; may be given more than once.
@@ -59,6 +62,9 @@ pub(crate) struct Options {
     /// Show what the client programs print on stderr also when they pass.
     #[arg(long)]
     verbose: bool,
+    /// The binary of Ottla to run as the broker [default: a release build of this tree]
+    #[arg(long)]
+    binary: Option<PathBuf>,
 }
 
 /// Runs the scenarios, prints the table, and fails when one failed.
@@ -71,7 +77,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let mut results = Vec::new();
     let mut traffic = options.through_tap.then(Traffic::default);
     for against in &options.against {
-        let broker = broker::start(against)?;
+        let broker = broker::start(against, options.binary.clone())?;
         let result = run_all(&broker, &clients, &scenarios, (&mut traffic, options.verbose))?;
         println!("\n{}", result.plain(&clients));
         results.push(result);

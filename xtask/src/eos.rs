@@ -43,7 +43,10 @@ pub(crate) struct Options {
     /// The client that works; librdkafka and franz-go fill and read.
     #[arg(long, value_enum, default_value = "librdkafka")]
     client: Client,
-    /// The broker: ottla or kafka.
+    /// The group protocol of the workers.
+    #[arg(long, default_value = "classic", value_parser = ["classic", "consumer"])]
+    protocol: String,
+    /// The broker: ottla, ottla-secured (SASL_SSL with SCRAM and ACLs) or kafka.
     #[arg(long, default_value = "ottla")]
     against: String,
     /// The binary of Ottla to run [default: a release build of this tree]
@@ -113,9 +116,10 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let verdict = if failed.is_empty() { "exactly once" } else { "NOT exactly once" };
     let (rounds, seconds) = (round - seed, started.elapsed().as_secs());
     println!(
-        "eos: {} with {}, {rounds} rounds from seed {seed}, {seconds} s: {}: {verdict}",
+        "eos: {} with {}, {} protocol, {rounds} rounds from seed {seed}, {seconds} s: {}: {verdict}",
         all.title,
         options.client.name(),
+        options.protocol,
         all.tell()
     );
     match failed.as_slice() {
@@ -145,7 +149,12 @@ fn one_round(options: &Options, seed: u64, kills: u64) -> Result<(Tally, bool), 
 fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(Tally, Vec<String>), String> {
     let broker = Broker::start(&options.against, options.binary.clone(), folder)?;
     let title = broker.title.clone();
-    let scene = Scene { folder: folder.to_owned(), bootstrap: broker.bootstrap(), ledger: Ledger::default() };
+    let scene = Scene {
+        folder: folder.to_owned(),
+        bootstrap: broker.bootstrap(),
+        environment: broker.client_environment(),
+        ledger: Ledger::default(),
+    };
     let partitions = options.partitions.to_string();
     for topic in [INPUT, OUTPUT, MIX] {
         let words = ["create", &scene.bootstrap, topic, &partitions];

@@ -17,7 +17,7 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     process::install_package("strace")?;
     let (root, binary) = (process::root(), build_ottla()?);
-    let test = "ulimit -n 20000 && exec cargo test --quiet -p ottla --test faults -- --include-ignored --nocapture --test-threads 1";
+    let test = "ulimit -n 20000 && exec cargo test --quiet --workspace --test faults -- --include-ignored --nocapture --test-threads 1";
     let only = options.only.clone().unwrap_or_default();
     let (binary, script) = (format!("OTTLA_BINARY={}", binary.display()), format!("{test} \"$0\""));
     process::run(&root, &["env", &binary, "sh", "-c", &script, &only])

@@ -16,8 +16,8 @@ pub(crate) struct Options {
     pub(crate) port: u16,
     /// The port told to clients, when something stands in between.
     pub(crate) advertised: u16,
-    /// The port of a second listener, with SASL and without encryption.
-    pub(crate) sasl: Option<u16>,
+    /// Further listeners on 127.0.0.1: the security protocol, which is also the name, and the port.
+    pub(crate) listeners: Vec<(&'static str, u16)>,
     /// The data folder; it is formatted when it is not yet.
     pub(crate) folder: PathBuf,
     /// Further server properties, which win over the ones set here.
@@ -61,7 +61,7 @@ impl Node {
 pub(crate) fn run(port: u16, folder: Option<PathBuf>) -> Result<(), String> {
     let started = Instant::now();
     let options = Options {
-        sasl: None,
+        listeners: Vec::new(),
         port,
         advertised: port,
         folder: match folder {
@@ -91,7 +91,11 @@ pub(crate) fn fresh_folder(name: &str) -> Result<PathBuf, String> {
 
 /// Starts a node and returns when it answers requests; fetches Kafka first when it is not there.
 pub(crate) fn start(options: &Options) -> Result<Node, String> {
-    let mut command = prepare(options)?;
+    start_prepared(prepare(options)?, options)
+}
+
+/// Starts the command of [`prepare`], which the caller may have changed, and returns when the node answers requests.
+pub(crate) fn start_prepared(mut command: Command, options: &Options) -> Result<Node, String> {
     let log = log_file(options);
     let mut guard = Guard::start(&mut command)?;
     await_ready(&mut guard, options.port, &log)?;
@@ -190,15 +194,17 @@ fn server_properties(options: &Options) -> Result<String, String> {
     let Options { port, advertised, .. } = options;
     let controller = process::free_port()?;
     let data = options.folder.join("data");
-    let sasl = options.sasl.map_or_else(String::new, |port| format!(",SASL_PLAINTEXT://127.0.0.1:{port}"));
+    let further: String =
+        options.listeners.iter().map(|(name, port)| format!(",{name}://127.0.0.1:{port}")).collect();
+    let protocols: String = options.listeners.iter().map(|(name, _)| format!(",{name}:{name}")).collect();
     let mut text = format!(
         "process.roles=broker,controller\n\
          node.id=1\n\
          controller.quorum.voters=1@127.0.0.1:{controller}\n\
          controller.listener.names=CONTROLLER\n\
-         listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}{sasl}\n\
-         advertised.listeners=PLAINTEXT://127.0.0.1:{advertised}{sasl}\n\
-         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT\n\
+         listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}{further}\n\
+         advertised.listeners=PLAINTEXT://127.0.0.1:{advertised}{further}\n\
+         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT{protocols}\n\
          log.dirs={}\n\
          offsets.topic.num.partitions=5\n\
          offsets.topic.replication.factor=1\n\

@@ -4,8 +4,10 @@
 use clap::Parser;
 use std::process::ExitCode;
 
+mod access;
 mod apis;
 mod bench;
+mod certificates;
 mod compaction;
 mod conformance;
 mod count;
@@ -23,6 +25,7 @@ mod schemas;
 mod sim;
 mod streams;
 mod tidy;
+mod tools;
 
 /// `cargo xtask`: the chores of the repository.
 #[derive(Parser)]
@@ -52,6 +55,8 @@ enum Chore {
     Count(count::Options),
     /// Run stock clients against Ottla or Apache Kafka and print who can do what.
     E2e(e2e::Options),
+    /// Administer a secured Ottla or Apache Kafka with Kafka's command line tools.
+    Tools(tools::Options),
     /// Play the same requests to Apache Kafka and to Ottla and compare every field of every answer.
     Conformance(conformance::Options),
     /// Compact the same data in Apache Kafka and in Ottla and compare the remaining records.
@@ -78,6 +83,7 @@ fn main() -> ExitCode {
         Chore::Bench(bench) => bench::run(&bench),
         Chore::Count(options) => count::run(&options),
         Chore::E2e(options) => e2e::run(&options),
+        Chore::Tools(options) => tools::run(&options),
         Chore::Conformance(options) => conformance::run(&options),
         Chore::Compaction(options) => compaction::run(&options),
         Chore::Pages => pages::run(),

@@ -109,7 +109,7 @@ fn plant(root: &Path, bugs: &[Bug]) -> Result<PathBuf, String> {
             Some(text) => text.into_bytes(),
             None => match fs::read(root.join(&name)) {
                 Ok(bytes) => bytes,
-                // A link to a file or folder elsewhere, or one that was removed: nothing to compile.
+                // A link to a folder, or a file that was removed.
                 Err(_) => continue,
             },
         };
@@ -121,6 +121,11 @@ fn plant(root: &Path, bugs: &[Bug]) -> Result<PathBuf, String> {
         let fail = |e: std::io::Error| format!("{}: {e}", place.display());
         fs::create_dir_all(place.parent().unwrap_or(&copy)).map_err(fail)?;
         fs::write(&place, text).map_err(fail)?;
+    }
+    let schemas = copy.join("crates/wire/schemas");
+    if !schemas.exists() {
+        std::os::unix::fs::symlink("../../schemas", &schemas)
+            .map_err(|e| format!("{}: {e}", schemas.display()))?;
     }
     Ok(copy)
 }

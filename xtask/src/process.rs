@@ -56,6 +56,12 @@ pub(crate) fn install_package(package: &str) -> Result<(), String> {
     run(&root, &["apt-get", "install", "-y", "-qq", "--no-install-recommends", package])
 }
 
+/// Builds `release/ottla-sim` and `release/examples/count` with one command, so that they share their libraries.
+pub(crate) fn build_simulator_and_counter() -> Result<(), String> {
+    let line = "cargo build --release --quiet -p ottla-sim -p ottla-broker --bin ottla-sim --example count";
+    run(&root(), &line.split(' ').collect::<Vec<_>>())
+}
+
 /// A command from its words, to be run in `folder`.
 pub(crate) fn command<S: AsRef<OsStr>>(folder: &Path, words: &[S]) -> Result<Command, String> {
     let (program, arguments) = words.split_first().ok_or("an empty command")?;

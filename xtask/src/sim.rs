@@ -33,8 +33,8 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     if options.planted {
         return crate::planted::run(&options.bugs, options.minutes.unwrap_or(1.0));
     }
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    command.args(["run", "--release", "--quiet", "--package", "ottla-sim", "--"]);
+    crate::process::build_simulator_and_counter()?;
+    let mut command = Command::new(crate::process::built("release/ottla-sim"));
     match options.seed {
         Some(seed) => command.arg("--seed").arg(seed.to_string()),
         None => {
@@ -45,6 +45,6 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     if let Some(minutes) = options.minutes {
         command.arg("--minutes").arg(minutes.to_string());
     }
-    let status = command.status().map_err(|error| format!("cargo run: {error}"))?;
+    let status = command.status().map_err(|error| format!("ottla-sim: {error}"))?;
     if status.success() { Ok(()) } else { Err("a promise was broken in simulation".to_owned()) }
 }

@@ -30,7 +30,7 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 4000)]
     records: u64,
     /// The broker: ottla or kafka.
-    #[arg(long, default_value = "ottla")]
+    #[arg(long, default_value = "ottla", value_parser = ["ottla", "kafka"])]
     on: String,
     /// This binary of Ottla instead of one built from the source.
     #[arg(long)]
@@ -38,6 +38,9 @@ pub(crate) struct Options {
     /// The application's processing.guarantee; with at_least_once and a few kills the judge must object.
     #[arg(long, default_value = "exactly_once_v2")]
     guarantee: String,
+    /// The application's group.protocol.
+    #[arg(long, default_value = "classic", value_parser = ["classic", "streams"])]
+    protocol: String,
 }
 
 /// Counts of what happened in a run, for one line of output.
@@ -64,9 +67,10 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let Tally { title, orders, broker_kills, instance_kills, pauses, restarts, ledger } = tally;
     let verdict = if found.is_empty() { "exactly once" } else { "NOT exactly once" };
     println!(
-        "streams: {title}, {}, seed {seed}: {orders} orders, {broker_kills} broker and {instance_kills} instance kills, \
+        "streams: {title}, {}, {} protocol, seed {seed}: {orders} orders, {broker_kills} broker and {instance_kills} instance kills, \
          {pauses} pauses, {restarts} instances and {} threads gave up, {} s: {verdict}",
         options.guarantee,
+        options.protocol,
         ledger.count(Kind::Fatal),
         started.elapsed().as_secs(),
     );

@@ -59,9 +59,9 @@ impl PlainUsers {
     /// The message is not legal, the user is unknown, or the password is wrong.
     pub fn authenticate(&self, message: &[u8]) -> Result<String, PlainError> {
         let text = std::str::from_utf8(message).map_err(|_| PlainError::NotText)?;
-        let tokens: Vec<&str> = text.split('\0').collect();
+        let tokens: Vec<&str> = text.splitn(4, '\0').collect();
         let [authorization_id, user, password] = tokens[..] else {
-            return Err(PlainError::Tokens(tokens.len()));
+            return Err(PlainError::Tokens(text.split('\0').count()));
         };
         if user.is_empty() {
             return Err(PlainError::NoUser);

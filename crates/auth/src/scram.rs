@@ -11,6 +11,7 @@ mod message;
 mod server;
 
 pub use client::ClientExchange;
+pub(crate) use keys::salt_of;
 pub use keys::{Credential, MIN_ITERATIONS, Mechanism, SALT_LENGTH, salt};
 pub use server::{ClientFirst, Decoy, ServerExchange};
 

@@ -20,6 +20,13 @@ impl Secret {
     }
 }
 
+/// Lets a shared buffer own the secret, so that it is wiped when the last reference is dropped.
+impl AsRef<[u8]> for Secret {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
+}
+
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("[hidden]")

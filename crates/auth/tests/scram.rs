@@ -44,6 +44,35 @@ fn s_131_the_vector_of_rfc_7677() {
     assert_eq!(String::from_utf8(answer).unwrap(), "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=");
 }
 
+/// No RFC has a vector for SHA-512. This one was computed with Python's hashlib and hmac by the formulas of RFC 5802.
+#[test]
+fn s_131_a_vector_of_sha_512() {
+    let proof = "/JOWiizMSl4n2QdwchQzsvKjc2Dss87JDvl/mkYsqvUemHswWMLME+yMKJ5X42JdLDnQInBd0E/mqv0kztpDcQ==";
+    let signature =
+        "n40agTC1hk44fRqmxi8EYQrs/IKxaYtDOHg1uYXMnTci2keNcgzMEaw1qMKIfE7yqo1eV5PH8ZjIBtEcO1wvMg==";
+    let mechanism = Mechanism::Sha512;
+    let (mut client, first) = ClientExchange::begin(mechanism, "user", Secret::new("pencil"), "abc", false);
+    let first = ClientFirst::parse(&first).unwrap();
+    let (server, server_first) =
+        ServerExchange::begin(first, mechanism, Some(credential(mechanism)), "def", DECOY);
+    assert_eq!(server_first, b"r=abcdef,s=c2FsdHkgYnl0ZXM=,i=4096");
+    let client_final = client.answer(&server_first).unwrap();
+    assert_eq!(client_final, format!("c=biws,r=abcdef,p={proof}").as_bytes());
+    assert_eq!(server.finish(&client_final).unwrap(), format!("v={signature}").as_bytes());
+}
+
+#[test]
+fn s_134_a_login_as_a_token_does_not_show_whether_the_user_or_the_token_exists() {
+    let answer = |message: &[u8]| {
+        let first = ClientFirst::parse(message).unwrap();
+        let answer = ServerExchange::begin(first, Mechanism::Sha256, None, NONCE, DECOY).1;
+        String::from_utf8(answer).unwrap().split(',').map(str::to_owned).collect::<Vec<_>>()
+    };
+    let (user, token) = (answer(b"n,,n=u,r=x"), answer(b"n,,n=u,r=x,tokenauth=true"));
+    assert_ne!(user[1], token[1], "the salts differ for a user that exists");
+    assert_eq!(token[2], "i=4096", "all tokens have these iterations");
+}
+
 #[test]
 fn s_136_a_client_logs_in_and_knows_the_server() {
     for mechanism in [Mechanism::Sha256, Mechanism::Sha512] {
@@ -82,6 +111,7 @@ fn s_130_the_first_message() {
     for text in ["y,,n=u,r=x", "p=tls-unique,,n=u,r=x"] {
         assert_eq!(parse(text), Err(ScramError::ChannelBinding), "{text}");
     }
+    assert_eq!(parse("n,,n=u,r=x,m=x"), Err(ScramError::MandatoryExtension));
     assert_eq!(parse("n,,m=x,n=u,r=x"), Err(ScramError::MandatoryExtension));
     for text in [
         "",
@@ -97,6 +127,9 @@ fn s_130_the_first_message() {
         "n,,r=x,n=u",
         "n,x,n=u,r=x",
         "n,,n=u,r=x,1=2",
+        "n,,n=u,r=x,",
+        "n,,n=u,r=x,a=",
+        "n,,n=u,r=x,tokenauth=false,tokenauth=true",
     ] {
         assert_eq!(parse(text), Err(ScramError::Malformed("client-first")), "{text}");
     }
@@ -191,6 +224,8 @@ fn s_132_a_fitting_proof_needs_the_channel_binding_and_the_nonce() {
     let nonce = format!("abc{NONCE}");
     assert!(finish("n,,", "biws", &nonce).is_ok());
     assert!(finish("n,a=user,", "bixhPXVzZXIs", &nonce).is_ok());
+    assert!(finish("n,,", "biws", &format!("{nonce},x=y")).is_ok());
+    assert_eq!(finish("n,,", "biws", &format!("{nonce},m=y")), Err(ScramError::MandatoryExtension));
     for (header, binding) in [("n,,", "eSws"), ("n,,", "bixhPXVzZXIs"), ("n,a=user,", "biws"), ("n,,", "")] {
         assert_eq!(
             finish(header, binding, &nonce),
@@ -201,4 +236,14 @@ fn s_132_a_fitting_proof_needs_the_channel_binding_and_the_nonce() {
     for nonce in ["", "abc", NONCE, &format!("{nonce}x"), &format!("Abc{NONCE}")] {
         assert_eq!(finish("n,,", "biws", nonce), Err(ScramError::InvalidCredentials), "{nonce}");
     }
+}
+
+#[test]
+fn s_131_a_credential_with_too_few_iterations_counts_as_none() {
+    let first = ClientFirst::parse(b"n,,n=user,r=abc").unwrap();
+    let begin = |known| ServerExchange::begin(first.clone(), Mechanism::Sha256, known, NONCE, DECOY);
+    let (server, challenge) = begin(Some(Credential { iterations: 0, ..credential(Mechanism::Sha256) }));
+    assert_eq!(challenge, begin(None).1);
+    let proof = proved("n=user,r=abc", &challenge, "biws", &format!("abc{NONCE}"));
+    assert_eq!(server.finish(&proof), Err(ScramError::InvalidCredentials));
 }

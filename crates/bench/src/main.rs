@@ -14,6 +14,7 @@ mod null;
 mod producer;
 mod setup;
 mod sink;
+mod stream;
 mod worker;
 
 fn main() -> ExitCode {

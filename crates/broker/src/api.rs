@@ -7,32 +7,43 @@
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
 mod add_raft_voter;
+mod alter_client_quotas;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
+mod alter_share_group_offsets;
 mod alter_user_scram_credentials;
 mod api_versions;
+mod consumer_group_describe;
+mod consumer_group_heartbeat;
 mod create_acls;
+mod create_delegation_token;
 mod create_partitions;
 mod create_topics;
 mod delete_acls;
 mod delete_groups;
 mod delete_records;
+mod delete_share_group_offsets;
 mod delete_topics;
 mod describe_acls;
+mod describe_client_quotas;
 mod describe_cluster;
 mod describe_configs;
+mod describe_delegation_token;
 mod describe_groups;
 mod describe_log_dirs;
 mod describe_producers;
 mod describe_quorum;
+mod describe_share_group_offsets;
 mod describe_topic_partitions;
 mod describe_transactions;
 mod describe_user_scram_credentials;
 mod elect_leaders;
 mod end_txn;
+mod expire_delegation_token;
 mod fetch;
 mod find_coordinator;
+mod get_telemetry_subscriptions;
 mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
@@ -49,9 +60,18 @@ mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
 mod produce;
+mod push_telemetry;
 mod remove_raft_voter;
+mod renew_delegation_token;
 mod sasl_authenticate;
 mod sasl_handshake;
+mod share_acknowledge;
+mod share_fetch;
+mod share_group_describe;
+mod share_group_heartbeat;
+mod streams_group_describe;
+mod streams_group_heartbeat;
+mod streams_group_topology_description_update;
 mod sync_group;
 mod txn_offset_commit;
 mod unregister_broker;
@@ -59,26 +79,35 @@ mod unregister_controller;
 mod update_features;
 mod write_txn_markers;
 
+mod acknowledgements;
 mod acl_rows;
 mod authorization;
 mod committed_rows;
 mod config_rows;
 mod dispatch;
+mod group_description;
+mod group_heartbeat;
 mod group_member;
+mod illegal_sasl_state;
+mod injection;
 mod leader_epoch;
 mod offset_topics;
 mod partition_lookup;
+mod quota_entity;
 mod raft_voter;
 mod subject;
 #[cfg(test)]
 mod tests;
+mod token_caller;
 mod topic_error;
 
 pub(crate) use dispatch::Dispatch;
+pub use dispatch::{LocalRequestError, answer_locally};
 
 use crate::context::Context;
 use crate::host::HostGone;
 use crate::net::ResponseCharge;
+use crate::quota::Mutations;
 use crate::randomness::NoRandomness;
 use crate::session::Session;
 use authorization::Authorization;
@@ -101,8 +130,8 @@ pub(crate) enum Outcome<T> {
     Close(String),
     /// It sends this response and closes the connection. The text gives the reason and goes to the log.
     SendAndClose(T, String),
-    /// It has this outcome, and the connection is muted for this long afterwards. Only for APIs whose row says
-    /// [`MuteUse::Mutes`].
+    /// It has this outcome, and the connection is muted for this long afterwards. A response with a throttle time mutes
+    /// its connection without it.
     Muted(Box<Outcome<T>>, Duration),
 }
 
@@ -155,18 +184,10 @@ pub(crate) enum Order {
     Overlaps,
 }
 
-/// Whether the API may mute its connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MuteUse {
-    Mutes,
-    NoMute,
-}
-
 /// An API that is served. Implemented for its request by the table below.
 pub(crate) trait Api: Request<Response: Send> + Send + 'static {
     const REPEAT: Repeat;
     const ORDER: Order;
-    const MUTE: MuteUse;
     /// Who may use the API.
     const AUTHORIZATION: Authorization<Self, Self::Response>;
 
@@ -181,14 +202,13 @@ pub(crate) trait Api: Request<Response: Send> + Send + 'static {
 
 /// Makes a row for each API and implements [`Api`] for its request.
 macro_rules! apis {
-    ($($file:ident $request:ident $repeat:ident $order:ident $mute:ident $who:ident;)*) => {
+    ($($file:ident $request:ident $repeat:ident $order:ident $who:ident;)*) => {
         /// The APIs that are served, in the order of their numbers.
         static APIS: &[ApiRow] = &[$(ApiRow::of::<messages::$request>()),*];
 
         $(impl Api for messages::$request {
             const REPEAT: Repeat = Repeat::$repeat;
             const ORDER: Order = Order::$order;
-            const MUTE: MuteUse = MuteUse::$mute;
             const AUTHORIZATION: Authorization<Self, Self::Response> = apis!(@who $who $file);
 
             async fn answer(self, ctx: &Context, session: &Session, version: i16) -> Outcome<Self::Response> {
@@ -204,62 +224,82 @@ macro_rules! apis {
 // The last column says who may use the API: everyone; everyone, with an answer that shows only what the client may see;
 // or the clients that the function `authorize` of its file lets in.
 //
-// file                             request                             repeat  order    mute   who
+// file                             request                             repeat  order    who
 apis! {
-    produce                         ProduceRequest                      Once    Overlaps Mutes  Checked;
-    fetch                           FetchRequest                        Once    InOrder  NoMute Filtered;
-    list_offsets                    ListOffsetsRequest                  Repeats InOrder  NoMute Checked;
-    metadata                        MetadataRequest                     Repeats InOrder  NoMute Checked;
-    offset_commit                   OffsetCommitRequest                 Once    InOrder  NoMute Checked;
-    offset_fetch                    OffsetFetchRequest                  Repeats InOrder  NoMute Checked;
-    find_coordinator                FindCoordinatorRequest              Repeats InOrder  NoMute Checked;
-    join_group                      JoinGroupRequest                    Once    InOrder  NoMute Checked;
-    heartbeat                       HeartbeatRequest                    Once    InOrder  NoMute Checked;
-    leave_group                     LeaveGroupRequest                   Once    InOrder  NoMute Checked;
-    sync_group                      SyncGroupRequest                    Once    InOrder  NoMute Checked;
-    describe_groups                 DescribeGroupsRequest               Repeats InOrder  NoMute Checked;
-    list_groups                     ListGroupsRequest                   Repeats InOrder  NoMute Filtered;
-    sasl_handshake                  SaslHandshakeRequest                Once    InOrder  NoMute Everyone;
-    api_versions                    ApiVersionsRequest                  Repeats InOrder  NoMute Everyone;
-    create_topics                   CreateTopicsRequest                 Once    InOrder  NoMute Checked;
-    delete_topics                   DeleteTopicsRequest                 Once    InOrder  NoMute Checked;
-    delete_records                  DeleteRecordsRequest                Once    InOrder  NoMute Checked;
-    init_producer_id                InitProducerIdRequest               Once    InOrder  NoMute Checked;
-    offset_for_leader_epoch         OffsetForLeaderEpochRequest         Repeats InOrder  NoMute Checked;
-    add_partitions_to_txn           AddPartitionsToTxnRequest           Once    InOrder  NoMute Checked;
-    add_offsets_to_txn              AddOffsetsToTxnRequest              Once    InOrder  NoMute Checked;
-    end_txn                         EndTxnRequest                       Once    InOrder  NoMute Checked;
-    write_txn_markers               WriteTxnMarkersRequest              Once    InOrder  NoMute Checked;
-    txn_offset_commit               TxnOffsetCommitRequest              Once    InOrder  NoMute Checked;
-    describe_acls                   DescribeAclsRequest                 Repeats InOrder  NoMute Checked;
-    create_acls                     CreateAclsRequest                   Once    InOrder  NoMute Checked;
-    delete_acls                     DeleteAclsRequest                   Once    InOrder  NoMute Checked;
-    describe_configs                DescribeConfigsRequest              Repeats InOrder  NoMute Checked;
-    alter_configs                   AlterConfigsRequest                 Once    InOrder  NoMute Checked;
-    alter_replica_log_dirs          AlterReplicaLogDirsRequest          Once    InOrder  NoMute Checked;
-    describe_log_dirs               DescribeLogDirsRequest              Repeats InOrder  NoMute Checked;
-    sasl_authenticate               SaslAuthenticateRequest             Once    InOrder  NoMute Everyone;
-    create_partitions               CreatePartitionsRequest             Once    InOrder  NoMute Checked;
-    delete_groups                   DeleteGroupsRequest                 Once    InOrder  NoMute Checked;
-    elect_leaders                   ElectLeadersRequest                 Once    InOrder  NoMute Checked;
-    incremental_alter_configs       IncrementalAlterConfigsRequest      Once    InOrder  NoMute Checked;
-    alter_partition_reassignments   AlterPartitionReassignmentsRequest  Once    InOrder  NoMute Checked;
-    list_partition_reassignments    ListPartitionReassignmentsRequest   Repeats InOrder  NoMute Checked;
-    offset_delete                   OffsetDeleteRequest                 Once    InOrder  NoMute Checked;
-    describe_user_scram_credentials DescribeUserScramCredentialsRequest Repeats InOrder  NoMute Checked;
-    alter_user_scram_credentials    AlterUserScramCredentialsRequest    Once    InOrder  NoMute Checked;
-    describe_quorum                 DescribeQuorumRequest               Repeats InOrder  NoMute Checked;
-    update_features                 UpdateFeaturesRequest               Once    InOrder  NoMute Checked;
-    describe_cluster                DescribeClusterRequest              Repeats InOrder  NoMute Everyone;
-    describe_producers              DescribeProducersRequest            Repeats InOrder  NoMute Checked;
-    unregister_broker               UnregisterBrokerRequest             Once    InOrder  NoMute Checked;
-    describe_transactions           DescribeTransactionsRequest         Repeats InOrder  NoMute Checked;
-    list_transactions               ListTransactionsRequest             Repeats InOrder  NoMute Filtered;
-    list_config_resources           ListConfigResourcesRequest          Repeats InOrder  NoMute Checked;
-    describe_topic_partitions       DescribeTopicPartitionsRequest      Repeats InOrder  NoMute Checked;
-    add_raft_voter                  AddRaftVoterRequest                 Once    InOrder  NoMute Checked;
-    remove_raft_voter               RemoveRaftVoterRequest              Once    InOrder  NoMute Checked;
-    unregister_controller           UnregisterControllerRequest         Once    InOrder  NoMute Checked;
+    produce                         ProduceRequest                      Once    Overlaps Checked;
+    fetch                           FetchRequest                        Once    InOrder  Filtered;
+    list_offsets                    ListOffsetsRequest                  Repeats InOrder  Checked;
+    metadata                        MetadataRequest                     Repeats InOrder  Checked;
+    offset_commit                   OffsetCommitRequest                 Once    InOrder  Checked;
+    offset_fetch                    OffsetFetchRequest                  Repeats InOrder  Checked;
+    find_coordinator                FindCoordinatorRequest              Repeats InOrder  Checked;
+    join_group                      JoinGroupRequest                    Once    InOrder  Checked;
+    heartbeat                       HeartbeatRequest                    Once    InOrder  Checked;
+    leave_group                     LeaveGroupRequest                   Once    InOrder  Checked;
+    sync_group                      SyncGroupRequest                    Once    InOrder  Checked;
+    describe_groups                 DescribeGroupsRequest               Repeats InOrder  Checked;
+    list_groups                     ListGroupsRequest                   Repeats InOrder  Filtered;
+    sasl_handshake                  SaslHandshakeRequest                Once    InOrder  Everyone;
+    api_versions                    ApiVersionsRequest                  Repeats InOrder  Everyone;
+    create_topics                   CreateTopicsRequest                 Once    InOrder  Checked;
+    delete_topics                   DeleteTopicsRequest                 Once    InOrder  Checked;
+    delete_records                  DeleteRecordsRequest                Once    InOrder  Checked;
+    init_producer_id                InitProducerIdRequest               Once    InOrder  Checked;
+    offset_for_leader_epoch         OffsetForLeaderEpochRequest         Repeats InOrder  Checked;
+    add_partitions_to_txn           AddPartitionsToTxnRequest           Once    InOrder  Checked;
+    add_offsets_to_txn              AddOffsetsToTxnRequest              Once    InOrder  Checked;
+    end_txn                         EndTxnRequest                       Once    InOrder  Checked;
+    write_txn_markers               WriteTxnMarkersRequest              Once    InOrder  Checked;
+    txn_offset_commit               TxnOffsetCommitRequest              Once    InOrder  Checked;
+    describe_acls                   DescribeAclsRequest                 Repeats InOrder  Checked;
+    create_acls                     CreateAclsRequest                   Once    InOrder  Checked;
+    delete_acls                     DeleteAclsRequest                   Once    InOrder  Checked;
+    describe_configs                DescribeConfigsRequest              Repeats InOrder  Checked;
+    alter_configs                   AlterConfigsRequest                 Once    InOrder  Checked;
+    alter_replica_log_dirs          AlterReplicaLogDirsRequest          Once    InOrder  Checked;
+    describe_log_dirs               DescribeLogDirsRequest              Repeats InOrder  Checked;
+    sasl_authenticate               SaslAuthenticateRequest             Once    InOrder  Everyone;
+    create_partitions               CreatePartitionsRequest             Once    InOrder  Checked;
+    create_delegation_token         CreateDelegationTokenRequest        Once    InOrder  Filtered;
+    renew_delegation_token          RenewDelegationTokenRequest         Once    InOrder  Filtered;
+    expire_delegation_token         ExpireDelegationTokenRequest        Once    InOrder  Filtered;
+    describe_delegation_token       DescribeDelegationTokenRequest      Repeats InOrder  Filtered;
+    delete_groups                   DeleteGroupsRequest                 Once    InOrder  Checked;
+    elect_leaders                   ElectLeadersRequest                 Once    InOrder  Checked;
+    incremental_alter_configs       IncrementalAlterConfigsRequest      Once    InOrder  Checked;
+    alter_partition_reassignments   AlterPartitionReassignmentsRequest  Once    InOrder  Checked;
+    list_partition_reassignments    ListPartitionReassignmentsRequest   Repeats InOrder  Checked;
+    offset_delete                   OffsetDeleteRequest                 Once    InOrder  Checked;
+    describe_client_quotas          DescribeClientQuotasRequest         Repeats InOrder  Checked;
+    alter_client_quotas             AlterClientQuotasRequest            Once    InOrder  Checked;
+    describe_user_scram_credentials DescribeUserScramCredentialsRequest Repeats InOrder  Checked;
+    alter_user_scram_credentials    AlterUserScramCredentialsRequest    Once    InOrder  Checked;
+    describe_quorum                 DescribeQuorumRequest               Repeats InOrder  Checked;
+    update_features                 UpdateFeaturesRequest               Once    InOrder  Checked;
+    describe_cluster                DescribeClusterRequest              Repeats InOrder  Everyone;
+    describe_producers              DescribeProducersRequest            Repeats InOrder  Checked;
+    unregister_broker               UnregisterBrokerRequest             Once    InOrder  Checked;
+    describe_transactions           DescribeTransactionsRequest         Repeats InOrder  Checked;
+    list_transactions               ListTransactionsRequest             Repeats InOrder  Filtered;
+    consumer_group_heartbeat        ConsumerGroupHeartbeatRequest       Once    InOrder  Checked;
+    consumer_group_describe         ConsumerGroupDescribeRequest        Repeats InOrder  Checked;
+    get_telemetry_subscriptions     GetTelemetrySubscriptionsRequest    Once    InOrder  Everyone;
+    push_telemetry                  PushTelemetryRequest                Once    InOrder  Everyone;
+    list_config_resources           ListConfigResourcesRequest          Repeats InOrder  Checked;
+    describe_topic_partitions       DescribeTopicPartitionsRequest      Repeats InOrder  Checked;
+    share_group_heartbeat           ShareGroupHeartbeatRequest          Once    InOrder  Checked;
+    share_group_describe            ShareGroupDescribeRequest           Repeats InOrder  Checked;
+    share_fetch                     ShareFetchRequest                   Once    InOrder  Checked;
+    share_acknowledge               ShareAcknowledgeRequest             Once    InOrder  Checked;
+    add_raft_voter                  AddRaftVoterRequest                 Once    InOrder  Checked;
+    remove_raft_voter               RemoveRaftVoterRequest              Once    InOrder  Checked;
+    streams_group_heartbeat         StreamsGroupHeartbeatRequest        Once    InOrder  Checked;
+    streams_group_describe          StreamsGroupDescribeRequest         Repeats InOrder  Checked;
+    describe_share_group_offsets    DescribeShareGroupOffsetsRequest    Repeats InOrder  Filtered;
+    alter_share_group_offsets       AlterShareGroupOffsetsRequest       Once    InOrder  Checked;
+    delete_share_group_offsets      DeleteShareGroupOffsetsRequest      Once    InOrder  Checked;
+    streams_group_topology_description_update StreamsGroupTopologyDescriptionUpdateRequest Once    InOrder  Checked;
+    unregister_controller           UnregisterControllerRequest         Once    InOrder  Checked;
 }
 
 /// The versions of an API that this broker serves: all stable ones of Apache Kafka 4.4. None if it does not serve the
@@ -284,4 +324,26 @@ fn named_once<T, K: Ord + Clone>(items: Vec<T>, name: impl Fn(&T) -> K) -> (Vec<
     counts.retain(|_, count| *count > 1);
     let once = items.into_iter().filter(|item| !counts.contains_key(&name(item))).collect();
     (once, counts.into_keys().collect())
+}
+
+/// Takes out of both lists, whose items belong together, those for which the client's quota has no partitions left, and
+/// returns those of the first list. `costs` are the partitions of each.
+fn take_over_quota<A, B>(
+    mutations: &Mutations<'_>,
+    costs: impl Iterator<Item = i64>,
+    asked: &mut Vec<A>,
+    commands: &mut Vec<B>,
+) -> Vec<A> {
+    let items = std::mem::take(asked).into_iter().zip(std::mem::take(commands));
+    let mut over = Vec::new();
+    for ((ask, command), cost) in items.zip(costs) {
+        // A topic that costs nothing is refused for another reason.
+        if cost == 0 || mutations.admit(cost) {
+            asked.push(ask);
+            commands.push(command);
+        } else {
+            over.push(ask);
+        }
+    }
+    over
 }

@@ -3,11 +3,14 @@
 //! Without `authorizer.class.name` every client may do everything. With it, super users may do everything, and ACLs
 //! decide about the others.
 
+use crate::audit::{AuditLog, DecisionEvent};
 use crate::host::LiveAccess;
+use crate::metrics::Counter;
 use crate::session::{ANONYMOUS, Session};
 use ottla_core::acls::{Access, Decision};
 use ottla_core::config::Settings;
 use ottla_types::acl::{CLUSTER_NAME, Operation, ResourceType};
+use ottla_wire::ApiKey;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -18,6 +21,10 @@ pub(crate) enum Resource<'a> {
     Group(&'a str),
     Cluster,
     TransactionalId(&'a str),
+    /// A delegation token by its id.
+    DelegationToken(&'a str),
+    /// A principal as `Type:name`.
+    User(&'a str),
 }
 
 /// The operations that exist on resources of a type, as responses show them (S-220).
@@ -45,12 +52,18 @@ impl<'a> Resource<'a> {
             Resource::Group(_) => ResourceType::Group,
             Resource::Cluster => ResourceType::Cluster,
             Resource::TransactionalId(_) => ResourceType::TransactionalId,
+            Resource::DelegationToken(_) => ResourceType::DelegationToken,
+            Resource::User(_) => ResourceType::User,
         }
     }
 
     fn name(self) -> &'a str {
         match self {
-            Resource::Topic(name) | Resource::Group(name) | Resource::TransactionalId(name) => name,
+            Resource::Topic(name)
+            | Resource::Group(name)
+            | Resource::TransactionalId(name)
+            | Resource::DelegationToken(name)
+            | Resource::User(name) => name,
             Resource::Cluster => CLUSTER_NAME,
         }
     }
@@ -63,12 +76,16 @@ pub(crate) struct Authorizer {
     rules: Option<Arc<Rules>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Rules {
+    denies_all: bool,
     /// `super.users`: principals as `Type:name`.
     super_users: BTreeSet<String>,
     /// `allow.everyone.if.no.acl.found`.
     allow_everyone: bool,
+    audit: AuditLog,
+    allowed: Counter,
+    denied: Counter,
 }
 
 impl Authorizer {
@@ -83,8 +100,14 @@ impl Authorizer {
         let rules = Rules {
             super_users: super_users.map(str::to_owned).collect(),
             allow_everyone: text("allow.everyone.if.no.acl.found").trim().eq_ignore_ascii_case("true"),
+            ..Rules::default()
         };
         Authorizer { rules: Some(Arc::new(rules)) }
+    }
+
+    /// An authorizer that denies everything, whatever the ACLs say.
+    pub(crate) fn denying_all() -> Authorizer {
+        Authorizer { rules: Some(Arc::new(Rules { denies_all: true, ..Rules::default() })) }
     }
 
     /// Whether there are rules at all.
@@ -97,22 +120,31 @@ impl Authorizer {
         self.rules.as_ref().is_some_and(|rules| rules.super_users.contains(ANONYMOUS))
     }
 
-    /// Whether the session may do the operation on the resource.
-    fn allows(
-        &self,
-        access: &LiveAccess,
-        session: &Session,
-        operation: Operation,
-        resource: Resource<'_>,
-    ) -> bool {
-        let Some(rules) = &self.rules else { return true };
-        if rules.super_users.contains(session.principal()) {
-            return true;
+    /// The numbers of operations that were allowed and denied, without probes.
+    pub(crate) fn counts(&self) -> (u64, u64) {
+        self.rules.as_ref().map_or((0, 0), |rules| (rules.allowed.get(), rules.denied.get()))
+    }
+}
+
+impl Rules {
+    fn allows(&self, acls: &LiveAccess, access: &Access<'_>) -> bool {
+        self.super_users.contains(access.principal)
+            || match acls.decide(access) {
+                Decision::Allowed => true,
+                Decision::Denied => false,
+                Decision::NoAcl => self.allow_everyone,
+            }
+    }
+
+    /// What decides about an access, as a text for the audit log.
+    fn deciding_rule(&self, acls: &LiveAccess, access: &Access<'_>) -> String {
+        if self.super_users.contains(access.principal) {
+            return "super.users".to_owned();
         }
-        match access.decide(&wanted(session, operation, resource)) {
-            Decision::Allowed => true,
-            Decision::Denied => false,
-            Decision::NoAcl => rules.allow_everyone,
+        match acls.deciding_acl(access) {
+            Some(acl) => acl.to_string(),
+            None if self.allows(acls, access) => "allow.everyone.if.no.acl.found".to_owned(),
+            None => "no ACL allows it".to_owned(),
         }
     }
 }
@@ -133,11 +165,18 @@ pub(crate) struct Rights<'a> {
     authorizer: &'a Authorizer,
     access: &'a LiveAccess,
     session: &'a Session,
+    /// The API and version of the request, for the audit log.
+    api: Option<(ApiKey, i16)>,
 }
 
 impl<'a> Rights<'a> {
     pub(crate) fn new(authorizer: &'a Authorizer, access: &'a LiveAccess, session: &'a Session) -> Self {
-        Rights { authorizer, access, session }
+        Rights { authorizer, access, session, api: None }
+    }
+
+    /// The same rights, checked for a request of this API and version.
+    pub(crate) fn for_request(self, key: ApiKey, version: i16) -> Self {
+        Rights { api: Some((key, version)), ..self }
     }
 
     /// Whether the client may do everything, because there is no authorizer.
@@ -152,31 +191,37 @@ impl<'a> Rights<'a> {
 
     /// Whether the client may do the operation on the resource. A denial is logged for the audit (S-400).
     pub(crate) fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
-        let allowed = self.probes(operation, resource);
-        if !allowed {
-            tracing::info!(
-                target: AUDIT,
-                principal = self.session.principal(),
-                host = %self.session.host(),
-                listener = self.session.listener_name(),
-                %operation,
-                resource_type = %resource.resource_type(),
-                resource = ?resource.name(),
-                "denied"
-            );
-        }
-        allowed
+        self.check(operation, resource, false)
     }
 
     /// The same, for a check whose denial says nothing of the client, such as one of a filter.
     pub(crate) fn probes(&self, operation: Operation, resource: Resource<'_>) -> bool {
-        self.authorizer.allows(self.access, self.session, operation, resource)
+        self.check(operation, resource, true)
+    }
+
+    fn check(&self, operation: Operation, resource: Resource<'_>, is_probe: bool) -> bool {
+        let Some(rules) = &self.authorizer.rules else { return true };
+        if rules.denies_all {
+            return false;
+        }
+        let access = wanted(self.session, operation, resource);
+        let is_allowed = rules.allows(self.access, &access);
+        if !is_probe {
+            let counter = if is_allowed { &rules.allowed } else { &rules.denied };
+            counter.add(1);
+        }
+        let event = DecisionEvent { access, api: self.api, is_allowed, is_probe };
+        rules.audit.decision(self.session, &event, || rules.deciding_rule(self.access, &access));
+        is_allowed
     }
 
     /// Whether the client may do the operation on some topic, which need not exist (S-209).
     pub(crate) fn allows_on_any_topic(&self, operation: Operation) -> bool {
         /// The name that Kafka asks with. An ACL that names it counts, there as here.
         const NO_TOPIC: &str = "hardcode";
+        if self.authorizer.rules.as_ref().is_some_and(|rules| rules.denies_all) {
+            return false;
+        }
         self.probes(operation, Resource::Topic(NO_TOPIC))
             || self.access.allows_any(&wanted(self.session, operation, Resource::Topic(NO_TOPIC)))
     }
@@ -189,9 +234,6 @@ impl<'a> Rights<'a> {
         allowed.fold(0, |bits, operation| bits | 1 << operation.number())
     }
 }
-
-/// The target of log lines about decisions; Kafka's name of the logger.
-const AUDIT: &str = "kafka.authorizer.logger";
 
 #[cfg(test)]
 mod tests {

@@ -1,17 +1,26 @@
 //! The parts of the broker that every API uses.
 
+use crate::audit::AuditLog;
 use crate::authorizer::{Authorizer, Rights};
 use crate::deleted_topics::DeletedTopics;
+use crate::faults::Faults;
 use crate::fetch_session::FetchSessions;
 use crate::host::{Host, HostGone};
+use crate::listeners::ServedListener;
+use crate::loggers::Loggers;
 use crate::net::{RequestBudget, ResponseBudget};
+use crate::quota::{Mutations, Throttling};
 use crate::randomness::NoRandomness;
+use crate::reading::RecordReader;
 use crate::session::{AdvertisedAddress, Listener, Session};
 use crate::shards::Shards;
+use crate::share_session::ShareSessions;
+use crate::telemetry::Telemetry;
 use crate::trace::{Notes, Trace};
 use crate::{Limits, Metrics, Randomness, stored};
 use bytes::Bytes;
 use ottla_core::Refusal;
+use ottla_core::config::Settings;
 use ottla_core::partitions::ReadPlan;
 use ottla_store::LogReader;
 use ottla_types::TopicId;
@@ -26,6 +35,7 @@ pub struct Context {
     pub(crate) shards: Shards,
     pub(crate) reader: LogReader,
     pub(crate) fetch_sessions: FetchSessions,
+    pub(crate) share_sessions: ShareSessions,
     pub(crate) deleted_topics: DeletedTopics,
     /// The memory budget of requests.
     pub(crate) request_budget: Arc<RequestBudget>,
@@ -35,10 +45,22 @@ pub struct Context {
     pub(crate) node_id: i32,
     pub(crate) cluster_id: Text,
     pub(crate) listener: Arc<Listener>,
+    /// All listeners, in the order of `listeners`.
+    pub(crate) listeners: Arc<[ServedListener]>,
+    /// The settings of the start, without the dynamic configuration.
+    pub(crate) given_settings: Arc<Settings>,
+    /// Held while a change of keystores or truststores is checked and applied.
+    pub(crate) store_changes: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) loggers: Arc<Loggers>,
+    /// Logs failed logins.
+    pub(crate) login_audit: Arc<AuditLog>,
     pub(crate) data_folder: String,
     pub(crate) authorizer: Authorizer,
     pub(crate) trace: Trace,
     pub(crate) randomness: Randomness,
+    pub(crate) faults: Faults,
+    /// The error with which a test wants the current request refused.
+    pub(crate) injected_error: Option<ErrorCode>,
     /// The trace notes of the request that is being answered; none if it is not traced.
     pub(crate) notes: Option<Arc<Notes>>,
 }
@@ -56,6 +78,8 @@ pub struct ContextOptions {
     pub trace: Trace,
     /// The source of topic ids, member ids and fetch session ids.
     pub randomness: Randomness,
+    /// The faults that a test injects.
+    pub faults: Faults,
 }
 
 impl ContextOptions {
@@ -67,6 +91,7 @@ impl ContextOptions {
             limits: Limits::default(),
             trace: Trace::default(),
             randomness: Randomness::default(),
+            faults: Faults::default(),
         }
     }
 }
@@ -92,26 +117,35 @@ impl Context {
     pub async fn new(host: Host, reader: LogReader, options: ContextOptions) -> Result<Context, HostGone> {
         let identity = host.read(|shard, _| {
             let cluster_id = shard.cluster_id().unwrap_or_default().to_owned();
-            let settings = shard.catalog().given_settings();
-            (settings.node_id, cluster_id, Authorizer::of(settings))
+            (cluster_id, shard.catalog().given_settings().clone())
         });
-        let (node_id, cluster_id, authorizer) = identity.await?;
-        let ContextOptions { advertised, data_folder, limits, trace, randomness } = options;
+        let (cluster_id, settings) = identity.await?;
+        let ContextOptions { advertised, data_folder, limits, trace, randomness, faults } = options;
+        let listener = Arc::new(Listener::plaintext(advertised));
+        let shards = Shards::one(host);
         Ok(Context {
+            share_sessions: ShareSessions::new(shards.clone(), &settings),
             fetch_sessions: FetchSessions::new(randomness.clone()),
             request_budget: RequestBudget::of(&limits, Some(reader.clone())),
             response_budget: ResponseBudget::new(limits.max_response_bytes),
             deleted_topics: DeletedTopics::default(),
-            shards: Shards::one(host),
+            shards,
             reader,
             limits,
-            node_id,
+            node_id: settings.node_id,
             cluster_id: cluster_id.into(),
-            listener: Arc::new(Listener::plaintext(advertised)),
+            listeners: Arc::new([ServedListener { listener: Arc::clone(&listener), tls: None }]),
+            listener,
             data_folder,
-            authorizer,
+            authorizer: Authorizer::of(&settings),
+            given_settings: Arc::new(settings),
+            store_changes: Arc::default(),
+            loggers: Arc::default(),
+            login_audit: Arc::default(),
             trace,
             randomness,
+            faults,
+            injected_error: None,
             notes: None,
         })
     }
@@ -126,6 +160,11 @@ impl Context {
         Context { shards: self.shards.traced(notes), notes: Some(Arc::clone(notes)), ..self.clone() }
     }
 
+    /// A copy for one request that a test wants refused.
+    pub(crate) fn refusing_with(&self, code: ErrorCode) -> Context {
+        Context { authorizer: Authorizer::denying_all(), injected_error: Some(code), ..self.clone() }
+    }
+
     /// Notes in the trace why the request, or a part of it, was refused. Does nothing if the request is not traced.
     pub(crate) fn refused(&self, subject: impl Display, code: ErrorCode, refusal: &dyn Refusal) {
         if let Some(notes) = &self.notes {
@@ -133,9 +172,50 @@ impl Context {
         }
     }
 
+    /// Reads records within the memory budget of responses.
+    pub(crate) fn record_reader(&self) -> RecordReader<'_> {
+        RecordReader { host: self.shards.partitions(), log: &self.reader, budget: &self.response_budget }
+    }
+
     /// What the client of a session may do.
     pub(crate) fn rights<'a>(&'a self, session: &'a Session) -> Rights<'a> {
         Rights::new(&self.authorizer, self.shards.settings().access(), session)
+    }
+
+    /// The partitions that the client of a session may create and delete.
+    pub(crate) fn mutations<'a>(&'a self, session: &'a Session, is_strict: bool) -> Mutations<'a> {
+        self.shards.settings().quotas().mutations(session.client(), is_strict)
+    }
+
+    /// The listeners, in the order of `listeners`.
+    pub fn listeners(&self) -> &[ServedListener] {
+        &self.listeners
+    }
+
+    /// Whether the broker has an authorizer, or a listener with TLS or SASL.
+    pub fn is_secured(&self) -> bool {
+        let mut protocols = self.listeners.iter().map(ServedListener::protocol);
+        self.authorizer.is_on() || protocols.any(|protocol| protocol.has_tls() || protocol.has_sasl())
+    }
+
+    /// The log levels that clients can read and change.
+    pub fn loggers(&self) -> &Loggers {
+        &self.loggers
+    }
+
+    /// The metrics that clients push.
+    pub fn telemetry(&self) -> &Telemetry {
+        self.shards.settings().telemetry()
+    }
+
+    /// The numbers of operations that the authorizer has allowed and denied.
+    pub fn authorizations(&self) -> (u64, u64) {
+        self.authorizer.counts()
+    }
+
+    /// The throttling by each kind of quota, with the key of the quota.
+    pub fn throttling(&self) -> impl Iterator<Item = (&'static str, &Throttling)> {
+        self.shards.settings().quotas().throttling()
     }
 
     /// The metrics since the start.

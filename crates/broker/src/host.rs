@@ -6,9 +6,11 @@
 mod admission;
 mod clock;
 mod driven;
+mod events;
 mod housekeeping;
 mod live_access;
 mod live_settings;
+mod live_tokens;
 mod lock;
 mod machine;
 mod mailbox;
@@ -31,8 +33,9 @@ mod sync {
     pub(super) use std::thread::{Thread, current as current_thread, park_timeout};
 }
 
+pub use clock::SkippedTime;
 pub use driven::{DrivenHost, drive};
-pub use machine::{HostOptions, RunningHost, StartError, start};
+pub use machine::{HostOptions, RunningHost, StartError, start, start_ahead};
 pub use snapshots::Snapshots;
 pub use watch::{Watch, Watchers};
 
@@ -115,6 +118,12 @@ impl Host {
         let (caller, reply) = oneshot::channel();
         self.send(Message::Submit(Box::new(Submitted { command, caller }), self.asked()))?;
         reply.await.map_err(|_| HostGone)
+    }
+
+    /// Submits a command whose reply is not needed. A host that is gone ignores it.
+    pub(crate) fn submit_detached(&self, command: impl Command) {
+        let (caller, _) = oneshot::channel();
+        let _ = self.send(Message::Submit(Box::new(Submitted { command, caller }), None));
     }
 
     /// Submits a Produce to the core. Unlike [`Host::submit`], it waits for room in the tail of the log, and fails with

@@ -5,56 +5,88 @@
 //! The modules in their order; each uses only modules above it:
 //!
 //! ```text
-//!   limits  randomness  metrics  stored
+//!   limits  randomness  metrics  stored  faults  log_limit  loggers
 //!   trace           exchanges recorded for the microscope
+//!   quota           what clients may use, and meters
+//!   telemetry       metrics that clients push
 //!   host            runs the state machine and the log
 //!   shards          which shard serves what
 //!   net             connections; knows no API
 //!   security_protocol   how clients of a listener connect
 //!   tls             keys and certificates of a listener
+//!   oauth           tokens of OAUTHBEARER and the keys that sign them
 //!   login           who the client of a connection is
+//!   share_session   the partitions and epochs of share consumers
 //!   session         what a connection knows of its client
+//!   audit           the log of decisions, logins and changes
 //!   authorizer      who may do what
 //!   reading         plans and reads records for Fetch
 //!   fetch_session   KIP-227
 //!   context         what every API uses
+//!   direct          topics and records for the program that embeds the broker
+//!   background      writes dead letters and `__consumer_offsets`
 //!   api             the dispatch table, one file for each API
 //!   server          composes all of it
 //! ```
 #![forbid(unsafe_code)]
 
 mod api;
+mod audit;
 mod authorizer;
+mod background;
 mod context;
 mod deleted_topics;
+mod direct;
+mod faults;
 mod fetch_session;
 pub mod host;
 mod limits;
 mod listeners;
+mod log_limit;
+mod loggers;
 mod login;
 mod metrics;
 mod net;
+#[cfg(feature = "tls")]
+mod oauth;
+#[cfg(feature = "tls")]
+mod password_encoder;
+mod quota;
 mod randomness;
 mod reading;
 mod security_protocol;
 mod server;
 mod session;
 mod shards;
+mod share_session;
 mod stored;
+mod telemetry;
+#[cfg(feature = "tls")]
 mod tls;
 mod trace;
+mod whole_match;
+#[cfg(not(feature = "tls"))]
+mod without_tls;
 
-pub use api::served_versions;
+#[cfg(not(feature = "tls"))]
+use without_tls::{oauth, password_encoder, tls};
+
+pub use api::{LocalRequestError, answer_locally, served_versions};
 pub use context::{Context, ContextOptions, Memory};
+pub use direct::{DirectError, Record};
+pub use faults::{Fault, FaultAction, Faults};
 pub use limits::Limits;
 pub use listeners::{ListenerConfig, ListenerError, ServedListener};
-pub use metrics::{ApiMetrics, Counter, Level, Metrics, TopicMetrics};
+pub use loggers::{AUDIT_TARGET, LogLevels, Loggers};
+pub use metrics::{ApiMetrics, Counter, Level, ListenerMetrics, Metrics, TopicMetrics};
 pub use ottla_store::HistogramView;
+pub use quota::Throttling;
 pub use randomness::Randomness;
 pub use security_protocol::SecurityProtocol;
 pub use server::{Server, StreamServer};
 pub use session::AdvertisedAddress;
 pub use shards::Shards;
+pub use telemetry::{ClientIdentity, ClientReport, SeriesKey, Telemetry};
 pub use tls::TlsError;
 pub use trace::{
     Ending, Exchange, FRAME_CAP, Stages, TRACE_BYTES, TRACE_RING, Trace, TraceFilter, TraceUsage,

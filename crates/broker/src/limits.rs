@@ -14,8 +14,6 @@ pub struct Limits {
     /// `ottla.queued.max.response.bytes`: responses that their clients have not read yet, of all connections together,
     /// in bytes. Default 24 MiB.
     pub max_response_bytes: u64,
-    /// `max.connections`: open connections; a further one is closed at once. Default 10000.
-    pub max_connections: usize,
     /// `connections.max.idle.ms`: how long a connection may send nothing while no request is pending. Default 10
     /// minutes.
     pub max_idle: Duration,
@@ -36,7 +34,6 @@ impl Default for Limits {
             max_request_bytes: 64 << 20,
             max_queued_bytes: 88 << 20,
             max_response_bytes: 24 << 20,
-            max_connections: 10_000,
             max_idle: Duration::from_secs(600),
             read_stall: Duration::from_secs(30),
             write_stall: Duration::from_secs(600),
@@ -60,7 +57,6 @@ impl Limits {
             max_queued_bytes: size("queued.max.request.bytes", default.max_queued_bytes),
             max_response_bytes: number("ottla.queued.max.response.bytes")
                 .unwrap_or(default.max_response_bytes),
-            max_connections: size("max.connections", default.max_connections),
             max_idle,
             write_stall: max_idle,
             ..default

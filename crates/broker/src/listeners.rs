@@ -1,13 +1,14 @@
 //! The listeners that the broker's configuration describes (S-10 to S-14): names, protocols, addresses, and how their
 //! clients authenticate.
 
+use crate::authorizer::Authorizer;
 use crate::login::{LoginOptions, SaslMechanism};
-use crate::randomness::Randomness;
+use crate::metrics::ListenerMetrics;
+use crate::oauth::TokenJudge;
 use crate::security_protocol::SecurityProtocol;
 use crate::session::{AdvertisedAddress, Listener};
 use crate::tls::{Tls, TlsError};
 use ottla_auth::jaas::{JaasConfig, JaasError, LoginModule};
-use ottla_auth::mapping_rules::{MappingRules, RuleError};
 use ottla_auth::plain::PlainUsers;
 use ottla_core::config::Settings;
 use ottla_wire::Text;
@@ -53,20 +54,15 @@ pub enum ListenerError {
         /// What is wrong.
         source: JaasError,
     },
-    /// The rules from certificates to principals.
-    #[error("listener {listener}, ssl.principal.mapping.rules: {source}")]
-    MappingRules {
-        /// The listener.
-        listener: String,
-        /// What is wrong.
-        source: RuleError,
-    },
     /// The keys and certificates of a listener.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The system gives no random bytes.
-    #[error("no random bytes for the secrets of SASL")]
-    NoRandomness,
+    /// Every client of a listener off loopback would be a super user (S-16).
+    #[error(
+        "listener {0} accepts anonymous clients from the network, and User:ANONYMOUS is in super.users; remove it \
+         there, or set ottla.allow.anonymous.super.user=true"
+    )]
+    AnonymousSuperUser(String),
 }
 
 /// A listener as it is configured.
@@ -99,6 +95,37 @@ impl ServedListener {
     pub fn advertised(&self) -> &AdvertisedAddress {
         &self.listener.advertised
     }
+
+    /// How clients connect.
+    pub fn protocol(&self) -> SecurityProtocol {
+        self.listener.protocol
+    }
+
+    /// The metrics of its connections and logins.
+    pub fn metrics(&self) -> &ListenerMetrics {
+        &self.listener.metrics
+    }
+
+    /// When the first of its certificates expires, in seconds since the Unix epoch; none without TLS.
+    pub fn certificate_expiry(&self) -> Option<i64> {
+        self.tls.as_ref()?.expiry()
+    }
+
+    /// Loads the keystore and truststore that clients configured before the broker restarted (S-40). `dynamic` is the
+    /// broker's dynamic configuration.
+    ///
+    /// # Errors
+    /// The stores cannot be loaded. The broker must not start: the stores of `given` may trust more clients.
+    pub fn restore_stores(
+        &self,
+        given: &Settings,
+        dynamic: &BTreeMap<String, String>,
+    ) -> Result<(), TlsError> {
+        if let Some(tls) = self.tls.as_ref().filter(|tls| dynamic.keys().any(|key| tls.has_store_key(key))) {
+            tls.install(tls.prepare(given, dynamic)?);
+        }
+        Ok(())
+    }
 }
 
 impl ListenerConfig {
@@ -110,7 +137,7 @@ impl ListenerConfig {
         let text = |key: &str| settings.value(key).unwrap_or_default();
         let protocols = protocols(&text("listener.security.protocol.map"))?;
         let listeners = text("listeners");
-        let given = if listeners.trim().is_empty() {
+        let given = if ottla_core::config::list_items(&listeners).next().is_none() {
             vec![("PLAINTEXT".to_owned(), default_bind.to_owned())]
         } else {
             entries("listeners", &listeners)?
@@ -130,50 +157,73 @@ impl ListenerConfig {
     ///
     /// # Errors
     /// The settings of TLS or SASL are not legal, or a file cannot be read.
-    pub fn serve(
-        &self,
-        settings: &Settings,
-        advertised: AdvertisedAddress,
-        randomness: &Randomness,
-    ) -> Result<ServedListener, ListenerError> {
-        let login = if self.protocol.has_sasl() {
-            Some(Arc::new(self.login_options(settings, randomness)?))
-        } else {
-            None
+    pub fn serve(&self, settings: &Settings, bound: SocketAddr) -> Result<ServedListener, ListenerError> {
+        let is_loopback = bound.ip().to_canonical().is_loopback();
+        let login =
+            self.protocol.has_sasl().then(|| self.login_options(settings, is_loopback)).transpose()?;
+        let tls =
+            self.protocol.has_tls().then(|| Tls::load(settings, &self.name, self.protocol)).transpose()?;
+        if !is_loopback {
+            self.check_exposure(settings, login.as_ref())?;
+        }
+        let listener = Listener {
+            name: Text::from(self.name.as_str()),
+            protocol: self.protocol,
+            advertised: self.advertised(bound),
+            login: login.map(Arc::new),
+            metrics: Arc::default(),
         };
-        let tls = if self.protocol.has_tls() {
-            Some(Arc::new(Tls::load(settings, &self.name, self.protocol)?))
-        } else {
-            None
+        Ok(ServedListener { listener: Arc::new(listener), tls: tls.map(Arc::new) })
+    }
+
+    /// Checks a listener that other machines can reach (S-16, S-123).
+    fn check_exposure(&self, settings: &Settings, login: Option<&LoginOptions>) -> Result<(), ListenerError> {
+        let listener = &self.name;
+        let is = |key: &str, expected: &str| {
+            settings
+                .value_for(listener, None, key)
+                .is_some_and(|value| value.trim().eq_ignore_ascii_case(expected))
         };
-        let rules = settings.value_for(&self.name, None, "ssl.principal.mapping.rules");
-        let rules = MappingRules::parse(&rules.unwrap_or_default());
-        let mapping_rules =
-            rules.map_err(|source| ListenerError::MappingRules { listener: self.name.clone(), source })?;
-        let name = Text::from(self.name.as_str());
-        let listener =
-            Listener { name, protocol: self.protocol, advertised, login, mapping_rules: Some(mapping_rules) };
-        Ok(ServedListener { listener: Arc::new(listener), tls })
+        let authenticates = login.is_some() || (self.protocol.has_tls() && is("ssl.client.auth", "required"));
+        if !authenticates
+            && Authorizer::of(settings).anonymous_is_super_user()
+            && !is("ottla.allow.anonymous.super.user", "true")
+        {
+            return Err(ListenerError::AnonymousSuperUser(listener.clone()));
+        }
+        let sends_secret = |mechanism: &SaslMechanism| !matches!(mechanism, SaslMechanism::Scram(_));
+        match login {
+            _ if self.protocol.has_tls() => {}
+            None => tracing::warn!(listener, "this listener neither encrypts nor authenticates its clients"),
+            Some(login) if login.mechanisms.keys().any(sends_secret) => {
+                tracing::warn!(listener, "passwords or tokens cross the network in clear text; use SASL_SSL");
+            }
+            Some(_) => {}
+        }
+        Ok(())
     }
 
     /// The address that clients connect to: the configured one, else the address that is listened on. For a wildcard
     /// address it is `localhost`, since no other name is known.
-    pub fn advertised(&self, bound: SocketAddr) -> AdvertisedAddress {
+    fn advertised(&self, bound: SocketAddr) -> AdvertisedAddress {
         if let Some(given) = &self.advertised {
             return given.clone().bound_to(bound);
         }
         let host = match bound.ip() {
-            ip if ip.is_unspecified() => "localhost".to_owned(),
+            ip if ip.is_unspecified() => {
+                tracing::warn!(
+                    listener = self.name,
+                    "clients receive the address localhost, so those of other machines and containers cannot connect; \
+                     set --advertise or advertised.listeners"
+                );
+                "localhost".to_owned()
+            }
             ip => ip.to_string(),
         };
         AdvertisedAddress { host, port: bound.port() }
     }
 
-    fn login_options(
-        &self,
-        settings: &Settings,
-        randomness: &Randomness,
-    ) -> Result<LoginOptions, ListenerError> {
+    fn login_options(&self, settings: &Settings, is_loopback: bool) -> Result<LoginOptions, ListenerError> {
         let value = |key: &str| settings.value_for(&self.name, None, key).unwrap_or_default();
         let refused = |why: String| ListenerError::Mechanisms { listener: self.name.clone(), why };
         let mut mechanisms = BTreeMap::new();
@@ -193,15 +243,28 @@ impl ListenerConfig {
             return Err(refused(why.to_owned()));
         }
         let number = |key: &str| value(key).trim().parse::<u64>().unwrap_or(0);
-        let mut scram_secret = [0; 32];
-        randomness.fill(&mut scram_secret).map_err(|_| ListenerError::NoRandomness)?;
         Ok(LoginOptions {
             plain_users: self.plain_users(settings, &mechanisms)?,
+            tokens: self.token_judge(settings, &mechanisms, is_loopback)?,
             mechanisms,
             max_receive: usize::try_from(number("sasl.server.max.receive.size")).unwrap_or(usize::MAX),
             failure_delay: Duration::from_millis(number("connection.failed.authentication.delay.ms")),
-            scram_secret,
+            closes_revoked: value("ottla.sasl.close.revoked").trim().eq_ignore_ascii_case("true"),
         })
+    }
+
+    fn token_judge(
+        &self,
+        settings: &Settings,
+        mechanisms: &BTreeMap<SaslMechanism, Option<Duration>>,
+        is_loopback: bool,
+    ) -> Result<Option<Arc<TokenJudge>>, ListenerError> {
+        if !mechanisms.contains_key(&SaslMechanism::OauthBearer) {
+            return Ok(None);
+        }
+        let judge = TokenJudge::of(settings, &self.name, is_loopback);
+        let judge = judge.map_err(|why| ListenerError::Mechanisms { listener: self.name.clone(), why })?;
+        Ok(Some(Arc::new(judge)))
     }
 
     fn plain_users(

@@ -6,15 +6,15 @@
 //!                              └──wrong token──▶ Failed: the connection closes
 //! ```
 
+mod mechanisms;
+
+pub(crate) use mechanisms::{LoginFailure, LoginOptions, SaslMechanism, TokenContext};
+
 use crate::host::LiveAccess;
 use crate::net::FrameBounds;
-use ottla_auth::plain::PlainUsers;
-use ottla_auth::scram::{
-    ClientFirst, Credential, Decoy, MIN_ITERATIONS, Mechanism as Scram, ScramError, ServerExchange,
-};
-use ottla_types::record::ScramMechanism;
+use mechanisms::{Exchange, LoginSuccess, Progress, StoredCredential};
+use ottla_auth::oauthbearer;
 use ottla_wire::{ApiKey, Text};
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -22,43 +22,6 @@ use tokio::time::Instant;
 
 /// A client may begin to authenticate again this long after it began the last time (S-117).
 const REAUTHENTICATION_PAUSE: Duration = Duration::from_secs(1);
-
-/// A SASL mechanism that is served.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum SaslMechanism {
-    Plain,
-    Scram(Scram),
-}
-
-impl SaslMechanism {
-    /// All mechanisms.
-    pub(crate) const ALL: [SaslMechanism; 3] =
-        [SaslMechanism::Plain, SaslMechanism::Scram(Scram::Sha256), SaslMechanism::Scram(Scram::Sha512)];
-
-    /// The name in SASL.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            SaslMechanism::Plain => "PLAIN",
-            SaslMechanism::Scram(scram) => scram.name(),
-        }
-    }
-}
-
-/// How clients of one listener authenticate.
-#[derive(Clone, Debug)]
-pub(crate) struct LoginOptions {
-    /// The mechanisms, each with the time after which a client has to authenticate again, if it has to
-    /// (`connections.max.reauth.ms`).
-    pub(crate) mechanisms: BTreeMap<SaslMechanism, Option<Duration>>,
-    /// The users of PLAIN.
-    pub(crate) plain_users: PlainUsers,
-    /// `sasl.server.max.receive.size`, in bytes.
-    pub(crate) max_receive: usize,
-    /// `connection.failed.authentication.delay.ms`.
-    pub(crate) failure_delay: Duration,
-    /// Makes salts for users that do not exist (S-134). Random bytes.
-    pub(crate) scram_secret: [u8; 32],
-}
 
 /// The login of one connection.
 #[derive(Debug)]
@@ -73,6 +36,10 @@ struct State {
     phase: Phase,
     /// `User:name`, once the client has authenticated.
     principal: Option<Text>,
+    /// The mechanism with which the client has authenticated.
+    mechanism: Option<SaslMechanism>,
+    /// The credential of the login, if it is one in the log.
+    credential: Option<StoredCredential>,
     /// When the client began to authenticate the last time.
     began: Option<Instant>,
     /// When the client has to have authenticated again.
@@ -82,7 +49,7 @@ struct State {
 #[derive(Debug)]
 enum Phase {
     Fresh,
-    Tokens { mechanism: SaslMechanism, is_raw: bool, exchange: Option<Box<ServerExchange>> },
+    Tokens { mechanism: SaslMechanism, is_raw: bool, exchange: Option<Exchange> },
     Open,
     Failed,
 }
@@ -94,7 +61,7 @@ pub(crate) enum Inadmissible {
     NotAuthenticated,
     /// The client is in the middle of its authentication (S-105).
     Authenticating,
-    /// The lifetime of the login is over (S-116).
+    /// The lifetime of the login is over (S-116), or its credential was revoked (S-135).
     Expired,
 }
 
@@ -104,7 +71,7 @@ impl fmt::Display for Inadmissible {
             Inadmissible::NotAuthenticated => "the client has to authenticate with SASL first",
             Inadmissible::Authenticating => "the client has to finish its authentication first",
             Inadmissible::Expired => {
-                "the lifetime of the login is over, the client has to authenticate again"
+                "the login has expired or was revoked, the client has to authenticate again"
             }
         })
     }
@@ -137,7 +104,14 @@ pub(crate) enum TokenOutcome {
 impl Login {
     /// The login of a new connection.
     pub(crate) fn new(options: Arc<LoginOptions>, bounds: Arc<FrameBounds>) -> Login {
-        let state = State { phase: Phase::Fresh, principal: None, began: None, expires: None };
+        let state = State {
+            phase: Phase::Fresh,
+            principal: None,
+            mechanism: None,
+            credential: None,
+            began: None,
+            expires: None,
+        };
         Login { options, bounds, state: Mutex::new(state) }
     }
 
@@ -146,13 +120,18 @@ impl Login {
         self.lock().principal.clone()
     }
 
+    /// Whether the client has authenticated with a delegation token (S-111).
+    pub(crate) fn is_by_token(&self) -> bool {
+        matches!(self.lock().credential, Some(StoredCredential::DelegationToken(_)))
+    }
+
     /// Whether the next frame is a token without a request header (S-104).
     pub(crate) fn expects_raw_token(&self) -> bool {
         matches!(self.lock().phase, Phase::Tokens { is_raw: true, .. })
     }
 
     /// Whether a request of this API may be served now.
-    pub(crate) fn admit(&self, key: ApiKey, now: Instant) -> Result<(), Inadmissible> {
+    pub(crate) fn admit(&self, key: ApiKey, access: &LiveAccess, now: Instant) -> Result<(), Inadmissible> {
         let state = self.lock();
         match &state.phase {
             Phase::Fresh if [ApiKey::API_VERSIONS, ApiKey::SASL_HANDSHAKE].contains(&key) => Ok(()),
@@ -160,7 +139,9 @@ impl Login {
             Phase::Tokens { .. } if key == ApiKey::SASL_AUTHENTICATE => Ok(()),
             Phase::Tokens { .. } => Err(Inadmissible::Authenticating),
             Phase::Open => {
-                let expired = state.expires.is_some_and(|expires| now >= expires);
+                let checked = state.credential.as_ref().filter(|_| self.options.closes_revoked);
+                let expired = state.expires.is_some_and(|expires| now >= expires)
+                    || checked.is_some_and(|credential| credential.is_revoked(access));
                 if expired && key != ApiKey::SASL_HANDSHAKE { Err(Inadmissible::Expired) } else { Ok(()) }
             }
         }
@@ -175,7 +156,13 @@ impl Login {
             Phase::Open if state.expires.is_some() && pause_over => {}
             Phase::Open | Phase::Tokens { .. } | Phase::Failed => return Handshake::Illegal,
         }
-        let enabled = self.options.mechanisms.keys();
+        // S-118: a connection keeps its mechanism.
+        let previous = state.mechanism;
+        let enabled = self
+            .options
+            .mechanisms
+            .keys()
+            .filter(|enabled| previous.is_none_or(|previous| previous == **enabled));
         let Some(mechanism) = enabled.clone().find(|enabled| enabled.name() == mechanism) else {
             state.phase = Phase::Failed;
             return Handshake::Unsupported(enabled.map(|enabled| enabled.name()).collect());
@@ -188,78 +175,59 @@ impl Login {
         Handshake::Begun
     }
 
-    /// Judges a token of the client. `nonce` has 128 random bits as text.
-    pub(crate) fn token(&self, access: &LiveAccess, token: &[u8], nonce: &str, now: Instant) -> TokenOutcome {
+    /// Checks a token of the client. Calls `on_failure` once for a login that fails.
+    pub(crate) fn token(
+        &self,
+        token: &[u8],
+        context: &TokenContext<'_>,
+        now: Instant,
+        on_failure: impl FnOnce(SaslMechanism, &LoginFailure),
+    ) -> TokenOutcome {
         let mut state = self.lock();
         let phase = std::mem::replace(&mut state.phase, Phase::Failed);
         let Phase::Tokens { mechanism, is_raw, exchange } = phase else {
             state.phase = phase;
             return TokenOutcome::Illegal;
         };
-        let judged = match (mechanism, exchange) {
-            (SaslMechanism::Plain, _) => self.plain(token),
-            (SaslMechanism::Scram(scram), None) => self.scram_first(access, scram, token, nonce),
-            (SaslMechanism::Scram(_), Some(exchange)) => scram_final(*exchange, token),
-        };
-        match judged {
-            Ok(TokenVerdict::Challenge(exchange, challenge)) => {
-                state.phase = Phase::Tokens { mechanism, is_raw, exchange: Some(exchange) };
-                TokenOutcome::Challenge(challenge)
+        let has_failed = matches!(exchange, Some(Exchange::RefusedBearer));
+        let progress = mechanisms::step(&self.options, mechanism, exchange, token, context);
+        let (exchange, challenge) = match progress.and_then(|progress| state.check_same_principal(progress)) {
+            Ok(Progress::Challenge(exchange, challenge)) => (exchange, challenge),
+            Ok(Progress::RefusedBearer(failure)) => {
+                on_failure(mechanism, &failure);
+                (Exchange::RefusedBearer, oauthbearer::refusal().into())
             }
-            Ok(TokenVerdict::Authenticated(user, last)) => self.open(&mut state, mechanism, &user, last, now),
-            Err(why) => {
+            Ok(Progress::Success(success)) => return self.open(&mut state, mechanism, success, now),
+            Err(failure) => {
+                if !has_failed {
+                    on_failure(mechanism, &failure);
+                }
                 let again = state.principal.is_some();
-                let why = why.unwrap_or_else(|| generic_failure(mechanism, again));
-                TokenOutcome::Failed(why, self.options.failure_delay)
+                let why = if failure.is_public { failure.reason } else { generic_failure(mechanism, again) };
+                return TokenOutcome::Failed(why, self.options.failure_delay);
             }
-        }
+        };
+        state.phase = Phase::Tokens { mechanism, is_raw, exchange: Some(exchange) };
+        TokenOutcome::Challenge(challenge)
     }
 
-    /// The client has authenticated as this user.
     fn open(
         &self,
         state: &mut State,
         mechanism: SaslMechanism,
-        user: &str,
-        last: Vec<u8>,
+        success: LoginSuccess,
         now: Instant,
     ) -> TokenOutcome {
-        let principal = format!("User:{user}");
-        if let Some(before) = &state.principal
-            && **before != *principal
-        {
-            let why = format!("Cannot change principals during re-authentication from {before}: {principal}");
-            return TokenOutcome::Failed(why, self.options.failure_delay);
-        }
-        let lifetime = self.options.mechanisms.get(&mechanism).copied().flatten();
-        state.principal = Some(Text::from(principal));
-        state.expires = lifetime.map(|lifetime| now + lifetime);
+        // S-115: a login lasts no longer than its credential.
+        let most = self.options.mechanisms.get(&mechanism).copied().flatten();
+        let lifetime = most.into_iter().chain(success.lifetime).min();
+        state.principal = Some(Text::from(success.principal));
+        state.mechanism = Some(mechanism);
+        state.credential = success.credential;
+        state.expires = lifetime.and_then(|lifetime| now.checked_add(lifetime));
         state.phase = Phase::Open;
         self.bounds.open();
-        TokenOutcome::Done(last, lifetime)
-    }
-
-    fn plain(&self, token: &[u8]) -> Result<TokenVerdict, Option<String>> {
-        let judged = self.options.plain_users.authenticate(token);
-        judged
-            .map(|user| TokenVerdict::Authenticated(user, Vec::new()))
-            .map_err(|error| Some(error.to_string()))
-    }
-
-    fn scram_first(
-        &self,
-        access: &LiveAccess,
-        scram: Scram,
-        token: &[u8],
-        nonce: &str,
-    ) -> Result<TokenVerdict, Option<String>> {
-        let first = ClientFirst::parse(token).map_err(|error| scram_text(&error))?;
-        let credential = if first.is_token { None } else { credential(access, scram, &first.user) };
-        let usual = access.usual_iterations(record_mechanism(scram));
-        let iterations = usual.and_then(|count| u32::try_from(count).ok()).unwrap_or(MIN_ITERATIONS);
-        let decoy = Decoy { secret: &self.options.scram_secret, iterations };
-        let (exchange, challenge) = ServerExchange::begin(first, scram, credential, nonce, decoy);
-        Ok(TokenVerdict::Challenge(Box::new(exchange), challenge))
+        TokenOutcome::Done(success.last_token, lifetime)
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -267,45 +235,17 @@ impl Login {
     }
 }
 
-/// A token that is legal.
-enum TokenVerdict {
-    Challenge(Box<ServerExchange>, Vec<u8>),
-    /// The user's name, and the last token.
-    Authenticated(String, Vec<u8>),
-}
-
-fn scram_final(exchange: ServerExchange, token: &[u8]) -> Result<TokenVerdict, Option<String>> {
-    let user = exchange.first().user.clone();
-    let last = exchange.finish(token).map_err(|error| scram_text(&error))?;
-    Ok(TokenVerdict::Authenticated(user, last))
-}
-
-fn record_mechanism(scram: Scram) -> ScramMechanism {
-    match scram {
-        Scram::Sha256 => ScramMechanism::Sha256,
-        Scram::Sha512 => ScramMechanism::Sha512,
-    }
-}
-
-fn credential(access: &LiveAccess, scram: Scram, user: &str) -> Option<Credential> {
-    let known = access.scram_credential(user, record_mechanism(scram))?;
-    Some(Credential {
-        salt: known.salt.to_vec(),
-        iterations: u32::try_from(known.iterations).unwrap_or(0),
-        stored_key: known.stored_key.to_vec(),
-        server_key: known.server_key.to_vec(),
-    })
-}
-
-/// The text for a client; none for the generic one, which tells nothing of the user (S-109).
-fn scram_text(error: &ScramError) -> Option<String> {
-    match error {
-        ScramError::OtherUser => Some(error.to_string()),
-        ScramError::Malformed(_)
-        | ScramError::ChannelBinding
-        | ScramError::MandatoryExtension
-        | ScramError::InvalidCredentials
-        | ScramError::InvalidServer => None,
+impl State {
+    /// S-118.
+    fn check_same_principal(&self, progress: Progress) -> Result<Progress, LoginFailure> {
+        match (&self.principal, &progress) {
+            (Some(before), Progress::Success(LoginSuccess { principal, .. })) if **before != **principal => {
+                let why =
+                    format!("Cannot change principals during re-authentication from {before}: {principal}");
+                Err(LoginFailure::public(principal, why))
+            }
+            _ => Ok(progress),
+        }
     }
 }
 

@@ -5,10 +5,30 @@ use ottla_store::{DURATIONS, Histogram, HistogramView};
 use ottla_types::TopicId;
 use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord, TransactionRecord};
 use ottla_wire::{ApiKey, ErrorCode};
+use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+tokio::task_local! {
+    /// How long the request that is being answered has been in [`count_as_wait`].
+    static WAIT: Cell<Duration>;
+}
+
+/// Answers a request with a timer for [`count_as_wait`].
+pub(crate) fn with_wait_timer<F: Future>(answer: F) -> impl Future<Output = F::Output> {
+    WAIT.scope(Cell::default(), answer)
+}
+
+/// Waits for other clients: for their records, or for the members of a group. The time does not count as work.
+pub(crate) async fn count_as_wait<F: Future>(wait: F) -> F::Output {
+    let begun = Instant::now();
+    let output = wait.await;
+    // Background tasks have no timer.
+    let _ = WAIT.try_with(|total| total.set(total.get() + begun.elapsed()));
+    output
+}
 
 /// A number that only increases.
 #[derive(Debug, Default)]
@@ -81,6 +101,9 @@ pub struct Metrics {
 #[derive(Debug)]
 pub struct ApiMetrics {
     latency: Histogram,
+    work: Histogram,
+    /// Nanoseconds that requests waited for records or for the members of a group.
+    pub wait_nanos: Counter,
     /// Bytes of requests, length prefixes included.
     pub bytes_in: Counter,
     /// Bytes of responses, length prefixes included.
@@ -88,6 +111,27 @@ pub struct ApiMetrics {
     /// Requests whose connection was closed instead of a response.
     pub broken: Counter,
     errors: Mutex<BTreeMap<i16, u64>>,
+}
+
+/// Metrics of one listener (S-402).
+#[derive(Debug, Default)]
+pub struct ListenerMetrics {
+    /// Connections that were accepted.
+    pub accepted: Counter,
+    /// Connections that ended.
+    pub closed: Counter,
+    /// TLS handshakes that failed or took too long.
+    pub failed_handshakes: Counter,
+    /// First SASL logins of connections that succeeded.
+    pub successful_authentications: Counter,
+    /// First SASL logins of connections that failed.
+    pub failed_authentications: Counter,
+    /// Later SASL logins (KIP-368) that succeeded.
+    pub successful_reauthentications: Counter,
+    /// Later SASL logins that failed.
+    pub failed_reauthentications: Counter,
+    /// Connections that were closed because their login had expired or its credential was revoked.
+    pub expired_connections: Counter,
 }
 
 /// Metrics of one topic.
@@ -176,6 +220,7 @@ impl Metrics {
             LogRecord::Partitions(_) | LogRecord::Transactions(_) | LogRecord::Catalog(_) => {}
             LogRecord::Groups(_) | LogRecord::Offsets(_) | LogRecord::SnapshotReached(_) => {}
             LogRecord::Acls(_) | LogRecord::Users(_) | LogRecord::Quotas(_) => {}
+            LogRecord::DelegationTokens(_) => {}
         }
     }
 
@@ -199,6 +244,8 @@ impl ApiMetrics {
     fn new() -> ApiMetrics {
         ApiMetrics {
             latency: Histogram::new(DURATIONS),
+            work: Histogram::new(DURATIONS),
+            wait_nanos: Counter::default(),
             bytes_in: Counter::default(),
             bytes_out: Counter::default(),
             broken: Counter::default(),
@@ -212,13 +259,22 @@ impl ApiMetrics {
         self.latency.view()
     }
 
+    /// [`ApiMetrics::latency`] without [`ApiMetrics::wait_nanos`]. It includes the time of the disk.
+    pub fn work(&self) -> HistogramView {
+        self.work.view()
+    }
+
     /// The number of responses by error code, without NONE.
     pub fn errors(&self) -> Vec<(ErrorCode, u64)> {
         self.lock().iter().map(|(code, count)| (ErrorCode(*code), *count)).collect()
     }
 
     pub(crate) fn record_latency(&self, time: Duration) {
-        self.latency.record(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
+        let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+        let wait = WAIT.try_with(Cell::get).unwrap_or_default();
+        self.latency.record(nanos(time));
+        self.work.record(nanos(time.saturating_sub(wait)));
+        self.wait_nanos.add(nanos(wait));
     }
 
     pub(crate) fn error(&self, code: ErrorCode) {

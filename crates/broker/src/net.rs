@@ -3,9 +3,12 @@
 
 mod connection;
 mod frame_bounds;
+#[cfg(feature = "tls")]
 mod handshake;
 mod listener;
 mod protocol_errors;
+#[cfg(feature = "tls")]
+mod read_ahead;
 mod request_budget;
 mod request_reader;
 mod response_budget;
@@ -15,15 +18,19 @@ mod tests;
 
 pub(crate) use connection::{Connection, ConnectionInfo};
 pub(crate) use frame_bounds::FrameBounds;
-pub(crate) use handshake::{HandshakeThread, TlsHandshakes};
+pub(crate) use handshake::HandshakeThread;
 pub(crate) use listener::{ListenerTask, SharedByListeners};
 pub(crate) use request_budget::RequestBudget;
 pub(crate) use request_reader::RequestReader;
 pub(crate) use response_budget::{ResponseBudget, ResponseCharge};
 pub(crate) use response_writer::ResponseWriter;
 
+use crate::quota::{Admission, OpenCounts};
 use crate::trace::{Arrival, Recording};
+#[cfg(not(feature = "tls"))]
+use crate::without_tls::handshake;
 use bytes::Bytes;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,8 +70,11 @@ pub(crate) enum ConnectionEvent {
     Accepted,
     /// An accepted connection ended.
     Closed,
-    /// A connection was closed at once, because `max.connections` were open.
+    /// A connection was closed because of the limits of connections.
     Rejected,
+    /// The TLS handshake of an accepted connection failed.
+    #[cfg(feature = "tls")]
+    HandshakeFailed,
 }
 
 /// Answers the requests of connections.
@@ -75,14 +85,6 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
     /// Makes the session of a new connection. `bounds` are the sizes of frames that the connection may receive, which
     /// the session may change.
     fn open(&self, info: &ConnectionInfo, bounds: &Arc<FrameBounds>) -> Self::Session;
-
-    /// The name of a client by the certificate that it presented, in DER; none if it presented none.
-    ///
-    /// # Errors
-    /// The client gets no name by the certificate. The text gives the reason and goes to the log.
-    fn identify(&self, _certificate: Option<&[u8]>) -> Result<Option<String>, String> {
-        Ok(None)
-    }
 
     /// The sizes of frames that a new connection may receive.
     fn frame_bounds(&self) -> FrameBounds {
@@ -112,9 +114,17 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
         None
     }
 
-    /// How many connections may be open, if that was changed while the broker runs.
-    fn max_connections(&self) -> Option<usize> {
-        None
+    /// Judges a connection that was accepted.
+    fn admit(&self, address: IpAddr, open: OpenCounts) -> Admission;
+
+    /// How long the listener accepts no connection after the one it has just accepted.
+    fn accept_pause(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    /// A number that grows when connections that are muted may go on.
+    fn unmutes(&self) -> u64 {
+        0
     }
 
     /// Counts a connection that was opened, closed or rejected.

@@ -1,4 +1,4 @@
-//! Reads records from several partitions for one response: for Fetch, and for any later API that returns records.
+//! Reads records from several partitions for one response: for Fetch and ShareFetch.
 //!
 //! ```text
 //!                 a partition advances, or the deadline passes
@@ -23,12 +23,14 @@ mod plan;
 pub(crate) use plan::{PartitionRead, ReadBounds, ReadError, TopicKey};
 
 use crate::host::{Host, HostGone, Watch};
+use crate::metrics::count_as_wait;
 use crate::net::{ResponseBudget, ResponseCharge};
 use crate::stored::{self, StoredBatches};
 use bytes::Bytes;
 use ottla_core::partitions::{Isolation, ReadPlan};
 use ottla_store::LogReader;
 use ottla_types::{Offset, TopicPartition};
+use ottla_wire::batch::{self, Batch};
 use plan::{PartitionBounds, PartitionPlan, Plans};
 use std::io;
 use std::sync::Arc;
@@ -61,6 +63,28 @@ pub(crate) struct PartitionRecords {
     pub(crate) bytes: u64,
     /// Offsets that the batches span.
     pub(crate) offsets: u64,
+    /// Nothing was read, because the response budget had no room.
+    pub(crate) is_postponed: bool,
+}
+
+impl PartitionRecords {
+    /// Whether a batch belongs to an aborted transaction. Only a read of committed records knows any.
+    pub(crate) fn is_aborted(&self, batch: &Batch) -> bool {
+        let header = batch.header();
+        header.is_transactional()
+            && self.plan.aborted.iter().any(|aborted| {
+                aborted.producer_id.0 == header.producer_id
+                    && (aborted.first_offset..aborted.marker_offset).contains(&Offset(header.base_offset))
+            })
+    }
+
+    /// The batches, one by one.
+    ///
+    /// # Errors
+    /// A stored header is damaged.
+    pub(crate) fn batches(&self) -> Result<Vec<Batch>, ReadError> {
+        self.chunks.iter().flat_map(batch::split).collect::<Result<_, _>>().map_err(|_| ReadError::Storage)
+    }
 }
 
 /// The result for one partition.
@@ -140,6 +164,7 @@ impl RecordReader<'_> {
     ) -> Result<(Vec<ReadResult>, ResponseCharge), HostGone> {
         let overhead = reads.len() as u64 * PARTITION_OVERHEAD;
         let charge = timeout(MAX_BUDGET_WAIT, self.budget.charge(plans.most() + overhead)).await;
+        let is_postponed = charge.is_err();
         let mut charge = match charge {
             Ok(charge) => charge,
             Err(_) => {
@@ -152,7 +177,7 @@ impl RecordReader<'_> {
         for (read, plan) in reads.iter().zip(plans.partitions) {
             let result = self.read_partition(read, plan, isolation).await?;
             bytes += result.as_ref().map_or(0, |records| records.bytes);
-            results.push(result);
+            results.push(result.map(|records| PartitionRecords { is_postponed, ..records }));
         }
         charge.shrink(overhead + bytes);
         Ok((results, charge))
@@ -206,14 +231,17 @@ fn records(at: TopicPartition, mut plan: ReadPlan, stored: StoredBatches) -> Par
     // Transactions behind the last batch that was read do not concern this response (T-205).
     plan.trim_aborted(stored.last.unwrap_or(Offset::NONE));
     let StoredBatches { chunks, bytes, offsets, .. } = stored;
-    PartitionRecords { at, plan, chunks, bytes, offsets }
+    PartitionRecords { at, plan, chunks, bytes, offsets, is_postponed: false }
 }
 
 /// Waits until a watched partition advances or the deadline passes.
-async fn wait(watch: &Watch, deadline: Instant) {
-    tokio::select! {
-        biased;
-        () = watch.advanced() => {}
-        () = sleep_until(deadline) => {}
-    }
+pub(crate) async fn wait(watch: &Watch, deadline: Instant) {
+    let records_or_deadline = async {
+        tokio::select! {
+            biased;
+            () = watch.advanced() => {}
+            () = sleep_until(deadline) => {}
+        }
+    };
+    count_as_wait(records_or_deadline).await;
 }

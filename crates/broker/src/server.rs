@@ -5,16 +5,17 @@ mod stream;
 pub use stream::StreamServer;
 
 use crate::api::Dispatch;
+use crate::background;
 use crate::context::Context;
 use crate::listeners::ServedListener;
-use crate::net::{HandshakeThread, ListenerTask, SharedByListeners, TlsHandshakes};
+use crate::net::{HandshakeThread, ListenerTask, SharedByListeners};
 use crate::tls::Tls;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::sleep;
 
 /// How often the files of keys and certificates are looked at (S-42).
@@ -29,6 +30,7 @@ pub struct Server {
     tls: Vec<Arc<Tls>>,
     /// Reads changed certificates; none without TLS.
     reloading: Option<JoinHandle<()>>,
+    background: JoinHandle<()>,
     _handshakes: Option<HandshakeThread>,
 }
 
@@ -48,20 +50,20 @@ impl Server {
     /// # Errors
     /// A listener has no address, or the system refuses the thread of TLS handshakes.
     pub fn bind_all(listeners: Vec<(TcpListener, ServedListener)>, context: Context) -> io::Result<Server> {
-        let context = Arc::new(context);
+        let served = listeners.iter().map(|(_, served)| served.clone()).collect();
+        let context = Arc::new(Context { listeners: served, ..context });
         let tls: Vec<Arc<Tls>> = listeners.iter().filter_map(|(_, served)| served.tls.clone()).collect();
         let handshakes = if tls.is_empty() { None } else { Some(HandshakeThread::start()?) };
-        let thread = handshakes.as_ref().and_then(HandshakeThread::handle);
         let shared = SharedByListeners { open: Arc::default(), budget: Arc::clone(&context.request_budget) };
         let mut tasks = Vec::with_capacity(listeners.len());
         for (socket, served) in listeners {
-            warn_of_open_listener(&served, socket.local_addr()?, &context);
             let dispatch = Arc::new(Dispatch::new(Arc::clone(&context), served.listener));
-            let tls = served.tls.zip(thread.clone()).map(|(tls, thread)| TlsHandshakes { tls, thread });
+            let tls = served.tls.zip(handshakes.as_ref()).map(|(tls, thread)| thread.handshakes(tls));
             tasks.push(ListenerTask::start(socket, dispatch, context.limits.clone(), shared.clone(), tls)?);
         }
         let reloading = (!tls.is_empty()).then(|| tokio::spawn(reload_changed(tls.clone())));
-        Ok(Server { context, listeners: tasks, tls, reloading, _handshakes: handshakes })
+        let background = tokio::spawn(background::run(Arc::clone(&context)));
+        Ok(Server { context, background, listeners: tasks, tls, reloading, _handshakes: handshakes })
     }
 
     /// The address on which the first listener accepts.
@@ -82,12 +84,14 @@ impl Server {
     /// Reads the keys and certificates of all listeners again. A set that cannot be used is logged, and the one before
     /// stays in force.
     pub fn reload_certificates(&self) {
-        self.tls.iter().for_each(|tls| reload(tls, true));
+        self.tls.iter().for_each(|tls| tls.reload(true));
     }
 
     /// Stops accepting and reading, gives responses under way [`crate::Limits::stop_grace`], then closes all
     /// connections.
     pub async fn stop(mut self) {
+        self.background.abort();
+        let _ = (&mut self.background).await;
         // Readers that wait for records are answered now; a host that is gone has none.
         for host in self.context.shards.all() {
             let _ = host.peek(|_, _, watchers| watchers.close()).await;
@@ -102,40 +106,19 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
+        self.background.abort();
         if let Some(reloading) = &self.reloading {
             reloading.abort();
         }
     }
 }
 
-/// Warns if a listener that everybody in the network may reach neither encrypts nor authenticates (S-16).
-fn warn_of_open_listener(served: &ServedListener, address: SocketAddr, context: &Context) {
-    let is_open = !served.listener.protocol.has_tls() && !served.listener.protocol.has_sasl();
-    if !is_open || address.ip().is_loopback() {
-        return;
-    }
-    let listener = served.name();
-    if context.authorizer.is_on() && context.authorizer.anonymous_is_super_user() {
-        tracing::error!(
-            listener, %address,
-            "every client that reaches this listener is a super user: take User:ANONYMOUS out of super.users"
-        );
-    } else {
-        tracing::warn!(listener, %address, "this listener neither encrypts nor authenticates its clients");
-    }
-}
-
-async fn reload_changed(tls: Vec<Arc<Tls>>) {
+async fn reload_changed(listeners: Vec<Arc<Tls>>) {
     loop {
         sleep(RELOAD_INTERVAL).await;
-        tls.iter().for_each(|tls| reload(tls, false));
-    }
-}
-
-fn reload(tls: &Tls, in_any_case: bool) {
-    match tls.reload(in_any_case) {
-        Ok(true) => tracing::info!("new keys and certificates are in force for new connections"),
-        Ok(false) => {}
-        Err(error) => tracing::error!("{error}; the keys and certificates before stay in force"),
+        for tls in listeners.iter().map(Arc::clone) {
+            // The task fails only when the runtime stops.
+            let _ = spawn_blocking(move || tls.reload(false)).await;
+        }
     }
 }

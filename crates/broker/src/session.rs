@@ -2,12 +2,16 @@
 //! says of itself.
 
 use crate::login::{Login, LoginOptions};
+use crate::metrics::ListenerMetrics;
 use crate::net::FrameBounds;
+use crate::quota::Client;
 use crate::security_protocol::SecurityProtocol;
-use ottla_auth::mapping_rules::MappingRules;
-use ottla_wire::Text;
+use crate::share_session::ShareConnection;
+use crate::telemetry::{ClientIdentity, ConnectionRef};
+use ottla_wire::{Text, Uuid};
+use std::fmt;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The address that clients connect to (`advertised.listeners`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +31,13 @@ impl AdvertisedAddress {
     }
 }
 
+impl fmt::Display for AdvertisedAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let AdvertisedAddress { host, port } = self;
+        if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
+    }
+}
+
 /// A listener as its clients see it.
 #[derive(Clone, Debug)]
 pub(crate) struct Listener {
@@ -37,8 +48,7 @@ pub(crate) struct Listener {
     pub(crate) advertised: AdvertisedAddress,
     /// How clients authenticate with SASL, if they do.
     pub(crate) login: Option<Arc<LoginOptions>>,
-    /// From the subjects of certificates to principals; none for the subject itself.
-    pub(crate) mapping_rules: Option<MappingRules>,
+    pub(crate) metrics: Arc<ListenerMetrics>,
 }
 
 impl Listener {
@@ -50,13 +60,16 @@ impl Listener {
             protocol,
             advertised,
             login: None,
-            mapping_rules: None,
+            metrics: Arc::default(),
         }
     }
 }
 
 /// The principal of clients that do not authenticate (S-50).
 pub(crate) const ANONYMOUS: &str = "User:ANONYMOUS";
+
+/// Characters that are kept of the name and of the version of a client library.
+const MAX_SOFTWARE_CHARS: usize = 100;
 
 /// What the APIs know of the connection that a request came through.
 ///
@@ -76,6 +89,10 @@ pub(crate) struct Session {
     pub(crate) client_id: Text,
     /// The login of a connection that authenticates with SASL.
     login: Option<Arc<Login>>,
+    /// Name and version of the client library, from the first ApiVersions request that has them.
+    software: Arc<OnceLock<[String; 2]>>,
+    /// Set when the connection opens its first share session.
+    pub(crate) share_connection: Arc<OnceLock<ShareConnection>>,
 }
 
 impl Session {
@@ -87,6 +104,8 @@ impl Session {
             host: peer.ip().to_canonical(),
             principal: Text::from_static(ANONYMOUS),
             client_id: Text::from_static(""),
+            software: Arc::default(),
+            share_connection: Arc::default(),
             login: None,
         }
     }
@@ -110,6 +129,12 @@ impl Session {
         &self.principal
     }
 
+    /// Who the client is, for quotas: its user without the type, and its client id.
+    pub(crate) fn client(&self) -> Client<'_> {
+        let user = self.principal.split_once(':').map_or(&*self.principal, |(_, name)| name);
+        Client { user, client_id: &self.client_id }
+    }
+
     /// The client's address as ACLs compare it.
     pub(crate) fn host(&self) -> IpAddr {
         self.host
@@ -123,6 +148,32 @@ impl Session {
     /// The login of a connection that authenticates with SASL.
     pub(crate) fn login(&self) -> Option<&Arc<Login>> {
         self.login.as_ref()
+    }
+
+    /// Notes the client library.
+    pub(crate) fn set_software(&self, name: &str, version: &str) {
+        self.software
+            .get_or_init(|| [name, version].map(|text| text.chars().take(MAX_SOFTWARE_CHARS).collect()));
+    }
+
+    /// The client as telemetry describes it.
+    pub(crate) fn identity(&self, instance_id: Uuid) -> ClientIdentity {
+        let software = self.software.get().cloned();
+        let [software_name, software_version] = software.unwrap_or_else(|| ["unknown"; 2].map(str::to_owned));
+        let (client_id, principal) = (self.client_id.to_string(), self.principal.to_string());
+        ClientIdentity {
+            instance_id,
+            client_id,
+            software_name,
+            software_version,
+            address: self.peer,
+            principal,
+        }
+    }
+
+    /// A reference that is alive until the connection ends.
+    pub(crate) fn connection(&self) -> ConnectionRef {
+        Arc::downgrade(&self.software) as ConnectionRef
     }
 
     /// The client has proved who it is.

@@ -5,8 +5,8 @@ use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::partitions::{ReadPlan, Source};
 use ottla_store::{LogReader, ReadMode, ReadRange};
 use ottla_types::record::{BatchPlace, Marker, RunPart, StoredBatch};
-use ottla_types::{Millis, Offset};
-use ottla_wire::batch::{EndMarker, control_batch, patch_leader_epoch};
+use ottla_types::{BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, TimestampType};
+use ottla_wire::batch::{BatchHeader, EndMarker, control_batch, patch_leader_epoch};
 use std::io;
 use tokio::task::spawn_blocking;
 
@@ -182,4 +182,21 @@ pub(crate) fn marker_bytes(marker: &Marker, offset: i64) -> Option<Bytes> {
     let mut batch = control_batch(&end, offset, marker.at.0).ok()?.to_vec();
     patch_leader_epoch(&mut batch, LEADER_EPOCH);
     Some(batch.into())
+}
+
+/// What the core needs to know of a batch that is produced.
+pub(crate) fn summary(header: &BatchHeader) -> BatchSummary {
+    BatchSummary {
+        size: u32::try_from(header.size()).unwrap_or(u32::MAX),
+        last_offset_delta: header.last_offset_delta,
+        record_count: header.record_count,
+        base_timestamp: Millis(header.base_timestamp),
+        max_timestamp: Millis(header.max_timestamp),
+        timestamp_type: TimestampType::CreateTime,
+        producer_id: ProducerId(header.producer_id),
+        producer_epoch: ProducerEpoch(header.producer_epoch),
+        base_sequence: header.base_sequence,
+        transactional: header.is_transactional(),
+        control: header.is_control(),
+    }
 }

@@ -12,8 +12,8 @@ const LARGEST_ANSWER: usize = 256 << 20;
 
 /// A connection to a broker that blocks its caller. Requests may be pipelined: the responses arrive in the order of the
 /// requests.
-pub struct BlockingConnection {
-    stream: TcpStream,
+pub struct BlockingConnection<S = TcpStream> {
+    stream: S,
     client_id: Text,
     /// The memory of the last response, which is reused when no response refers to it any more.
     memory: Bytes,
@@ -32,7 +32,14 @@ impl BlockingConnection {
         let stream = TcpStream::connect_timeout(&broker, limit)?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(limit))?;
-        Ok(BlockingConnection { stream, client_id: Text::from_static(client_id), memory: Bytes::new() })
+        Ok(BlockingConnection::over(stream, client_id))
+    }
+}
+
+impl<S: Read + Write> BlockingConnection<S> {
+    /// Uses a stream that is already connected, for example one with TLS. The stream is never flushed.
+    pub fn over(stream: S, client_id: &'static str) -> BlockingConnection<S> {
+        BlockingConnection { stream, client_id: Text::from_static(client_id), memory: Bytes::new() }
     }
 
     /// Sends a request and waits for its response.
@@ -94,7 +101,7 @@ impl BlockingConnection {
     }
 
     /// The socket, for a caller that continues without this type.
-    pub fn into_stream(self) -> TcpStream {
+    pub fn into_stream(self) -> S {
         self.stream
     }
 }

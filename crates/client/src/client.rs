@@ -8,6 +8,7 @@ use ottla_wire::messages::FindCoordinatorRequest;
 use ottla_wire::{ErrorCode, Request, Versions};
 use std::collections::HashMap;
 use std::future::Future;
+use std::net::Ipv6Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -31,6 +32,18 @@ pub struct Options {
     pub patience: Duration,
     /// TLS and SASL.
     pub security: Security,
+    /// If set, a call that reaches no broker retries for up to `patience`, and this function is notified. Otherwise
+    /// the call fails at once.
+    pub wait_for_broker: Option<fn(Outage<'_>)>,
+}
+
+/// An event of a period in which no broker can be reached.
+#[derive(Clone, Copy, Debug)]
+pub enum Outage<'a> {
+    /// The first attempt failed with this error. The client retries for at most this duration.
+    Start(&'a ClientError, Duration),
+    /// A broker answers.
+    End,
 }
 
 impl Default for Options {
@@ -40,6 +53,7 @@ impl Default for Options {
             request_timeout: Duration::from_secs(30),
             patience: Duration::from_secs(60),
             security: Security::default(),
+            wait_for_broker: None,
         }
     }
 }
@@ -89,6 +103,11 @@ impl Client {
             slots: Mutex::default(),
             view: Mutex::new(view),
         }))
+    }
+
+    /// The addresses that the caller gave, each with its port.
+    pub fn bootstrap(&self) -> &[String] {
+        &self.0.bootstrap
     }
 
     /// The options of this client.
@@ -224,24 +243,64 @@ impl Client {
                 let Some(address) = self.view().brokers.get(&id).cloned() else {
                     return Err(ClientError::Misuse(format!("no broker with id {id} is known")));
                 };
-                self.connection_to(&address).await.map_err(|error| advertised(error, id, &address))
+                match self.connection_to(&address).await {
+                    // If no broker answers at all, the advertised address is not the cause.
+                    Err(error) if self.first_connection().await.is_ok() => {
+                        Err(advertised(error, id, &address))
+                    }
+                    result => result,
+                }
             }
         }
     }
 
+    /// Only calls to any broker wait. A call to one broker fails, so that its caller can look for a new leader.
     async fn any_connection(&self) -> Result<Arc<Connection>, ClientError> {
+        let Options { wait_for_broker: Some(notify), patience, .. } = self.0.options else {
+            return self.first_connection().await;
+        };
+        let started = Instant::now();
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let result = self.first_connection().await;
+            let (is_first, remaining) = (pause == FIRST_PAUSE, patience.saturating_sub(started.elapsed()));
+            match &result {
+                Err(error @ ClientError::Unreachable { .. }) if !remaining.is_zero() => {
+                    if is_first {
+                        notify(Outage::Start(error, patience));
+                    }
+                }
+                Ok(_) if !is_first => {
+                    notify(Outage::End);
+                    return result;
+                }
+                _ => return result,
+            }
+            sleep(pause.min(remaining)).await;
+            pause = (pause * 2).min(LONGEST_PAUSE);
+        }
+    }
+
+    /// Tries each known address once. The error is `Unreachable` only if another attempt may succeed.
+    async fn first_connection(&self) -> Result<Arc<Connection>, ClientError> {
         let known: Vec<String> = self.view().brokers.values().cloned().collect();
         let mut failures = Vec::new();
         for address in self.0.bootstrap.iter().chain(known.iter().filter(|a| !self.0.bootstrap.contains(a))) {
             match self.connection_to(address).await {
                 Ok(connection) => return Ok(connection),
-                Err(ClientError::ConnectionLost { peer, reason }) => {
-                    failures.push(format!("{peer}: {reason}"))
-                }
-                Err(error) => failures.push(error.to_string()),
+                Err(error) => failures.push(error),
             }
         }
-        Err(ClientError::Unreachable { reason: failures.join("; ") })
+        if !failures.iter().any(ClientError::is_retriable)
+            && let Some(error) = failures.pop()
+        {
+            return Err(error);
+        }
+        let reasons = failures.iter().map(|error| match error {
+            ClientError::ConnectionLost { peer, reason } => format!("{peer}: {reason}"),
+            other => other.to_string(),
+        });
+        Err(ClientError::Unreachable { reason: reasons.collect::<Vec<_>>().join("; ") })
     }
 
     async fn connection_to(&self, address: &str) -> Result<Arc<Connection>, ClientError> {
@@ -276,21 +335,32 @@ fn advertised(error: ClientError, id: i32, address: &str) -> ClientError {
 /// Splits a list of addresses; an address without a port gets Kafka's, 9092.
 fn addresses(list: &str) -> Result<Vec<String>, ClientError> {
     let parts = list.split(',').map(str::trim).filter(|part| !part.is_empty());
-    let addresses: Vec<String> = parts.map(with_port).collect();
+    let addresses: Vec<String> = parts.map(with_port).collect::<Result<_, _>>()?;
     if addresses.is_empty() {
         return Err(ClientError::Misuse("no broker address was given; expected HOST:PORT".to_owned()));
     }
     Ok(addresses)
 }
 
-fn with_port(address: &str) -> String {
-    let has_port = address.rsplit_once(':').is_some_and(|(host, port)| {
-        port.parse::<u16>().is_ok() && (!host.contains(':') || host.ends_with(']'))
-    });
-    match has_port {
-        true => address.to_owned(),
-        false if address.contains(':') && !address.starts_with('[') => format!("[{address}]:9092"),
-        false => format!("{address}:9092"),
+fn with_port(address: &str) -> Result<String, ClientError> {
+    let is_ipv6 = |text: &str| text.split('%').next().is_some_and(|ip| ip.parse::<Ipv6Addr>().is_ok());
+    if is_ipv6(address) {
+        return Ok(format!("[{address}]:9092"));
+    }
+    let wrong = |why: &str| Err(ClientError::Misuse(format!("{address:?} is not a broker address: {why}")));
+    let (host, port) =
+        address.rsplit_once(':').filter(|_| !address.ends_with(']')).unwrap_or((address, "9092"));
+    let in_brackets = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+    let is_name =
+        !host.contains([':', '/', '[', ']', ' ']) && !host.bytes().all(|byte| byte.is_ascii_digit());
+    if address.contains("://") {
+        wrong("expected HOST:PORT without a protocol before it")
+    } else if !is_name && !in_brackets.is_some_and(is_ipv6) {
+        wrong("expected HOST:PORT, such as localhost:9092 or [::1]:9092")
+    } else if !matches!(port.parse::<u16>(), Ok(1..)) {
+        wrong("the port must be a number from 1 to 65535")
+    } else {
+        Ok(format!("{host}:{port}"))
     }
 }
 

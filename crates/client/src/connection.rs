@@ -6,11 +6,13 @@ use crate::error::ClientError;
 use crate::security::{Exchange, Login, Security};
 use crate::versions::{BrokerVersions, offered, ours};
 use bytes::{Bytes, BytesMut};
+use ottla_auth::oauthbearer;
 use ottla_auth::scram::ScramError;
 use ottla_wire::frame::{self, Frame};
 use ottla_wire::messages::{ApiVersionsRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
 use ottla_wire::{DecodeError, ErrorCode, Message, Request, Text, Versions};
 use std::collections::HashMap;
+use std::io;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -41,7 +43,7 @@ struct PendingCalls(Mutex<CallTable>);
 #[derive(Default)]
 struct CallTable {
     answers: HashMap<i32, oneshot::Sender<Bytes>>,
-    closed: Option<String>,
+    closed: Option<io::Error>,
 }
 
 impl Connection {
@@ -54,10 +56,10 @@ impl Connection {
     ) -> Result<Connection, ClientError> {
         let socket = match timeout(limit, TcpStream::connect(peer)).await {
             Ok(Ok(socket)) => socket,
-            Ok(Err(error)) => return Err(lost(peer, error)),
+            Ok(Err(error)) => return Err(lost(peer, &error)),
             Err(_) => return Err(waited(format!("a connection to {peer}"), limit)),
         };
-        socket.set_nodelay(true).map_err(|error| lost(peer, error))?;
+        socket.set_nodelay(true).map_err(|error| lost(peer, &error))?;
         let stream = match timeout(limit, security.encrypt(peer, socket)).await {
             Ok(stream) => stream?,
             Err(_) => return Err(waited(format!("the TLS handshake with {peer}"), limit)),
@@ -106,6 +108,12 @@ impl Connection {
             }
             let (next, last) = match exchange {
                 Exchange::Plain => return Ok(()),
+                Exchange::Bearer if answer.auth_bytes.is_empty() => return Ok(()),
+                // The broker refuses the token, and says so once that is acknowledged.
+                Exchange::Bearer => {
+                    (token, exchange) = (oauthbearer::ACKNOWLEDGEMENT.to_vec(), Exchange::Bearer);
+                    continue;
+                }
                 Exchange::Scram(mut scram) if !scram.is_answered() => {
                     let next = scram.answer(&answer.auth_bytes);
                     (next.map_err(|error| self.untrusted(&error))?, scram)
@@ -185,15 +193,16 @@ impl Connection {
         let (answer, answered) = oneshot::channel();
         self.waiting.add(id, answer, &self.peer)?;
         if self.requests.send(frame).is_err() {
-            self.waiting.close("the socket is closed");
+            self.waiting.close(io::Error::other("the socket is closed"));
         }
         match timeout(limit, answered).await {
             Ok(Ok(bytes)) => Ok(bytes),
-            Ok(Err(_)) => Err(lost(&self.peer, self.waiting.reason())),
+            Ok(Err(_)) => Err(self.waiting.error(&self.peer)),
             Err(_) => {
                 // Responses arrive in order, so later ones would wait too: permanently, if the peer disappeared without
                 // closing.
-                self.waiting.close(format!("no answer to {} within {} ms", R::KEY.name(), limit.as_millis()));
+                let reason = format!("no answer to {} within {} ms", R::KEY.name(), limit.as_millis());
+                self.waiting.close(io::Error::other(reason));
                 Err(waited(format!("the answer to {} from {}", R::KEY.name(), self.peer), limit))
             }
         }
@@ -260,14 +269,14 @@ impl PendingCalls {
     }
 
     /// Fails every waiting call; the first reason is kept.
-    fn close(&self, reason: impl ToString) {
+    fn close(&self, reason: io::Error) {
         let mut list = self.list();
-        list.closed.get_or_insert_with(|| reason.to_string());
+        list.closed.get_or_insert(reason);
         list.answers.clear();
     }
 
-    fn reason(&self) -> String {
-        self.list().closed.clone().unwrap_or_else(|| "the socket is closed".to_owned())
+    fn error(&self, peer: &str) -> ClientError {
+        lost(peer, self.list().closed.as_ref().unwrap_or(&io::Error::other("the socket is closed")))
     }
 }
 
@@ -299,21 +308,21 @@ async fn read_frames(mut socket: impl AsyncRead + Unpin, waiting: Arc<PendingCal
 }
 
 /// Reads one frame and the correlation id it starts with.
-async fn read_frame(socket: &mut (impl AsyncRead + Unpin)) -> Result<(i32, Bytes), String> {
+async fn read_frame(socket: &mut (impl AsyncRead + Unpin)) -> io::Result<(i32, Bytes)> {
     let size = match socket.read_i32().await {
         Ok(size) => size,
-        Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => {
-            return Err("the broker closed the connection".to_owned());
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+            return Err(io::Error::other("the broker closed the connection"));
         }
-        Err(error) => return Err(error.to_string()),
+        Err(error) => return Err(error),
     };
-    let size = usize::try_from(size).ok().filter(|size| (4..=LARGEST_FRAME).contains(size));
-    let size = size.ok_or_else(|| "the broker sent a frame of an impossible size".to_owned())?;
+    let valid = usize::try_from(size).ok().filter(|size| (4..=LARGEST_FRAME).contains(size));
+    let size = valid.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, guess_protocol(size)))?;
     let mut frame = BytesMut::with_capacity(size.min(1 << 20));
     let mut rest = (&mut *socket).take(size as u64);
     while frame.len() < size {
-        if rest.read_buf(&mut frame).await.map_err(|error| error.to_string())? == 0 {
-            return Err("the broker closed the connection within a frame".to_owned());
+        if rest.read_buf(&mut frame).await? == 0 {
+            return Err(io::Error::other("the broker closed the connection within a frame"));
         }
     }
     let mut id = [0; 4];
@@ -327,8 +336,18 @@ fn body<R: Request>(answer: &Bytes, version: i16) -> Result<R::Response, DecodeE
     R::Response::decode(&mut reader, version)
 }
 
-fn lost(peer: &str, reason: impl ToString) -> ClientError {
-    ClientError::ConnectionLost { peer: peer.to_owned(), reason: reason.to_string() }
+/// Explains four bytes that cannot be the size of a frame.
+fn guess_protocol(size: i32) -> &'static str {
+    match &size.to_be_bytes() {
+        b"HTTP" => "it answers in HTTP, so this may be the port of the broker's web pages",
+        // An alert or a handshake record.
+        [0x15 | 0x16, 3, ..] => "it answers in TLS, and this client connects without TLS",
+        _ => "its answer is not a Kafka frame",
+    }
+}
+
+fn lost(peer: &str, error: &io::Error) -> ClientError {
+    ClientError::of_socket(peer, error.kind(), error.to_string())
 }
 
 fn waited(what: String, after: Duration) -> ClientError {

@@ -55,8 +55,13 @@ impl Consumer {
 
     /// Adds a partition, to be read from `offset` on.
     pub fn assign(&mut self, topic: &str, partition: i32, offset: i64) {
-        self.places.retain(|place| &*place.topic != topic || place.partition != partition);
+        self.remove(topic, partition);
         self.places.push_back(Place { topic: topic.into(), partition, next: offset, end: None });
+    }
+
+    /// Stops reading one partition.
+    pub fn remove(&mut self, topic: &str, partition: i32) {
+        self.places.retain(|place| &*place.topic != topic || place.partition != partition);
     }
 
     /// Removes all partitions.

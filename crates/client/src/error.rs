@@ -1,6 +1,7 @@
 //! Errors of calls to a cluster.
 
 use ottla_wire::{ErrorCode, Versions};
+use std::io;
 use std::time::Duration;
 
 /// A failed call. Two kinds are separate only if callers handle them differently.
@@ -18,6 +19,14 @@ pub enum ClientError {
     #[error("cannot reach a broker: {reason}")]
     Unreachable {
         /// Each address that was tried, with its error.
+        reason: String,
+    },
+    /// The peer does not speak Kafka's protocol, or TLS with it fails. A retry would fail too.
+    #[error("cannot use {peer}: {reason}")]
+    Incompatible {
+        /// Address of the peer.
+        peer: String,
+        /// What the peer sent, or the error of TLS.
         reason: String,
     },
     /// The response did not arrive in time. Whether the broker executed the request is unknown.
@@ -76,6 +85,15 @@ fn detail(message: &Option<String>) -> String {
 }
 
 impl ClientError {
+    /// Classifies the error of a socket. Both rustls and the frame reader report violations as invalid data.
+    pub(crate) fn of_socket(peer: &str, kind: io::ErrorKind, reason: String) -> ClientError {
+        let peer = peer.to_owned();
+        match kind {
+            io::ErrorKind::InvalidData => ClientError::Incompatible { peer, reason },
+            _ => ClientError::ConnectionLost { peer, reason },
+        }
+    }
+
     /// The error code, if a broker sent one.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {

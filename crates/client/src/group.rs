@@ -314,9 +314,9 @@ impl GroupConsumer {
             let is_new = |p: &&i32| !committed.iter().any(|known| known.offset.partition == **p);
             let fresh: Vec<i32> = partitions.iter().filter(is_new).copied().collect();
             let started =
-                client.list_offsets(&topic, &fresh, self.options.start, self.options.isolation).await?;
-            for (partition, place) in started {
-                self.consumer.assign(&topic, partition, place.offset);
+                client.start_offsets(&topic, &fresh, self.options.start, self.options.isolation).await?;
+            for (partition, offset) in started {
+                self.consumer.assign(&topic, partition, offset);
             }
             for known in committed {
                 self.consumer.assign(&topic, known.offset.partition, known.offset.offset);

@@ -45,12 +45,13 @@ mod versions;
 
 pub use assign::Strategy;
 pub use blocking::BlockingConnection;
-pub use client::{Client, Options};
+pub use client::{Client, Options, Outage};
 pub use cluster::{Coordinator, Node, Partition, Topic};
 pub use commit::{GroupOffset, Membership};
 pub use consumer::{Consumer, Isolation, is_out_of_range};
 pub use error::ClientError;
 pub use group::{GroupConsumer, GroupOptions};
+pub use murmur::partition_of;
 pub use offsets::{CommittedOffset, OffsetAndTimestamp, Start};
 pub use ottla_wire::codec::Compression;
 pub use producer::{Producer, ProducerOptions, RecordMetadata};

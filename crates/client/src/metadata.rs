@@ -46,6 +46,9 @@ impl Client {
         let found = self.metadata(request).await?.topics;
         let mut topics: Vec<Topic> = found.into_iter().map(Topic::from).collect();
         topics.sort_by(|a, b| a.name.cmp(&b.name));
+        // A topic with an error has no partitions, and is not cached.
+        let usable = topics.iter().filter(|topic| !topic.partitions.is_empty());
+        self.view().topics = usable.map(|topic| (topic.name.clone(), topic.clone())).collect();
         Ok(topics)
     }
 

@@ -1,7 +1,7 @@
 //! The partition of a key: the hash of Kafka's own producers, so that all clients agree on it.
 
 /// The partition for `key` among `partitions` (at least 1).
-pub(crate) fn partition_of(key: &[u8], partitions: i32) -> i32 {
+pub fn partition_of(key: &[u8], partitions: i32) -> i32 {
     (hash(key) & 0x7fff_ffff).cast_signed() % partitions.max(1)
 }
 

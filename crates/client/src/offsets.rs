@@ -65,6 +65,26 @@ impl Client {
         self.retrying(&format!("offsets of topic {topic:?}"), look).await
     }
 
+    /// As [`Client::list_offsets`], but a time after the last record gives the end, so a read can start at each offset.
+    pub async fn start_offsets(
+        &self,
+        topic: &str,
+        partitions: &[i32],
+        start: Start,
+        isolation: Isolation,
+    ) -> Result<BTreeMap<i32, i64>, ClientError> {
+        // The end is read first, so that a record that arrives between the two requests is not skipped.
+        let queries = matches!(start, Start::Time(_)).then_some(Start::Latest).into_iter().chain([start]);
+        let mut offsets = BTreeMap::new();
+        for query in queries {
+            let found = self.list_offsets(topic, partitions, query, isolation).await?;
+            offsets.extend(
+                found.iter().filter(|(_, at)| at.offset >= 0).map(|(partition, at)| (*partition, at.offset)),
+            );
+        }
+        Ok(offsets)
+    }
+
     async fn list_offsets_once(
         &self,
         topic: &str,

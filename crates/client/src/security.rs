@@ -2,6 +2,7 @@
 
 use crate::error::ClientError;
 use ottla_auth::jaas::JaasConfig;
+use ottla_auth::oauthbearer;
 use ottla_auth::scram::{ClientExchange, Mechanism};
 use ottla_auth::secret::Secret;
 use rustls::client::WebPkiServerVerifier;
@@ -29,6 +30,7 @@ pub struct Security {
 pub(crate) struct Login {
     mechanism: LoginMechanism,
     user: String,
+    /// With OAUTHBEARER the token.
     password: Secret,
     is_token: bool,
 }
@@ -37,6 +39,7 @@ pub(crate) struct Login {
 enum LoginMechanism {
     Plain,
     Scram(Mechanism),
+    OauthBearer,
 }
 
 /// Why properties of a client are refused. No text shows a secret.
@@ -73,20 +76,37 @@ impl Security {
     /// # Errors
     /// A property is not legal, or a file cannot be read.
     pub fn from_properties(properties: &Properties) -> Result<Security, SecurityError> {
-        let text = |key: &str| properties.get(key).map(|value| value.trim()).unwrap_or_default();
-        let (has_tls, has_sasl) = match text("security.protocol") {
-            "" | "PLAINTEXT" => (false, false),
-            "SSL" => (true, false),
-            "SASL_PLAINTEXT" => (false, true),
-            "SASL_SSL" => (true, true),
-            other => {
-                let why = format!("'{other}' is none of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL");
-                return Err(SecurityError::new("security.protocol", why));
-            }
-        };
-        let tls = if has_tls { Some(Arc::new(tls_config(properties)?)) } else { None };
+        let tls = Security::tls_from_properties(properties)?;
+        let (_, has_sasl) = Security::protocol(properties)?;
         let login = if has_sasl { Some(login(properties)?) } else { None };
         Ok(Security { tls, login })
+    }
+
+    /// Only the TLS part of [`Security::from_properties`], for a proxy whose clients log in themselves.
+    ///
+    /// # Errors
+    /// A property is not legal, or a file cannot be read.
+    pub fn tls_from_properties(properties: &Properties) -> Result<Option<Arc<ClientConfig>>, SecurityError> {
+        let (has_tls, _) = Security::protocol(properties)?;
+        has_tls.then(|| tls_config(properties).map(Arc::new)).transpose()
+    }
+
+    /// Whether `security.protocol` has TLS, and whether it has SASL.
+    ///
+    /// # Errors
+    /// The protocol is unknown.
+    pub fn protocol(properties: &Properties) -> Result<(bool, bool), SecurityError> {
+        let name = properties.get("security.protocol").map(|value| value.trim()).unwrap_or_default();
+        match name.to_ascii_uppercase().as_str() {
+            "" | "PLAINTEXT" => Ok((false, false)),
+            "SSL" => Ok((true, false)),
+            "SASL_PLAINTEXT" => Ok((false, true)),
+            "SASL_SSL" => Ok((true, true)),
+            _ => {
+                let why = format!("'{name}' is none of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL");
+                Err(SecurityError::new("security.protocol", why))
+            }
+        }
     }
 
     /// Makes the TLS handshake with a broker; none if the connection is not encrypted.
@@ -96,11 +116,13 @@ impl Security {
         socket: TcpStream,
     ) -> Result<Result<TlsStream<TcpStream>, TcpStream>, ClientError> {
         let Some(config) = &self.tls else { return Ok(Err(socket)) };
-        let lost = |reason: String| ClientError::ConnectionLost { peer: peer.to_owned(), reason };
+        let unusable = |reason: String| ClientError::Incompatible { peer: peer.to_owned(), reason };
         let host = peer.rsplit_once(':').map_or(peer, |(host, _)| host).trim_matches(['[', ']']);
-        let name = ServerName::try_from(host.to_owned()).map_err(|error| lost(error.to_string()))?;
+        let name = ServerName::try_from(host.to_owned()).map_err(|error| unusable(error.to_string()))?;
         let connecting = TlsConnector::from(Arc::clone(config)).connect(name, socket);
-        connecting.await.map(Ok).map_err(|error| lost(format!("the TLS handshake failed: {error}")))
+        connecting.await.map(Ok).map_err(|error| {
+            ClientError::of_socket(peer, error.kind(), format!("the TLS handshake failed: {error}"))
+        })
     }
 
     pub(crate) fn login(&self) -> Option<&Login> {
@@ -112,6 +134,7 @@ impl Security {
 pub(crate) enum Exchange {
     Plain,
     Scram(Box<ClientExchange>),
+    Bearer,
 }
 
 impl Login {
@@ -120,6 +143,7 @@ impl Login {
         match self.mechanism {
             LoginMechanism::Plain => "PLAIN",
             LoginMechanism::Scram(scram) => scram.name(),
+            LoginMechanism::OauthBearer => "OAUTHBEARER",
         }
     }
 
@@ -129,6 +153,10 @@ impl Login {
             LoginMechanism::Plain => {
                 let token = ottla_auth::plain::initial_response(&self.user, &self.password);
                 return Ok((Exchange::Plain, token));
+            }
+            LoginMechanism::OauthBearer => {
+                let token = String::from_utf8_lossy(self.password.bytes());
+                return Ok((Exchange::Bearer, oauthbearer::initial_response(token.trim())));
             }
             LoginMechanism::Scram(scram) => scram,
         };
@@ -147,8 +175,9 @@ fn login(properties: &Properties) -> Result<Login, SecurityError> {
         "PLAIN" => LoginMechanism::Plain,
         "SCRAM-SHA-256" => LoginMechanism::Scram(Mechanism::Sha256),
         "SCRAM-SHA-512" => LoginMechanism::Scram(Mechanism::Sha512),
+        "OAUTHBEARER" => return bearer(text("sasl.oauthbearer.token.endpoint.url")),
         other => {
-            let why = format!("'{other}' is none of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512");
+            let why = format!("'{other}' is none of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER");
             return Err(SecurityError::new("sasl.mechanism", why));
         }
     };
@@ -162,6 +191,16 @@ fn login(properties: &Properties) -> Result<Login, SecurityError> {
     let user = user.map_err(|_| SecurityError::new("sasl.jaas.config", "the user name is not UTF-8"))?;
     let is_token = jaas.option("tokenauth").is_some_and(|value| value.bytes() == b"true");
     Ok(Login { mechanism, user, password: option("password")?, is_token })
+}
+
+/// The login with the token in a file.
+fn bearer(url: &str) -> Result<Login, SecurityError> {
+    let wrong = |why: String| SecurityError::new("sasl.oauthbearer.token.endpoint.url", why);
+    let path = url.strip_prefix("file://");
+    let path = path.ok_or_else(|| wrong(format!("{url:?} must be file:// and the path of a token here")))?;
+    let token = std::fs::read(path).map_err(|error| wrong(format!("{path}: {error}")))?;
+    let mechanism = LoginMechanism::OauthBearer;
+    Ok(Login { mechanism, user: String::new(), password: Secret::new(token), is_token: false })
 }
 
 fn tls_config(properties: &Properties) -> Result<ClientConfig, SecurityError> {
@@ -190,8 +229,10 @@ fn tls_config(properties: &Properties) -> Result<ClientConfig, SecurityError> {
     let Some(own) = own else { return Ok(builder.with_no_client_auth()) };
     let wrong = |why: String| SecurityError::new("ssl.keystore.location", why);
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&own).collect();
-    let chain = chain.map_err(|error| wrong(error.to_string()))?;
-    let key = PrivateKeyDer::from_pem_slice(&own).map_err(|error| wrong(error.to_string()))?;
+    // The errors of the PEM parser quote a line, which may be the whole key.
+    let chain = chain.map_err(|_| wrong("the text is not PEM".to_owned()))?;
+    let key = PrivateKeyDer::from_pem_slice(&own)
+        .map_err(|_| wrong("there is no unencrypted private key in PEM".to_owned()))?;
     builder.with_client_auth_cert(chain, key).map_err(|error| wrong(error.to_string()))
 }
 

@@ -185,10 +185,15 @@ async fn an_advertised_address_that_cannot_be_reached_is_named_as_such() {
 }
 
 #[tokio::test]
-async fn garbage_is_malformed_or_a_lost_connection_but_never_a_panic() {
-    let bodies: [&[u8]; 4] =
-        [b"\0\0\0\x02ab", b"\xff\xff\xff\xff", b"\0\0\0\x08\0\0\0\0\x12\x34\x56\x78", b"HTTP/1.1 400\r\n"];
-    for body in bodies {
+async fn garbage_fails_the_connection_and_other_protocols_are_named() {
+    let bodies: [(&[u8], &str); 5] = [
+        (b"\0\0\0\x02ab", "not a Kafka frame"),
+        (b"\xff\xff\xff\xff", "not a Kafka frame"),
+        (b"\0\0\0\x08\0\0\0\0\x12\x34\x56\x78", "malformed"),
+        (b"HTTP/1.1 400\r\n", "in HTTP"),
+        (b"\x15\x03\x03\0\x02\x02\x32", "in TLS"),
+    ];
+    for (body, expected) in bodies {
         let listener = listener().await;
         let peer = async {
             let (mut socket, _) = listener.accept().await.unwrap();
@@ -198,7 +203,7 @@ async fn garbage_is_malformed_or_a_lost_connection_but_never_a_panic() {
         };
         let (_socket, client) = tokio::join!(peer, connect(&listener));
         let failed = client.err().unwrap();
-        assert!(matches!(failed, ClientError::Unreachable { .. }), "{failed}");
+        assert!(failed.to_string().contains(expected) && !failed.is_retriable(), "{failed}");
     }
     assert_eq!(ApiVersionsRequest::KEY, ApiKey::API_VERSIONS);
 }

@@ -31,6 +31,9 @@ pub struct Rules {
     sorted: BTreeMap<String, String>,
     /// Lists without an order, sorted by their text when everything has its name.
     unordered: Vec<String>,
+    /// Lists of acquired offsets, in which adjacent ranges with the same delivery count are joined.
+    #[serde(default)]
+    ranges: Vec<String>,
 }
 
 impl Rules {
@@ -129,6 +132,9 @@ impl<'a> Names<'a> {
         if rules.unordered.iter().any(|path| place.is(path)) {
             named.sort_by_key(Value::to_string);
         }
+        if rules.ranges.iter().any(|path| place.is(path)) {
+            named.dedup_by(join_ranges);
+        }
         Value::Array(named)
     }
 
@@ -140,11 +146,11 @@ impl<'a> Names<'a> {
         if let Some((_, kind)) = rules.ids.iter().find(|(rule, _)| place.is(rule)) {
             return if is_nothing(leaf) { leaf.clone() } else { self.id(kind, leaf) };
         }
-        if rules.times.iter().any(|rule| place.is(rule)) {
-            return self.time(place, leaf);
-        }
         if let Some((_, name)) = rules.anything.iter().find(|(rule, _)| place.is(rule)) {
             return if is_nothing(leaf) { leaf.clone() } else { json!(format!("<{name}>")) };
+        }
+        if rules.times.iter().any(|rule| place.is(rule)) {
+            return self.time(place, leaf);
         }
         leaf.clone()
     }
@@ -166,6 +172,16 @@ impl<'a> Names<'a> {
             _ => leaf.clone(),
         }
     }
+}
+
+/// Extends a range by the next one, if that continues it.
+fn join_ranges(next: &mut Value, range: &mut Value) -> bool {
+    let continues = range["lastOffset"].as_i64().map(|last| last + 1) == next["firstOffset"].as_i64()
+        && range["deliveryCount"] == next["deliveryCount"];
+    if continues {
+        range["lastOffset"] = next["lastOffset"].clone();
+    }
+    continues
 }
 
 /// Values that mean no id and no text: null, empty, zero or negative numbers, ids of zero.

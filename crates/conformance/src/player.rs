@@ -374,6 +374,7 @@ impl Round<'_, '_> {
             let value = at_path(&answer, path).clone();
             let (name, optional) = name.strip_suffix('?').map_or((name.as_str(), false), |name| (name, true));
             if optional
+                && !value.is_array()
                 && value.as_i64().is_none_or(|value| value < 0)
                 && self.scope.values.contains_key(name)
             {
@@ -409,10 +410,14 @@ impl Round<'_, '_> {
             "CreateTopics"
             | "DeleteTopics"
             | "CreatePartitions"
+            | "AlterClientQuotas"
             | "AlterConfigs"
             | "CreateAcls"
             | "DeleteAcls"
             | "AlterUserScramCredentials"
+            | "CreateDelegationToken"
+            | "ExpireDelegationToken"
+            | "RenewDelegationToken"
             | "IncrementalAlterConfigs" => {
                 std::thread::sleep(self.player.manners.settle);
                 Ok(())

@@ -1,6 +1,16 @@
 //! Random histories, written as scripts: several producers, transactions, a group, readers, restarts. The same seed
 //! and number give the same history.
 
+mod chance;
+mod consumer_group;
+mod share_group;
+mod streams_group;
+
+pub use consumer_group::consumer_group_history;
+pub use share_group::share_group_history;
+pub use streams_group::streams_group_history;
+
+use chance::Chance;
 use std::fmt::Write;
 
 /// Transactional ids, and partitions of the one topic.
@@ -9,8 +19,7 @@ const PARTITIONS: u64 = 2;
 
 /// The text of a history of so many steps. Its script is named after seed and number.
 pub fn history(seed: u64, number: u64, steps: usize) -> String {
-    let mut chance =
-        Chance(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ number.wrapping_mul(0xbf58_476d_1ce4_e5b9));
+    let mut chance = Chance::new(seed, number);
     let mut story = Story::default();
     let mut out = format!("== random-{seed}-{number}\ntopic t {PARTITIONS}\n");
     for producer in 0..PRODUCERS {
@@ -21,33 +30,6 @@ pub fn history(seed: u64, number: u64, steps: usize) -> String {
     }
     story.look(&mut out);
     out
-}
-
-/// Splitmix64.
-struct Chance(u64);
-
-impl Chance {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    /// A number below `end`.
-    fn below(&mut self, end: u64) -> u64 {
-        self.next() % end
-    }
-
-    /// A number within bounds, both included.
-    fn within(&mut self, min: u64, max: u64) -> u64 {
-        min + self.below(max - min + 1)
-    }
-
-    fn one_in(&mut self, n: u64) -> bool {
-        self.below(n) == 0
-    }
 }
 
 /// The state that the generator expects. Where it is wrong, the requests are invalid, which is tested as well.

@@ -2,9 +2,10 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use ottla_microscope::json as codec;
 use ottla_wire::batch::{BatchBuilder, Header, NewRecord, seal};
 use ottla_wire::codec::Compression;
-use ottla_wire::tables::{MessageTable, StructTable, Type};
+use ottla_wire::tables::{MessageTable, StructTable, TableSet, Type};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
@@ -17,6 +18,13 @@ pub struct Scope {
     pub values: BTreeMap<String, Value>,
     /// The time that the times of records count from, in milliseconds since 1970.
     pub time: i64,
+}
+
+/// A message of the consumer protocol in version 1, as JoinGroup and SyncGroup embed it.
+fn embedded(name: &str, json: &Value) -> Result<Value, String> {
+    let table = TableSet::built_in().message(name).ok_or_else(|| format!("there is no message {name}"))?;
+    let body = codec::encode(table, 1, json).map_err(|error| error.to_string())?;
+    Ok(STANDARD.encode([&[0, 1], &body[..]].concat()).into())
 }
 
 impl Scope {
@@ -39,6 +47,14 @@ impl Scope {
                 }
                 if let Some(text) = object.get("$base64").and_then(Value::as_str) {
                     return Ok(STANDARD.encode(text).into());
+                }
+                for (key, name) in [
+                    ("$subscription", "ConsumerProtocolSubscription"),
+                    ("$assignment", "ConsumerProtocolAssignment"),
+                ] {
+                    if let Some(message) = object.get(key) {
+                        return embedded(name, &self.filled(message)?);
+                    }
                 }
                 if let Some(times) = object.get("$long").and_then(Value::as_u64) {
                     return Ok("x".repeat(times as usize).into());

@@ -21,7 +21,7 @@
 //! ```
 //!
 //! Lines that begin with a blank go on from the line above. Behind a request there may be `=> name=path` (values taken
-//! from the answer; `name?=path`: unless it is negative), `only path` (of that list, only the elements that name
+//! from the answer; `name?=path`: unless null or negative), `only path` (of that list, only the elements that name
 //! something of this script), `until path=value` (asked again until it is so), `noretry` and `skip` (not compared). In
 //! JSON, `"~x"` is a name of this script's own, `"$x"` a value.
 

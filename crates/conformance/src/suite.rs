@@ -14,13 +14,15 @@ use std::path::{Path, PathBuf};
 
 /// What is in the folder.
 pub struct Suite {
-    folder: PathBuf,
+    transcripts: PathBuf,
     /// Names for what may differ.
     pub rules: Rules,
     /// The differences that are meant.
     pub differences: Differences,
     /// Scripts by file, in the order of their names.
     pub files: Vec<(String, Vec<Script>)>,
+    /// The macros and blocks of all files.
+    pub macros: BTreeMap<String, String>,
 }
 
 /// Settings that both brokers are started with.
@@ -29,6 +31,9 @@ pub const SETTINGS: [(&str, &str); 3] = [
     ("auto.create.topics.enable", "true"),
     ("group.initial.rebalance.delay.ms", "0"),
 ];
+
+/// The setting of the second mode of the secured suite.
+pub const ALLOW_EVERYONE: (&str, &str) = ("allow.everyone.if.no.acl.found", "true");
 
 /// Users of the secured suite, with their passwords. The first is a super user.
 pub const USERS: [(&str, &str); 3] =
@@ -51,6 +56,7 @@ pub fn secured_settings() -> Vec<(String, String)> {
         ),
         ("listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config", scram.to_owned()),
         ("listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config", scram.to_owned()),
+        ("delegation.token.secret.key", "secret of the tokens".to_owned()),
     ];
     let shared = SETTINGS.map(|(name, value)| (name, value.to_owned()));
     shared.into_iter().chain(settings).map(|(name, value)| (name.to_owned(), value)).collect()
@@ -103,11 +109,36 @@ impl Suite {
             let parsed = parse(&name, &text(&format!("scripts/{name}"))?, served, &mut macros);
             files.push((name.trim_end_matches(".txt").to_owned(), parsed.map_err(|e| e.to_string())?));
         }
-        Ok(Suite { folder: folder.to_path_buf(), rules, differences, files })
+        Ok(Suite { transcripts: folder.join("transcripts"), rules, differences, files, macros })
+    }
+
+    /// Drops all scripts but these.
+    pub fn retain(&mut self, names: &[&str]) {
+        self.files.retain_mut(|(_, scripts)| {
+            scripts.retain(|script| names.contains(&script.name.as_str()));
+            !scripts.is_empty()
+        });
+    }
+
+    /// Reduces the secured suite to the columns that are played with [`ALLOW_EVERYONE`]. They have their own
+    /// transcripts.
+    pub fn allow_everyone(&mut self) {
+        self.retain(&[
+            "warm-up",
+            "foreign-acls",
+            "topic-read",
+            "group-describe",
+            "cluster-describe",
+            "id-describe",
+            "prefixed-read",
+            "all-but-read",
+            "read-elsewhere",
+        ]);
+        self.transcripts.push("allow-everyone");
     }
 
     fn transcript(&self, file: &str) -> PathBuf {
-        self.folder.join(format!("transcripts/{file}.jsonl"))
+        self.transcripts.join(format!("{file}.jsonl"))
     }
 
     /// Keeps Kafka's side of a file of scripts.

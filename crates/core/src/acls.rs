@@ -7,6 +7,7 @@ mod command;
 mod filter;
 mod host;
 mod index;
+mod radix_tree;
 
 pub use command::{AclCommand, AclError, CreateAcls, CreateAclsReply, DeleteAcls, DeleteAclsReply};
 pub use filter::{AclFilter, PatternFilter};
@@ -41,6 +42,11 @@ impl Acls {
     /// The same ACLs, indexed for decisions.
     pub fn index(&self) -> &AclIndex {
         &self.index
+    }
+
+    /// The ACL that decides an access: see [`AclIndex::deciding_acl`].
+    pub fn deciding_acl(&self, access: &Access<'_>) -> Option<Acl> {
+        self.index.deciding_acl(access)
     }
 
     /// Judges a command and replies to it.

@@ -7,17 +7,17 @@ mod command;
 mod judge;
 
 pub use command::{
-    AlterConfigs, AlterConfigsReply, CatalogCommand, ConfigChange, ConfigOp, ConfigTarget, CreatePartitions,
-    CreatePartitionsReply, CreateTopics, CreateTopicsReply, DeleteTopics, DeleteTopicsReply, NewTopic,
-    TopicError, TopicRef, TopicResult,
+    AlterConfigs, AlterConfigsReply, CatalogCommand, ConfigChange, ConfigOp, ConfigTarget,
+    CreateOffsetsTopic, CreateOffsetsTopicReply, CreatePartitions, CreatePartitionsReply, CreateTopics,
+    CreateTopicsReply, DeleteTopics, DeleteTopicsReply, NewTopic, TopicError, TopicRef, TopicResult,
 };
 pub use judge::check_name;
 
-use crate::config::{Settings, TopicSettings};
+use crate::config::{GroupConfig, Settings, TopicSettings};
 use crate::reach::Reach;
 use ottla_types::record::{
-    BrokerConfigured, CatalogRecord, ClusterCreated, LogRecord, PartitionsAdded, SnapshotUnit,
-    TopicConfigured, TopicCreated, TopicDeleted,
+    BrokerConfigured, CatalogRecord, ClientMetricsConfigured, ClusterCreated, GroupConfigured, LogRecord,
+    PartitionsAdded, SnapshotUnit, TopicConfigured, TopicCreated, TopicDeleted,
 };
 use ottla_types::{Millis, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,12 +49,19 @@ impl Topic {
 /// Leader epoch of a partition whose leader has never changed.
 pub const LEADER_EPOCH: i32 = 0;
 
+/// The configurations of resources of one type, by the name of the resource. None of them is empty.
+pub type NamedConfigs = BTreeMap<String, BTreeMap<String, String>>;
+
 /// All topics, and the settings they inherit.
 #[derive(Debug)]
 pub struct Catalog {
     given: Settings,
     settings: Settings,
     broker_configs: BTreeMap<String, String>,
+    client_metrics: NamedConfigs,
+    group_configs: NamedConfigs,
+    /// How often topics were created, deleted or extended since the start. Volatile.
+    topic_changes: u64,
     topics: BTreeMap<TopicId, Topic>,
     by_name: BTreeMap<String, TopicId>,
     /// Topics whose names have a '.' or '_', by [`metric_name`] and name.
@@ -70,6 +77,9 @@ impl Catalog {
             given: settings.clone(),
             settings,
             broker_configs: BTreeMap::new(),
+            client_metrics: BTreeMap::new(),
+            group_configs: BTreeMap::new(),
+            topic_changes: 0,
             topics: BTreeMap::new(),
             by_name: BTreeMap::new(),
             by_metric_name: BTreeSet::new(),
@@ -91,6 +101,25 @@ impl Catalog {
     /// Configuration of the broker that was set while running, by Kafka's names.
     pub fn broker_configs(&self) -> &BTreeMap<String, String> {
         &self.broker_configs
+    }
+
+    /// The subscriptions to client metrics (KIP-714).
+    pub fn client_metrics(&self) -> &NamedConfigs {
+        &self.client_metrics
+    }
+
+    /// The configurations that were set for groups.
+    pub fn group_configs(&self) -> &NamedConfigs {
+        &self.group_configs
+    }
+
+    /// The settings in force for a group, which need not exist.
+    pub fn group_config(&self, group_id: &str) -> GroupConfig<'_> {
+        self.settings.groups.of_group(self.group_configs.get(group_id))
+    }
+
+    pub(crate) fn topic_changes(&self) -> u64 {
+        self.topic_changes
     }
 
     /// All topics, by id.
@@ -127,6 +156,14 @@ impl Catalog {
         topic.has(partition).then_some(TopicPartition { topic: topic.id, partition })
     }
 
+    /// Sorted partitions as topics with their indexes. Topics that do not exist are left out.
+    pub fn by_topic(&self, sorted: &[TopicPartition]) -> impl Iterator<Item = (&Topic, Vec<i32>)> {
+        let chunks = sorted.chunk_by(|a, b| a.topic == b.topic);
+        chunks.filter_map(|chunk| {
+            Some((self.topic(chunk[0].topic)?, chunk.iter().map(|at| at.partition).collect()))
+        })
+    }
+
     /// The leader epoch of a partition, which is written into its batches.
     pub fn leader_epoch(&self, _at: TopicPartition) -> i32 {
         self.leader_epoch
@@ -149,6 +186,12 @@ impl Catalog {
             CatalogRecord::PartitionsAdded(added) => self.apply_partitions(added),
             CatalogRecord::TopicConfigured(configured) => self.apply_topic_configs(configured),
             CatalogRecord::BrokerConfigured(configured) => self.apply_broker_configs(configured),
+            CatalogRecord::GroupConfigured(configured) => {
+                replace_configs(&mut self.group_configs, &configured.group_id, &configured.configs);
+            }
+            CatalogRecord::ClientMetricsConfigured(configured) => {
+                replace_configs(&mut self.client_metrics, &configured.name, &configured.configs);
+            }
         }
     }
 
@@ -164,6 +207,7 @@ impl Catalog {
     }
 
     fn apply_created(&mut self, created: &TopicCreated) {
+        self.topic_changes += 1;
         let configs: BTreeMap<_, _> = created.configs.iter().cloned().collect();
         let settings = TopicSettings::resolve(&self.settings, &configs);
         self.by_name.insert(created.name.clone(), created.id);
@@ -184,6 +228,7 @@ impl Catalog {
     }
 
     fn apply_deleted(&mut self, deleted: &TopicDeleted) {
+        self.topic_changes += 1;
         if let Some(topic) = self.topics.remove(&deleted.id) {
             self.by_name.remove(&topic.name);
             if let Some(metric_name) = metric_name(&topic.name) {
@@ -193,6 +238,7 @@ impl Catalog {
     }
 
     fn apply_partitions(&mut self, added: &PartitionsAdded) {
+        self.topic_changes += 1;
         if let Some(topic) = self.topics.get_mut(&added.id) {
             topic.partitions = added.partitions;
         }
@@ -226,6 +272,12 @@ impl Catalog {
             let configs = pairs(&self.broker_configs);
             rows.push(LogRecord::Catalog(CatalogRecord::BrokerConfigured(BrokerConfigured { configs })));
         }
+        for (group_id, configs) in &self.group_configs {
+            rows.push(GroupConfigured { group_id: group_id.clone(), configs: pairs(configs) }.into());
+        }
+        for (name, configs) in &self.client_metrics {
+            rows.push(ClientMetricsConfigured { name: name.clone(), configs: pairs(configs) }.into());
+        }
     }
 
     pub(crate) fn snapshot_topic(&self, id: TopicId, rows: &mut Vec<LogRecord>) {
@@ -241,8 +293,10 @@ impl Catalog {
     }
 }
 
+/// The topic with a copy of the committed offsets, for tools that read them there.
+pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// The name of the offsets topic, and of the topic of transactions' states: Kafka keeps them for itself.
-const INTERNAL_TOPICS: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
+const INTERNAL_TOPICS: [&str; 2] = [OFFSETS_TOPIC, "__transaction_state"];
 
 /// Whether a topic of this name belongs to the broker: no client may create it or write to it.
 pub fn is_internal(name: &str) -> bool {
@@ -252,6 +306,14 @@ pub fn is_internal(name: &str) -> bool {
 /// The name under which Kafka's metrics would show a topic, in which '.' becomes '_'; none if the name has neither.
 fn metric_name(name: &str) -> Option<String> {
     name.contains(['.', '_']).then(|| name.replace('.', "_"))
+}
+
+fn replace_configs(all: &mut NamedConfigs, name: &str, configs: &[(String, String)]) {
+    if configs.is_empty() {
+        all.remove(name);
+    } else {
+        all.insert(name.to_owned(), configs.iter().cloned().collect());
+    }
 }
 
 fn pairs(configs: &BTreeMap<String, String>) -> Vec<(String, String)> {

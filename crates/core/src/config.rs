@@ -2,22 +2,32 @@
 
 mod broker;
 mod check;
+mod client_metrics;
 mod consistency;
+mod group;
+mod group_key;
 mod ignored;
 mod key;
 mod lists;
+mod offset_reset;
 mod security;
 mod topic;
 mod topic_key;
 
-pub use broker::{BROKER_KEYS, Settings, broker_keys};
-pub use check::{ConfigError, Kind};
+pub use broker::{BROKER_KEYS, Settings, broker_keys, find as broker_key};
+pub use check::{ConfigError, Kind, items as list_items};
+pub use client_metrics::CLIENT_METRICS_KEYS;
+pub use consistency::connections_of_addresses;
+pub use group::{GroupConfig, ShareConfig};
+pub use group_key::{GROUP_BROKER_KEYS, group_keys};
 pub use ignored::IGNORED_BROKER_KEYS;
 pub use key::BrokerKey;
-pub use security::SECURITY_KEYS;
+pub use offset_reset::OffsetReset;
+pub use security::{SECURITY_KEYS, listener_of_store_key};
 pub use topic::{CompactionLimits, TopicCompression, TopicSettings};
 pub use topic_key::{TOPIC_KEYS, TopicKey};
 
+pub(crate) use client_metrics::check_client_metrics_config;
 pub(crate) use lists::{list_append, list_subtract};
 
 /// Checks a topic's configuration key and value.
@@ -41,6 +51,9 @@ pub fn check_topic_config(name: &str, value: &str) -> Result<(), ConfigError> {
 /// The key is unknown or cannot be changed on a running broker, or the value is not one it takes.
 pub fn check_dynamic_broker_config(name: &str, value: &str) -> Result<(), ConfigError> {
     let key = broker::find(name).ok_or_else(|| ConfigError::UnknownKey(name.to_owned()))?;
+    if security::is_store_key(name) {
+        return Err(ConfigError::NeedsListener(name.to_owned()));
+    }
     if !key.dynamic {
         return Err(ConfigError::ReadOnly(name.to_owned()));
     }

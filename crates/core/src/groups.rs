@@ -1,45 +1,69 @@
-//! Consumer groups: one table of the groups of all kinds, of which there is one so far, the classic one.
+//! One table of the groups of all kinds: classic, consumer (KIP-848), share (KIP-932) and streams (KIP-1071).
 //!
 //! A classic group's generation is durable once its leader has sent the assignment, or once it is empty. Waiting
 //! requests and the times of heartbeats are not: after a restart a group is as its last complete generation left it,
 //! and each member has its session timeout to send a heartbeat.
 
+mod apply;
 mod classic;
 mod command;
+mod consumer;
+mod consumer_heartbeat;
+mod consumer_protocol;
+mod consumer_requests;
+mod epochs;
+mod fencing;
 mod group;
+pub mod member_epoch;
+mod member_timers;
+mod membership;
+mod reconcile;
+pub mod share;
+mod share_requests;
+pub mod streams;
+mod streams_heartbeat;
+mod streams_requests;
+mod turn;
 mod view;
 
+pub(crate) use command::CommitKind;
 pub use command::{
     Assignment, CommitFencing, DeleteGroupError, DeleteGroups, DeleteGroupsReply, GroupCommand, Heartbeat,
     HeartbeatError, HeartbeatReply, JoinError, JoinGroup, JoinGroupReply, JoinRefusal, JoinedMember,
     LeaveError, LeaveGroup, LeaveGroupReply, LeavingMember, MemberError, MemberRef, Membership, SyncError,
     SyncGroup, SyncGroupReply,
 };
-pub use view::{GroupListing, GroupState, GroupView, MemberView};
+pub use consumer_heartbeat::{ConsumerHeartbeat, ConsumerHeartbeatReply, HeartbeatOutcome, MemberStatus};
+pub(crate) use group::{Group, RetentionStart};
+pub use membership::MembershipError;
+pub use streams_heartbeat::{
+    EndpointPartitions, NamedPartitions, OwnedTasks, StatusCode, StreamsHeartbeat, StreamsHeartbeatReply,
+    StreamsRequest, StreamsResponse, TaskOffset,
+};
+pub use view::{ConsumerGroupView, ConsumerView, GroupListing, GroupState, GroupType, GroupView, MemberView};
 
 use crate::catalog::Catalog;
 use crate::config::Settings;
-use crate::effect::{Effects, Ticket, TicketId};
-use crate::reach::Reach;
+use crate::effect::{Effects, Ticket};
 use crate::refusal::{Facts, Rejection};
-use classic::{ClassicGroup, Rules, Turn};
-use group::Group;
-use ottla_types::Millis;
-use ottla_types::record::{
-    CatalogRecord, ClassicGroupUpdated, GroupDeleted, GroupRecord, LogRecord, OffsetRecord, SnapshotUnit,
-};
+use classic::ClassicGroup;
+use ottla_types::record::{ClassicGroupUpdated, GroupDeleted, LogRecord};
+use ottla_types::{Millis, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use turn::{Proposal, Rules, Turn};
 
 /// All groups.
 #[derive(Debug)]
 pub struct Groups {
     rules: Rules,
     groups: BTreeMap<String, Group>,
+    /// A new group with volatile state, which the record of the current step installs.
+    successor: Option<Group>,
     /// When which group has a timer that may be due.
     timers: BTreeSet<(Millis, String)>,
-    /// Groups read back from the log whose members' sessions have not started.
-    restored: BTreeSet<String>,
+    /// Groups with members whose timers have not started, because a record has no steady time.
+    unarmed: BTreeSet<String>,
     /// What members of all groups say of themselves and are assigned takes no more than this, in bytes.
     most_bytes: usize,
     /// At least what it takes now.
@@ -57,8 +81,9 @@ impl Groups {
         Groups {
             rules,
             groups: BTreeMap::new(),
+            successor: None,
             timers: BTreeSet::new(),
-            restored: BTreeSet::new(),
+            unarmed: BTreeSet::new(),
             most_bytes: settings.group_bytes,
             bytes: 0,
         }
@@ -67,6 +92,9 @@ impl Groups {
     /// Counts the bytes that a request adds; the refusal if it is too much. Bytes that went are only taken off when it
     /// matters.
     fn count<E>(&mut self, bytes: usize, error: E) -> Result<(), Rejection<E>> {
+        if bytes == 0 {
+            return Ok(());
+        }
         if self.bytes.saturating_add(bytes) > self.most_bytes {
             self.bytes = self.groups.values().map(Group::bytes).sum();
         }
@@ -80,14 +108,50 @@ impl Groups {
         Ok(())
     }
 
+    /// Appends the record of a proposal, if the memory limit allows it.
+    fn adopt<R, E>(
+        &mut self,
+        proposal: Proposal<R>,
+        no_memory: E,
+        out: &mut Effects,
+    ) -> Result<R, Rejection<E>> {
+        self.count(proposal.added_bytes, no_memory)?;
+        if let Some(record) = proposal.record {
+            out.append(record);
+        }
+        Ok(proposal.reply)
+    }
+
+    /// The ids of all groups, in order.
+    pub fn ids(&self) -> impl Iterator<Item = &str> {
+        self.groups.keys().map(String::as_str)
+    }
+
+    /// The last complete generation of a classic group.
+    pub fn stored_generation(&self, group_id: &str) -> Option<&ClassicGroupUpdated> {
+        let Group::Classic(group) = self.groups.get(group_id)? else { return None };
+        group.stored.as_ref()
+    }
+
     /// All groups, by id (ListGroups).
     pub fn list(&self) -> impl Iterator<Item = GroupListing<'_>> {
         self.groups.values().map(Group::listing)
     }
 
-    /// One group (DescribeGroups); none if there is no such group.
+    /// One classic group (DescribeGroups); none if there is no such group.
     pub fn describe(&self, group_id: &str) -> Option<GroupView> {
-        self.groups.get(group_id).map(Group::describe)
+        let Group::Classic(group) = self.groups.get(group_id)? else { return None };
+        Some(group.describe())
+    }
+
+    /// One consumer group (ConsumerGroupDescribe); none if there is no such group.
+    pub fn describe_consumer<'a>(
+        &'a self,
+        group_id: &str,
+        catalog: &'a Catalog,
+    ) -> Option<ConsumerGroupView<'a>> {
+        let Group::Consumer(group) = self.groups.get(group_id)? else { return None };
+        Some(group.describe(catalog))
     }
 
     /// Judges a command. The replies to JoinGroup and SyncGroup may come from a later step.
@@ -98,12 +162,21 @@ impl Groups {
         catalog: &Catalog,
         out: &mut Effects,
     ) {
+        self.start_timers(now, catalog);
         let mut turn = Turn { now, wall, rules: self.rules, catalog, out };
         match command {
             GroupCommand::JoinGroup(command, ticket) => self.join(command, ticket, &mut turn),
             GroupCommand::SyncGroup(command, ticket) => self.sync(command, ticket, &mut turn),
             GroupCommand::Heartbeat(command, ticket) => {
-                let reply = self.heartbeat(now, &command);
+                let reply = self.heartbeat(&command, &turn);
+                turn.out.reply(ticket, reply);
+            }
+            GroupCommand::ConsumerHeartbeat(command, ticket) => {
+                let reply = self.consumer_heartbeat(&command, &mut turn);
+                turn.out.reply(ticket, reply);
+            }
+            GroupCommand::StreamsHeartbeat(command, ticket) => {
+                let reply = self.streams_heartbeat(*command.0, &mut turn);
                 turn.out.reply(ticket, reply);
             }
             GroupCommand::LeaveGroup(command, ticket) => {
@@ -118,7 +191,6 @@ impl Groups {
     }
 
     fn join(&mut self, command: JoinGroup, ticket: Ticket<JoinGroupReply>, turn: &mut Turn) {
-        self.start_sessions(turn.now);
         if command.group_id.is_empty() {
             return turn.refuse_join(ticket, &command.member_id, JoinError::InvalidGroupId);
         }
@@ -135,13 +207,22 @@ impl Groups {
         if let Err(refused) = self.count(classic::size(&command.protocols), JoinError::NoMemory) {
             return turn.refuse_join(ticket, &command.member_id, refused);
         }
+        match self.groups.get(&command.group_id) {
+            Some(Group::Classic(_)) | None => {}
+            Some(group) if group.is_empty() && group.has_offsets() => {
+                return self.replace_with_classic(command, ticket, turn);
+            }
+            Some(Group::Consumer(_)) => return self.join_consumer_group(command, ticket, turn),
+            Some(Group::Share(_) | Group::Streams(_)) => {
+                return turn.refuse_join(ticket, "", JoinError::InconsistentProtocol);
+            }
+        }
         let group_id = command.group_id.clone();
         self.classic_or_new(&group_id);
         self.with_classic(&group_id, |group| group.join(command, ticket, turn));
     }
 
     fn sync(&mut self, command: SyncGroup, ticket: Ticket<SyncGroupReply>, turn: &mut Turn) {
-        self.start_sessions(turn.now);
         let group_id = command.member.group_id.clone();
         if group_id.is_empty() {
             return turn.reply_sync(ticket, Err(SyncError::InvalidGroupId.into()));
@@ -150,27 +231,40 @@ impl Groups {
         if let Err(refused) = self.count(assigned, SyncError::NoMemory) {
             return turn.reply_sync(ticket, Err(refused));
         }
-        if self.with_classic(&group_id, |group| group.sync(command, ticket, turn)).is_none() {
+        let found = self.with(&group_id, |group| match group {
+            Group::Classic(group) => group.sync(command, ticket, turn),
+            Group::Consumer(group) => turn.reply_sync(ticket, group.classic_sync(&command, turn)),
+            Group::Share(_) | Group::Streams(_) => {
+                turn.reply_sync(ticket, Err(SyncError::UnknownMember.into()))
+            }
+        });
+        if found.is_none() {
             turn.reply_sync(ticket, Err(SyncError::UnknownMember.into()));
         }
     }
 
-    fn heartbeat(&mut self, now: Millis, ask: &Heartbeat) -> HeartbeatReply {
-        self.start_sessions(now);
+    fn heartbeat(&mut self, ask: &Heartbeat, turn: &Turn) -> HeartbeatReply {
         if ask.member.group_id.is_empty() {
             return Err(HeartbeatError::InvalidGroupId.into());
         }
-        let judged = self.with_classic(&ask.member.group_id, |group| group.heartbeat(now, &ask.member));
+        let judged = self.with(&ask.member.group_id, |group| match group {
+            Group::Classic(group) => group.heartbeat(turn.now, &ask.member),
+            Group::Consumer(group) => group.classic_heartbeat(&ask.member, turn),
+            Group::Share(_) | Group::Streams(_) => Err(HeartbeatError::UnknownMember.into()),
+        });
         judged.unwrap_or(Err(HeartbeatError::UnknownMember.into()))
     }
 
     fn leave(&mut self, ask: &LeaveGroup, turn: &mut Turn) -> LeaveGroupReply {
-        self.start_sessions(turn.now);
         if ask.group_id.is_empty() {
             return Err(LeaveError::InvalidGroupId);
         }
-        let results = self.with_classic(&ask.group_id, |group| group.leave(&ask.members, turn));
-        results.ok_or(LeaveError::UnknownGroup)
+        let results = self.with(&ask.group_id, |group| match group {
+            Group::Classic(group) => Some(group.leave(&ask.members, turn)),
+            Group::Consumer(group) => Some(group.classic_leave(&ask.members, turn)),
+            Group::Share(_) | Group::Streams(_) => None,
+        });
+        results.flatten().ok_or(LeaveError::UnknownGroup)
     }
 
     fn delete(&self, ask: DeleteGroups, out: &mut Effects) -> DeleteGroupsReply {
@@ -178,7 +272,7 @@ impl Groups {
         for group_id in ask.groups {
             let judged = match self.groups.get(&group_id) {
                 None => Err(DeleteGroupError::NotFound),
-                Some(Group::Classic(group)) if !group.is_empty() => Err(DeleteGroupError::NotEmpty),
+                Some(group) if !group.is_empty() => Err(DeleteGroupError::NotEmpty),
                 Some(_) => Ok(()),
             };
             if judged.is_ok() {
@@ -189,21 +283,32 @@ impl Groups {
         results
     }
 
-    /// Judges who may commit offsets, plainly or in a transaction (T-165). A plain commit of a member renews its
-    /// session.
+    /// Judges who may commit offsets of these partitions (T-165, G-80). A plain commit renews the session of a member
+    /// of a classic group.
     pub(crate) fn admit_commit(
         &mut self,
-        now: Millis,
+        (now, catalog): (Millis, &Catalog),
         member: &MemberRef,
-        plain: bool,
+        kind: CommitKind,
+        partitions: impl Iterator<Item = TopicPartition>,
     ) -> Result<(), Rejection<CommitFencing>> {
-        self.start_sessions(now);
-        let judged = self.with_classic(&member.group_id, |group| {
-            group.check_commit(member, plain)?;
-            if plain {
-                group.committed(now, &member.member_id);
+        let plain = kind != CommitKind::Transactional;
+        let judged = self.with(&member.group_id, |group| match group {
+            Group::Classic(group) => {
+                group.check_commit(member, plain)?;
+                if plain {
+                    group.committed(now, &member.member_id);
+                }
+                Ok(())
             }
-            Ok(())
+            Group::Consumer(group) => {
+                group.offset_fence(&member.member_id).check_commit(member, kind, partitions.map(Some))
+            }
+            Group::Streams(group) => {
+                let tasks = partitions.map(|at| group.task_of(at, catalog));
+                group.offset_fence(&member.member_id).check_commit(member, kind, tasks)
+            }
+            Group::Share(_) => Err(Rejection::by("G-80", CommitFencing::ShareGroup, Facts::None)),
         });
         match judged {
             Some(judged) => judged,
@@ -212,102 +317,47 @@ impl Groups {
         }
     }
 
-    /// A classic group, for its offsets.
-    pub(crate) fn classic(&self, group_id: &str) -> Option<&ClassicGroup> {
-        self.groups.get(group_id).map(|Group::Classic(group)| group)
+    /// Judges the member id and epoch of an OffsetFetch (G-83). Classic groups do not check them (T-184).
+    ///
+    /// # Errors
+    /// The group does not know the member, or the epoch is stale.
+    pub fn check_offset_fetch(
+        &self,
+        group_id: &str,
+        member_id: Option<&str>,
+        epoch: i32,
+    ) -> Result<(), Rejection<CommitFencing>> {
+        if member_id.is_none() && epoch < 0 {
+            return Ok(());
+        }
+        let member_id = member_id.unwrap_or_default();
+        match self.groups.get(group_id) {
+            Some(Group::Consumer(group)) => group.offset_fence(member_id).check_fetch(epoch),
+            Some(Group::Streams(group)) => group.offset_fence(member_id).check_fetch(epoch),
+            Some(Group::Classic(_) | Group::Share(_)) | None => Ok(()),
+        }
+    }
+
+    pub(crate) fn get(&self, group_id: &str) -> Option<&Group> {
+        self.groups.get(group_id)
     }
 
     pub(crate) fn tick(&mut self, (now, wall): (Millis, Millis), catalog: &Catalog, out: &mut Effects) {
-        self.start_sessions(now);
+        self.start_timers(now, catalog);
         let due = self.timers.iter().take_while(|(at, _)| *at <= now);
         let due: Vec<String> = due.map(|(_, group_id)| group_id.clone()).collect();
         for group_id in due {
             let mut turn = Turn { now, wall, rules: self.rules, catalog, out };
-            self.with_classic(&group_id, |group| group.expire(&mut turn));
+            self.with(&group_id, |group| group.expire(&mut turn));
         }
     }
 
-    /// The earliest timer of any group; at once if groups were read back and their sessions are still to start.
+    /// The earliest timer of any group; at once if timers are still to start.
     pub(crate) fn deadline(&self) -> Option<Millis> {
-        if !self.restored.is_empty() {
+        if !self.unarmed.is_empty() {
             return Some(Millis(0));
         }
         self.timers.first().map(|(at, _)| *at)
-    }
-
-    pub(crate) fn apply(&mut self, record: &GroupRecord, reach: &Reach) {
-        match record {
-            GroupRecord::ClassicUpdated(updated) => {
-                if reach.covers(|| SnapshotUnit::Group(updated.group_id.clone())) {
-                    self.apply_updated(updated);
-                }
-            }
-            GroupRecord::Deleted(deleted) => self.apply_deleted(deleted),
-        }
-    }
-
-    /// A group for which offsets are stored exists, if it did not before.
-    pub(crate) fn apply_offsets(&mut self, record: &OffsetRecord, reach: &Reach) {
-        let (group_id, offsets) = match record {
-            OffsetRecord::OffsetsCommitted(committed) => (&committed.group_id, &committed.offsets),
-            OffsetRecord::OffsetsStaged(staged) => (&staged.group_id, &staged.offsets),
-            OffsetRecord::OffsetsDeleted(_)
-            | OffsetRecord::OffsetsRestored(_)
-            | OffsetRecord::StagedRestored(_) => return,
-        };
-        if reach.covers(|| SnapshotUnit::Group(group_id.clone())) {
-            let at = offsets.first().map_or(Millis::NONE, |(_, offset)| offset.at);
-            self.classic_or_new(group_id);
-            self.with_classic(group_id, |group| group.apply_simple(at));
-        }
-    }
-
-    /// Topics and their partitions are known to every group by way of the catalog; their changes are events.
-    pub(crate) fn apply_catalog(&mut self, record: &CatalogRecord) {
-        match record {
-            CatalogRecord::TopicCreated(_)
-            | CatalogRecord::TopicDeleted(_)
-            | CatalogRecord::PartitionsAdded(_) => {
-                self.groups.values_mut().for_each(|group| group.catalog_changed(record));
-            }
-            CatalogRecord::ClusterCreated(_)
-            | CatalogRecord::TopicConfigured(_)
-            | CatalogRecord::BrokerConfigured(_) => {}
-        }
-    }
-
-    fn apply_updated(&mut self, updated: &ClassicGroupUpdated) {
-        self.classic_or_new(&updated.group_id);
-        let proposed = self.groups.get(&updated.group_id).is_some_and(Group::has_proposed);
-        self.with_classic(&updated.group_id, |group| group.apply(updated));
-        if !proposed && !updated.members.is_empty() {
-            self.restored.insert(updated.group_id.clone());
-        }
-    }
-
-    /// The log refused a record of the last step. A group that decided what was not stored is again as its last stored
-    /// generation left it, as after a restart; returns whose requests it had held.
-    pub(crate) fn refused(&mut self) -> Vec<TicketId> {
-        let undone = self.groups.extract_if(.., |_, group| group.has_proposed());
-        let undone: Vec<(String, Group)> = undone.collect();
-        let mut waiting = Vec::new();
-        for (group_id, Group::Classic(group)) in undone {
-            group.next.map(|at| self.timers.remove(&(at, group_id)));
-            waiting.extend(group.tickets());
-            if let Some(stored) = &group.stored {
-                self.apply_updated(stored);
-            }
-        }
-        waiting
-    }
-
-    fn apply_deleted(&mut self, deleted: &GroupDeleted) {
-        self.restored.remove(&deleted.group_id);
-        if let Some(group) = self.groups.remove(&deleted.group_id)
-            && let Some(at) = group.next_timer()
-        {
-            self.timers.remove(&(at, deleted.group_id.clone()));
-        }
     }
 
     /// The group that follows this one, or the first; some hold nothing that is stored.
@@ -317,13 +367,14 @@ impl Groups {
     }
 
     pub(crate) fn snapshot_of(&self, group_id: &str, rows: &mut Vec<LogRecord>) {
-        let stored = self.classic(group_id).and_then(|group| group.stored.clone());
-        rows.extend(stored.map(LogRecord::from));
+        if let Some(group) = self.groups.get(group_id) {
+            group.snapshot(rows);
+        }
     }
 
-    /// The stored state of every classic group, by id.
-    pub(crate) fn stored(&self) -> impl Iterator<Item = &ClassicGroupUpdated> {
-        self.groups.values().filter_map(|Group::Classic(group)| group.stored.as_ref())
+    /// The groups that have a stored state, by id.
+    pub(crate) fn stored(&self) -> impl Iterator<Item = (&String, &Group)> {
+        self.groups.iter().filter(|(_, group)| group.is_stored())
     }
 
     /// Sees to it that a group of this id exists: a new one is classic.
@@ -335,8 +386,12 @@ impl Groups {
     }
 
     /// Runs an event on a classic group; see [`Groups::with`].
-    fn with_classic<T>(&mut self, group_id: &str, event: impl FnOnce(&mut ClassicGroup) -> T) -> Option<T> {
-        self.with(group_id, |Group::Classic(group)| event(group))
+    fn with_classic(&mut self, group_id: &str, event: impl FnOnce(&mut ClassicGroup)) {
+        self.with(group_id, |group| {
+            if let Group::Classic(group) = group {
+                event(group);
+            }
+        });
     }
 
     /// Runs an event on a group, then updates the table of timers. None if there is no such group.
@@ -344,21 +399,26 @@ impl Groups {
         let group = self.groups.get_mut(group_id)?;
         let before = group.next_timer();
         let result = event(group);
-        let next = group.next_timer();
-        if next != before {
-            before.map(|at| self.timers.remove(&(at, group_id.to_owned())));
-            next.map(|at| self.timers.insert((at, group_id.to_owned())));
-        }
-        if group.is_nothing() {
-            next.map(|at| self.timers.remove(&(at, group_id.to_owned())));
+        let is_nothing = group.is_nothing();
+        let next = group.next_timer().filter(|_| !is_nothing);
+        self.move_timer(group_id, before, next);
+        if is_nothing {
             self.groups.remove(group_id);
         }
         Some(result)
     }
 
-    fn start_sessions(&mut self, now: Millis) {
-        for group_id in std::mem::take(&mut self.restored) {
-            self.with(&group_id, |group| group.start_sessions(now));
+    fn move_timer(&mut self, group_id: &str, before: Option<Millis>, next: Option<Millis>) {
+        if next != before {
+            before.map(|at| self.timers.remove(&(at, group_id.to_owned())));
+            next.map(|at| self.timers.insert((at, group_id.to_owned())));
+        }
+    }
+
+    /// Starts the timers of members that records have added. Call it before each event.
+    pub(crate) fn start_timers(&mut self, now: Millis, catalog: &Catalog) {
+        while let Some(group_id) = self.unarmed.pop_first() {
+            self.with(&group_id, |group| group.start_timers(now, catalog));
         }
     }
 }

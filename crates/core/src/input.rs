@@ -2,7 +2,9 @@
 
 use crate::acls::{self, AclCommand};
 use crate::catalog::{self, CatalogCommand};
+use crate::delegation_tokens::{self, DelegationTokenCommand};
 use crate::effect::Ticket;
+use crate::groups::share::{self, ShareCommand};
 use crate::groups::{self, GroupCommand};
 use crate::offsets::{self, OffsetCommand};
 use crate::partitions::{self, PartitionCommand};
@@ -26,6 +28,8 @@ pub enum Input {
     Transactions(TransactionCommand),
     /// A command for consumer groups.
     Groups(GroupCommand),
+    /// A command for share groups.
+    ShareGroups(ShareCommand),
     /// A command for the offsets of groups.
     Offsets(OffsetCommand),
     /// A command for ACLs.
@@ -34,6 +38,8 @@ pub enum Input {
     Users(UserCommand),
     /// A command for client quotas.
     Quotas(QuotaCommand),
+    /// A command for delegation tokens.
+    DelegationTokens(DelegationTokenCommand),
 }
 
 /// A command, and the type of the reply that every step with it leads to, at once or later.
@@ -61,6 +67,7 @@ macro_rules! commands {
 commands! {
     Catalog(CatalogCommand) {
         catalog::CreateTopics -> CreateTopicsReply,
+        catalog::CreateOffsetsTopic -> CreateOffsetsTopicReply,
         catalog::DeleteTopics -> DeleteTopicsReply,
         catalog::CreatePartitions -> CreatePartitionsReply,
         catalog::AlterConfigs -> AlterConfigsReply,
@@ -81,8 +88,18 @@ commands! {
         groups::JoinGroup -> JoinGroupReply,
         groups::SyncGroup -> SyncGroupReply,
         groups::Heartbeat -> HeartbeatReply,
+        groups::ConsumerHeartbeat -> ConsumerHeartbeatReply,
+        groups::StreamsHeartbeat -> StreamsHeartbeatReply,
         groups::LeaveGroup -> LeaveGroupReply,
         groups::DeleteGroups -> DeleteGroupsReply,
+    }
+    ShareGroups(ShareCommand) {
+        share::ShareHeartbeat -> ShareHeartbeatReply,
+        share::Acquire -> AcquireReply,
+        share::Acknowledge -> AcknowledgeReply,
+        share::ArchiveDeadLetters -> ArchiveDeadLettersReply,
+        share::SetStartOffsets -> SetStartOffsetsReply,
+        share::DeleteShareOffsets -> DeleteShareOffsetsReply,
     }
     Offsets(OffsetCommand) {
         offsets::CommitOffsets -> CommitOffsetsReply,
@@ -98,5 +115,10 @@ commands! {
     }
     Quotas(QuotaCommand) {
         quotas::AlterQuotas -> AlterQuotasReply,
+    }
+    DelegationTokens(DelegationTokenCommand) {
+        delegation_tokens::CreateToken -> CreateTokenReply,
+        delegation_tokens::RenewToken -> RenewTokenReply,
+        delegation_tokens::ExpireToken -> ExpireTokenReply,
     }
 }

@@ -20,6 +20,7 @@ pub mod acls;
 pub mod catalog;
 pub mod compaction;
 pub mod config;
+pub mod delegation_tokens;
 mod effect;
 pub mod groups;
 mod hash;

@@ -89,6 +89,12 @@ impl Offsets {
         })
     }
 
+    /// A value that changes whenever the committed offsets of a group do.
+    pub fn version(&self, group_id: &str) -> (usize, u64) {
+        let committed = self.groups.get(group_id).into_iter().flat_map(|group| group.committed.values());
+        committed.fold((0, 0), |(count, sum), offset| (count + 1, sum.wrapping_add(offset.position.0)))
+    }
+
     /// What a producer's open transaction has staged: group, partition, offset. It takes effect when the transaction
     /// commits.
     pub fn staged(
@@ -139,7 +145,9 @@ impl Offsets {
             | CatalogRecord::TopicCreated(_)
             | CatalogRecord::PartitionsAdded(_)
             | CatalogRecord::TopicConfigured(_)
-            | CatalogRecord::BrokerConfigured(_) => {}
+            | CatalogRecord::BrokerConfigured(_)
+            | CatalogRecord::GroupConfigured(_)
+            | CatalogRecord::ClientMetricsConfigured(_) => {}
         }
     }
 
@@ -160,7 +168,11 @@ impl Offsets {
     pub(crate) fn apply_group(&mut self, record: &GroupRecord) {
         match record {
             GroupRecord::Deleted(deleted) => self.apply_group_deleted(deleted),
-            GroupRecord::ClassicUpdated(_) => {}
+            GroupRecord::ClassicUpdated(_)
+            | GroupRecord::ConsumerUpdated(_)
+            | GroupRecord::ShareUpdated(_)
+            | GroupRecord::DeliveriesUpdated(_)
+            | GroupRecord::StreamsUpdated(_) => {}
         }
     }
 

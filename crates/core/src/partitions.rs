@@ -187,7 +187,9 @@ impl Partitions {
             CatalogRecord::TopicDeleted(deleted) => self.apply_topic_deleted(deleted.id),
             CatalogRecord::ClusterCreated(_)
             | CatalogRecord::TopicConfigured(_)
-            | CatalogRecord::BrokerConfigured(_) => {}
+            | CatalogRecord::BrokerConfigured(_)
+            | CatalogRecord::GroupConfigured(_)
+            | CatalogRecord::ClientMetricsConfigured(_) => {}
         }
     }
 

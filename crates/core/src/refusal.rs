@@ -55,6 +55,8 @@ pub enum Facts {
     Coordinator { given: i32, current: i32 },
     /// The generation of a group.
     Generation { given: i32, current: i32 },
+    /// The epoch of a member of a consumer group.
+    MemberEpoch { given: i32, current: i32 },
 }
 
 impl<E> Rejection<E> {
@@ -139,6 +141,7 @@ impl Display for Facts {
             Facts::Coordinator { given, current } => {
                 write!(f, "the coordinator has epoch {given}, current is {current}")
             }
+            Facts::MemberEpoch { given, current } => write!(f, "member epoch {given}, current is {current}"),
             Facts::Generation { given, current } => write!(f, "generation {given}, current is {current}"),
         }
     }

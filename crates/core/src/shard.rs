@@ -6,6 +6,7 @@ use crate::acls::Acls;
 use crate::catalog::Catalog;
 use crate::compaction::{self, Compactable};
 use crate::config::Settings;
+use crate::delegation_tokens::DelegationTokens;
 use crate::effect::{Effects, RecordPosition, TicketId};
 use crate::groups::Groups;
 use crate::input::Input;
@@ -31,6 +32,7 @@ pub struct Shard {
     pub(crate) acls: Acls,
     pub(crate) users: Users,
     pub(crate) quotas: Quotas,
+    pub(crate) delegation_tokens: DelegationTokens,
     pub(crate) reach: Reach,
     /// Wall time less the time that steps are given. Volatile.
     wall_offset: Millis,
@@ -50,6 +52,7 @@ impl Shard {
             acls: Acls::default(),
             users: Users::default(),
             quotas: Quotas::default(),
+            delegation_tokens: DelegationTokens::default(),
             catalog: Catalog::new(settings),
             reach: Reach::ALL,
             wall_offset: Millis(0),
@@ -99,6 +102,9 @@ impl Shard {
                 self.transactions.step(now, command, others, out);
             }
             Input::Groups(command) => self.groups.step((now, self.wall(now)), command, &self.catalog, out),
+            Input::ShareGroups(command) => {
+                self.groups.step_share((now, self.wall(now)), command, &self.catalog, out)
+            }
             Input::Offsets(command) => {
                 let wall = self.wall(now);
                 let Shard { catalog, transactions, groups, .. } = self;
@@ -107,6 +113,10 @@ impl Shard {
             Input::Acls(command) => self.acls.step(command, out),
             Input::Users(command) => self.users.step(command, out),
             Input::Quotas(command) => self.quotas.step(command, out),
+            Input::DelegationTokens(command) => {
+                let wall = self.wall(now);
+                self.delegation_tokens.step(wall, command, self.catalog.settings(), out);
+            }
         }
     }
 
@@ -136,6 +146,7 @@ impl Shard {
             LogRecord::Acls(record) => self.acls.apply(record),
             LogRecord::Users(record) => self.users.apply(record),
             LogRecord::Quotas(record) => self.quotas.apply(record),
+            LogRecord::DelegationTokens(record) => self.delegation_tokens.apply(record),
             // It occurs as a row of a snapshot only.
             LogRecord::SnapshotReached(_) => {}
         }
@@ -156,6 +167,7 @@ impl Shard {
             Some(self.partitions.deadline(&self.catalog)),
             self.groups.deadline(),
             self.offsets.deadline(&self.groups),
+            self.delegation_tokens.deadline(),
         ]
         .into_iter()
         .flatten()
@@ -202,6 +214,11 @@ impl Shard {
         &self.quotas
     }
 
+    /// The delegation tokens.
+    pub fn delegation_tokens(&self) -> &DelegationTokens {
+        &self.delegation_tokens
+    }
+
     /// The cluster id, once the log has one.
     pub fn cluster_id(&self) -> Option<&str> {
         self.catalog.cluster_id()
@@ -232,5 +249,6 @@ impl Shard {
         self.partitions.tick((now, wall), &self.catalog, out);
         self.groups.tick((now, wall), &self.catalog, out);
         self.offsets.tick((now, wall), (&self.catalog, &self.groups), out);
+        self.delegation_tokens.tick((now, wall), self.catalog.settings(), out);
     }
 }

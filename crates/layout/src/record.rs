@@ -9,6 +9,8 @@ mod group;
 mod offsets;
 mod partition;
 mod restored;
+mod share_group;
+mod streams_group;
 mod transaction;
 
 pub use field::DecodeError;
@@ -19,8 +21,8 @@ pub(crate) use field::Reader;
 use crate::span::FieldValue;
 use field::Field;
 use ottla_types::record::{
-    AclRecord, CatalogRecord, GroupRecord, LogRecord, OffsetRecord, PartitionRecord, QuotaRecord,
-    TransactionRecord, UserRecord,
+    AclRecord, CatalogRecord, DelegationTokenRecord, GroupRecord, LogRecord, OffsetRecord, PartitionRecord,
+    QuotaRecord, TransactionRecord, UserRecord,
 };
 
 /// Every kind of record with its frozen tag, the version that is written, its frozen name, and its place in
@@ -65,6 +67,10 @@ kinds! {
     8 0 AclsChanged = Acls(AclRecord::AclsChanged);
     9 0 ScramChanged = Users(UserRecord::ScramChanged);
     10 0 QuotasChanged = Quotas(QuotaRecord::QuotasChanged);
+    11 0 DelegationTokenStored = DelegationTokens(DelegationTokenRecord::Stored);
+    12 0 DelegationTokensRemoved = DelegationTokens(DelegationTokenRecord::Removed);
+    13 0 ClientMetricsConfigured = Catalog(CatalogRecord::ClientMetricsConfigured);
+    14 0 GroupConfigured = Catalog(CatalogRecord::GroupConfigured);
     16 0 BatchAppended = Partitions(PartitionRecord::BatchAppended);
     17 0 MarkerAppended = Partitions(PartitionRecord::MarkerAppended);
     18 0 LogStartMoved = Partitions(PartitionRecord::LogStartMoved);
@@ -76,6 +82,10 @@ kinds! {
     35 0 TransactionForgotten = Transactions(TransactionRecord::TransactionForgotten);
     48 0 GroupUpdated = Groups(GroupRecord::ClassicUpdated);
     49 0 GroupDeleted = Groups(GroupRecord::Deleted);
+    50 0 ConsumerGroupUpdated = Groups(GroupRecord::ConsumerUpdated);
+    51 0 ShareGroupUpdated = Groups(GroupRecord::ShareUpdated);
+    52 0 DeliveriesUpdated = Groups(GroupRecord::DeliveriesUpdated);
+    53 0 StreamsGroupUpdated = Groups(GroupRecord::StreamsUpdated);
     64 0 OffsetsCommitted = Offsets(OffsetRecord::OffsetsCommitted);
     65 0 OffsetsStaged = Offsets(OffsetRecord::OffsetsStaged);
     66 0 OffsetsDeleted = Offsets(OffsetRecord::OffsetsDeleted);

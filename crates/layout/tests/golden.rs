@@ -205,6 +205,10 @@ fn groups() -> Vec<LogRecord> {
             at: Millis(13),
         })),
         LogRecord::Groups(GroupRecord::Deleted(GroupDeleted { group_id: "readers".to_owned() })),
+        consumer_group().into(),
+        share_group().into(),
+        deliveries().into(),
+        streams_group().into(),
     ]
 }
 
@@ -323,7 +327,145 @@ fn access() -> Vec<LogRecord> {
             limits: vec![("producer_byte_rate".to_owned(), 1024.5f64.to_bits())],
         }
         .into(),
+        DelegationToken {
+            id: "dG9rZW4".to_owned(),
+            owner: "User:alice".to_owned(),
+            requester: "User:admin".to_owned(),
+            renewers: vec!["User:bob".to_owned()],
+            issued: Millis(1_700_000_000_000),
+            expires: Millis(1_700_086_400_000),
+            latest: Millis(1_700_604_800_000),
+        }
+        .into(),
+        DelegationTokensRemoved { ids: vec!["dG9rZW4".to_owned()] }.into(),
+        ClientMetricsConfigured {
+            name: "all".to_owned(),
+            configs: vec![("metrics".to_owned(), "*".to_owned())],
+        }
+        .into(),
+        GroupConfigured { group_id: "g".to_owned(), configs: vec![("k".to_owned(), "v".to_owned())] }.into(),
     ]
+}
+
+fn consumer_group() -> ConsumerGroupUpdated {
+    let text = str::to_owned;
+    let classic =
+        ClassicProtocols { session_timeout: Millis(6), protocols: vec![(text("range"), Bytes::from("s"))] };
+    let member = ConsumerMember {
+        member_id: text("m"),
+        instance_id: Some(text("i")),
+        rack_id: Some(text("r")),
+        client_id: text("c"),
+        client_host: text("h"),
+        rebalance_timeout: Millis(5),
+        topics: vec![text("t")],
+        regex: text("u.*"),
+        assignor: None,
+        classic: Some(classic),
+    };
+    let assignment = MemberAssignment {
+        epoch: 8,
+        previous_epoch: 7,
+        assigned: vec![(partition(1), 6)],
+        revoking: vec![(partition(2), 5)],
+    };
+    ConsumerGroupUpdated {
+        group_id: text("g"),
+        epochs: GroupEpochs { group_epoch: 10, assignment_epoch: 9, assigned_at: Millis(3), topics_hash: 4 },
+        removed: vec![text("old")],
+        members: vec![member],
+        assignments: vec![(text("m"), assignment)],
+        targets: vec![(text("m"), vec![partition(1)])],
+        regexes: vec![(text("u.*"), vec![text("u")])],
+    }
+}
+
+fn share_group() -> ShareGroupUpdated {
+    let ConsumerGroupUpdated { group_id, epochs, removed, mut members, targets, .. } = consumer_group();
+    let ConsumerMember { member_id, rack_id, client_id, client_host, topics, .. } = members.remove(0);
+    let members = vec![ShareMember {
+        member_id,
+        rack_id,
+        client_id,
+        client_host,
+        topics,
+        epoch: 8,
+        previous_epoch: 7,
+        assigned: vec![partition(2)],
+    }];
+    ShareGroupUpdated {
+        group_id,
+        epochs,
+        removed,
+        members,
+        targets,
+        initialized: vec![(partition(3), Offset(6))],
+        deleted: vec![TopicId([5; 16])],
+    }
+}
+
+fn deliveries() -> DeliveriesUpdated {
+    let ranges = RecordState::ALL
+        .map(|state| DeliveryRange {
+            first: Offset(3),
+            last: Offset(4),
+            delivery: Delivery { state, count: 7 },
+        })
+        .into();
+    DeliveriesUpdated {
+        group_id: "g".to_owned(),
+        partitions: vec![PartitionDeliveries { partition: partition(1), start: Offset(2), ranges }],
+    }
+}
+
+fn streams_group() -> StreamsGroupUpdated {
+    let text = str::to_owned;
+    let ConsumerGroupUpdated { group_id, epochs, removed, mut members, .. } = consumer_group();
+    let ConsumerMember { member_id, instance_id, rack_id, client_id, client_host, rebalance_timeout, .. } =
+        members.remove(0);
+    let (endpoint, tags) = (Some((text("e"), 8080)), vec![(text("k"), text("v"))]);
+    let internal = |name| {
+        vec![InternalTopic { name: text(name), partitions: 2, replication_factor: 3, configs: tags.clone() }]
+    };
+    let subtopology = Subtopology {
+        id: text("0"),
+        sources: vec![text("t")],
+        repartition_sources: internal("r"),
+        repartition_sinks: vec![text("s")],
+        changelogs: internal("c"),
+        copartitioned: vec![vec![text("r"), text("t")]],
+    };
+    let member = StreamsMember {
+        member_id,
+        instance_id,
+        rack_id,
+        client_id,
+        client_host,
+        rebalance_timeout,
+        topology_epoch: 1,
+        process_id: text("p"),
+        endpoint,
+        tags,
+    };
+    let task = |is_standby| Task { is_standby, subtopology: 2, partition: 3 };
+    let assignment = TaskAssignment {
+        epoch: 8,
+        previous_epoch: 7,
+        assigned: vec![(task(false), 6)],
+        revoking: vec![(task(true), 5)],
+    };
+    let topology = Some(Box::new(Topology { epoch: 4, subtopologies: vec![subtopology] }));
+    let (members, targets) = (vec![(member, assignment)], vec![(text("m"), vec![task(false)])]);
+    StreamsGroupUpdated {
+        group_id,
+        topology,
+        epochs,
+        is_ready: true,
+        endpoints_epoch: 11,
+        removed,
+        members,
+        targets,
+    }
 }
 
 fn records() -> Vec<LogRecord> {

@@ -3,7 +3,12 @@
 //! Exit status: 0 done, 1 failed (one sentence on standard error says what, where and what to do), 2 wrong usage, 3 for
 //! faults that `ottla decode` found. `ottla log` has its own: 0 undamaged, 1 damaged, 2 unreadable.
 
+mod acl;
 mod apis;
+mod backup;
+mod cluster;
+mod config;
+mod configs;
 mod consume;
 mod decode;
 mod demo;
@@ -13,22 +18,28 @@ mod explain;
 mod failure;
 mod format;
 mod group;
+mod health;
 mod log;
+mod lookup;
+mod manual;
 mod out;
+mod position;
 mod produce;
+pub(crate) mod progress;
 mod schemas;
 mod security;
 mod site;
 mod tap;
+mod top;
 mod topic;
 mod txn;
 mod user;
 
 use crate::terminal::say;
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Args, Subcommand};
 use failure::Failure;
-use ottla_client::{Client, Options};
-use out::Out;
+use ottla_client::{Client, Options, Outage, Security};
+use out::{Out, OutputFlags};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -37,13 +48,22 @@ use std::time::Duration;
 pub(crate) enum Command {
     #[command(visible_alias = "topics")]
     Topic(topic::Topic),
-    Produce(produce::Produce),
-    Consume(consume::Consume),
+    Produce(Box<produce::Produce>),
+    Consume(Box<consume::Consume>),
     #[command(visible_alias = "groups")]
     Group(group::Group),
     #[command(visible_alias = "transactions")]
     Txn(txn::Txn),
+    Cluster(cluster::Cluster),
+    Top(top::Top),
+    #[command(visible_alias = "acls")]
+    Acl(Box<acl::AclCommand>),
+    #[command(visible_alias = "users")]
+    User(user::User),
     Demo(demo::Demo),
+    Health(health::Health),
+    Config(Box<config::ShowConfig>),
+    Backup(backup::Backup),
     Apis(apis::Apis),
     Errors(errors::Errors),
     Explain(explain::Explain),
@@ -53,54 +73,60 @@ pub(crate) enum Command {
     Decode(decode::Decode),
     Tap(tap::Tap),
     Log(log::Log),
-    #[command(visible_alias = "users")]
-    User(user::User),
+    Completions(manual::Completions),
+    Man(manual::Man),
 }
 
 /// The cluster, and the form of the output.
 #[derive(Args)]
 struct Connect {
-    /// Brokers to connect to first, as HOST:PORT, separated by commas; the default port is 9092.
+    /// Brokers to connect to first, as HOST:PORT, separated by commas [default: bootstrap.servers of
+    /// --command-config, else 127.0.0.1:9092]
     #[arg(
         short = 'b',
         long,
         global = true,
         value_name = "HOST:PORT",
         env = "OTTLA_BOOTSTRAP_SERVER",
-        default_value = "127.0.0.1:9092",
         help_heading = "Cluster"
     )]
-    bootstrap_server: String,
-    /// How long to retry before the command fails, in seconds.
-    #[arg(long, global = true, value_name = "SECONDS", default_value_t = 30, help_heading = "Cluster")]
-    timeout: u64,
-    /// Form of the output: aligned text, or JSON for programs.
-    #[arg(short, long, global = true, value_enum, default_value_t = Output::Text, help_heading = "Output")]
-    output: Output,
+    bootstrap_server: Option<String>,
+    /// How long to retry while no broker answers, in seconds; 0 fails at once.
+    #[arg(long, global = true, value_name = "SECONDS", env = "OTTLA_TIMEOUT", default_value_t = DEFAULT_TIMEOUT_SECONDS, allow_negative_numbers = true, help_heading = "Cluster")]
+    timeout: u32,
+    #[command(flatten)]
+    output: OutputFlags,
     #[command(flatten)]
     security: security::SecurityFlags,
 }
 
-/// Form of the output.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Output {
-    /// Aligned text.
-    Text,
-    /// JSON: one document, or one object per line for a stream of records.
-    Json,
-}
+const DEFAULT_TIMEOUT_SECONDS: u32 = 30;
 
 impl Connect {
     async fn client(&self) -> Result<Client, Failure> {
-        let timeout = Duration::from_secs(self.timeout.max(1));
-        let security = self.security.security()?;
-        let client_id = "ottla-cli".to_owned();
-        let options = Options { client_id, request_timeout: timeout, patience: timeout, security };
-        Ok(Client::connect_with(&self.bootstrap_server, options).await?)
+        let request_seconds = if self.timeout == 0 { DEFAULT_TIMEOUT_SECONDS } else { self.timeout };
+        let properties = self.security.properties()?;
+        let options = Options {
+            client_id: "ottla-cli".to_owned(),
+            request_timeout: Duration::from_secs(request_seconds.into()),
+            // Some retries are part of normal operation, such as those for a topic that is being created.
+            patience: Duration::from_secs(self.timeout.max(1).into()),
+            security: Security::from_properties(&properties)?,
+            wait_for_broker: (self.timeout > 0).then_some(report_outage),
+        };
+        let bootstrap = self.bootstrap_server.as_ref().or(properties.get("bootstrap.servers"));
+        Ok(Client::connect_with(bootstrap.map_or("127.0.0.1:9092", String::as_str), options).await?)
     }
 
     fn is_json(&self) -> bool {
-        self.output == Output::Json
+        self.output.is_json()
+    }
+}
+
+fn report_outage(event: Outage<'_>) {
+    match event {
+        Outage::Start(error, limit) => say(format!("{error}; retrying for up to {} s", limit.as_secs())),
+        Outage::End => say("connected"),
     }
 }
 
@@ -132,7 +158,15 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Consume(command) => command.run(out).await,
             Command::Group(command) => command.run(out).await,
             Command::Txn(command) => command.run(out).await,
+            Command::Cluster(command) => command.run(out).await,
+            Command::Top(command) => command.run(out).await,
+            Command::Completions(command) => command.run(out),
+            Command::Man(command) => command.run(out),
+            Command::Acl(command) => command.run(out).await,
             Command::Demo(command) => command.run(out).await,
+            Command::Health(command) => command.run(out),
+            Command::Config(command) => command.run(out),
+            Command::Backup(command) => command.run(out),
             Command::Apis(command) => command.run(out),
             Command::Errors(command) => command.run(out),
             Command::Explain(command) => command.run(out),
@@ -146,12 +180,19 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
     })
 }
 
-/// Parses `NAME=VALUE` of flags for configurations and headers.
+/// Parses `NAME=VALUE`.
 fn name_and_value(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
         _ => Err("expected NAME=VALUE".to_owned()),
     }
+}
+
+/// The same for a configuration key, whose value may have a unit.
+fn config_entry(text: &str) -> Result<(String, String), String> {
+    let (name, value) = name_and_value(text)?;
+    let value = ottla::without_unit(&name, &value);
+    Ok((name, value))
 }
 
 #[cfg(test)]
@@ -167,7 +208,12 @@ mod tests {
     }
 
     /// The commands that need no cluster.
-    const ALONE: [&str; 14] = [
+    const ALONE: &[&str] = &[
+        "ottla health",
+        "ottla config",
+        "ottla backup",
+        "ottla completions",
+        "ottla man",
         "ottla serve",
         "ottla apis",
         "ottla errors",
@@ -179,9 +225,6 @@ mod tests {
         "ottla log dump",
         "ottla log verify",
         "ottla log salvage",
-        "ottla user add",
-        "ottla user delete",
-        "ottla user list",
     ];
 
     /// Every command with the words that lead to it.
@@ -243,6 +286,16 @@ mod tests {
                 let has = command.get_arguments().any(|argument| argument.get_id() == flag);
                 assert!(has, "`{path}` lacks {flag}");
             }
+        }
+    }
+
+    #[test]
+    fn json_has_the_same_two_flags_in_every_command() {
+        for (path, command) in commands() {
+            let has = |flag| command.get_arguments().any(|argument| argument.get_long() == Some(flag));
+            let prints_bytes = ["ottla encode", "ottla completions"].contains(&path.as_str());
+            let is_exempt = prints_bytes || command.has_subcommands() || path.contains("help");
+            assert!(is_exempt || (has("json") && has("output")), "`{path}`");
         }
     }
 

@@ -1,24 +1,53 @@
-//! A Kafka-compatible event broker to embed, in memory for a test or on a folder; the binary adds the command line. It
-//! holds configuration, flags, texts and the assembly of a broker from its parts. It must not know how the broker
-//! decides, stores or speaks, how a data folder is read and salvaged (`ottla-salvage`), or how frames are relayed and
-//! masked (`ottla-tap`).
+//! A Kafka-compatible event broker to embed: in memory for a test, or on a folder. It starts in milliseconds, and runs
+//! the same code as the `ottla` binary.
+//!
+//! This crate assembles a broker from its parts. It must not know how the broker decides, stores or encodes.
 //!
 //! ```
-//! # fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let broker = ottla::Broker::in_memory().set("num.partitions", "3").start()?;
-//! let bootstrap = broker.address(); // 127.0.0.1 and a free port; any Kafka client connects here
-//! assert!(std::net::TcpStream::connect(bootstrap).is_ok());
-//! broker.stop()?; // or drop it
-//! # Ok(())
-//! # }
+//! use ottla::{ApiKey, Broker, ErrorCode, Fault, FaultAction};
+//! use std::time::Duration;
+//!
+//! let mut broker = Broker::in_memory().start()?;
+//! broker.create_topic("orders", 3)?;
+//! let servers = broker.bootstrap(); // for any Kafka client
+//!
+//! // The next commit succeeds, but its response is lost. Two Produce requests fail.
+//! broker.faults().add(Fault::new(ApiKey::END_TXN, FaultAction::DropResponse));
+//! broker.faults().add(Fault::new(ApiKey::PRODUCE, FaultAction::Error(ErrorCode::NOT_ENOUGH_REPLICAS)).times(2));
+//!
+//! broker.restart()?; // a crash
+//! broker.advance_clock(Duration::from_secs(3600))?; // open transactions time out
+//! assert!(broker.records("orders")?.is_empty());
+//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
+//!
+//! # Features
+//!
+//! A test needs none of them: use `default-features = false`.
+//!
+//! | feature | adds |
+//! | --- | --- |
+//! | `tls` | listeners with TLS, and OAUTHBEARER; PLAIN, SCRAM and ACLs are always present |
+//! | `http` | the console, metrics and health checks |
+//! | `tap` | a proxy that reports every frame |
+//! | `cli` (default) | all of these, configuration files, and the binary |
 #![forbid(unsafe_code)]
 
 mod broker;
 mod config;
+mod error;
+mod node;
+mod sockets;
+mod storage;
+#[cfg(feature = "tap")]
 pub mod tap;
 mod users;
 
-pub use broker::{Broker, BrokerFailure, Builder, StartError};
-pub use config::{BadConfig, Config, Durability, Http, Storage};
+pub use broker::{Broker, Builder};
+#[cfg(feature = "cli")]
+pub use config::parse_properties;
+pub use config::{BadConfig, Config, Durability, Http, Storage, without_unit};
+pub use error::{BrokerFailure, StartError, TestError};
+pub use ottla_broker::{Fault, FaultAction, Faults, Record};
+pub use ottla_wire::{ApiKey, ErrorCode};
 pub use users::{NewUser, UserFolder, UserView};

@@ -5,50 +5,96 @@
 
 use crate::terminal::{escape_coloured, last_output};
 use ottla::BadConfig;
+use ottla_broker::{AUDIT_TARGET, LogLevels, Loggers};
+use std::fs::File;
 use std::io::{self, IsTerminal, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
 use std::time::Duration;
 use tracing_appender::non_blocking::{ErrorCounter, NonBlocking, NonBlockingBuilder, WorkerGuard};
-use tracing_subscriber::filter::{ParseError, Targets};
+use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
+use tracing_subscriber::{Registry, fmt, reload};
 
 /// Lines that wait to be written.
 const QUEUED_LINES: usize = 1024;
 /// How often dropped lines are reported.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 
+/// The form of the lines.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum LogFormat {
+    #[default]
+    Text,
+    Json,
+}
+
 /// The log while the broker runs. Dropping it writes the queued lines, and gives up if standard error is not read.
 pub(crate) struct Logging {
-    dropped: ErrorCounter,
-    writer: Option<WorkerGuard>,
+    /// The levels of the start.
+    levels: LogLevels,
+    filter: reload::Handle<Targets, Registry>,
+    dropped: Vec<ErrorCounter>,
+    writers: Vec<WorkerGuard>,
 }
 
 impl Drop for Logging {
     fn drop(&mut self) {
-        let writer = self.writer.take();
+        let writers = std::mem::take(&mut self.writers);
         // It waits for the writer, and prints that it gave up; either can block.
-        last_output(move || drop(writer));
+        last_output(move || drop(writers));
     }
 }
 
 impl Logging {
-    /// Starts to log what `filter` lets through.
+    /// Starts to log what `filter` lets through. With `audit_file`, the audit log is appended to it as JSON lines too.
     ///
     /// # Errors
-    /// The filter is malformed.
-    pub(crate) fn start(filter: &str) -> Result<Logging, BadConfig> {
-        let filter: Targets =
-            filter.parse().map_err(|error: ParseError| BadConfig::new("--log", error.to_string()))?;
-        let colours = io::stderr().is_terminal();
-        let (queue, writer) = NonBlockingBuilder::default()
-            .lossy(true)
-            .buffered_lines_limit(QUEUED_LINES)
-            .thread_name("ottla-log-lines")
-            .finish(io::stderr());
-        let dropped = queue.error_counter();
-        let lines =
-            tracing_subscriber::fmt::layer().with_ansi(colours).with_writer(move || Lines(queue.clone()));
-        tracing_subscriber::registry().with(lines.with_filter(filter)).init();
-        Ok(Logging { dropped, writer: Some(writer) })
+    /// The filter is malformed, or the file cannot be opened.
+    pub(crate) fn start(
+        filter: &str,
+        format: LogFormat,
+        audit_file: Option<&Path>,
+    ) -> Result<Logging, BadConfig> {
+        let mut levels = parse_levels(filter)?;
+        if audit_file.is_some() {
+            levels.targets.entry(AUDIT_TARGET.to_owned()).or_insert(LevelFilter::INFO);
+        }
+        let (targets, filter) = reload::Layer::new(targets(&levels));
+        let mut logging = Logging { levels, filter, dropped: Vec::new(), writers: Vec::new() };
+        let queue = logging.start_writer(io::stderr());
+        let lines = match format {
+            LogFormat::Text => fmt::layer()
+                .with_ansi(io::stderr().is_terminal())
+                .with_writer(move || Lines(queue.clone()))
+                .boxed(),
+            LogFormat::Json => fmt::layer().json().flatten_event(true).with_writer(queue).boxed(),
+        };
+        let audit = audit_file.map(open_audit_file).transpose()?.map(|file| {
+            let writer = logging.start_writer(file).with_filter(|event| event.target() == AUDIT_TARGET);
+            fmt::layer().json().flatten_event(true).with_target(false).with_writer(writer)
+        });
+        tracing_subscriber::registry().with(targets).with(lines).with(audit).init();
+        Ok(logging)
+    }
+
+    /// Lets the clients of a broker change the levels.
+    pub(crate) fn attach(&self, loggers: &Loggers) {
+        let filter = self.filter.clone();
+        // Reloading fails only if the subscriber is gone, and the global one stays.
+        loggers.attach(self.levels.clone(), move |levels| drop(filter.reload(targets(levels))));
+    }
+
+    fn start_writer(&mut self, sink: impl Write + Send + 'static) -> NonBlocking {
+        let builder = NonBlockingBuilder::default().lossy(true).buffered_lines_limit(QUEUED_LINES);
+        let (queue, writer) = builder.thread_name("ottla-log-lines").finish(sink);
+        self.dropped.push(queue.error_counter());
+        self.writers.push(writer);
+        queue
+    }
+
+    fn dropped_lines(&self) -> usize {
+        self.dropped.iter().map(ErrorCounter::dropped_lines).sum()
     }
 
     /// Logs every second how many lines were dropped since the last report, if any were. Never returns.
@@ -56,18 +102,44 @@ impl Logging {
         let mut reported = 0;
         loop {
             tokio::time::sleep(REPORT_EVERY).await;
-            let dropped = self.dropped.dropped_lines();
+            let dropped = self.dropped_lines();
             if dropped == reported {
                 continue;
             }
             let lines = dropped - reported;
-            tracing::warn!(lines, "log lines were dropped: standard error was not read fast enough");
+            tracing::warn!(lines, "log lines were dropped: standard error or the audit file was too slow");
             // The report can be dropped itself: then the next one has its lines too.
-            if self.dropped.dropped_lines() == dropped {
+            if self.dropped_lines() == dropped {
                 reported = dropped;
             }
         }
     }
+}
+
+fn parse_levels(filter: &str) -> Result<LogLevels, BadConfig> {
+    let mut levels = LogLevels { root: LevelFilter::INFO, targets: Default::default() };
+    for directive in filter.split(',').map(str::trim).filter(|directive| !directive.is_empty()) {
+        match directive.split_once('=') {
+            Some((target, level)) => drop(levels.targets.insert(target.to_owned(), parse_level(level)?)),
+            None => levels.root = parse_level(directive)?,
+        }
+    }
+    Ok(levels)
+}
+
+fn parse_level(word: &str) -> Result<LevelFilter, BadConfig> {
+    let level = if word.eq_ignore_ascii_case("warning") { "warn" } else { word };
+    let why = || format!("'{word}' is no level; use error, warn, info, debug, trace or off, or TARGET=LEVEL");
+    level.parse().map_err(|_| BadConfig::new("--log", why()))
+}
+
+fn targets(levels: &LogLevels) -> Targets {
+    Targets::new().with_default(levels.root).with_targets(levels.targets.clone())
+}
+
+fn open_audit_file(path: &Path) -> Result<File, BadConfig> {
+    let file = File::options().create(true).append(true).mode(0o600).open(path);
+    file.map_err(|error| BadConfig::new("--audit-log", format!("{}: {error}", path.display())))
 }
 
 /// Takes one event at a time, and queues it as one line without control characters.

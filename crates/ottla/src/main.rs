@@ -12,7 +12,7 @@ mod terminal;
 
 /// Ottla, a Kafka-compatible event broker. Without a command it serves.
 #[derive(Parser)]
-#[command(version, about, max_term_width = 110)]
+#[command(version, long_version = concat!(env!("CARGO_PKG_VERSION"), " (protocol of Apache Kafka 4.4)"), about, max_term_width = 110)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
@@ -24,7 +24,7 @@ enum Command {
     /// Run a broker (the default)
     ///
     /// Configuration comes from built-in defaults, the file of --config, KAFKA_... variables and flags; a later source
-    /// overrides an earlier one. Topics have Kafka's configuration keys too: see `ottla topic create --help`.
+    /// overrides an earlier one. `ottla config` lists every key.
     Serve(serve::ServeArgs),
     #[command(flatten)]
     Cluster(cli::Command),

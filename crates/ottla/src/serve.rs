@@ -1,10 +1,11 @@
 //! `ottla serve`: runs a broker until a signal stops it or its log fails.
 
-use crate::logging::Logging;
+use crate::logging::{LogFormat, Logging};
 use crate::signals::{reload_signal, stop_signal};
 use crate::terminal::{last_output, say};
 use ottla::{BadConfig, Broker, Config, Durability, Http, Storage};
 use ottla_wire::explain::escape_lines;
+use sd_notify::NotifyState;
 use std::fmt::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -28,11 +29,14 @@ pub(crate) struct ServeArgs {
     /// Address of the pages, metrics and health over HTTP, or off [default: 127.0.0.1:9080, if it is free]
     #[arg(long, value_name = "HOST:PORT|off", env = "OTTLA_HTTP")]
     http: Option<Http>,
+    /// Refuse every change through the pages; with TLS, SASL or an authorizer they are always read-only
+    #[arg(long, env = "OTTLA_HTTP_READ_ONLY", value_parser = clap::builder::BoolishValueParser::new())]
+    http_read_only: bool,
     /// Folder for the data; created if it does not exist [default: ./ottla-data]
-    #[arg(long, value_name = "FOLDER", env = "OTTLA_DATA", conflicts_with = "memory")]
+    #[arg(long, value_name = "FOLDER", env = "OTTLA_DATA")]
     data: Option<PathBuf>,
     /// Keep everything in memory; the data is lost when the broker stops
-    #[arg(long, env = "OTTLA_MEMORY")]
+    #[arg(long, env = "OTTLA_MEMORY", value_parser = clap::builder::BoolishValueParser::new())]
     memory: bool,
     /// When a write is acknowledged: disk (after fdatasync) or os (from the page cache, as Kafka does) [default: disk]
     #[arg(long, value_enum, env = "OTTLA_DURABILITY")]
@@ -40,7 +44,7 @@ pub(crate) struct ServeArgs {
     /// Broker configuration under Kafka's names, for example --set num.partitions=3; may be repeated
     #[arg(long = "set", value_name = "NAME=VALUE")]
     settings: Vec<String>,
-    /// TOML file with listen, advertise, http, data, memory, durability and a table [broker] of Kafka's names
+    /// Kafka's server.properties, or a TOML file with these flags and a table [broker] of Kafka's names
     #[arg(long, value_name = "FILE", env = "OTTLA_CONFIG")]
     config: Option<PathBuf>,
     /// Record the last N exchanges of every connection with their bytes, to be read over HTTP
@@ -49,21 +53,29 @@ pub(crate) struct ServeArgs {
     /// What to log to stderr: error, warn, info, debug, or a filter such as ottla_broker=debug
     #[arg(long, value_name = "FILTER", env = "OTTLA_LOG", default_value = "info")]
     log: String,
+    /// The form of the log lines
+    #[arg(long, value_enum, env = "OTTLA_LOG_FORMAT", default_value = "text")]
+    log_format: LogFormat,
+    /// Append denied operations, failed logins and changes of security settings to this file, as JSON lines
+    #[arg(long, value_name = "FILE", env = "OTTLA_AUDIT_LOG")]
+    audit_log: Option<PathBuf>,
 }
 
 /// Runs `ottla serve`; `started` is when the process began.
 pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
     let refused = |error: BadConfig| {
-        // An error in a file has several lines: it quotes the file.
         eprintln!("ottla: {}", escape_lines(&error.to_string()));
         ExitCode::from(BAD_CONFIG)
     };
-    let logging = match Logging::start(&args.log) {
+    let logging = match Logging::start(&args.log, args.log_format, args.audit_log.as_deref()) {
         Ok(logging) => logging,
         Err(error) => return refused(error),
     };
     let config = match config(args) {
-        Ok(config) => config,
+        Ok((config, unknown)) => {
+            log_configuration(&config, &unknown);
+            config
+        }
         Err(error) => return refused(error),
     };
     let broker = match Broker::start(&config) {
@@ -74,16 +86,11 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let (address, millis) = (broker.address(), started.elapsed().as_secs_f64() * 1e3);
-    let pages = broker.http_address().map_or_else(String::new, |http| format!(", pages at http://{http}"));
-    let more = broker.addresses().iter().skip(1).fold(String::new(), |mut text, (name, address)| {
-        // Writing to a string cannot fail.
-        let _ = write!(text, ", {name} on {address}");
-        text
-    });
-    println!("Ottla serves on {address}{more}{pages}, {}, ready after {millis:.1} ms", broker.describe());
-    let failed = wait(&broker, &logging);
-    match failed.map_or_else(|| broker.stop(), Err) {
+    if let Some(loggers) = broker.loggers() {
+        logging.attach(loggers);
+    }
+    let failed = wait(&broker, &logging, started);
+    match failed.map_or_else(|| stop(broker), Err) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failed) => {
             last_output(move || say(format!("{failed}; find out why before you start again")));
@@ -92,16 +99,65 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
     }
 }
 
+fn log_configuration(config: &Config, unknown: &[String]) {
+    if !unknown.is_empty() {
+        tracing::warn!(variables = unknown.join(", "), "unknown environment variables are ignored");
+    }
+    if !config.ignored.is_empty() {
+        let keys = config.ignored.keys().cloned().collect::<Vec<_>>().join(", ");
+        tracing::info!(keys, "these settings of Kafka have no meaning here and are ignored");
+    }
+    if let Some(requested) =
+        config.broker.get("default.replication.factor").filter(|factor| factor.trim() != "1")
+    {
+        tracing::warn!(
+            requested,
+            "the replication factor is 1: there is one node, so its disk has the only copy"
+        );
+    }
+}
+
+/// Says on standard output, in the log and to systemd that the broker is ready. Never returns.
+async fn announce(broker: &Broker, started: Instant) {
+    let (address, millis) = (broker.address(), started.elapsed().as_secs_f64() * 1e3);
+    let pages = broker.http_address().map_or_else(String::new, |http| format!(", pages at http://{http}"));
+    let more = broker.addresses().iter().skip(1).fold(String::new(), |mut text, (name, address)| {
+        // Writing to a string cannot fail.
+        let _ = write!(text, ", {name} on {address}");
+        text
+    });
+    println!("Ottla serves on {address}{more}{pages}, {}, ready after {millis:.1} ms", broker.describe());
+    tracing::info!(version = env!("CARGO_PKG_VERSION"), %address, storage = broker.describe(), "started");
+    notify_systemd(NotifyState::Ready);
+    std::future::pending().await
+}
+
+fn stop(broker: Broker) -> Result<(), ottla::BrokerFailure> {
+    let begun = Instant::now();
+    tracing::info!("stopping");
+    notify_systemd(NotifyState::Stopping);
+    broker.stop().inspect(|()| tracing::info!(millis = begun.elapsed().as_millis() as u64, "stopped"))
+}
+
+fn notify_systemd(state: NotifyState<'_>) {
+    if let Err(error) = sd_notify::notify(false, &[state]) {
+        tracing::warn!(%error, "cannot notify systemd");
+    }
+}
+
 /// Waits for Ctrl-C, SIGTERM or a failure of the log.
-fn wait(broker: &Broker, logging: &Logging) -> Option<ottla::BrokerFailure> {
+fn wait(broker: &Broker, logging: &Logging, started: Instant) -> Option<ottla::BrokerFailure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let Ok(runtime) = runtime else { return None };
     runtime.block_on(async {
         tokio::select! {
+            biased;
             failed = broker.failed() => Some(failed),
             () = stop_signal() => None,
             () = logging.report_dropped() => None,
             () = reload_on_signal(broker) => None,
+            // Last, so that the signals are handled before anything learns that the broker is ready.
+            () = announce(broker, started) => None,
         }
     })
 }
@@ -115,20 +171,26 @@ async fn reload_on_signal(broker: &Broker) {
     std::future::pending().await
 }
 
-fn config(args: &ServeArgs) -> Result<Config, BadConfig> {
+/// The configuration from all its sources, and the environment variables that look like settings and are none.
+pub(crate) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfig> {
     let mut config = Config::default();
     if let Some(path) = &args.config {
         config.merge_file(path)?;
     }
-    for variable in config.merge_environment(std::env::vars())? {
-        tracing::warn!(variable, "this environment variable means nothing to Ottla and is ignored");
-    }
+    let variables = || {
+        std::env::vars_os().filter_map(|(name, value)| {
+            Some((name.into_string().ok()?, value.to_string_lossy().into_owned()))
+        })
+    };
+    let mut unknown = config.merge_environment(variables())?;
+    unknown.extend(variables().map(|(name, _)| name).filter(|name| is_misspelled(name)));
     if let Some(listen) = &args.listen {
         config.listen.clone_from(listen);
     }
     if args.advertise.is_some() {
         config.advertise.clone_from(&args.advertise);
     }
+    config.http_read_only |= args.http_read_only;
     if let Some(http) = &args.http {
         config.http.clone_from(http);
     }
@@ -139,6 +201,9 @@ fn config(args: &ServeArgs) -> Result<Config, BadConfig> {
         config.trace = args.trace;
     }
     if args.memory {
+        if args.data.is_some() {
+            return Err(BadConfig::new("--memory", "it cannot be used with --data or OTTLA_DATA"));
+        }
         config.storage = Storage::Memory;
     }
     if let Some(durability) = args.durability {
@@ -150,5 +215,17 @@ fn config(args: &ServeArgs) -> Result<Config, BadConfig> {
             .ok_or_else(|| BadConfig::new("--set", format!("'{setting}' is not NAME=VALUE")))?;
         config.set("--set", name.trim(), value)?;
     }
-    Ok(config)
+    Ok((config, unknown))
+}
+
+/// Whether a variable is close to one of `ottla serve`. Others may belong to other commands, or come from Kubernetes.
+fn is_misspelled(variable: &str) -> bool {
+    variable.starts_with("OTTLA_") && {
+        let command = <ServeArgs as clap::Args>::augment_args(clap::Command::default());
+        let known = command.get_arguments().filter_map(|flag| flag.get_env()?.to_str());
+        known
+            .map(|name| strsim::levenshtein(name, variable))
+            .min()
+            .is_some_and(|distance| (1..=2).contains(&distance))
+    }
 }

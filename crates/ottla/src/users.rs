@@ -1,8 +1,10 @@
 //! The users of a data folder whose broker does not run: how the first administrator is made, without a moment in which
 //! clients could connect without a password.
 
-use crate::broker::{StartError, start_host};
 use crate::config::{Config, Storage};
+use crate::error::StartError;
+use crate::storage::{Environment, start_host};
+use bytes::Bytes;
 use ottla_auth::scram::{Credential, Mechanism, SALT_LENGTH, salt};
 use ottla_auth::secret::Secret;
 use ottla_broker::host::RunningHost;
@@ -45,7 +47,7 @@ impl UserFolder {
     /// A broker runs on the folder, or its data cannot be read.
     pub fn open(folder: &Path) -> Result<UserFolder, StartError> {
         let config = Config { storage: Storage::Folder(folder.to_path_buf()), ..Config::default() };
-        Ok(UserFolder { running: Some(start_host(&config)?) })
+        Ok(UserFolder { running: Some(start_host(&config, &Environment::default())?) })
     }
 
     /// Stores a credential; it is durable when this returns.
@@ -67,8 +69,8 @@ impl UserFolder {
             },
             salt: keys.salt.into(),
             iterations: i32::try_from(user.iterations).unwrap_or(i32::MAX),
-            stored_key: keys.stored_key.into(),
-            server_key: keys.server_key.into(),
+            stored_key: Bytes::from_owner(keys.stored_key),
+            server_key: Bytes::from_owner(keys.server_key),
         };
         self.alter(vec![ScramChange::Store(credential)]).await.map(drop)
     }

@@ -14,6 +14,8 @@ use ottla::Broker;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 #[test]
 fn a_running_broker_refuses_and_is_named() {
@@ -240,4 +242,18 @@ fn wrong_usage_is_said() {
     assert!(status == 2 && said.contains("BatchAppended"), "{said}");
     assert_eq!(run(&["dump", "--partition", "1"]).0, 2);
     assert_eq!(run(&["dump", "--tree", "--json"]).0, 2);
+}
+
+#[test]
+fn verifying_advances_the_counter_of_the_progress_display() {
+    let folder = tempfile::tempdir().unwrap();
+    make(folder.path(), 2);
+    // A child process of another test may still hold the lock of the original.
+    let duplicate = tempfile::tempdir().unwrap();
+    copy(folder.path(), duplicate.path());
+    let bytes_read = Arc::default();
+    let opened = ottla_salvage::open_counting(duplicate.path(), Arc::clone(&bytes_read)).unwrap();
+    let before = bytes_read.load(Ordering::Relaxed);
+    ottla_salvage::verify(&opened).unwrap();
+    assert!(bytes_read.load(Ordering::Relaxed) > before);
 }

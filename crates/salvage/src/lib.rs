@@ -9,6 +9,7 @@
 
 mod batch;
 mod contents;
+mod counting;
 mod error;
 mod location;
 mod lost_offsets;
@@ -33,6 +34,7 @@ pub use verify::{CheckedCounts, Note, Report, verify};
 use ottla_store::DiskMedium;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 /// Locks a data folder and lists it. Nothing in it is changed.
 ///
@@ -40,4 +42,12 @@ use std::sync::Arc;
 /// The folder cannot be read, a running broker has locked it, or neither its identity nor a segment header can be read.
 pub fn open(folder: &Path) -> Result<Folder, OpenError> {
     Folder::open(Arc::new(DiskMedium::open_to_read(folder)?))
+}
+
+/// As [`open`]. Every read from the folder adds to `bytes_read`, so that another thread can show progress.
+///
+/// # Errors
+/// Those of [`open`].
+pub fn open_counting(folder: &Path, bytes_read: Arc<AtomicU64>) -> Result<Folder, OpenError> {
+    Folder::open(Arc::new(counting::ReadCounter { inner: DiskMedium::open_to_read(folder)?, bytes_read }))
 }

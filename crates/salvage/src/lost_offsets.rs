@@ -54,6 +54,7 @@ impl LostOffsets {
             | LogRecord::Acls(_)
             | LogRecord::Users(_)
             | LogRecord::Quotas(_)
+            | LogRecord::DelegationTokens(_)
             | LogRecord::SnapshotReached(_) => {}
         }
     }
@@ -100,7 +101,9 @@ impl LostOffsets {
             LogRecord::Catalog(
                 CatalogRecord::ClusterCreated(_)
                 | CatalogRecord::TopicConfigured(_)
-                | CatalogRecord::BrokerConfigured(_),
+                | CatalogRecord::BrokerConfigured(_)
+                | CatalogRecord::GroupConfigured(_)
+                | CatalogRecord::ClientMetricsConfigured(_),
             )
             | LogRecord::Offsets(
                 OffsetRecord::OffsetsStaged(_)
@@ -127,6 +130,7 @@ impl LostOffsets {
             | LogRecord::Acls(_)
             | LogRecord::Users(_)
             | LogRecord::Quotas(_)
+            | LogRecord::DelegationTokens(_)
             | LogRecord::SnapshotReached(_) => {}
         }
     }

@@ -11,6 +11,7 @@ mod errors;
 mod names;
 mod structs;
 mod tables;
+mod throttle;
 
 use crate::about::Glossary;
 use crate::model::{Default, FieldType, Kind, Versions};
@@ -60,9 +61,11 @@ fn module(out: &mut String, message: &Message, glossary: &Glossary) {
 }
 
 /// Whether a message gets structs and codecs. The records of Kafka's coordinators are only explained, for which tables
-/// suffice.
+/// suffice, except those that the broker writes to `__consumer_offsets`.
 fn has_code(message: &Message) -> bool {
-    !message.structs.is_empty() && !matches!(message.kind, Kind::CoordinatorKey | Kind::CoordinatorValue)
+    let is_written = ["OffsetCommit", "GroupMetadata"].iter().any(|prefix| message.name.starts_with(prefix));
+    !message.structs.is_empty()
+        && (is_written || !matches!(message.kind, Kind::CoordinatorKey | Kind::CoordinatorValue))
 }
 
 fn code(out: &mut String, message: &Message, glossary: &Glossary) {

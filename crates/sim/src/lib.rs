@@ -12,14 +12,17 @@
 mod client;
 mod exhausted_epochs;
 mod fetch;
+mod heartbeater;
 mod ledger;
 mod machine;
 mod member;
 mod nemesis;
 mod order;
+mod owner;
 mod pipe;
 mod place;
 mod plan;
+mod queue;
 mod random;
 mod reader;
 mod records;
@@ -37,7 +40,7 @@ use machine::Machine;
 use order::{Fate, Order};
 use ottla_wire::messages::CreateTopicsRequest;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
-use place::{TABLE, TOPICS};
+use place::{DEAD_LETTERS, TABLE, TOPICS};
 use plan::{Plan, ms};
 use random::Random;
 use std::sync::Arc;
@@ -103,6 +106,7 @@ async fn play(seed: u64, text: bool) -> Report {
     let machine = Machine::new(Arc::clone(&world), random.fork(), received);
     let mut machine = tokio::spawn(machine.run());
     create_topics(&world, &mut random).await;
+    queue::configure(&world, &mut random).await;
     world.set_calm(false);
     work(&world, &mut random).await;
     world.set_calm(true);
@@ -116,6 +120,8 @@ async fn play(seed: u64, text: bool) -> Report {
     if timeout(ms(24 * 3_600_000), reader::drain(&world, &mut random)).await.is_err() {
         world.find("the drain does not come to an end".to_owned());
     }
+    queue::drain(&world, &mut random).await;
+    owner::converge(&world, &mut random).await;
     table::settle(&world, &mut random).await;
     world.order(Order::End(Fate::Stopped));
     sleep(ms(2000)).await;
@@ -159,6 +165,12 @@ async fn work(world: &Arc<World>, random: &mut Random) {
     if crew.table_writers > 0 {
         clients.spawn(table::audit(Arc::clone(world), random.fork()));
     }
+    for number in 0..crew.share_consumers {
+        clients.spawn(queue::run(Arc::clone(world), number, random.fork()));
+    }
+    for number in 0..crew.owners {
+        clients.spawn(owner::run(Arc::clone(world), number, random.fork()));
+    }
     let all = async {
         while let Some(done) = clients.join_next().await {
             note_panic(world, done.err());
@@ -184,11 +196,15 @@ fn note_panic(world: &World, error: Option<tokio::task::JoinError>) {
 
 async fn create_topics(world: &Arc<World>, random: &mut Random) {
     let mut client = Client::new(world, "founder".to_owned(), random.fork());
-    let topics = TOPICS.iter().map(|name| CreatableTopic {
+    let topics = TOPICS.iter().enumerate().map(|(index, name)| CreatableTopic {
         name: (*name).into(),
         num_partitions: world.plan.partitions,
         replication_factor: 1,
-        configs: if *name == TOPICS[TABLE] { table::configs(&world.plan) } else { Vec::new() },
+        configs: match index {
+            TABLE => table::configs(&world.plan),
+            DEAD_LETTERS => queue::dead_letter_configs(),
+            _ => Vec::new(),
+        },
         ..Default::default()
     });
     let request = CreateTopicsRequest { topics: topics.collect(), timeout_ms: 5000, ..Default::default() };
@@ -207,10 +223,16 @@ fn report(world: &World) -> Report {
     let mut findings = world.findings();
     let history = world.history();
     findings.extend(ottla_checker::check(&history).iter().map(ToString::to_string));
+    let (heartbeats, queue) = (hold(&world.heartbeats), hold(&world.queue));
+    let violations = [ottla_checker::ownership::judge(&heartbeats), ottla_checker::queue::judge(&queue)];
+    findings.extend(violations.iter().flatten().map(ToString::to_string));
     let mut trace = hold(&world.trace);
     let mut lines = vec![format!("{:?}", world.plan)];
     lines.append(&mut trace.take_lines());
     let mut figures = figures(&world.figures);
+    figures.push(("heartbeats of owners", heartbeats.len() as u64));
+    figures.push(("share deliveries", queue.deliveries.values().flatten().count() as u64));
+    figures.push(("dead letters", queue.dead_letters.len() as u64));
     figures.push(("events", trace.events()));
     figures.push(("virtual ms", world.now()));
     Report { seed: world.plan.seed, hash: trace.hash(), findings, figures, lines }

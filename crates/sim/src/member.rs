@@ -1,9 +1,10 @@
-//! A member of a classic group: joins, is assigned partitions of one topic, sends heartbeats, and is removed when it
-//! pauses.
+//! A member of a group: joins, is assigned partitions of one topic, sends heartbeats, and is removed when it pauses.
+//! The classic protocol is here; [`crate::heartbeater`] has the others.
 
 use crate::client::{Care, Client, is_passing};
+use crate::heartbeater::Heartbeater;
 use crate::place::{IN, Place, TOPICS};
-use crate::plan::ms;
+use crate::plan::{Protocol, SESSION, ms};
 use crate::random::Random;
 use crate::world::rest;
 use ottla_wire::messages::consumer_protocol_assignment::TopicPartition;
@@ -14,17 +15,14 @@ use ottla_wire::messages::offset_fetch_request::{
 };
 use ottla_wire::messages::sync_group_request::SyncGroupRequestAssignment;
 use ottla_wire::messages::{
-    ConsumerProtocolAssignment, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest,
-    OffsetFetchRequest, SyncGroupRequest,
+    ConsumerProtocolAssignment, ConsumerProtocolSubscription, HeartbeatRequest, JoinGroupRequest,
+    JoinGroupResponse, LeaveGroupRequest, OffsetFetchRequest, SyncGroupRequest,
 };
 use ottla_wire::{ErrorCode, Message, Text};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 use tokio::time::Instant;
-
-/// The session timeout in milliseconds.
-pub(crate) const SESSION: u64 = 6000;
 
 /// The identity under which offsets are committed: a member in its generation, or a client outside of the group.
 #[derive(Clone, Debug)]
@@ -55,22 +53,34 @@ pub(crate) fn instance(name: &str, number: u64, random: &mut Random) -> Option<T
     random.per_mille(500).then(|| format!("static-{name}-{number}").as_str().into())
 }
 
-/// A member of a classic group, which reads the topic "in".
+/// A member of a group, which reads the topic "in".
 pub(crate) struct Member {
     pub(crate) committer: Committer,
     pub(crate) dealt: BTreeSet<i32>,
     pub(crate) joined: bool,
     heard: Instant,
+    /// None with the classic protocol.
+    pub(crate) heartbeater: Option<Heartbeater>,
 }
 
 impl Member {
-    pub(crate) fn new(group: &str, instance: Option<Text>) -> Member {
+    pub(crate) fn new(group: &str, instance: Option<Text>, protocol: Protocol) -> Member {
+        let heartbeater =
+            (protocol != Protocol::Classic).then(|| Heartbeater::new(group, instance.clone(), protocol));
         let committer = Committer { instance, ..Committer::outside(group) };
-        Member { committer, dealt: BTreeSet::new(), joined: false, heard: Instant::now() }
+        Member { committer, dealt: BTreeSet::new(), joined: false, heard: Instant::now(), heartbeater }
     }
 
     /// Joins if it is no member, else sends a heartbeat if one is due. True if the partitions were assigned anew.
     pub(crate) async fn attend(&mut self, client: &mut Client) -> bool {
+        if let Some(member) = &mut self.heartbeater {
+            let before = member.owned.clone();
+            member.beat(client).await;
+            member.revoke();
+            (self.committer.member, self.committer.generation) = (member.id.clone(), member.epoch);
+            self.dealt = member.owned.keys().copied().collect();
+            return before != member.owned || !std::mem::replace(&mut self.joined, true);
+        }
         if self.joined && self.heard.elapsed() < ms(SESSION / 6) {
             return false;
         }
@@ -152,7 +162,10 @@ impl Member {
 
     async fn ask_to_join(&mut self, client: &mut Client) -> Option<JoinGroupResponse> {
         for _ in 0..3 {
-            let protocol = JoinGroupRequestProtocol { name: "range".into(), ..Default::default() };
+            let subscription =
+                ConsumerProtocolSubscription { topics: vec![TOPICS[IN].into()], ..Default::default() };
+            let metadata = subscription.to_versioned_bytes(1).unwrap_or_default();
+            let protocol = JoinGroupRequestProtocol { name: "range".into(), metadata, ..Default::default() };
             let request = JoinGroupRequest {
                 group_id: self.committer.group.as_str().into(),
                 session_timeout_ms: SESSION as i32,
@@ -180,8 +193,11 @@ impl Member {
         None
     }
 
-    /// Leaves the group with a LeaveGroup request.
+    /// Leaves the group.
     pub(crate) async fn leave(&mut self, client: &mut Client) {
+        if let Some(member) = &mut self.heartbeater {
+            return member.leave(client).await;
+        }
         let member = MemberIdentity {
             member_id: self.committer.member.as_str().into(),
             group_instance_id: self.committer.instance.clone(),

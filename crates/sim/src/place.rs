@@ -2,12 +2,14 @@
 
 use bytes::Bytes;
 
-/// The topics: the input of transformers, their output, one that no client transforms, and a compacted one.
-pub(crate) const TOPICS: [&str; 4] = ["in", "out", "log", "table"];
+/// The topics: the input of transformers, their output, one that no client transforms, a compacted one,
+/// and the dead letters of the share group.
+pub(crate) const TOPICS: [&str; 5] = ["in", "out", "log", "table", "dlq.queue"];
 pub(crate) const IN: usize = 0;
 pub(crate) const OUT: usize = 1;
 pub(crate) const LOG: usize = 2;
 pub(crate) const TABLE: usize = 3;
+pub(crate) const DEAD_LETTERS: usize = 4;
 
 /// A partition of one of the topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

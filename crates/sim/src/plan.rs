@@ -37,7 +37,24 @@ pub(crate) struct Plan {
     pub(crate) slow_jobs: u64,
     /// The log begins with transactional ids whose epochs are nearly exhausted.
     pub(crate) exhausted_epochs: bool,
+    /// Each life of a group member uses one of these.
+    pub(crate) protocols: &'static [Protocol],
+    /// `group.share.delivery.count.limit`.
+    pub(crate) delivery_limit: i16,
 }
+
+/// The protocol of a member that owns partitions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Protocol {
+    Classic,
+    Consumer,
+    Streams,
+}
+
+/// The session timeout of all members, in milliseconds.
+pub(crate) const SESSION: u64 = 6000;
+/// The lock duration of the share group, in milliseconds.
+pub(crate) const LOCK_DURATION: u64 = 2000;
 
 /// The compaction settings of the table.
 #[derive(Clone, Copy, Debug)]
@@ -65,6 +82,9 @@ pub(crate) struct Crew {
     pub(crate) topic_churn: u64,
     /// Clients that write to the compacted topic.
     pub(crate) table_writers: u64,
+    pub(crate) share_consumers: u64,
+    /// Members of a group that only take and release partitions.
+    pub(crate) owners: u64,
     /// Operations of each client.
     pub(crate) ops: u64,
 }
@@ -78,6 +98,8 @@ const NO_CLIENTS: Crew = Crew {
     consumers: 0,
     topic_churn: 0,
     table_writers: 0,
+    share_consumers: 0,
+    owners: 0,
     ops: 0,
 };
 
@@ -108,7 +130,7 @@ impl Plan {
             consumers: c.pick(&[0, 0, 1, 2]),
             topic_churn: c.pick(&[0, 0, 1, 2]),
             ops: c.within(4..20),
-            table_writers: 0,
+            ..NO_CLIENTS
         };
         let faults = Faults {
             network: c.pick(&[0, 5, 20, 60, 150]),
@@ -141,6 +163,8 @@ impl Plan {
             part_span: 604_800_000,
             slow_jobs: 0,
             exhausted_epochs: false,
+            protocols: &[Protocol::Classic],
+            delivery_limit: 5,
         };
         plan.crew.table_writers = c.pick(&[0, 1, 1, 2]);
         plan.cleaner = Cleaner {
@@ -153,13 +177,33 @@ impl Plan {
         plan.part_span = c.pick(&[1, 500, 604_800_000]);
         plan.slow_jobs = c.pick(&[0, 0, 500, 900]);
         plan.exhausted_epochs = c.per_mille(250);
+        plan.specialize(c);
+        plan
+    }
+
+    /// Lets most runs concentrate on one part of the broker.
+    fn specialize(&mut self, c: &mut Random) {
         match c.within(0..8) {
-            0 => plan.pieces(c),
-            1 => plan.rewriting(c),
-            2 => plan.rebalances(c),
+            0 => self.pieces(c),
+            1 => self.rewriting(c),
+            2 => self.rebalances(c),
+            3 => self.broker_side_assignment(c),
+            4 => (self.crew.share_consumers, self.delivery_limit) = (c.within(2..5), c.pick(&[2, 3, 5])),
             _ => {}
         }
-        plan
+    }
+
+    /// Consumer groups, streams groups, or groups that migrate between the classic and the consumer protocol.
+    fn broker_side_assignment(&mut self, c: &mut Random) {
+        if c.per_mille(500) {
+            self.rebalances(c);
+        }
+        self.crew.owners = 3;
+        self.protocols = c.pick(&[
+            &[Protocol::Consumer][..],
+            &[Protocol::Streams],
+            &[Protocol::Consumer, Protocol::Classic],
+        ]);
     }
 
     /// Continuous snapshots in many pieces, while topics are created and deleted, and a machine that ends often.
@@ -218,8 +262,13 @@ impl Plan {
     }
 
     fn settings(&self) -> Settings {
-        let given: BTreeMap<String, String> = [
+        let mut given: BTreeMap<String, String> = [
             ("group.initial.rebalance.delay.ms", self.rebalance_delay.to_string()),
+            ("group.share.delivery.count.limit", self.delivery_limit.to_string()),
+            ("group.share.min.record.lock.duration.ms", LOCK_DURATION.to_string()),
+            ("group.share.partition.max.record.locks", "100".to_owned()),
+            ("group.share.record.lock.duration.ms", LOCK_DURATION.to_string()),
+            ("group.streams.initial.rebalance.delay.ms", self.rebalance_delay.to_string()),
             ("log.cleaner.backoff.ms", self.cleaner.backoff.to_string()),
             ("log.retention.check.interval.ms", "5000".to_owned()),
             ("log.roll.ms", self.part_span.to_string()),
@@ -230,6 +279,16 @@ impl Plan {
         ]
         .map(|(name, value)| (name.to_owned(), value))
         .into();
+        for group_type in ["consumer", "share", "streams"] {
+            let times = [
+                ("min.session.timeout", SESSION),
+                ("session.timeout", SESSION),
+                ("assignment.interval", self.rebalance_delay),
+            ];
+            given.extend(
+                times.map(|(name, millis)| (format!("group.{group_type}.{name}.ms"), millis.to_string())),
+            );
+        }
         Settings::from_configs(&given).unwrap_or_default()
     }
 }

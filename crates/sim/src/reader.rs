@@ -59,7 +59,7 @@ pub(crate) async fn consume(world: Arc<World>, number: u64, mut random: Random) 
     while left > 0 {
         life += 1;
         let mut client = Client::new(&world, format!("c{number}.{life}"), random.fork());
-        let mut member = Member::new(group, instance.clone());
+        let mut member = Member::new(group, instance.clone(), random.pick(world.plan.protocols));
         let mut cursor = Cursor::new(true, false);
         let mut lost_place = true;
         while left > 0 {
@@ -150,7 +150,8 @@ async fn read_and_commit(client: &mut Client, member: &mut Member, cursor: &mut 
         topics,
         ..Default::default()
     };
-    let version = member.committer.version(&mut client.random, 5..11, 7);
+    let lowest = if member.heartbeater.is_some() { 9 } else { 5 };
+    let version = member.committer.version(&mut client.random, lowest..11, 7);
     let until = Instant::now() + ms(5000);
     let settled = client.settle(&request, version, Care::Strict, until).await;
     let codes = settled.map(|settled| {

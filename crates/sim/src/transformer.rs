@@ -3,9 +3,9 @@
 
 use crate::client::Client;
 use crate::fetch::{Cursor, FetchResult};
-use crate::member::{Committer, Member, SESSION, committed, instance};
+use crate::member::{Committer, Member, committed, instance};
 use crate::place::{IN, OUT, Place};
-use crate::plan::ms;
+use crate::plan::{SESSION, ms};
 use crate::random::Random;
 use crate::transactor::{Habit, Whim, falter, finish, whim};
 use crate::txn::{Batches, Producer, Trouble};
@@ -120,7 +120,8 @@ impl Worker {
             producer: habit.producer(Client::new(world, name.to_owned(), random.fork())),
             client: Client::new(world, format!("{name}r"), random.fork()),
             process: world.history().process(name),
-            member: (!alone).then(|| Member::new(&group, habit.instance.clone())),
+            member: (!alone)
+                .then(|| Member::new(&group, habit.instance.clone(), random.pick(world.plan.protocols))),
             group,
             mine: own.map(|partition| Place { topic: IN, partition }).collect(),
             cursor: Cursor::new(true, random.per_mille(300)),

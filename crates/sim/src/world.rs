@@ -8,6 +8,8 @@ use crate::plan::Plan;
 use crate::random::Random;
 use crate::trace::Trace;
 use ottla_broker::StreamServer;
+use ottla_checker::ownership::Heartbeat;
+use ottla_checker::queue::QueueHistory;
 use ottla_checker::{History, Key};
 use ottla_wire::Uuid;
 use std::fmt::Arguments;
@@ -23,6 +25,7 @@ use tokio::time::Instant;
 #[derive(Debug)]
 struct Open {
     server: StreamServer,
+    /// Their tasks, and that of the broker's background work.
     connections: Vec<AbortHandle>,
 }
 
@@ -51,6 +54,8 @@ pub(crate) struct World {
     zombies: Mutex<Vec<JoinHandle<()>>>,
     /// What was written to the compacted topic.
     pub(crate) table: Mutex<Ledger>,
+    pub(crate) heartbeats: Mutex<Vec<Heartbeat>>,
+    pub(crate) queue: Mutex<QueueHistory>,
     pub(crate) figures: Figures,
 }
 
@@ -95,6 +100,8 @@ impl World {
             stamps: AtomicU64::new(0),
             zombies: Mutex::default(),
             table: Mutex::default(),
+            heartbeats: Mutex::default(),
+            queue: Mutex::default(),
             figures: Figures::default(),
         }
     }
@@ -209,7 +216,8 @@ impl World {
 
     /// The broker can be reached.
     pub(crate) fn open(&self, server: StreamServer) {
-        *hold(&self.open) = Some(Open { server, connections: Vec::new() });
+        let background = tokio::spawn(server.background()).abort_handle();
+        *hold(&self.open) = Some(Open { server, connections: vec![background] });
     }
 
     /// The broker is gone, and all connections with it.

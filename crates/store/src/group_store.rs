@@ -17,6 +17,7 @@
 
 use crate::buffer::Buffer;
 use crate::error::LogFailure;
+use crate::medium::FreeingPermit;
 use crate::medium::ReadMode;
 use std::io;
 use std::sync::Arc;
@@ -138,6 +139,11 @@ pub(crate) trait GroupStore: Send + Sync {
     fn is_live(&self, segment: u64) -> bool;
     /// Frees a segment that nothing refers to any more.
     fn free(&self, segment: u64) -> Result<(), LogFailure>;
+
+    /// Permission to free segments and runs; none during a backup.
+    fn permit_freeing(&self) -> Option<FreeingPermit> {
+        Some(Box::new(()))
+    }
 
     /// The level of space if `bytes` more are appended after `end`.
     fn space(&self, end: u64, bytes: u64) -> SpaceForecast;

@@ -20,6 +20,7 @@
 
 mod access_counts;
 mod backoff;
+mod backup;
 mod blob;
 mod buffer;
 mod error;
@@ -42,12 +43,13 @@ mod stats;
 pub mod testing;
 
 pub use backoff::IoBackoff;
+pub use backup::back_up;
 pub use error::{AppendError, LogFailure, OpenError, SnapshotFailure};
 pub use group_store::SpaceLevel;
 pub use log::{EntryRange, Log};
 #[cfg(unix)]
 pub use medium::DiskMedium;
-pub use medium::{Medium, MediumFile, MemoryMedium, ReadMode};
+pub use medium::{FreeingPermit, Medium, MediumFile, MemoryMedium, ReadMode};
 pub use options::{Callbacks, Durability, Options};
 pub use ottla_layout::run::{BatchHead, CutBatch, PartCutter};
 pub use reader::LogReader;

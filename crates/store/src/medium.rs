@@ -12,6 +12,9 @@ pub use memory::MemoryMedium;
 use std::io;
 use std::sync::Arc;
 
+/// The guard that [`Medium::permit_freeing`] returns.
+pub type FreeingPermit = Box<dyn Send>;
+
 /// A flat folder of files.
 ///
 /// After a crash a name has the state of some moment between the last [`Medium::sync_names`] and the crash.
@@ -40,6 +43,10 @@ pub trait Medium: Send + Sync + 'static {
     /// Bytes that fit on the medium, used or not, if that is known.
     fn capacity(&self) -> io::Result<Option<u64>> {
         Ok(None)
+    }
+    /// Permission to free storage, which keeps backups from beginning until it is dropped. None during a backup.
+    fn permit_freeing(&self) -> Option<FreeingPermit> {
+        Some(Box::new(()))
     }
     /// A short description for a log line.
     fn describe(&self) -> String;

@@ -75,6 +75,11 @@ impl LogReader {
         self.core.store.capacity()
     }
 
+    /// The random number that identifies the data folder. It is never sent to clients.
+    pub fn log_id(&self) -> u64 {
+        self.core.identity.log_id
+    }
+
     /// Figures since the log was opened.
     pub fn stats(&self) -> &LogStats {
         &self.core.stats

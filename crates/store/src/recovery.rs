@@ -181,6 +181,26 @@ pub(crate) fn dry_run(
     recover(medium, identity, listing, false, replay).map(|recovery| recovery.recovery)
 }
 
+/// The end of a log that a broker may be writing, at some moment during the call. `snapshot` is where replay begins.
+pub(crate) fn current_end(
+    medium: &Arc<dyn Medium>,
+    identity: Identity,
+    snapshot: u64,
+) -> Result<u64, OpenError> {
+    let scan_to_end = || {
+        let listing = list(medium.as_ref(), &FileBlobs::new(Arc::clone(medium)))?;
+        let files = SegmentFiles::new(Arc::clone(medium), identity, &listing);
+        let mut scan = Scan::new(files, identity.geometry.replay_segment(snapshot), None, false);
+        let breaks = scan.replay(&mut |_| {})?;
+        Ok::<_, OpenError>((scan.chain.end(), scan.check_end(breaks)))
+    };
+    // A group after the end proves damage, unless the broker has written it meanwhile: then the end has moved.
+    match scan_to_end()? {
+        (end, Err(damage)) if scan_to_end()?.0 == end => Err(damage),
+        (end, _) => Ok(end),
+    }
+}
+
 /// Reads the newest intact snapshot and the log after it, and skips damage. Passes everything that can be read to
 /// `visit`, in log order. Changes nothing.
 pub(crate) fn replay_past_damage(

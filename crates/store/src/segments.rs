@@ -28,7 +28,7 @@ use crate::group_store::{
     GroupObserver, GroupSlot, GroupStore, LogProgress, MaintenanceStep, Reservation, SealedGroup,
     SpaceForecast, SpaceLevel,
 };
-use crate::medium::{MediumFile, ReadMode};
+use crate::medium::{FreeingPermit, MediumFile, ReadMode};
 use crate::names::segment_name;
 use crate::options::{Durability, Options};
 use crate::stats::LogStats;
@@ -256,6 +256,10 @@ impl GroupStore for SegmentStore {
         self.files.is_live(segment)
     }
 
+    fn permit_freeing(&self) -> Option<FreeingPermit> {
+        self.files.medium.permit_freeing()
+    }
+
     fn free(&self, segment: u64) -> Result<(), LogFailure> {
         self.files.retire(segment).map_err(|error| failure(segment, "freeing", error))
     }
@@ -293,7 +297,8 @@ impl GroupStore for SegmentStore {
     fn describe(&self) -> String {
         let medium = self.files.medium.describe();
         let segments = self.segments().len();
-        format!("{medium}, {segments} segments of {} KiB", self.segment_size() >> 10)
+        let plural = if segments == 1 { "" } else { "s" };
+        format!("{medium}, {segments} segment{plural} of {} KiB", self.segment_size() >> 10)
     }
 
     fn maintain(&self, log: &dyn LogProgress) -> Result<MaintenanceStep, LogFailure> {

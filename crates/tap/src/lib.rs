@@ -14,8 +14,10 @@ mod pending;
 mod ports;
 mod relay;
 mod rewrite;
+mod tls;
 
 pub use ottla_microscope::conversation::Head;
+pub use tls::{TlsOptions, listener_config};
 
 use bytes::Bytes;
 use frames::{Budget, Reservation};
@@ -150,6 +152,18 @@ impl Tap {
     /// # Errors
     /// An address is malformed, or cannot be listened on.
     pub async fn start(listen: &str, to: &str) -> Result<(Tap, mpsc::Receiver<Event>), TapError> {
+        Tap::start_with(listen, to, TlsOptions::default()).await
+    }
+
+    /// As [`Tap::start`], and terminates TLS towards clients, the cluster, or both. SASL exchanges pass through.
+    ///
+    /// # Errors
+    /// An address is malformed, or cannot be listened on.
+    pub async fn start_with(
+        listen: &str,
+        to: &str,
+        tls: TlsOptions,
+    ) -> Result<(Tap, mpsc::Receiver<Event>), TapError> {
         let broker = ports::parse(to).ok_or_else(|| TapError::Address(to.to_owned()))?;
         let at = ports::parse(listen).ok_or_else(|| TapError::Address(listen.to_owned()))?;
         let refused = |source| TapError::Listen { address: listen.to_owned(), source };
@@ -158,6 +172,7 @@ impl Tap {
         let (events, receiver) = mpsc::channel(QUEUED_EVENTS);
         let shared = Arc::new(TapState {
             ports: BrokerPorts::new(address, broker.clone()).await,
+            tls,
             events,
             budget: Budget::default(),
             connections: AtomicU64::new(0),
@@ -183,6 +198,7 @@ impl Drop for Tap {
 #[derive(Debug)]
 struct TapState {
     ports: BrokerPorts,
+    tls: TlsOptions,
     events: mpsc::Sender<Event>,
     budget: Budget,
     /// The number of connections since the start.
@@ -261,9 +277,21 @@ async fn serve_connection(shared: Arc<TapState>, client: TcpStream, broker: Brok
     let (Ok(peer), Ok(local)) = (client.peer_addr(), client.local_addr()) else { return };
     let name = host_and_port(&broker);
     shared.report(Event::ConnectionOpened { connection, client: peer, local, broker: name.clone() }).await;
-    match TcpStream::connect((broker.0.as_str(), broker.1)).await {
-        Ok(broker) => Relay::new(connection, local.ip(), shared.clone()).run(client, broker).await,
-        Err(why) => shared.note(Some(connection), format!("cannot reach {name}: {why}")).await,
+    let relayed = async {
+        let (client, host) =
+            shared.tls.accept(client).await.map_err(|why| format!("cannot accept the client: {why}"))?;
+        let broker = shared
+            .tls
+            .connect(&broker.0, broker.1)
+            .await
+            .map_err(|why| format!("cannot reach {name}: {why}"))?;
+        // The client has accepted the certificate for this name, so it will accept it on the other ports too.
+        let host = host.unwrap_or_else(|| local.ip().to_canonical().to_string());
+        Relay::new(connection, host, shared.clone()).run(client, broker).await;
+        Ok(())
+    };
+    if let Err(text) = relayed.await {
+        shared.note(Some(connection), text).await;
     }
     shared.report(Event::ConnectionClosed { connection }).await;
 }

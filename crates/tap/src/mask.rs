@@ -1,9 +1,9 @@
-//! Masks secrets in frames before they are reported: each byte becomes `*`, so that sizes stay as they are. The secret
-//! fields are those that schemas/about.toml marks; [`ottla_wire::secrets`] finds them.
+//! Masks secrets in frames before they are reported: each byte becomes `*`, so that sizes stay as they are.
+//! [`ottla_wire::secrets`] finds them.
 
 use bytes::{Bytes, BytesMut};
 use ottla_wire::ApiKey;
-use ottla_wire::secrets::{Secrets, has_secrets};
+use ottla_wire::secrets::{Secrets, has_secrets, may_be_token};
 use ottla_wire::tables::Direction;
 use std::ops::Range;
 
@@ -31,8 +31,13 @@ pub(crate) fn token(whole: &Bytes) -> Bytes {
     fill(whole, std::iter::once(SIZE..whole.len()))
 }
 
+/// A response to an unknown request: its secrets cannot be located, so everything after the correlation id is masked.
+pub(crate) fn unmatched_response(whole: &Bytes) -> Bytes {
+    fill(whole, std::iter::once(SHORTEST_RESPONSE_HEAD..whole.len()))
+}
+
 fn mask_fields(key: ApiKey, version: i16, direction: Direction, whole: &Bytes) -> Bytes {
-    let is_known = key.info().is_some();
+    let is_known = !may_be_token(key, version);
     if is_known && !has_secrets(key) {
         return whole.clone();
     }

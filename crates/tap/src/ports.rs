@@ -3,7 +3,7 @@
 use ottla_wire::Text;
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError};
 use tokio::net::TcpListener;
 
@@ -36,12 +36,12 @@ impl BrokerPorts {
         BrokerPorts { listen, first_broker, known: Mutex::new(known), opening }
     }
 
-    /// The address that a client connected to `ip` uses for a broker. Inner `None`: the broker has no port; outer
+    /// The address that a client connected to `tap_host` uses for a broker. Inner `None`: the broker has no port; outer
     /// `None`: it is new.
-    pub(crate) fn get(&self, host: &str, port: u16, ip: IpAddr) -> Option<Option<(Text, u16)>> {
+    pub(crate) fn get(&self, host: &str, port: u16, tap_host: &str) -> Option<Option<(Text, u16)>> {
         let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         let local = *known.get(&(host.to_owned(), port))?;
-        Some(local.map(|port| (Text::from(ip.to_canonical().to_string()), port)))
+        Some(local.map(|port| (Text::from(tap_host), port)))
     }
 
     /// Opens a port for a broker. `None` if it has one already, which may be the first listener.
@@ -117,7 +117,7 @@ pub(crate) fn parse(text: &str) -> Option<BrokerAddress> {
 mod tests {
     use super::*;
 
-    const LOCAL: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+    const LOCAL: &str = "127.0.0.1";
 
     #[test]
     fn addresses_are_split() {

@@ -3,18 +3,16 @@
 use crate::frames::{FrameReader, KeptFrame, MAX_KEPT, StreamItem};
 use crate::pending::{self, PendingRequest, PendingRequests, is_answered};
 use crate::rewrite::{RewriteError, names_brokers, rewrite};
+use crate::tls::Stream;
 use crate::{Event, Head, RelayedFrame, TapState, mask};
 use bytes::Bytes;
 use ottla_wire::frame::Frame;
 use ottla_wire::{ApiKey, ErrorCode};
 use std::collections::BTreeSet;
 use std::io;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -26,13 +24,13 @@ const FIRST_BYTES: usize = 8;
 /// One connection of a client, relayed to a broker.
 pub(crate) struct Relay {
     connection: u64,
-    /// The address of the tap that the client connected to.
-    ip: IpAddr,
+    /// The host name or address of the tap that the client connected to.
+    host: String,
     shared: Arc<TapState>,
 }
 
-type Reader = FrameReader<OwnedReadHalf>;
-type Writer = OwnedWriteHalf;
+type Reader = FrameReader<ReadHalf<Box<dyn Stream>>>;
+type Writer = WriteHalf<Box<dyn Stream>>;
 
 /// One of the two sockets.
 struct Socket {
@@ -50,29 +48,35 @@ struct FrameFacts {
 }
 
 impl Relay {
-    pub(crate) fn new(connection: u64, ip: IpAddr, shared: Arc<TapState>) -> Relay {
-        Relay { connection, ip, shared }
+    pub(crate) fn new(connection: u64, host: String, shared: Arc<TapState>) -> Relay {
+        Relay { connection, host, shared }
     }
 
     /// Relays both directions until both have ended or one fails.
-    pub(crate) async fn run(&self, client: TcpStream, broker: TcpStream) {
-        // The relay works without them, but slower.
-        let _ = client.set_nodelay(true);
-        let _ = broker.set_nodelay(true);
-        let (from_client, to_client) = client.into_split();
-        let (from_broker, to_broker) = broker.into_split();
+    pub(crate) async fn run(&self, client: Box<dyn Stream>, broker: Box<dyn Stream>) {
+        let (from_client, to_client) = tokio::io::split(client);
+        let (from_broker, to_broker) = tokio::io::split(broker);
         let mut client =
             Socket { from: FrameReader::new(from_client, self.shared.budget.clone()), to: to_client };
         let mut broker =
             Socket { from: FrameReader::new(from_broker, self.shared.budget.clone()), to: to_broker };
         // An error ends the connection as the end of the stream does.
-        if let Ok(protocol) = protocol(&mut client, &mut broker).await {
-            self.relay(protocol, &mut client, &mut broker).await;
+        match protocol(&mut client, &mut broker).await {
+            Ok(protocol) => self.relay(protocol, &mut client, &mut broker).await,
+            Err(error) => self.note_tls_failure(&error).await,
         }
         drop(broker);
+        let _ = timeout(LINGER, client.to.shutdown()).await;
         // Closing a socket with unread input resets the connection, and the client would lose the last responses.
         let mut unread = tokio::io::sink();
         let _ = timeout(LINGER, tokio::io::copy(client.from.stream(), &mut unread)).await;
+    }
+
+    /// With TLS 1.3 a broker refuses the tap's certificate after the handshake, so the first read fails.
+    async fn note_tls_failure(&self, error: &io::Error) {
+        if error.kind() == io::ErrorKind::InvalidData {
+            self.shared.note(Some(self.connection), format!("TLS failed: {error}")).await;
+        }
     }
 
     async fn relay(&self, protocol: Protocol, client: &mut Socket, broker: &mut Socket) {
@@ -85,7 +89,11 @@ impl Relay {
                         let _ = broker.to.shutdown().await;
                     }
                 };
-                let downstream = self.responses(&mut broker.from, &mut client.to, waiting);
+                let downstream = async {
+                    if let Err(error) = self.responses(&mut broker.from, &mut client.to, waiting).await {
+                        self.note_tls_failure(&error).await;
+                    }
+                };
                 until_both_end(upstream, downstream).await;
             }
             Protocol::Other(what) => {
@@ -116,8 +124,9 @@ impl Relay {
             };
             let head = Head::of_request(&kept.bytes).filter(|head| !tokens || head.is_known());
             // After version 0 of the handshake, SASL tokens follow without a header until the client is authenticated.
+            // A faulty client sends them after version 1 too.
             tokens = match &head {
-                Some(head) => head.key == ApiKey::SASL_HANDSHAKE && head.version == 0,
+                Some(head) => head.key == ApiKey::SASL_HANDSHAKE,
                 None => tokens,
             };
             self.request(&kept, head, &pending).await;
@@ -166,7 +175,13 @@ impl Relay {
         let whole = &kept.bytes;
         let Some(PendingRequest { head, at }) = asked else {
             let note = Some("answers no known request".to_owned());
-            self.report(false, kept, whole.clone(), FrameFacts { note, ..FrameFacts::default() }).await;
+            self.report(
+                false,
+                kept,
+                mask::unmatched_response(whole),
+                FrameFacts { note, ..FrameFacts::default() },
+            )
+            .await;
             return None;
         };
         let latency = Some(at.elapsed());
@@ -194,7 +209,7 @@ impl Relay {
         let mut new = BTreeSet::new();
         let ports = &self.shared.ports;
         let first = rewrite(head.key, head.version, &kept.bytes, &mut |host, port| {
-            ports.get(host, port, self.ip).unwrap_or_else(|| {
+            ports.get(host, port, &self.host).unwrap_or_else(|| {
                 new.insert((host.to_owned(), port));
                 None
             })
@@ -206,7 +221,7 @@ impl Relay {
             self.shared.open(broker).await;
         }
         rewrite(head.key, head.version, &kept.bytes, &mut |host, port| {
-            ports.get(host, port, self.ip).flatten()
+            ports.get(host, port, &self.host).flatten()
         })
     }
 
@@ -304,8 +319,9 @@ fn not_kafka(first: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// Copies the rest of a frame.
+/// Copies the rest of a frame and flushes it.
 async fn pass(unread: usize, from: &mut Reader, to: &mut Writer) -> io::Result<()> {
+    to.flush().await?;
     if unread > 0 {
         tokio::io::copy(&mut from.stream().take(unread as u64), to).await?;
     }
@@ -315,6 +331,7 @@ async fn pass(unread: usize, from: &mut Reader, to: &mut Writer) -> io::Result<(
 /// Copies the buffer and the rest of the stream, then shuts the direction down.
 async fn pass_rest(from: &mut Reader, to: &mut Writer) -> io::Result<()> {
     to.write_all(&from.take_buffer()).await?;
+    to.flush().await?;
     tokio::io::copy(from.stream(), to).await?;
     to.shutdown().await
 }

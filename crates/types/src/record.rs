@@ -8,19 +8,27 @@
 
 mod acl;
 mod catalog;
+mod consumer_group;
+mod delegation_token;
 mod group;
 mod offsets;
 mod partition;
 mod quota;
+mod share_group;
 mod snapshot;
+mod streams_group;
 mod transaction;
 mod user;
 
 pub use acl::{AclRecord, AclsChanged};
 pub use catalog::{
-    BrokerConfigured, CatalogRecord, ClusterCreated, PartitionsAdded, TopicConfigured, TopicCreated,
-    TopicDeleted,
+    BrokerConfigured, CatalogRecord, ClientMetricsConfigured, ClusterCreated, GroupConfigured,
+    PartitionsAdded, TopicConfigured, TopicCreated, TopicDeleted,
 };
+pub use consumer_group::{
+    ClassicProtocols, ConsumerGroupUpdated, ConsumerMember, GroupEpochs, MemberAssignment,
+};
+pub use delegation_token::{DelegationToken, DelegationTokenRecord, DelegationTokensRemoved};
 pub use group::{ClassicGroupUpdated, ClassicMember, GroupDeleted, GroupRecord};
 pub use offsets::{
     CommittedOffset, OffsetRecord, OffsetsCommitted, OffsetsDeleted, OffsetsRestored, OffsetsStaged,
@@ -32,7 +40,14 @@ pub use partition::{
     ProducerRestored, ProducerState, ProducersExpired, RunPart, StoredBatch,
 };
 pub use quota::{QuotaRecord, QuotasChanged};
+pub use share_group::{
+    DeliveriesUpdated, Delivery, DeliveryRange, PartitionDeliveries, RecordState, ShareGroupUpdated,
+    ShareMember,
+};
 pub use snapshot::{SnapshotReached, SnapshotUnit};
+pub use streams_group::{
+    InternalTopic, StreamsGroupUpdated, StreamsMember, Subtopology, Task, TaskAssignment, Topology,
+};
 pub use transaction::{
     ProducerIdsReserved, TransactionEnded, TransactionExtended, TransactionForgotten, TransactionRecord,
     TransactionState, TransactionStatus, TransactionUpdated,
@@ -58,6 +73,8 @@ pub enum LogRecord {
     Users(UserRecord),
     /// Of client quotas.
     Quotas(QuotaRecord),
+    /// Of delegation tokens.
+    DelegationTokens(DelegationTokenRecord),
     /// Snapshot row: the last unit that the snapshot contained when its next piece was taken.
     SnapshotReached(SnapshotReached),
 }
@@ -93,6 +110,8 @@ records! {
         PartitionsAdded(PartitionsAdded),
         TopicConfigured(TopicConfigured),
         BrokerConfigured(BrokerConfigured),
+        GroupConfigured(GroupConfigured),
+        ClientMetricsConfigured(ClientMetricsConfigured),
     }
     Partitions(PartitionRecord) {
         BatchAppended(BatchAppended),
@@ -115,6 +134,10 @@ records! {
     }
     Groups(GroupRecord) {
         ClassicUpdated(ClassicGroupUpdated),
+        ConsumerUpdated(ConsumerGroupUpdated),
+        ShareUpdated(ShareGroupUpdated),
+        DeliveriesUpdated(DeliveriesUpdated),
+        StreamsUpdated(StreamsGroupUpdated),
         Deleted(GroupDeleted),
     }
     Offsets(OffsetRecord) {
@@ -132,5 +155,9 @@ records! {
     }
     Quotas(QuotaRecord) {
         QuotasChanged(QuotasChanged),
+    }
+    DelegationTokens(DelegationTokenRecord) {
+        Stored(DelegationToken),
+        Removed(DelegationTokensRemoved),
     }
 }

@@ -51,12 +51,11 @@ for (const box of document.querySelectorAll("[data-frame]")) {
 const filter = document.getElementById("filter");
 if (filter) {
   filter.closest("[hidden]").hidden = false;
-  const rows = [...document.querySelectorAll("#apis tbody tr")];
+  const rows = [...document.querySelectorAll("[data-name]")];
   filter.addEventListener("input", () => {
     const wanted = filter.value.trim().toLowerCase();
     for (const row of rows) {
-      const [key, name] = row.cells;
-      row.hidden = !(key.textContent === wanted || name.textContent.toLowerCase().includes(wanted));
+      row.hidden = !(row.dataset.key === wanted || row.dataset.name.toLowerCase().includes(wanted));
     }
   });
 }

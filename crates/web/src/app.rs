@@ -1,14 +1,17 @@
 //! The state that every handler shares.
 
+use crate::history::History;
 use ottla_broker::Context;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
+
+/// The most threads that decompress and match records for searches at the same time.
+const SEARCH_THREADS: usize = 2;
 
 /// The state that every handler shares.
-#[derive(Clone)]
 pub struct App {
     pub(crate) broker: Arc<Context>,
     /// A message once the log has failed.
@@ -20,6 +23,10 @@ pub struct App {
     /// Part of every form that changes something. Other sites cannot read it, so only this server's pages can send such
     /// a form.
     pub(crate) token: String,
+    /// Why the pages refuse changes; none if they accept them.
+    pub(crate) read_only: Option<&'static str>,
+    pub(crate) history: History,
+    pub(crate) search_slots: Arc<Semaphore>,
 }
 
 impl App {
@@ -40,11 +47,33 @@ impl App {
         names.push(broker.advertised().host.clone());
         names.iter_mut().for_each(|name| name.make_ascii_lowercase());
         let token = format!("{:032x}", u128::from_be_bytes(random));
-        Ok(App { broker, failure, started: Instant::now(), address, names, token })
+        let secured = "the broker has TLS, SASL or an authorizer, and the pages have no login";
+        Ok(App {
+            read_only: broker.is_secured().then_some(secured),
+            history: History::default(),
+            search_slots: Arc::new(Semaphore::new(SEARCH_THREADS)),
+            broker,
+            failure,
+            started: Instant::now(),
+            address,
+            names,
+            token,
+        })
     }
-}
 
-impl App {
+    /// With `true`, the pages refuse every change. Those of a secured broker do so in any case.
+    #[must_use]
+    pub fn read_only(mut self, is_on: bool) -> App {
+        self.read_only = self.read_only.or(is_on.then_some("the broker was started with --http-read-only"));
+        self
+    }
+
+    /// Adds the figures of this moment to the charts. [`crate::Web`] calls it every five seconds.
+    pub async fn sample(&self) {
+        // The overview reports a host that is gone.
+        let _ = self.history.sample(&self.broker).await;
+    }
+
     /// Free bytes on the disk with the data; none if the data is in memory or the system call fails.
     pub(crate) fn disk_free(&self) -> Option<u64> {
         self.broker.reader().free_space().ok().filter(|free| *free < u64::MAX)

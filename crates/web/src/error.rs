@@ -1,5 +1,6 @@
 //! The error response of a page: as HTML, or as JSON under `/api/v1`.
 
+use crate::format::sentence;
 use crate::layout::Layout;
 use crate::respond::{html, json};
 use askama::Template;
@@ -38,13 +39,17 @@ impl HttpError {
         HttpError::new(StatusCode::NOT_FOUND, error)
     }
 
+    pub(crate) fn no_topic(name: &str) -> HttpError {
+        HttpError::not_found(format!("there is no topic named {name:?}"))
+    }
+
     pub(crate) fn as_json(&self) -> Response {
         (self.status, json(self)).into_response()
     }
 
     pub(crate) fn as_html(&self) -> Response {
         let title = self.status.canonical_reason().unwrap_or("Refused");
-        let page = ErrorPage { layout: Layout::bare(title), error: &self.error };
+        let page = ErrorPage { layout: Layout::bare(title), error: &sentence(&self.error) };
         (self.status, html(&page)).into_response()
     }
 }

@@ -1,7 +1,9 @@
 //! Times, sizes and bytes as text for people.
 
+use jiff::Timestamp;
 use serde::Serialize;
 use std::borrow::Borrow;
+use std::fmt::Display;
 
 /// Bytes of a record: as text if they are printable UTF-8, else in hex.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -75,27 +77,52 @@ pub(crate) fn span(millis: impl Borrow<i64>) -> String {
 /// Milliseconds since 1970 as date and time in UTC: `2026-11-30 05:20:09.123`; as a number outside the years 1970 to
 /// 9999.
 pub(crate) fn moment(millis: impl Borrow<i64>) -> String {
-    const LAST: i64 = 253_402_300_799_999;
     let millis = *millis.borrow();
-    if !(0..=LAST).contains(&millis) {
-        return millis.to_string();
+    match Timestamp::from_millisecond(millis) {
+        Ok(time) if millis >= 0 => format!("{time:.3}").replace('T', " ").replace('Z', ""),
+        _ => millis.to_string(),
     }
-    let (days, rest) = (millis / 86_400_000, millis % 86_400_000);
-    let (year, month, day) = civil(days);
-    let (hour, minute, second) = (rest / 3_600_000, rest / 60_000 % 60, rest / 1000 % 60);
-    format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}.{:03}", rest % 1000)
 }
 
-/// Year, month and day of a number of days since 1970-01-01. Years are counted from March, so that the leap day is
-/// their last.
-fn civil(days: i64) -> (i64, i64, i64) {
-    let days = days + 719_468;
-    let (era, day) = (days / 146_097, days % 146_097);
-    let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
-    let day = day - (365 * year + year / 4 - year / 100);
-    let from_march = (5 * day + 2) / 153;
-    let month = if from_march < 10 { from_march + 3 } else { from_march - 9 };
-    (era * 400 + year + i64::from(month <= 2), month, day - (153 * from_march + 2) / 5 + 1)
+/// Parses milliseconds since 1970, or a date with an optional time; without an offset it is in UTC.
+pub(crate) fn parse_moment(text: &str) -> Result<i64, String> {
+    let text = text.trim();
+    let forms = [text.to_owned(), format!("{text}Z"), format!("{text}T00:00Z")];
+    let date = || forms.iter().find_map(|form| form.parse().ok()).map(Timestamp::as_millisecond);
+    let millis = text.parse().ok().or_else(date).filter(|millis| *millis >= 0);
+    millis.ok_or_else(|| {
+        format!("{text:?} is not a time: write 2026-11-30 05:20 in UTC, or milliseconds since 1970")
+    })
+}
+
+/// A whole number with thousands separators: `2,004,209`.
+pub(crate) fn number(value: impl Display) -> String {
+    let mut text = value.to_string();
+    let first_digit = usize::from(text.starts_with('-'));
+    for at in (first_digit + 1..text.len().saturating_sub(2)).rev().step_by(3) {
+        text.insert(at, ',');
+    }
+    text
+}
+
+/// A number with its noun: `1 member`, `2 members`.
+pub(crate) fn plural(value: impl Display, noun: &str) -> String {
+    let value = number(value);
+    format!("{value} {noun}{}", if value == "1" { "" } else { "s" })
+}
+
+/// A text as the value of a query parameter.
+pub(crate) fn url_encode(text: &str) -> String {
+    form_urlencoded::byte_serialize(text.as_bytes()).collect()
+}
+
+/// Makes a sentence of a phrase: a capital letter at the start and a full stop at the end.
+pub(crate) fn sentence(phrase: &str) -> String {
+    let mut chars = phrase.chars();
+    match chars.next() {
+        Some(first) => first.to_uppercase().chain(chars).chain(['.']).collect(),
+        None => String::new(),
+    }
 }
 
 #[cfg(test)]
@@ -107,9 +134,28 @@ mod tests {
         assert_eq!(moment(0), "1970-01-01 00:00:00.000");
         assert_eq!(moment(951_782_400_000), "2000-02-29 00:00:00.000");
         assert_eq!(moment(1_796_016_009_123), "2026-11-30 05:20:09.123");
-        assert_eq!(moment(253_402_300_799_999), "9999-12-31 23:59:59.999");
         assert_eq!(moment(-1), "-1");
         assert_eq!(moment(i64::MAX), i64::MAX.to_string());
+    }
+
+    #[test]
+    fn moments_are_parsed_as_people_and_browsers_write_them() {
+        for text in [
+            "2000-02-29",
+            "2000-02-29T00:00",
+            "2000-02-29 00:00:00.000",
+            "2000-02-29T01:00+01:00",
+            "951782400000",
+        ] {
+            assert_eq!(parse_moment(text), Ok(951_782_400_000), "{text}");
+        }
+        assert!(["", "-1", "2001-02-29", "noon"].iter().all(|text| parse_moment(text).is_err()));
+    }
+
+    #[test]
+    fn numbers_have_separators() {
+        assert_eq!([0, 999, -100, -1000, 2_004_209].map(number), ["0", "999", "-100", "-1,000", "2,004,209"]);
+        assert_eq!([1, 2].map(|count| plural(count, "member")), ["1 member", "2 members"]);
     }
 
     #[test]

@@ -74,14 +74,16 @@ fn host(headers: &HeaderMap) -> Option<Authority> {
 }
 
 /// A form that one of this server's pages sent.
+#[derive(Default)]
 pub(crate) struct Form(Vec<(String, String)>);
 
 impl Form {
     /// Parses a form, and refuses it if another site may have sent it.
     ///
     /// # Errors
-    /// The form is not from one of this server's pages.
+    /// The pages are read-only, or the form is not from one of them.
     pub(crate) fn read(app: &App, headers: &HeaderMap, body: &str) -> Result<Form, HttpError> {
+        check_writable(app)?;
         let form = Form(form_urlencoded::parse(body.as_bytes()).into_owned().collect());
         check_form(app, headers, form.text("token").ok())?;
         Ok(form)
@@ -103,10 +105,17 @@ impl Form {
     /// # Errors
     /// The form has no such field, or its text is not a number of the type.
     pub(crate) fn number<T: std::str::FromStr>(&self, name: &str) -> Result<T, HttpError> {
-        self.text(name)?
-            .parse()
-            .map_err(|_| HttpError::bad_request(format!("{name} is not a number that fits")))
+        let text = self.text(name)?.trim();
+        text.parse()
+            .map_err(|_| HttpError::bad_request(format!("{name} is not a number that fits: {text:?}")))
     }
+}
+
+/// Refuses a change, or a page that leads to one, while the pages are read-only.
+pub(crate) fn check_writable(app: &App) -> Result<(), HttpError> {
+    let Some(why) = app.read_only else { return Ok(()) };
+    let why = format!("the pages are read-only because {why}; use the ottla command or a Kafka client");
+    Err(HttpError::new(StatusCode::FORBIDDEN, why))
 }
 
 /// Redirects the browser to a page after a form was processed.

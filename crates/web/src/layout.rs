@@ -1,4 +1,59 @@
-//! What all pages have in common: title, navigation, style, and the script that refreshes.
+//! What all pages have in common, at a broker and in the static reference: title, navigation, styles and scripts.
+
+pub(crate) const STYLE: &str = include_str!("../assets/style.css");
+/// The style of frames: the grid of bytes and the tree.
+pub(crate) const SITE_STYLE: &str = include_str!("../assets/site.css");
+/// The script that highlights the bytes of a tree row and the row of a byte.
+pub(crate) const SITE_SCRIPT: &str = include_str!("../assets/site.js");
+
+/// The files that pages load: name and content.
+pub(crate) const ASSETS: &[(&str, &str)] = &[
+    ("style.css", STYLE),
+    ("site.css", SITE_STYLE),
+    ("site.js", SITE_SCRIPT),
+    ("console.js", include_str!("../assets/console.js")),
+    ("icon.svg", include_str!("../assets/icon.svg")),
+];
+
+/// A heading of the navigation with its entries: name and path.
+type NavSection = (&'static str, &'static [(&'static str, &'static str)]);
+
+const BROKER_NAVIGATION: &[NavSection] = &[
+    (
+        "Broker",
+        &[
+            ("Overview", "/"),
+            ("Topics", "/topics"),
+            ("Groups", "/groups"),
+            ("Transactions", "/transactions"),
+            ("Clients", "/clients"),
+            ("Configuration", "/config"),
+        ],
+    ),
+    (
+        "Protocol",
+        &[
+            ("Frames", "/frames"),
+            ("Decode", "/decode"),
+            ("APIs", "/reference/index.html"),
+            ("Error codes", "/reference/errors.html"),
+        ],
+    ),
+];
+const FOLDER_NAVIGATION: &[NavSection] = &[(
+    "Reference",
+    &[("APIs", "index.html"), ("Error codes", "errors.html"), ("Configuration", "configs.html")],
+)];
+
+/// Where a page is served from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Place {
+    Broker,
+    /// The static reference. Its links are relative.
+    Folder,
+    /// A file that contains style and script, and has no navigation.
+    SingleFile,
+}
 
 /// The layout of a page: what `layout.html` shows around the content.
 #[derive(Clone, Debug)]
@@ -7,56 +62,54 @@ pub(crate) struct Layout {
     pub(crate) title: String,
     /// The navigation entry that the page belongs to.
     pub(crate) section: &'static str,
+    pub(crate) place: Place,
+    /// The path from the page to the assets, and from a reference page to the top of the reference.
+    pub(crate) root: &'static str,
     /// The address of the page's JSON.
     pub(crate) json: Option<String>,
     /// Whether the page offers to refresh itself.
     pub(crate) refresh: bool,
-    /// The cluster id; empty if the page shows nothing of a running broker.
-    pub(crate) cluster: String,
-    /// The broker's node id.
-    pub(crate) node: i32,
+    /// Why the page offers no changes.
+    pub(crate) read_only: Option<&'static str>,
 }
-
-/// A navigation entry.
-pub(crate) struct NavEntry {
-    pub(crate) name: &'static str,
-    pub(crate) path: &'static str,
-}
-
-const NAVIGATION: &[NavEntry] = &[
-    NavEntry { name: "Overview", path: "/" },
-    NavEntry { name: "Topics", path: "/topics" },
-    NavEntry { name: "Groups", path: "/groups" },
-    NavEntry { name: "Transactions", path: "/transactions" },
-    NavEntry { name: "Frames", path: "/frames" },
-    NavEntry { name: "APIs", path: "/reference/" },
-    NavEntry { name: "Decode", path: "/decode" },
-];
 
 impl Layout {
-    /// A page without JSON, without refreshing, and without anything about a running broker.
+    /// A page of the broker without JSON and without refreshing.
     pub(crate) fn bare(title: impl Into<String>) -> Layout {
         Layout {
             title: title.into(),
             section: "",
+            place: Place::Broker,
+            root: "/",
             json: None,
             refresh: false,
-            cluster: String::new(),
-            node: 0,
+            read_only: None,
         }
     }
 
-    pub(crate) fn navigation(&self) -> &'static [NavEntry] {
-        NAVIGATION
+    pub(crate) fn navigation(&self) -> &'static [NavSection] {
+        if self.place == Place::Broker { BROKER_NAVIGATION } else { FOLDER_NAVIGATION }
     }
 
-    /// The version of this program.
-    pub(crate) fn version(&self) -> &'static str {
-        env!("CARGO_PKG_VERSION")
+    pub(crate) fn is_inline(&self) -> bool {
+        self.place == Place::SingleFile
+    }
+
+    pub(crate) fn is_current(&self, entry: &str) -> bool {
+        self.section == entry
+    }
+
+    pub(crate) fn is_writable(&self) -> bool {
+        self.read_only.is_none()
     }
 }
 
-/// The style of all pages.
-pub(crate) const STYLE: &str = include_str!("../assets/style.css");
-/// The script of pages that refresh themselves.
-pub(crate) const SCRIPT: &str = include_str!("../assets/refresh.js");
+/// The content type of an asset or a page, by its name.
+pub(crate) fn content_type(name: &str) -> &'static str {
+    match name.rsplit_once('.') {
+        Some((_, "css")) => "text/css; charset=utf-8",
+        Some((_, "js")) => "text/javascript; charset=utf-8",
+        Some((_, "svg")) => "image/svg+xml",
+        _ => "text/html; charset=utf-8",
+    }
+}

@@ -5,42 +5,63 @@
 //! [`crate::shard::figures::MAX_SERIES`].
 
 mod broker;
+mod clients;
+mod process;
+mod security;
 mod topics_and_groups;
 
 use crate::App;
-use crate::respond::with_type;
+use crate::respond::{internal_error, with_type};
 use crate::shard::figures::{ShardFigures, figures};
 use axum::extract::State;
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
+use axum::http::{HeaderMap, header};
+use axum::response::Response;
+use flate2::write::GzEncoder;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::prometheus_text;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue, NoLabelSet};
+use prometheus_client::encoding::{DescriptorEncoder, EncodeCounterValue, EncodeGaugeValue, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
 use std::borrow::Cow;
 use std::fmt;
+use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 /// The longest wait for the shard's figures; after it the other figures are sent alone.
 const SHARD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The figures of this moment.
-pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Response {
+pub(crate) async fn metrics(State(app): State<Arc<App>>, headers: HeaderMap) -> Response {
     let shard = timeout(SHARD_TIMEOUT, figures(&app.broker)).await.ok().and_then(Result::ok);
-    let mut registry = Registry::default();
-    registry.register_collector(Box::new(Scrape { app, shard }));
-    let mut text = String::with_capacity(16 << 10);
-    match prometheus_text::encode(&mut text, &registry) {
-        Ok(()) => with_type(prometheus_text::CONTENT_TYPE, text),
-        Err(fmt::Error) => (
-            StatusCode::INTERNAL_SERVER_ERROR,
-            "the figures cannot be written, which is a bug in the broker\n",
-        )
-            .into_response(),
+    let wants_gzip = accepts_gzip(&headers);
+    // Many partitions take long to write, and the threads of the runtime also serve Kafka clients.
+    let body = spawn_blocking(move || encode(Scrape { app, shard }, wants_gzip)).await;
+    let encoding = wants_gzip.then_some([(header::CONTENT_ENCODING, "gzip")]);
+    match body.map_err(io::Error::other).flatten() {
+        Ok(body) => with_type(prometheus_text::CONTENT_TYPE, (encoding, body)),
+        Err(error) => internal_error(&error.to_string()),
     }
+}
+
+fn accepts_gzip(headers: &HeaderMap) -> bool {
+    let accepted = headers.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok());
+    accepted.unwrap_or_default().split(',').any(|coding| coding.trim() == "gzip")
+}
+
+fn encode(scrape: Scrape, wants_gzip: bool) -> io::Result<Vec<u8>> {
+    let mut registry = Registry::default();
+    registry.register_collector(Box::new(scrape));
+    let mut text = String::with_capacity(16 << 10);
+    prometheus_text::encode(&mut text, &registry).map_err(io::Error::other)?;
+    if !wants_gzip {
+        return Ok(text.into_bytes());
+    }
+    let mut gzip = GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    gzip.write_all(text.as_bytes())?;
+    gzip.finish()
 }
 
 /// The figures of one scrape.
@@ -58,10 +79,13 @@ impl Collector for Scrape {
         broker::requests(self.app.broker.metrics(), &mut encoder)?;
         broker::connections(&self.app, &mut encoder)?;
         broker::log(&self.app, &mut encoder)?;
-        match &self.shard {
-            Some(shard) => topics_and_groups::write(shard, self.app.broker.metrics(), &mut encoder),
-            None => Ok(()),
-        }
+        security::listeners(self.app.broker.listeners(), &mut encoder)?;
+        security::access(&self.app.broker, &mut encoder)?;
+        clients::write(self.app.broker.telemetry(), &mut encoder)?;
+        process::write(&mut encoder)?;
+        let Some(shard) = &self.shard else { return Ok(()) };
+        topics_and_groups::replicas(shard, self.app.broker.node_id(), &mut encoder)?;
+        topics_and_groups::write(shard, self.app.broker.metrics(), &mut encoder)
     }
 }
 
@@ -73,11 +97,11 @@ struct MetricsEncoder<'a>(DescriptorEncoder<'a>);
 
 impl MetricsEncoder<'_> {
     /// A family of counters; `_total` is added to the name.
-    fn counters<'l>(
+    fn counters<'l, V: EncodeCounterValue>(
         &mut self,
         name: &str,
         help: &str,
-        rows: impl IntoIterator<Item = (Labels<'l>, u64)>,
+        rows: impl IntoIterator<Item = (Labels<'l>, V)>,
     ) -> fmt::Result {
         let mut family = self.0.encode_descriptor(name, help, None, MetricType::Counter)?;
         for (labels, value) in rows {

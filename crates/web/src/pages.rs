@@ -1,8 +1,11 @@
 //! The pages of the running broker. Each file reads rows from [`crate::shard`] or the trace, and fills a template.
 
 pub(crate) mod abort;
+pub(crate) mod clients;
+pub(crate) mod config;
 pub(crate) mod frames;
 pub(crate) mod groups;
+pub(crate) mod messages;
 pub(crate) mod overview;
 pub(crate) mod records;
 pub(crate) mod topics;

@@ -21,7 +21,7 @@ pub(crate) struct PageRequest {
     pub(crate) app: Arc<App>,
     /// The path without the prefix of JSON.
     path: String,
-    query: String,
+    pub(crate) query: String,
     params: Vec<(String, String)>,
     pairs: Vec<(String, String)>,
 }
@@ -35,6 +35,18 @@ impl PageRequest {
     /// A query parameter.
     pub(crate) fn query_param(&self, name: &str) -> Option<&str> {
         find(&self.pairs, name)
+    }
+
+    /// A query parameter; empty if it is absent.
+    pub(crate) fn text(&self, name: &str) -> String {
+        self.query_param(name).unwrap_or_default().to_owned()
+    }
+
+    /// The query with another value of one parameter, from its `?` on.
+    pub(crate) fn query_with(&self, name: &str, value: &str) -> String {
+        let others = self.pairs.iter().filter(|(key, _)| key != name);
+        let mut query = form_urlencoded::Serializer::for_suffix("?".to_owned(), 1);
+        query.extend_pairs(others).append_pair(name, value).finish()
     }
 
     /// A query parameter that is a number; none if it is absent or empty.
@@ -56,12 +68,11 @@ impl PageRequest {
     pub(crate) fn layout(&self, title: impl Into<String>, section: &'static str) -> Layout {
         let query = if self.query.is_empty() { String::new() } else { format!("?{}", self.query) };
         Layout {
-            title: title.into(),
             section,
             json: Some(format!("{JSON}{}{query}", self.path)),
             refresh: true,
-            cluster: self.app.broker.cluster_id().to_owned(),
-            node: self.app.broker.node_id(),
+            read_only: self.app.read_only,
+            ..Layout::bare(title)
         }
     }
 }

@@ -34,3 +34,9 @@ pub(crate) fn internal_error(why: &str) -> Response {
     (StatusCode::INTERNAL_SERVER_ERROR, "the page cannot be written, which is a bug in the broker\n")
         .into_response()
 }
+
+/// Bytes that the browser saves as a file and never displays. The name has no quotes.
+pub(crate) fn download(name: &str, bytes: Vec<u8>) -> Response {
+    let disposition = [(header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\""))];
+    with_type("application/octet-stream", (disposition, bytes))
+}

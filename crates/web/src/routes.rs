@@ -4,7 +4,7 @@ use crate::App;
 use crate::error::HttpError;
 use crate::request::{JSON, page};
 use crate::respond::with_type;
-use crate::{guard, health, layout, metrics, pages, reference};
+use crate::{actions, guard, health, layout, metrics, pages, reference};
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::http::{Method, StatusCode, Uri};
@@ -19,13 +19,14 @@ pub fn routes(app: Arc<App>) -> Router {
         .route("/health", get(health::health))
         .route("/ready", get(health::ready))
         .route("/metrics", get(metrics::metrics))
-        .route("/style.css", get(async || with_type("text/css; charset=utf-8", layout::STYLE)))
         .route("/decode", get(reference::decode::form).post(reference::decode::decode))
         .layer(DefaultBodyLimit::max(reference::decode::MAX_BYTES))
         .route("/reference", get(reference::serve::redirect_to_index))
         .route("/reference/", get(reference::serve::redirect_to_index))
-        .route("/reference/{*name}", get(reference::serve::file))
-        .route("/refresh.js", get(async || with_type("text/javascript; charset=utf-8", layout::SCRIPT)));
+        .route("/reference/{*name}", get(reference::serve::file));
+    let router = layout::ASSETS.iter().fold(router, |router, (name, content)| {
+        router.route(&format!("/{name}"), get(async || with_type(layout::content_type(name), *content)))
+    });
     broker_pages(router)
         .fallback(not_found)
         .method_not_allowed_fallback(method_not_allowed)
@@ -34,7 +35,7 @@ pub fn routes(app: Arc<App>) -> Router {
 }
 
 async fn not_found(uri: Uri) -> Response {
-    let error = HttpError::not_found("there is no page at this address; the start page is at /");
+    let error = HttpError::not_found("there is no page at this address");
     respond(&uri, &error)
 }
 
@@ -53,14 +54,24 @@ fn broker_pages(router: Router<Arc<App>>) -> Router<Arc<App>> {
     let router = page(router, "/topics", pages::topics::topics);
     let router = page(router, "/topics/{topic}", pages::topics::topic);
     let router = page(router, "/topics/{topic}/{partition}", pages::records::records);
+    let router = page(router, "/topics/{topic}/config", pages::config::topic);
+    let router = page(router, "/config", pages::config::broker);
     let router = page(router, "/groups", pages::groups::groups);
     let router = page(router, "/group", pages::groups::group);
     let router = page(router, "/transactions", pages::transactions::transactions);
     let router = page(router, "/transaction", pages::transactions::transaction);
     let router = page(router, "/transaction/abort", pages::abort::confirm);
+    let router = page(router, "/clients", pages::clients::clients);
+    let router = page(router, "/client", pages::clients::client);
     let router = page(router, "/frames", pages::frames::frames);
     let router = page(router, "/frame", pages::frames::frame);
     router
+        .route("/topics/{topic}/messages", get(pages::messages::as_html))
+        .route(&format!("{JSON}/topics/{{topic}}/messages"), get(pages::messages::as_json))
+        .route("/topics/{topic}/{partition}/{offset}/{field}", get(pages::records::download_field))
+        .route("/frames.pcapng", get(pages::frames::capture))
+        .route("/actions/apply", post(actions::apply))
+        .route("/actions/{action}", get(actions::form).post(actions::review))
         .route("/transaction/abort", post(pages::abort::abort))
         .route("/frames", post(pages::frames::control))
 }

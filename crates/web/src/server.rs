@@ -1,5 +1,6 @@
 //! Accepts HTTP connections, within limits.
 
+use crate::history::INTERVAL;
 use crate::{App, routes};
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -7,7 +8,7 @@ use hyper_util::service::TowerToHyperService;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::{JoinHandle, JoinSet};
@@ -25,6 +26,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub struct Web {
     address: SocketAddr,
     accepting: JoinHandle<()>,
+    sampling: JoinHandle<()>,
 }
 
 impl Web {
@@ -34,7 +36,9 @@ impl Web {
     /// The listener has no address.
     pub fn start(listener: TcpListener, app: App) -> io::Result<Web> {
         let address = listener.local_addr()?;
-        Ok(Web { address, accepting: tokio::spawn(accept_all(listener, Arc::new(app))) })
+        let app = Arc::new(app);
+        let sampling = tokio::spawn(sample_regularly(Arc::clone(&app)));
+        Ok(Web { address, sampling, accepting: tokio::spawn(accept_all(listener, app)) })
     }
 
     /// The address that the server listens on.
@@ -46,6 +50,16 @@ impl Web {
 impl Drop for Web {
     fn drop(&mut self) {
         self.accepting.abort();
+        self.sampling.abort();
+    }
+}
+
+async fn sample_regularly(app: Arc<App>) {
+    loop {
+        let begun = Instant::now();
+        app.sample().await;
+        // With very many groups, a sample takes long, so samples are taken less often.
+        sleep((20 * begun.elapsed()).clamp(INTERVAL, 12 * INTERVAL)).await;
     }
 }
 

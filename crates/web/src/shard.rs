@@ -5,8 +5,11 @@
 
 pub(crate) mod abort;
 pub(crate) mod blocking;
+pub(crate) mod config;
 pub(crate) mod figures;
 pub(crate) mod groups;
+pub(crate) mod lag;
+pub(crate) mod lag_age;
 pub(crate) mod records;
 pub(crate) mod summary;
 pub(crate) mod topics;

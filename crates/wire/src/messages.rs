@@ -79,6 +79,17 @@ pub trait Response: Message {
 
     /// Calls `visit` for every error code in the response, [`ErrorCode::NONE`] included.
     fn error_codes(&self, visit: &mut dyn FnMut(ErrorCode));
+
+    /// Replaces every error code, [`ErrorCode::NONE`] included, and removes the messages of the old ones.
+    fn replace_errors(&mut self, replace: &dyn Fn(ErrorCode) -> ErrorCode);
+
+    /// The field ThrottleTimeMs, in milliseconds; 0 for a response without the field.
+    fn throttle_time(&self) -> i32 {
+        0
+    }
+
+    /// Sets the field ThrottleTimeMs, if the response has it. It is written in the versions that know it.
+    fn set_throttle_time(&mut self, _millis: i32) {}
 }
 
 /// The imports of generated modules.

@@ -1,10 +1,17 @@
-//! Finds the secrets in frames: the values of the fields that `[secrets]` in schemas/about.toml marks.
+//! Finds the secrets in frames: the values of the fields that `[secrets]` in schemas/about.toml marks, and the
+//! values of sensitive settings in requests that change the configuration.
 
 use crate::ApiKey;
-use crate::explain::{self, Explanation, Node, Options};
+use crate::explain::{self, Explanation, Node, Options, Value};
 use crate::tables::{Direction, TableSet};
 use bytes::Bytes;
 use std::ops::Range;
+
+/// The APIs whose requests have settings of brokers as `Name` and `Value`. DescribeConfigs is not one of them: brokers
+/// answer it with null for sensitive values.
+const CONFIG_APIS: [ApiKey; 2] = [ApiKey::ALTER_CONFIGS, ApiKey::INCREMENTAL_ALTER_CONFIGS];
+/// The most fields of a frame that are examined; it bounds the memory.
+const MAX_NODES: usize = 1 << 16;
 
 /// The secrets of a frame.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -13,7 +20,7 @@ pub struct Secrets {
     pub fields: Vec<Range<usize>>,
     /// The bytes that cannot be decoded. They may contain secrets.
     pub undecoded: Vec<Range<usize>>,
-    /// True if the frame is malformed. Then any byte after the header may be part of a secret.
+    /// True if the frame is malformed or has too many fields. Then any byte after the header may be part of a secret.
     pub malformed: bool,
 }
 
@@ -26,7 +33,7 @@ impl Secrets {
             Direction::Response => info.response,
         });
         let names = table.map(|table| table.secrets()).unwrap_or_default();
-        let options = Options { records: false, nested: false, ..Options::default() };
+        let options = Options { records: false, nested: false, max_nodes: MAX_NODES, ..Options::default() };
         let explained = match direction {
             Direction::Request => explain::request(set, frame, &options),
             Direction::Response => explain::response(set, api, version, frame, &options),
@@ -35,10 +42,14 @@ impl Secrets {
             let nodes = explained.nodes().iter().filter(|node| node.source == 0 && is_wanted(node));
             nodes.map(|node| content(&explained, node)).collect()
         };
+        let mut fields: Vec<_> = ranges(&|node| names.contains(&node.name));
+        if CONFIG_APIS.contains(&api) {
+            fields.extend(sensitive_values(&explained));
+        }
         Secrets {
-            fields: ranges(&|node| names.contains(&node.name)),
+            fields,
             undecoded: ranges(&|node| node.name == "undecoded"),
-            malformed: !explained.faults().is_empty(),
+            malformed: !explained.faults().is_empty() || explained.nodes().len() >= MAX_NODES,
         }
     }
 }
@@ -47,13 +58,43 @@ impl Secrets {
 pub fn has_secrets(api: ApiKey) -> bool {
     let info = TableSet::built_in().api(api);
     let tables = info.into_iter().flat_map(|info| info.request.into_iter().chain(info.response));
-    tables.into_iter().any(|table| !table.secrets().is_empty())
+    CONFIG_APIS.contains(&api) || tables.into_iter().any(|table| !table.secrets().is_empty())
 }
 
-/// The position of a node's content in the frame, without its length.
+/// Whether a frame that begins with this API and version may be a SASL token without a header. The PLAIN token
+/// `\0Alice\0...` begins like a request of API 65, with text in place of the version.
+pub fn may_be_token(api: ApiKey, version: i16) -> bool {
+    let is_text = |number: i16| !(0..i16::from(b' ')).contains(&number);
+    api.info().is_none() || (is_text(api.0) && is_text(version))
+}
+
+/// The positions of the values of sensitive settings.
+fn sensitive_values(explained: &Explanation) -> Vec<Range<usize>> {
+    let mut values = Vec::new();
+    let mut is_secret = false;
+    for node in explained.nodes() {
+        match node.name {
+            "Name" => is_secret = is_sensitive(&String::from_utf8_lossy(explained.content(node))),
+            "Value" if is_secret => values.push(content(explained, node)),
+            _ => {}
+        }
+    }
+    values
+}
+
+/// Judges by parts of the name, to include settings with the prefix of a listener and settings of plugins.
+fn is_sensitive(setting: &str) -> bool {
+    const PARTS: [&str; 6] = ["password", "passphrase", "secret", "credential", "jaas", "keystore.key"];
+    const ENDINGS: [&str; 5] = [".key", ".token", ".user.info", ".certificate.chain", ".certificates"];
+    let name = setting.trim().to_ascii_lowercase().replace(['_', '-'], ".");
+    PARTS.iter().any(|part| name.contains(part)) || ENDINGS.iter().any(|ending| name.ends_with(ending))
+}
+
+/// The position of a node's content in the frame, without its length. Null has only a length.
 fn content(explained: &Explanation, node: &Node) -> Range<usize> {
     let end = (node.at + node.size) as usize;
-    end - explained.content(node).len()..end
+    let length = if matches!(node.value, Value::Null(_)) { 0 } else { explained.content(node).len() };
+    end - length..end
 }
 
 #[cfg(test)]
@@ -88,12 +129,15 @@ mod tests {
     fn apis_with_secrets() {
         let all: Vec<ApiKey> = (0..200).map(ApiKey).filter(|key| has_secrets(*key)).collect();
         let expected = [
+            ApiKey::ALTER_CONFIGS,
             ApiKey::SASL_AUTHENTICATE,
             ApiKey::CREATE_DELEGATION_TOKEN,
             ApiKey::RENEW_DELEGATION_TOKEN,
             ApiKey::EXPIRE_DELEGATION_TOKEN,
             ApiKey::DESCRIBE_DELEGATION_TOKEN,
+            ApiKey::INCREMENTAL_ALTER_CONFIGS,
             ApiKey::ALTER_USER_SCRAM_CREDENTIALS,
+            ApiKey::ENVELOPE,
         ];
         assert_eq!(all, expected);
     }

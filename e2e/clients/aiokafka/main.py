@@ -39,9 +39,10 @@ async def until(what, probe):
 
 def security():
     """TLS and SASL, when the runner asks for them."""
-    if not contract.USER:
+    if not contract.CA:
         return {}
-    return {**contract.python_security(), "ssl_context": create_ssl_context(cafile=contract.CA)}
+    context = create_ssl_context(cafile=contract.CA, certfile=contract.KEYSTORE, keyfile=contract.KEYSTORE)
+    return {**contract.python_security(), "ssl_context": context}
 
 
 @asynccontextmanager

@@ -67,6 +67,10 @@ class Worker:
         }
         if static == "static":
             settings["group.instance.id"] = f"{group}-{slot}"
+        self.is_incremental = static == "consumer"
+        if self.is_incremental:
+            settings["group.protocol"] = "consumer"
+            del settings["partition.assignment.strategy"], settings["session.timeout.ms"], settings["heartbeat.interval.ms"]
         self.consumer = Consumer(common(bootstrap) | settings)
         self.producer = Producer(transactional(bootstrap, f"{group}-{slot}"))
         self.partitions = len(self.producer.list_topics(target, 30).topics[target].partitions)
@@ -74,11 +78,12 @@ class Worker:
         # A batch whose partitions were revoked in the middle of polling belongs to another member by now.
         self.consumer.subscribe([source], on_assign=self.begin_anew, on_revoke=self.forget, on_lost=self.forget)
 
-    def forget(self, *_):
-        self.batch.clear()
+    def forget(self, _, places):
+        gone = {place.partition for place in places}
+        self.batch[:] = [message for message in self.batch if message.partition() not in gone]
 
     def begin_anew(self, _, places):
-        self.forget()
+        self.forget(None, places)
         self.anew.update(f"{place.topic}/{place.partition}" for place in places)
 
     def poll(self):
@@ -134,7 +139,11 @@ class Worker:
             place.offset = place.offset if known else OFFSET_BEGINNING
             self.anew.add(key)
         self.history.end("ok")
-        self.consumer.assign(places)
+        if self.is_incremental:
+            for place in places:
+                self.consumer.seek(place)
+        else:
+            self.consumer.assign(places)
 
     def step(self):
         watch()

@@ -5,8 +5,13 @@ import json
 import select
 import sys
 import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).parents[2] / "python"))
 
 from confluent_kafka import KafkaError, KafkaException
+
+import contract
 
 CALL = 3  # seconds that one call to the broker may take before it is made again
 FATAL = 3  # exit code of a worker whose client cannot go on: it is started anew
@@ -75,6 +80,7 @@ def calm():
 
 def common(bootstrap):
     return {
+        **contract.librdkafka_security(),
         "bootstrap.servers": bootstrap,
         "reconnect.backoff.ms": 20,
         "reconnect.backoff.max.ms": 200,

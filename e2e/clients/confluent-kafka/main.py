@@ -9,12 +9,14 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parents[2] / "python"))
 
 from confluent_kafka import (
+    AcknowledgeType,
     Consumer,
     ConsumerGroupState,
     IsolationLevel,
     KafkaError,
     KafkaException,
     Producer,
+    ShareConsumer,
     TopicCollection,
     TopicPartition,
 )
@@ -67,6 +69,8 @@ def consumer(bootstrap, group, **config):
         "fetch.wait.max.ms": 100,
     }
     settings.update({name.replace("_", "."): value for name, value in config.items()})
+    if config.get("group_protocol") == "consumer":
+        del settings["heartbeat.interval.ms"], settings["session.timeout.ms"]
     return Consumer(settings)
 
 
@@ -247,11 +251,11 @@ class Member(threading.Thread):
 
     def on_assign(self, _, partitions):
         self.rebalances += 1
-        self.assigned = {tp.partition for tp in partitions}
+        self.assigned = self.assigned | {tp.partition for tp in partitions}
 
     def on_revoke(self, _, partitions):
         self.rebalances += 1
-        self.assigned = set()
+        self.assigned = self.assigned - {tp.partition for tp in partitions}
 
     def run(self):
         try:
@@ -301,6 +305,56 @@ def group_rebalance(bootstrap, run_id):
     c = consumer(bootstrap, group)
     offsets = c.committed([TopicPartition(run_id, p) for p in range(4)], timeout=30)
     equal([tp.offset for tp in offsets], [50] * 4, "committed offsets")
+
+
+def group_migration(bootstrap, run_id):
+    create(bootstrap, run_id, 4)
+    group, p = f"{run_id}-g", producer(bootstrap)
+    members = [Member(bootstrap, run_id, group)]
+    for step, protocol in enumerate(["classic", "consumer", "consumer", "classic", "classic"]):
+        members.append(Member(bootstrap, run_id, group, group_protocol=protocol))
+        until(f"2 partitions each in step {step}", lambda: shared(*members[-2:]))
+        for i in range(40 * step, 40 * step + 40):
+            send(p, run_id, i % 4, b"%d" % i)
+        flush(p)
+        until(f"the records of step {step}", lambda: sum(len(m.values) for m in members) >= 40 * step + 40)
+        described = done(admin(bootstrap).describe_consumer_groups([group]))
+        equal(described.type.name, "CLASSIC" if step in (0, 4) else "CONSUMER", f"type in step {step}")
+        members[step].leave()
+    members[-1].leave()
+    equal(sorted(int(value) for m in members for value in m.values), list(range(200)), "records read")
+    offsets = consumer(bootstrap, group).committed([TopicPartition(run_id, p) for p in range(4)], timeout=30)
+    equal([tp.offset for tp in offsets], [50] * 4, "committed offsets")
+
+
+def share_consume(bootstrap, run_id):
+    create(bootstrap, run_id, 1)
+    group, p, counts = f"{run_id}-g", producer(bootstrap), {}
+    configs = {"share.auto.offset.reset": "earliest", "share.delivery.count.limit": "3"}
+    entries = [ConfigEntry(name, value, incremental_operation=AlterConfigOpType.SET) for name, value in configs.items()]
+    done(admin(bootstrap).incremental_alter_configs([ConfigResource("group", group, incremental_configs=entries)]))
+    settings = {"bootstrap.servers": bootstrap, "group.id": group, "share.acknowledgement.mode": "explicit", "fetch.wait.max.ms": 50}
+
+    def deliveries(members):
+        for member in members:
+            for message in member.poll(0.1):
+                number, count = int(message.value()), message.delivery_count()
+                counts.setdefault(number, []).append(count)
+                final = AcknowledgeType.REJECT if number % 4 == 2 else AcknowledgeType.ACCEPT
+                member.acknowledge(message, AcknowledgeType.RELEASE if number % 4 == 3 or (number % 4, count) == (1, 1) else final)
+            check(not any(member.commit_sync().values()), "an acknowledgement failed")
+        return sum(map(len, counts.values()))
+
+    for numbers, total in [(range(40), 70), ([40], 71)]:
+        send(p, run_id, 0, *(b"%d" % i for i in numbers))
+        flush(p)
+        members = [ShareConsumer(settings | contract.librdkafka_security()) for _ in range(2)]
+        for member in members:
+            member.subscribe([run_id])
+        until(f"{total} deliveries", lambda: deliveries(members) >= total)
+        for member in members:
+            member.close()
+    equal(counts, {i: [[1], [1, 2], [1], [1, 2, 3]][i % 4] for i in range(41)}, "delivery counts")
 
 
 def shared(a, b):
@@ -490,6 +544,8 @@ SCENARIOS.update(
         "group-rebalance": group_rebalance,
         "static-member": static_member,
         "idempotent-reconnect": idempotent_reconnect,
+        "group-migration": group_migration,
+        "share-consume": share_consume,
         "txn-commit-abort": txn_commit_abort,
         "ctp": ctp,
         "zombie-fenced": zombie_fenced,

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"e2e/franz-go/security"
 )
 
 func admin(w *world) (string, error) {
@@ -266,7 +268,7 @@ func (a *administrator) more() error {
 		return fmt.Errorf("access lists: %w", err)
 	}
 	for _, r := range acls {
-		if security() == nil && !errors.Is(r.Err, kerr.SecurityDisabled) {
+		if security.Options() == nil && !errors.Is(r.Err, kerr.SecurityDisabled) {
 			return fmt.Errorf("access lists should say SECURITY_DISABLED, say: %v", r.Err)
 		}
 	}

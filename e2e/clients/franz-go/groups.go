@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -36,7 +37,7 @@ func (m *member) OnGroupManageError(err error) {
 }
 
 // Joins the run's group; a static member when it has an instance id.
-func (w *world) join(topic, instance string) (*member, error) {
+func (w *world) join(topic, instance string, more ...kgo.Opt) (*member, error) {
 	m := &member{owned: map[int32]bool{}, done: make(chan struct{})}
 	opts := []kgo.Opt{
 		kgo.ConsumerGroup(w.run + "-g"),
@@ -54,7 +55,7 @@ func (w *world) join(topic, instance string) (*member, error) {
 	if instance != "" {
 		opts = append(opts, kgo.InstanceID(instance))
 	}
-	cl, err := w.client(opts...)
+	cl, err := w.client(append(opts, more...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -177,6 +178,39 @@ func groupRebalance(w *world) (string, error) {
 	return w.readOnce(topic, a, b)
 }
 
+func groupMigration(w *world) (string, error) {
+	topic, err := w.topic("", 4)
+	if err != nil {
+		return "", err
+	}
+	feed, err := w.client()
+	if err != nil {
+		return "", err
+	}
+	defer feed.Close()
+	var members []*member
+	for step, protocol := range [][]kgo.Opt{nil, nil, {kgo.ServerSideBalancer()}, {kgo.ServerSideBalancer()}, nil, nil} {
+		newer, err := w.join(topic, "", protocol...)
+		if err != nil {
+			return "", err
+		}
+		if members = append(members, newer); step == 0 {
+			continue
+		}
+		older := members[step-1]
+		if err := errors.Join(w.shared(older, newer), w.feed(feed, topic, 40*step-40, 40*step), w.progress("all", nil, members, 40*step)); err != nil {
+			return "", fmt.Errorf("step %d: %w", step, err)
+		}
+		groups, err := kadm.NewClient(feed).ListGroupsByType(w.ctx, []string{"classic"})
+		if _, classic := groups[w.run+"-g"]; err != nil || classic != (step == 1 || step == 5) {
+			return "", fmt.Errorf("step %d: classic is %v, error %v", step, classic, err)
+		}
+		older.close()
+	}
+	members[5].close()
+	return w.readOnce(topic, members...)
+}
+
 // Produces the records [from, to), one after the other over four partitions.
 func (w *world) feed(cl *kgo.Client, topic string, from, to int) error {
 	var records []*kgo.Record
@@ -202,14 +236,16 @@ func (w *world) progress(who string, owner *member, all []*member, want int) err
 	})
 }
 
-// Each of the 200 records was read once by one of the two, and the committed offsets say so too.
-func (w *world) readOnce(topic string, a, b *member) (string, error) {
-	if err := errors.Join(a.failed, b.failed); err != nil {
-		return "", fmt.Errorf("commit: %w", err)
-	}
+// Each of the 200 records was read once by one of the members, and the committed offsets say so too.
+func (w *world) readOnce(topic string, members ...*member) (string, error) {
 	times := map[string]int{}
-	for _, value := range append(slices.Clone(a.read), b.read...) {
-		times[value]++
+	for _, m := range members {
+		if m.failed != nil {
+			return "", fmt.Errorf("commit: %w", m.failed)
+		}
+		for _, value := range m.read {
+			times[value]++
+		}
 	}
 	for i := range 200 {
 		if n := times[fmt.Sprint(i)]; n != 1 {
@@ -220,7 +256,7 @@ func (w *world) readOnce(topic string, a, b *member) (string, error) {
 	if err == nil && !slices.Equal(at, []int64{50, 50, 50, 50}) {
 		err = fmt.Errorf("committed offsets are %v", at)
 	}
-	return fmt.Sprintf("%d and %d records", len(a.read), len(b.read)), err
+	return "", err
 }
 
 func staticMember(w *world) (string, error) {

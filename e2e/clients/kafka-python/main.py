@@ -33,7 +33,8 @@ from contract import END, LostAnswer, check, equal, log, until
 
 def security():
     """TLS and SASL, when the runner asks for them."""
-    return {**contract.python_security(), "ssl_cafile": contract.CA} if contract.USER else {}
+    files = {"ssl_cafile": contract.CA, "ssl_certfile": contract.KEYSTORE, "ssl_keyfile": contract.KEYSTORE}
+    return {**contract.python_security(), **files} if contract.CA else {}
 
 
 @functools.cache
@@ -174,7 +175,7 @@ def admin_offsets_and_groups(bootstrap, run_id, a):
     group = f"{run_id}-g"
     c = consumer(bootstrap, group_id=group)
     c.subscribe([run_id])
-    until("an assignment", lambda: c.poll(100) and c.assignment() or c.assignment())
+    until("an assignment", lambda: c.poll(3000) and c.assignment() or c.assignment())
     c.commit({TopicPartition(run_id, 0): OffsetAndMetadata(5)})
     c.close()
 
@@ -378,7 +379,8 @@ def ctp(bootstrap, run_id):
     copied, rounds, deadline = 0, 0, time.monotonic() + 30
     while copied < 200:
         check(time.monotonic() < deadline, f"only {copied} records copied")
-        records = [r for batch in c.poll(200).values() for r in batch]
+        # The client never applies the result of a rejoin that completes between two polls, so one poll must cover it.
+        records = [r for batch in c.poll(10000).values() for r in batch]
         if not records:
             continue
         rounds += 1

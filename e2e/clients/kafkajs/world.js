@@ -10,7 +10,8 @@ export const RETRY = { initialRetryTime: 50, maxRetryTime: 500, retries: 60 }
 
 // TLS and SASL, when the runner asks for them.
 function security() {
-  const { E2E_USER: username, E2E_PASSWORD: password, E2E_CA: ca } = process.env
+  const { E2E_USER: username, E2E_PASSWORD: password, E2E_CA: ca, E2E_KEYSTORE: keystore } = process.env
+  if (keystore) return { ssl: { ca: [readFileSync(ca)], key: readFileSync(keystore), cert: readFileSync(keystore) } }
   if (!username) return {}
   return { ssl: { ca: [readFileSync(ca)] }, sasl: { mechanism: 'scram-sha-512', username, password } }
 }

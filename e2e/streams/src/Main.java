@@ -40,7 +40,7 @@ public final class Main {
         Runtime.getRuntime().halt(code);
     }
 
-    /** app BOOTSTRAP ID FOLDER INSTANCE GUARANTEE START */
+    /** app BOOTSTRAP ID FOLDER INSTANCE GUARANTEE START PROTOCOL */
     private static void app(String[] words) throws Exception {
         AtomicLong updates = new AtomicLong();
         KafkaStreams streams = new KafkaStreams(Shop.topology(Long.parseLong(words[6]), updates::incrementAndGet), settings(words));
@@ -135,7 +135,7 @@ public final class Main {
         settings.put("application.id", words[2]);
         settings.put("state.dir", words[3]);
         settings.put("processing.guarantee", words[5]);
-        settings.put("group.protocol", "classic");
+        settings.put("group.protocol", words[7]);
         settings.put("num.stream.threads", 2);
         // Every update is forwarded at once and can be counted.
         settings.put("statestore.cache.max.bytes", 0);
@@ -146,11 +146,15 @@ public final class Main {
         settings.put("reconnect.backoff.max.ms", 200);
         settings.put("retry.backoff.ms", 20);
         settings.put("consumer.auto.offset.reset", "earliest");
-        settings.put("consumer.session.timeout.ms", 6000);
-        settings.put("consumer.heartbeat.interval.ms", 300);
         settings.put("consumer.max.poll.interval.ms", 30000);
         settings.put("consumer.fetch.max.wait.ms", 50);
         settings.put("producer.linger.ms", 2);
+        if (words[7].equals("streams")) {
+            // The broker sets the times, and lets no successor in before the session of a killed static member has expired.
+            return settings;
+        }
+        settings.put("consumer.session.timeout.ms", 6000);
+        settings.put("consumer.heartbeat.interval.ms", 300);
         // A static member's successor takes over at once; the death of a dynamic one is seen when its session times out.
         if (!words[4].equals("dynamic")) {
             settings.put("consumer.group.instance.id", words[4]);

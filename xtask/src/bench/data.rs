@@ -17,6 +17,8 @@ mod goals;
 mod measure;
 mod plot;
 mod report;
+mod secured;
+mod security_report;
 mod sides;
 
 /// How much to measure.
@@ -31,6 +33,9 @@ pub(crate) struct Options {
     /// Seconds of the run with retention; its shape wants 900.
     #[arg(long, default_value_t = 15)]
     sustained: u64,
+    /// Measure the cost of TLS and of SASL with ACLs instead of the shapes; it has its own section in the docs.
+    #[arg(long, conflicts_with_all = ["only", "other", "keep"])]
+    tls: bool,
     /// Only these shapes.
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Shape>,
@@ -72,6 +77,25 @@ const KEPT_UP: f64 = 0.9;
 const MOST_BYTES: u64 = 1 << 30;
 
 pub(super) fn run(options: &Options) -> Result<(), String> {
+    if options.tls { run_security(options) } else { run_shapes(options) }
+}
+
+fn run_security(options: &Options) -> Result<(), String> {
+    prepare(options, &[Shape::Security])?;
+    let (figures, started) = (Figures::default(), Instant::now());
+    let mut bench = Bench { options, kafkas: Vec::new(), figures, started, too_slow: Vec::new() };
+    let cells = options.cells(Shape::Security);
+    bench.shape(Shape::Security, &cells);
+    let text = security_report::text(&bench.figures, &cells, options, started.elapsed());
+    println!("{text}");
+    let failures: Vec<String> = bench.figures.failures().collect();
+    if !failures.is_empty() {
+        return Err(format!("measurements failed: {}", failures.join("; ")));
+    }
+    if options.docs { super::page::write(Shape::Security.title(), &text) } else { Ok(()) }
+}
+
+fn run_shapes(options: &Options) -> Result<(), String> {
     let started = Instant::now();
     let shapes: Vec<Shape> = Shape::ALL
         .into_iter()
@@ -216,8 +240,13 @@ impl Bench<'_> {
 
 /// Gives Java's compiler time to do its work.
 fn warm(broker: Running) -> Result<Running, String> {
-    let pace = Pace { millis: 1500, warm: 0, sustained: 0, bytes: MOST_BYTES };
-    for cell in Shape::P2.cells().iter().filter(|cell| cell.name.contains("KiB")) {
+    let (millis, cells) = match broker.side {
+        // Encryption and decryption are slow until each is compiled, so fetches need a warm-up too.
+        Side::KafkaTls => (8000, Shape::Security.cells()),
+        _ => (1500, Shape::P2.cells().into_iter().filter(|cell| cell.name.contains("KiB")).collect()),
+    };
+    let pace = Pace { millis, warm: 0, sustained: 0, bytes: MOST_BYTES };
+    for cell in &cells {
         measure::measure(cell, &broker, &pace, &Figures::default())?;
     }
     Ok(broker)

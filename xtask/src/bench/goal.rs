@@ -2,6 +2,7 @@
 
 use super::{Spread, spread_of};
 
+#[derive(Clone, Copy)]
 pub(super) enum Bound {
     AtLeast(f64),
     AtMost(f64),

@@ -47,7 +47,7 @@ impl Peer {
                 kafka::prepare(&kafka::Options {
                     port,
                     advertised: port,
-                    sasl: None,
+                    listeners: Vec::new(),
                     folder,
                     settings: Vec::new(),
                 })

@@ -1,12 +1,13 @@
 //! The two brokers of a run, each on a folder of its own.
 
+use super::Options;
 use crate::e2e::broker;
 use crate::kafka;
 use crate::process::{self, Guard};
 use ottla_conformance::normal::Rules;
 use ottla_conformance::peer::Peer;
 use ottla_conformance::player::{Manners, Player};
-use ottla_conformance::suite::{SETTINGS, secured, secured_settings};
+use ottla_conformance::suite::secured;
 use ottla_wire::{ApiInfo, Versions};
 use std::fs;
 use std::net::SocketAddr;
@@ -29,14 +30,15 @@ pub(super) struct Kafka {
 
 impl Kafka {
     /// Starts a node on a fresh folder.
-    pub(super) fn start(is_secured: bool) -> Result<Kafka, String> {
+    pub(super) fn start(options: &Options) -> Result<Kafka, String> {
         let port = process::free_port()?;
         let folder = kafka::fresh_folder("node-conformance")?;
-        let sasl = if is_secured { Some(process::free_port()?) } else { None };
+        let sasl = if options.secured { Some(process::free_port()?) } else { None };
         let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
-        let mut settings = if is_secured { secured_settings() } else { SETTINGS.map(owned).to_vec() };
+        let mut settings = options.settings();
         settings.extend(KAFKAS.map(owned));
-        let node = kafka::start(&kafka::Options { port, advertised: port, sasl, folder, settings })?;
+        let listeners = sasl.iter().map(|port| ("SASL_PLAINTEXT", *port)).collect();
+        let node = kafka::start(&kafka::Options { port, advertised: port, listeners, folder, settings })?;
         Ok(Kafka { port, sasl, _node: node })
     }
 
@@ -65,22 +67,25 @@ pub(super) struct Ottla {
     port: u16,
     sasl: Option<u16>,
     folder: PathBuf,
+    settings: Vec<(String, String)>,
     guard: Option<Guard>,
 }
 
 impl Ottla {
     /// Builds it and starts it on a fresh folder.
-    pub(super) fn start(is_secured: bool) -> Result<Ottla, String> {
+    pub(super) fn start(options: &Options) -> Result<Ottla, String> {
         let root = process::root();
-        process::run(&root, &["cargo", "build", "--quiet", "-p", "ottla"])?;
-        let binary = process::built("debug/ottla");
+        process::run(&root, &["cargo", "build", "--release", "--quiet", "-p", "ottla"])?;
+        let binary = process::built("release/ottla");
         let (folder, port) = (root.join("target/e2e/conformance"), process::free_port()?);
         if folder.exists() {
             fs::remove_dir_all(&folder).map_err(|e| format!("cannot empty {}: {e}", folder.display()))?;
         }
         fs::create_dir_all(root.join("target/e2e")).map_err(|e| format!("cannot make target/e2e: {e}"))?;
-        let sasl = if is_secured { Some(process::free_port()?) } else { None };
-        let mut ottla = Ottla { binary, port, sasl, folder, guard: None };
+        let sasl = if options.secured { Some(process::free_port()?) } else { None };
+        let mut settings = options.settings();
+        settings.push(("ottla.clamp.replication.factor".to_owned(), "false".to_owned()));
+        let mut ottla = Ottla { binary, port, sasl, folder, settings, guard: None };
         ottla.restart()?;
         Ok(ottla)
     }
@@ -91,14 +96,15 @@ impl Ottla {
             guard.kill();
         }
         let log = self.folder.with_extension("log");
-        let mut command = broker::ottla(&self.binary, self.port, self.port, &self.folder, &log)?;
+        let mut command =
+            broker::ottla_with_defaults(&self.binary, self.port, self.port, &self.folder, &log)?;
         if let Some(sasl) = self.sasl {
             let port = self.port;
             let listeners = format!("PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://127.0.0.1:{sasl}");
             command.args(["--set", &format!("listeners={listeners}")]);
-            for (name, value) in secured_settings() {
-                command.args(["--set", &format!("{name}={value}")]);
-            }
+        }
+        for (name, value) in &self.settings {
+            command.args(["--set", &format!("{name}={value}")]);
         }
         self.guard = Some(broker::wait_until_ready(command, self.port, &log)?);
         Ok(process::local(self.port))

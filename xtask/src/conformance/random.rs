@@ -5,11 +5,12 @@ use super::Options;
 use super::brokers::{Kafka, Ottla};
 use crate::process;
 use ottla_conformance::parting::{adjust, parting};
-use ottla_conformance::random::history;
+use ottla_conformance::random::{
+    consumer_group_history, history, share_group_history, streams_group_history,
+};
 use ottla_conformance::script::parse;
 use ottla_conformance::suite::{Suite, summary};
 use ottla_wire::{ApiInfo, Versions};
-use std::collections::BTreeMap;
 use std::fs;
 
 /// Findings shown of a history: what follows from the first is noise.
@@ -23,7 +24,7 @@ pub(super) fn run(
     ottla: &mut Ottla,
     served: &dyn Fn(&ApiInfo) -> Versions,
 ) -> Result<(), String> {
-    let kafka = Kafka::start(false)?;
+    let kafka = Kafka::start(options)?;
     let mut theirs = kafka.player(&suite.rules, served);
     let mut ours = ottla.player(&suite.rules, served);
     for script in suite.files.iter().flat_map(|(_, scripts)| scripts).filter(|one| one.name == "warm-up") {
@@ -31,10 +32,12 @@ pub(super) fn run(
     }
     let (mut pairs, mut unlike, mut parted) = (0, 0, 0);
     for number in options.first..options.first + count {
-        let text = history(options.seed, number, options.steps);
+        let of_groups = [consumer_group_history, share_group_history, streams_group_history];
+        let generate = if options.groups { of_groups[number as usize % of_groups.len()] } else { history };
+        let text = generate(options.seed, number, options.steps);
         let path = process::root().join(format!("target/random-{}-{number}.txt", options.seed));
         fs::write(&path, &text).map_err(|e| format!("{}: {e}", path.display()))?;
-        let scripts = parse("random", &text, served, &mut BTreeMap::new()).map_err(|e| e.to_string())?;
+        let scripts = parse("random", &text, served, &mut suite.macros.clone()).map_err(|e| e.to_string())?;
         for script in &scripts {
             let (mut left, hangs) = theirs.play_history(script)?;
             let (mut right, ours_hangs) = ours.play_history(script)?;

@@ -1,9 +1,9 @@
 //! The broker under test: Ottla or Apache Kafka behind the proxy, or one that already runs.
 
 use super::proxy::Proxy;
-use super::secured::{self, Secured};
+use super::secured::{self, Credential, Ports, Secured};
 use crate::process::{self, Guard};
-use crate::{kafka, raw};
+use crate::{access, kafka, raw};
 use std::fs;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
@@ -17,6 +17,15 @@ const SETTINGS: [(&str, &str); 3] = [
     ("group.initial.rebalance.delay.ms", "0"),
 ];
 
+/// The times of consumer, share and streams groups, in milliseconds. In a classic group the clients choose them.
+const GROUP_TIMES: [(&str, u32); 5] = [
+    ("min.heartbeat.interval", 200),
+    ("heartbeat.interval", 200),
+    ("min.session.timeout", 6000),
+    ("session.timeout", 6000),
+    ("assignment.interval", 0),
+];
+
 /// A broker that answers; it is stopped when this is dropped, if the runner started it.
 pub(crate) struct Broker {
     /// What the table calls it.
@@ -25,7 +34,7 @@ pub(crate) struct Broker {
     pub(crate) address: SocketAddr,
     /// Where the runner itself looks at stored batches.
     pub(crate) plain: SocketAddr,
-    /// How clients reach it, if it takes them over SASL_SSL only.
+    /// How clients reach it, if it takes them over TLS only.
     pub(crate) secured: Option<Secured>,
     /// The proxy's control port.
     pub(crate) control: Option<u16>,
@@ -37,20 +46,23 @@ enum Running {
     Ottla(#[expect(dead_code, reason = "held for its drop")] Guard),
 }
 
-/// Starts `ottla` or `kafka`, or takes the broker at `HOST:PORT`.
-pub(crate) fn start(against: &str) -> Result<Broker, String> {
+/// Starts Ottla, from this binary if one is given, or Kafka, or takes the broker at `HOST:PORT`.
+pub(crate) fn start(against: &str, binary: Option<PathBuf>) -> Result<Broker, String> {
+    let binary = || binary.map_or_else(build_ottla, Ok);
     match against {
         "kafka" => start_kafka(),
-        "ottla" => start_ottla(),
-        "ottla-secured" => start_secured(),
+        "ottla" => start_ottla(&binary()?),
+        "ottla-secured" => start_secured(&binary()?, Credential::Password),
+        "ottla-mtls" => start_secured(&binary()?, Credential::Certificate),
         address => running(address),
     }
 }
 
 fn running(address: &str) -> Result<Broker, String> {
     let resolved = address.to_socket_addrs().ok().and_then(|mut all| all.next());
-    let address = resolved
-        .ok_or_else(|| format!("--against takes ottla, ottla-secured, kafka or HOST:PORT, not {address}"))?;
+    let address = resolved.ok_or_else(|| {
+        format!("--against takes ottla, ottla-secured, ottla-mtls, kafka or HOST:PORT, not {address}")
+    })?;
     raw::api_versions(address)?;
     Ok(Broker {
         title: address.to_string(),
@@ -66,7 +78,7 @@ fn start_kafka() -> Result<Broker, String> {
     let port = process::free_port()?;
     let proxy = Proxy::start(process::local(port))?;
     let node = kafka::start(&kafka::Options {
-        sasl: None,
+        listeners: Vec::new(),
         port,
         advertised: proxy.port,
         folder: kafka::fresh_folder(&format!("node-e2e-{port}"))?,
@@ -87,30 +99,42 @@ fn behind(proxy: &Proxy, title: String, running: Running) -> Broker {
     }
 }
 
-fn start_ottla() -> Result<Broker, String> {
-    let (root, binary) = (process::root(), build_ottla()?);
+fn start_ottla(binary: &Path) -> Result<Broker, String> {
     let port = process::free_port()?;
     let proxy = Proxy::start(process::local(port))?;
-    let data = fresh_data(&root, port)?;
+    let data = fresh_data(&process::root(), port)?;
     let log = data.with_extension("log");
-    let guard = serve(&binary, port, proxy.port, &data, &log)?;
+    let guard = wait_until_ready(ottla(binary, port, proxy.port, &data, &log)?, port, &log)?;
     Ok(behind(&proxy, "Ottla".to_owned(), Running::Ottla(guard)))
 }
 
-/// Ottla with TLS, SASL and an authorizer.
-fn start_secured() -> Result<Broker, String> {
-    let (binary, port, secured_port) = (build_ottla()?, process::free_port()?, process::free_port()?);
-    let proxy = Proxy::start(process::local(secured_port))?;
-    let data = fresh_data(&process::root(), port)?;
-    let (secured, settings) = secured::prepare(&binary, &data, port, (secured_port, proxy.port))?;
+fn start_secured(binary: &Path, credential: Credential) -> Result<Broker, String> {
+    let (plain, tls) = (process::free_port()?, process::free_port()?);
+    let proxy = Proxy::start(process::local(tls))?;
+    let data = fresh_data(&process::root(), plain)?;
+    let secured = secure(binary, &data, credential, Ports { plain, tls, advertised: proxy.port })?;
     let log = data.with_extension("log");
-    let mut command = ottla(&binary, port, port, &data, &log)?;
-    for setting in &settings {
-        command.args(["--set", setting]);
-    }
-    let guard = wait_until_ready(command, port, &log)?;
-    let broker = behind(&proxy, "Ottla over SASL_SSL".to_owned(), Running::Ottla(guard));
-    Ok(Broker { plain: process::local(port), secured: Some(secured), ..broker })
+    let mut command = ottla(binary, plain, plain, &data, &log)?;
+    command.args(secured.arguments());
+    let guard = wait_until_ready(command, plain, &log)?;
+    let broker = behind(&proxy, secured.title.to_owned(), Running::Ottla(guard));
+    Ok(Broker { plain: process::local(plain), secured: Some(secured), ..broker })
+}
+
+/// Prepares the folder `data` for a secured Ottla. The broker runs once with a super user, who creates the ACLs.
+pub(crate) fn secure(
+    binary: &Path,
+    data: &Path,
+    credential: Credential,
+    ports: Ports,
+) -> Result<Secured, String> {
+    let secured = Secured::create(binary, data, credential, ports)?;
+    let log = data.with_extension("log");
+    let mut command = ottla(binary, ports.plain, ports.plain, data, &log)?;
+    command.args(secured.arguments()).args(["--set", "super.users=User:ANONYMOUS"]);
+    let _broker = wait_until_ready(command, ports.plain, &log)?;
+    access::create_acls(ports.plain, secured::acls())?;
+    Ok(secured)
 }
 
 fn fresh_data(root: &Path, port: u16) -> Result<PathBuf, String> {
@@ -125,7 +149,10 @@ fn fresh_data(root: &Path, port: u16) -> Result<PathBuf, String> {
 
 /// The settings that both brokers get, as owned pairs.
 pub(crate) fn settings() -> Vec<(String, String)> {
-    SETTINGS.map(|(n, v)| (n.to_owned(), v.to_owned())).into()
+    let times = ["consumer", "share", "streams"].map(|group_type| {
+        GROUP_TIMES.map(|(name, millis)| (format!("group.{group_type}.{name}.ms"), millis.to_string()))
+    });
+    [&SETTINGS.map(|(n, v)| (n.to_owned(), v.to_owned())), times.as_flattened()].concat()
 }
 
 /// Builds Ottla as users run it and returns the binary.
@@ -135,8 +162,21 @@ pub(crate) fn build_ottla() -> Result<PathBuf, String> {
     Ok(process::built("release/ottla"))
 }
 
-/// The command of `ottla serve`, with what it prints appended to the log.
+/// The command of `ottla serve` with [`settings`].
 pub(crate) fn ottla(
+    binary: &Path,
+    port: u16,
+    advertised: u16,
+    data: &Path,
+    log: &Path,
+) -> Result<Command, String> {
+    let mut command = ottla_with_defaults(binary, port, advertised, data, log)?;
+    command.args(settings().iter().map(|(name, value)| format!("--set={name}={value}")));
+    Ok(command)
+}
+
+/// The command of `ottla serve`, with what it prints appended to the log.
+pub(crate) fn ottla_with_defaults(
     binary: &Path,
     port: u16,
     advertised: u16,
@@ -150,22 +190,8 @@ pub(crate) fn ottla(
     command.args(["serve", "--listen", &format!("127.0.0.1:{port}")]);
     command.arg("--data").arg(data);
     command.args(["--advertise", &format!("127.0.0.1:{advertised}")]);
-    for (name, value) in SETTINGS {
-        command.args(["--set", &format!("{name}={value}")]);
-    }
     command.stdin(Stdio::null()).stdout(out).stderr(err);
     Ok(command)
-}
-
-/// Starts `ottla serve` and returns when it answers requests.
-pub(crate) fn serve(
-    binary: &Path,
-    port: u16,
-    advertised: u16,
-    data: &Path,
-    log: &Path,
-) -> Result<Guard, String> {
-    wait_until_ready(ottla(binary, port, advertised, data, log)?, port, log)
 }
 
 /// Starts a command of `ottla serve` and returns when it answers requests at the port.

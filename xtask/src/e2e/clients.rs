@@ -64,7 +64,7 @@ pub(crate) struct Task<'a> {
     pub(crate) run_id: &'a str,
     /// The proxy's control port, when the broker is behind one.
     pub(crate) control: Option<u16>,
-    /// How the broker is reached, if it takes clients over SASL_SSL only.
+    /// How the broker is reached, if it takes clients over TLS only.
     pub(crate) secured: Option<&'a Secured>,
 }
 
@@ -151,7 +151,7 @@ impl Client {
             None => command.env_remove("E2E_PROXY_CONTROL"),
         };
         if let Some(secured) = task.secured {
-            command.envs(secured.environment());
+            command.envs(secured.environment.clone());
         }
         process::capture(&mut command, LIMIT)
     }

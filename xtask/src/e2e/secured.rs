@@ -1,75 +1,98 @@
-//! A broker that takes clients over SASL_SSL only: certificates, a user, and the environment of the client programs.
+//! An Ottla whose clients connect over TLS and authenticate: its certificates, user, ACLs and settings, and the
+//! environment of the client programs. It has no super user, so a client works only if it gets the right principal.
 
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-use std::fs;
+use crate::access::{self, AUTHORIZER, Operation, Pattern, Resource};
+use crate::certificates::Authority;
+use ottla_wire::messages::create_acls_request::AclCreation;
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 const USER: &str = "e2e";
 const PASSWORD: &str = "e2e-secret";
 
-/// How client programs reach the broker.
-#[derive(Clone, Debug)]
+/// How clients authenticate.
+#[derive(Clone, Copy)]
+pub(crate) enum Credential {
+    /// SASL_SSL with SCRAM-SHA-512 or PLAIN.
+    Password,
+    /// SSL with a client certificate (mTLS).
+    Certificate,
+}
+
+/// The ports of a secured broker on 127.0.0.1.
+#[derive(Clone, Copy)]
+pub(crate) struct Ports {
+    /// The plaintext listener, which only the runner uses.
+    pub(crate) plain: u16,
+    /// The listener with TLS.
+    pub(crate) tls: u16,
+    /// The port at which clients reach the listener with TLS.
+    pub(crate) advertised: u16,
+}
+
+/// The configuration of a secured broker and of its clients.
 pub(crate) struct Secured {
-    /// The certificate that signs the broker's.
-    ca: PathBuf,
+    /// The name of the broker in results.
+    pub(crate) title: &'static str,
+    /// The environment of a client program (e2e/README.md).
+    pub(crate) environment: Vec<(&'static str, String)>,
+    settings: Vec<String>,
 }
 
 impl Secured {
-    /// The environment of a client program (e2e/README.md).
-    pub(crate) fn environment(&self) -> [(&'static str, String); 3] {
-        let ca = self.ca.display().to_string();
-        [("E2E_USER", USER.to_owned()), ("E2E_PASSWORD", PASSWORD.to_owned()), ("E2E_CA", ca)]
+    /// Makes the certificates next to the folder `data`, and the user in it.
+    pub(super) fn create(
+        binary: &Path,
+        data: &Path,
+        credential: Credential,
+        ports: Ports,
+    ) -> Result<Secured, String> {
+        let authority = Authority::create(&data.with_extension("tls"))?;
+        let mut environment = vec![("E2E_CA", authority.certificate())];
+        let mut settings = vec![
+            format!("ssl.keystore.location={}", authority.issue("broker.pem", "broker")?),
+            format!("authorizer.class.name={AUTHORIZER}"),
+        ];
+        let (title, protocol) = match credential {
+            Credential::Password => {
+                add_user(binary, data)?;
+                environment.extend([("E2E_USER", USER.to_owned()), ("E2E_PASSWORD", PASSWORD.to_owned())]);
+                let users = access::plain_user(USER, PASSWORD);
+                settings.push("sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN".to_owned());
+                settings.push(format!("listener.name.sasl_ssl.plain.sasl.jaas.config={users}"));
+                ("Ottla over SASL_SSL", "SASL_SSL")
+            }
+            Credential::Certificate => {
+                environment.push(("E2E_KEYSTORE", authority.issue("client.pem", USER)?));
+                settings.push(format!("ssl.truststore.location={}", authority.certificate()));
+                settings.push("ssl.client.auth=required".to_owned());
+                settings.push("ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/".to_owned());
+                ("Ottla over mTLS", "SSL")
+            }
+        };
+        let Ports { plain, tls, advertised } = ports;
+        settings.push(format!("listeners=PLAINTEXT://127.0.0.1:{plain},{protocol}://127.0.0.1:{tls}"));
+        settings.push(format!("advertised.listeners={protocol}://127.0.0.1:{advertised}"));
+        Ok(Secured { title, environment, settings })
+    }
+
+    /// The arguments to add to `ottla serve`.
+    pub(crate) fn arguments(&self) -> impl Iterator<Item = &str> {
+        self.settings.iter().flat_map(|setting| ["--set", setting])
     }
 }
 
-/// Makes the certificates and the user for the folder `data`, and the settings of a broker with a plain listener at
-/// `port`, for the runner alone, and one with TLS and SASL at `secured_port`, which clients reach at the port
-/// `advertised`. Every request of a client passes the authorizer.
-pub(crate) fn prepare(
-    binary: &Path,
-    data: &Path,
-    port: u16,
-    (secured_port, advertised): (u16, u16),
-) -> Result<(Secured, [String; 8]), String> {
-    let (ca, keystore) = (data.with_extension("ca.pem"), data.with_extension("keystore.pem"));
-    make_certificates(&ca, &keystore)?;
-    add_user(binary, data)?;
-    let settings = [
-        format!("listeners=PLAINTEXT://127.0.0.1:{port},SASL_SSL://127.0.0.1:{secured_port}"),
-        format!("advertised.listeners=SASL_SSL://127.0.0.1:{advertised}"),
-        format!("ssl.keystore.location={}", keystore.display()),
-        "sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN".to_owned(),
-        format!(
-            "listener.name.sasl_ssl.plain.sasl.jaas.config=\
-             org.apache.kafka.common.security.plain.PlainLoginModule required user_{USER}=\"{PASSWORD}\";"
-        ),
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer".to_owned(),
-        "super.users=User:ANONYMOUS".to_owned(),
-        "allow.everyone.if.no.acl.found=true".to_owned(),
-    ];
-    Ok((Secured { ca }, settings))
-}
-
-/// Writes an authority's certificate, and a key and certificate for 127.0.0.1 that it signed.
-fn make_certificates(ca: &Path, keystore: &Path) -> Result<(), String> {
-    let failed = |error: rcgen::Error| format!("cannot make certificates: {error}");
-    let mut params = CertificateParams::default();
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    // OpenSSL takes a certificate for self-signed if it has its issuer's name.
-    params.distinguished_name.push(DnType::CommonName, "e2e authority");
-    let key = KeyPair::generate().map_err(failed)?;
-    let authority = CertifiedIssuer::self_signed(params, key).map_err(failed)?;
-    let names = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
-    let key = KeyPair::generate().map_err(failed)?;
-    let server = CertificateParams::new(names).and_then(|params| params.signed_by(&key, &authority));
-    let server = server.map_err(failed)?;
-    let write = |path: &Path, text: String| {
-        fs::write(path, text).map_err(|error| format!("cannot write {}: {error}", path.display()))
-    };
-    write(ca, authority.pem())?;
-    write(keystore, format!("{}{}", key.serialize_pem(), server.pem()))
+/// The clients' user may do everything. The runner, which is anonymous, may only read topics.
+pub(super) fn acls() -> Vec<AclCreation> {
+    let allow_all = |resource, name| access::allow(USER, Operation::All, resource, Pattern::Literal, name);
+    vec![
+        allow_all(Resource::Topic, "*"),
+        allow_all(Resource::Group, "*"),
+        allow_all(Resource::TransactionalId, "*"),
+        allow_all(Resource::Cluster, "kafka-cluster"),
+        access::allow("ANONYMOUS", Operation::Read, Resource::Topic, Pattern::Literal, "*"),
+    ]
 }
 
 fn add_user(binary: &Path, data: &Path) -> Result<(), String> {

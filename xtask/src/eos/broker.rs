@@ -1,6 +1,7 @@
 //! The broker under test, killed and started again on the same folder and port.
 
 use crate::e2e::broker;
+use crate::e2e::secured::{Credential, Ports, Secured};
 use crate::process::{self, Guard};
 use crate::{kafka, process::free_port};
 use std::path::{Path, PathBuf};
@@ -9,7 +10,11 @@ use std::time::Duration;
 /// A broker that may be down.
 pub(crate) struct Broker {
     pub(crate) title: String,
+    /// The plaintext listener.
     pub(crate) port: u16,
+    /// The listener that client programs use.
+    client_port: u16,
+    secured: Option<Secured>,
     kind: Kind,
 }
 
@@ -19,18 +24,25 @@ enum Kind {
 }
 
 impl Broker {
-    /// Starts `ottla`, of this binary if one is given, or `kafka` on a fresh folder below the run's.
+    /// Starts `ottla` or `ottla-secured`, of this binary if one is given, or `kafka` on a fresh folder below the run's.
     pub(crate) fn start(against: &str, binary: Option<PathBuf>, run: &Path) -> Result<Broker, String> {
         let (folder, port) = (run.join("data"), free_port()?);
+        let (mut client_port, mut secured) = (port, None);
         let (title, kind) = match against {
             "kafka" => (format!("Apache Kafka {}", kafka::VERSION), Kind::Kafka { folder, node: None }),
-            "ottla" => {
+            "ottla" | "ottla-secured" => {
                 let binary = binary.map_or_else(broker::build_ottla, Ok)?;
-                ("Ottla".to_owned(), Kind::Ottla { binary, folder, guard: None })
+                if against == "ottla-secured" {
+                    client_port = free_port()?;
+                    let ports = Ports { plain: port, tls: client_port, advertised: client_port };
+                    secured = Some(broker::secure(&binary, &folder, Credential::Password, ports)?);
+                }
+                let title = secured.as_ref().map_or("Ottla", |secured| secured.title);
+                (title.to_owned(), Kind::Ottla { binary, folder, guard: None })
             }
-            other => return Err(format!("--against takes ottla or kafka, not {other}")),
+            other => return Err(format!("--against takes ottla, ottla-secured or kafka, not {other}")),
         };
-        let mut broker = Broker { title, port, kind };
+        let mut broker = Broker { title, port, client_port, secured, kind };
         broker.restart()?;
         Ok(broker)
     }
@@ -66,14 +78,16 @@ impl Broker {
                 *node = Some(kafka::start(&kafka::Options {
                     port,
                     advertised: port,
-                    sasl: None,
+                    listeners: Vec::new(),
                     folder,
                     settings,
                 })?);
             }
             Kind::Ottla { binary, folder, guard } => {
                 let log = folder.with_extension("log");
-                *guard = Some(broker::serve(binary, port, port, folder, &log)?);
+                let mut command = broker::ottla(binary, port, port, folder, &log)?;
+                command.args(self.secured.iter().flat_map(Secured::arguments));
+                *guard = Some(broker::wait_until_ready(command, port, &log)?);
             }
         }
         Ok(())
@@ -86,7 +100,8 @@ impl Broker {
             return Ok(false);
         };
         let log = folder.with_extension("log");
-        let guard = Guard::start(&mut broker::ottla(binary, self.port, self.port, folder, &log)?)?;
+        let mut command = broker::ottla(binary, self.port, self.port, folder, &log)?;
+        let guard = Guard::start(command.args(self.secured.iter().flat_map(Secured::arguments)))?;
         std::thread::sleep(after);
         guard.kill();
         Ok(true)
@@ -107,6 +122,11 @@ impl Broker {
     }
 
     pub(crate) fn bootstrap(&self) -> String {
-        process::local(self.port).to_string()
+        process::local(self.client_port).to_string()
+    }
+
+    /// The variables from which client programs take their credentials (e2e/README.md).
+    pub(crate) fn client_environment(&self) -> Vec<(&'static str, String)> {
+        self.secured.as_ref().map(|secured| secured.environment.clone()).unwrap_or_default()
     }
 }

@@ -127,7 +127,12 @@ impl<'a> Pipeline<'a> {
             // The last one is a dynamic member, whose death the group notices when its session times out; the others
             // are static members, whose successors take over at once.
             Role::Work(slot) => {
-                let kind = if slot + 1 == self.options.workers { "dynamic" } else { "static" };
+                let kind = match &*self.options.protocol {
+                    // KIP-848 lets no successor in before the session of a killed static member has expired.
+                    "consumer" => "consumer",
+                    _ if slot + 1 == self.options.workers => "dynamic",
+                    _ => "static",
+                };
                 let slot = slot.to_string();
                 let words = ["work", bootstrap, INPUT, OUTPUT, GROUP, &slot, kind, &seed];
                 self.scene.start(self.options.client, &format!("work-{slot}"), &words)

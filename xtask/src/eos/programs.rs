@@ -37,7 +37,7 @@ impl Client {
         if self == Client::Java { Client::FranzGo } else { self }
     }
 
-    fn command(self, arguments: &[&str]) -> Command {
+    fn command(self, arguments: &[&str], environment: &[(&str, String)]) -> Command {
         let root = process::root();
         let mut command = match self {
             Client::Librdkafka => {
@@ -55,7 +55,7 @@ impl Client {
                 java
             }
         };
-        command.args(arguments).current_dir(root);
+        command.args(arguments).envs(environment.iter().cloned()).current_dir(root);
         command
     }
 }
@@ -192,6 +192,7 @@ impl Scribe {
 pub(crate) struct Scene {
     pub(crate) folder: PathBuf,
     pub(crate) bootstrap: String,
+    pub(crate) environment: Vec<(&'static str, String)>,
     pub(crate) ledger: Ledger,
 }
 
@@ -200,12 +201,14 @@ impl Scene {
     pub(crate) fn start(&self, client: Client, name: &str, arguments: &[&str]) -> Result<Running, String> {
         let moves = arguments.first() == Some(&"work");
         let mut scribe = Scribe { ledger: self.ledger.clone(), moves, reads: 0, ending: String::new() };
-        Running::start(client.command(arguments), &self.folder, name, move |line| scribe.add(line))
+        Running::start(client.command(arguments, &self.environment), &self.folder, name, move |line| {
+            scribe.add(line)
+        })
     }
 
     /// Runs a program to its end and adds what it said to the ledger.
     pub(crate) fn ask(&self, client: Client, arguments: &[&str], limit: Duration) -> Result<(), String> {
-        let output = process::capture(&mut client.command(arguments), limit)?;
+        let output = process::capture(&mut client.command(arguments, &self.environment), limit)?;
         if !output.status.is_some_and(|status| status.success()) {
             let name = client.name();
             return Err(format!("{name} {} failed: {}", arguments.join(" "), output.stderr.trim()));

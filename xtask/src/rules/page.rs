@@ -11,19 +11,39 @@ pub(super) fn text(rules: &[Rule], tests: &[Test]) -> String {
         proves. A broker of one node cannot show every rule; the last column gives the reason.\n\n"
         .to_owned();
     page.push_str(&summary(rules, tests));
-    page.push_str("\n\n## Rules of transactions, idempotence and offsets\n\n");
-    table(&mut page, rules.iter().filter(|rule| rule.id.kind == Kind::Rule), tests);
-    page.push_str(
-        "\n## Reported faults of brokers and clients\n\n\
-        Public bug reports, each reduced to a sequence of requests that a test sends to this broker.\n\n",
-    );
-    table(&mut page, rules.iter().filter(|rule| rule.id.kind == Kind::Report), tests);
-    page.push_str(
-        "\n## Rules of security\n\n\
-        Listeners, TLS, SASL and access control; [guide/security.md](../guide/security.md) explains them.\n\n",
-    );
-    table(&mut page, rules.iter().filter(|rule| rule.id.kind == Kind::Security), tests);
+    page.push('\n');
+    for kind in Kind::ALL {
+        let (title, words) = section(kind);
+        page.push_str(&format!("\n## {title}\n\n"));
+        if !words.is_empty() {
+            page.push_str(&format!("{words}\n\n"));
+        }
+        table(&mut page, rules.iter().filter(|rule| rule.id.kind == kind), tests);
+    }
     page
+}
+
+/// The title of a section, and what it says above its table.
+fn section(kind: Kind) -> (&'static str, &'static str) {
+    match kind {
+        Kind::Transactions => ("Rules of transactions, idempotence and offsets", ""),
+        Kind::Report => (
+            "Reported faults of brokers and clients",
+            "Public bug reports, each reduced to a sequence of requests that a test sends to this broker.",
+        ),
+        Kind::Security => (
+            "Rules of security",
+            "Listeners, TLS, SASL and access control; [guide/security.md](../guide/security.md) explains them.",
+        ),
+        Kind::Quotas => (
+            "Rules of quotas",
+            "Limits of clients; [guide/security.md](../guide/security.md#quotas-and-limits-of-connections) explains them.",
+        ),
+        Kind::Administration => ("Rules of other administrative APIs", ""),
+        Kind::Groups => {
+            ("Rules of the newer group protocols", "[guide/groups.md](../guide/groups.md) explains them.")
+        }
+    }
 }
 
 /// How many there are of what.
@@ -31,15 +51,17 @@ pub(super) fn summary(rules: &[Rule], tests: &[Test]) -> String {
     let of = |kind: Kind| {
         let all = rules.iter().filter(|rule| rule.id.kind == kind);
         let shown = all.clone().filter(|rule| tests.iter().any(|test| test.ids.contains(&rule.id)));
-        (all.count(), shown.count())
+        let name = match kind {
+            Kind::Transactions => "rules of transactions",
+            Kind::Report => "reports",
+            Kind::Security => "rules of security",
+            Kind::Quotas => "rules of quotas",
+            Kind::Administration => "rules of other administrative APIs",
+            Kind::Groups => "rules of groups",
+        };
+        format!("{} of {} {name}", shown.count(), all.count())
     };
-    let ((rules, shown), (reports, played)) = (of(Kind::Rule), of(Kind::Report));
-    let (security, secured) = of(Kind::Security);
-    format!(
-        "{shown} of {rules} rules of transactions, {played} of {reports} reports and {secured} of {security} rules of security \
-         have tests, {} in all.",
-        tests.len()
-    )
+    format!("Tests show {}. There are {} tests.", Kind::ALL.map(of).join(", "), tests.len())
 }
 
 fn table<'a>(page: &mut String, rules: impl Iterator<Item = &'a Rule>, tests: &[Test]) {

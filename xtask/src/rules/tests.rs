@@ -104,13 +104,10 @@ fn ids(name: &str) -> Vec<Id> {
     let mut ids = Vec::new();
     let mut rest = name;
     loop {
-        let kind = match rest.get(..2) {
-            Some("t_") => Kind::Rule,
-            Some("b_") => Kind::Report,
-            Some("s_") => Kind::Security,
-            _ => return ids,
-        };
-        let (digits, after) = rest[2..].split_once('_').unwrap_or((&rest[2..], ""));
+        let Some((letter, numbered)) = rest.split_once('_') else { return ids };
+        let kind = letter.to_uppercase().parse().ok().and_then(Kind::of_letter);
+        let Some(kind) = kind else { return ids };
+        let (digits, after) = numbered.split_once('_').unwrap_or((numbered, ""));
         let Ok(number) = digits.parse() else { return ids };
         ids.push(Id { kind, number });
         rest = after;

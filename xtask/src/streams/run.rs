@@ -81,7 +81,16 @@ impl<'a> Run<'a> {
     fn instance(&self, name: &str, place: &str) -> Result<Running, String> {
         let folder = self.state(name).display().to_string();
         let guarantee = &self.options.guarantee;
-        let words = ["app", &self.broker.bootstrap(), ID, &folder, place, guarantee, &self.epoch];
+        let words = [
+            "app",
+            &self.broker.bootstrap(),
+            ID,
+            &folder,
+            place,
+            guarantee,
+            &self.epoch,
+            &self.options.protocol,
+        ];
         self.scene.start(&format!("app-{name}"), &words)
     }
 

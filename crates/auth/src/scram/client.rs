@@ -1,7 +1,7 @@
 //! The client's side of an exchange.
 
 use super::ScramError;
-use super::keys::{MIN_ITERATIONS, Mechanism};
+use super::keys::{MIN_ITERATIONS, Mechanism, xor};
 use super::message::{attribute, from_base64, to_base64, user_to_wire};
 use crate::secret::Secret;
 use subtle::ConstantTimeEq;
@@ -17,7 +17,7 @@ pub struct ClientExchange {
     nonce: String,
     bare: String,
     /// What the server's last message must hold, once the client has sent its own.
-    server_signature: Option<Vec<u8>>,
+    server_signature: Option<Secret>,
 }
 
 impl ClientExchange {
@@ -66,11 +66,11 @@ impl ClientExchange {
         let unproved = format!("c={},r={nonce}", to_base64(b"n,,"));
         let signed = format!("{},{text},{unproved}", self.bare);
         let client_key = mechanism.hmac(salted.bytes(), b"Client Key");
-        let signature = mechanism.hmac(&mechanism.hash(&client_key), signed.as_bytes());
-        let proof: Vec<u8> = client_key.iter().zip(&signature).map(|(key, sign)| key ^ sign).collect();
+        let signature = mechanism.hmac(mechanism.hash(client_key.bytes()).bytes(), signed.as_bytes());
+        let proof = xor(client_key.bytes(), &signature);
         let server_key = mechanism.hmac(salted.bytes(), b"Server Key");
-        self.server_signature = Some(mechanism.hmac(&server_key, signed.as_bytes()));
-        Ok(format!("{unproved},p={}", to_base64(&proof)).into_bytes())
+        self.server_signature = Some(mechanism.hmac(server_key.bytes(), signed.as_bytes()));
+        Ok(format!("{unproved},p={}", to_base64(proof.bytes())).into_bytes())
     }
 
     /// Checks the last message of the server.
@@ -81,7 +81,7 @@ impl ClientExchange {
         let text = std::str::from_utf8(server_final).map_err(|_| ScramError::InvalidServer)?;
         let signature = text.split(',').next().and_then(|part| attribute(part, 'v')).and_then(from_base64);
         let expected = self.server_signature.ok_or(ScramError::InvalidServer)?;
-        let same = signature.is_some_and(|signature| bool::from(signature.ct_eq(&expected)));
+        let same = signature.is_some_and(|signature| bool::from(signature.ct_eq(expected.bytes())));
         if same { Ok(()) } else { Err(ScramError::InvalidServer) }
     }
 }

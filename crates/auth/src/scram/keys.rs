@@ -18,6 +18,13 @@ pub fn salt(random: [u8; SALT_LENGTH]) -> Vec<u8> {
     random.map(|byte| ALPHABET[usize::from(byte) % ALPHABET.len()]).to_vec()
 }
 
+/// The salt that follows from pseudorandom bytes, of which the first are taken.
+pub(crate) fn salt_of(pseudorandom: &[u8]) -> Vec<u8> {
+    let mut random = [0; SALT_LENGTH];
+    random.iter_mut().zip(pseudorandom).for_each(|(to, byte)| *to = *byte);
+    salt(random)
+}
+
 /// A SCRAM mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mechanism {
@@ -44,17 +51,17 @@ impl Mechanism {
         }
     }
 
-    pub(super) fn hash(self, data: &[u8]) -> Vec<u8> {
+    pub(super) fn hash(self, data: &[u8]) -> Secret {
         match self {
-            Mechanism::Sha256 => Sha256::digest(data).to_vec(),
-            Mechanism::Sha512 => Sha512::digest(data).to_vec(),
+            Mechanism::Sha256 => Secret::new(Sha256::digest(data).to_vec()),
+            Mechanism::Sha512 => Secret::new(Sha512::digest(data).to_vec()),
         }
     }
 
-    pub(super) fn hmac(self, key: &[u8], data: &[u8]) -> Vec<u8> {
+    pub(crate) fn hmac(self, key: &[u8], data: &[u8]) -> Secret {
         match self {
-            Mechanism::Sha256 => hmac::<Hmac<Sha256>>(key, data),
-            Mechanism::Sha512 => hmac::<Hmac<Sha512>>(key, data),
+            Mechanism::Sha256 => Secret::new(hmac::<Hmac<Sha256>>(key, data)),
+            Mechanism::Sha512 => Secret::new(hmac::<Hmac<Sha512>>(key, data)),
         }
     }
 
@@ -82,7 +89,12 @@ fn hmac<M: Mac + KeyInit>(key: &[u8], data: &[u8]) -> Vec<u8> {
     mac.finalize().into_bytes().to_vec()
 }
 
-/// What a broker keeps of a password (S-135).
+/// Combines the client's signature with its key to the proof, or with the proof to the key.
+pub(super) fn xor(bytes: &[u8], signature: &Secret) -> Secret {
+    Secret::new(bytes.iter().zip(signature.bytes()).map(|(a, b)| a ^ b).collect::<Vec<u8>>())
+}
+
+/// What a broker keeps of a password (S-135). The keys are wiped when it is dropped.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credential {
     /// Salt of the password.
@@ -90,9 +102,9 @@ pub struct Credential {
     /// Rounds of hashing.
     pub iterations: u32,
     /// Verifies the client's proof.
-    pub stored_key: Vec<u8>,
+    pub stored_key: Secret,
     /// Signs the broker's answer.
-    pub server_key: Vec<u8>,
+    pub server_key: Secret,
 }
 
 impl fmt::Debug for Credential {
@@ -121,7 +133,7 @@ impl Credential {
         iterations: u32,
     ) -> Credential {
         let salted = salted_password.bytes();
-        let stored_key = mechanism.hash(&mechanism.hmac(salted, b"Client Key"));
+        let stored_key = mechanism.hash(mechanism.hmac(salted, b"Client Key").bytes());
         let server_key = mechanism.hmac(salted, b"Server Key");
         Credential { salt, iterations, stored_key, server_key }
     }

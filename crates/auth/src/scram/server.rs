@@ -1,8 +1,9 @@
 //! The broker's side of an exchange.
 
 use super::ScramError;
-use super::keys::{Credential, MIN_ITERATIONS, Mechanism, SALT_LENGTH, salt};
+use super::keys::{Credential, MIN_ITERATIONS, Mechanism, salt_of, xor};
 use super::message::{attribute, from_base64, is_nonce, to_base64, user_from_wire};
+use crate::secret::Secret;
 use subtle::ConstantTimeEq;
 
 /// The first message of a client.
@@ -42,14 +43,8 @@ impl ClientFirst {
         let user = user.filter(|user| !user.is_empty()).ok_or_else(malformed)?;
         let nonce = parts.next().and_then(|part| attribute(part, 'r')).filter(|text| is_nonce(text));
         let nonce = nonce.ok_or_else(malformed)?.to_owned();
-        let mut is_token = false;
-        for extension in parts {
-            let (name, value) = extension.split_once('=').ok_or_else(malformed)?;
-            if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphabetic()) {
-                return Err(malformed());
-            }
-            is_token |= name == "tokenauth" && value.eq_ignore_ascii_case("true");
-        }
+        let tokenauth = read_extensions(parts, "client-first")?;
+        let is_token = tokenauth.is_some_and(|value| value.eq_ignore_ascii_case("true"));
         if !authorization_id.is_empty() {
             let wanted = attribute(authorization_id, 'a').and_then(user_from_wire).ok_or_else(malformed)?;
             if wanted != user {
@@ -58,6 +53,27 @@ impl ClientFirst {
         }
         Ok(ClientFirst { user, is_token, nonce, header, bare: bare.to_owned() })
     }
+}
+
+/// Checks the extensions at the end of a message and returns the value of `tokenauth`. RFC 5802 requires a value for
+/// each extension, and a failure wherever `m` occurs.
+fn read_extensions<'a>(
+    extensions: impl Iterator<Item = &'a str>,
+    message: &'static str,
+) -> Result<Option<&'a str>, ScramError> {
+    let mut tokenauth = None;
+    for extension in extensions {
+        let (name, value) = extension.split_once('=').ok_or(ScramError::Malformed(message))?;
+        if name == "m" {
+            return Err(ScramError::MandatoryExtension);
+        }
+        let is_name = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphabetic());
+        let is_repeated = name == "tokenauth" && tokenauth.replace(value).is_some();
+        if !is_name || is_repeated || value.is_empty() || value.contains('\0') {
+            return Err(ScramError::Malformed(message));
+        }
+    }
+    Ok(tokenauth)
 }
 
 /// An exchange in which the broker has sent its first message.
@@ -74,6 +90,7 @@ pub struct ServerExchange {
 
 impl ServerExchange {
     /// Answers the first message. Without a credential the exchange looks the same and fails at its end (S-134).
+    /// A credential with too few iterations counts as none (S-131).
     /// `server_nonce` needs 128 random bits, in printable ASCII without commas.
     pub fn begin(
         first: ClientFirst,
@@ -83,7 +100,9 @@ impl ServerExchange {
         decoy: Decoy<'_>,
     ) -> (ServerExchange, Vec<u8>) {
         let is_known = credential.as_ref().is_some_and(|known| known.iterations >= MIN_ITERATIONS);
-        let credential = credential.unwrap_or_else(|| decoy.credential(mechanism, &first.user));
+        // The decoy is computed for a known user too, so that both answers take the same time.
+        let decoy = std::hint::black_box(decoy.credential(mechanism, &first));
+        let credential = credential.filter(|_| is_known).unwrap_or(decoy);
         let nonce = format!("{}{server_nonce}", first.nonce);
         let salt = to_base64(&credential.salt);
         let server_first = format!("r={nonce},s={salt},i={}", credential.iterations);
@@ -112,19 +131,19 @@ impl ServerExchange {
         let binding = parts.next().and_then(|part| attribute(part, 'c')).and_then(from_base64);
         let binding = binding.ok_or_else(malformed)?;
         let nonce = parts.next().and_then(|part| attribute(part, 'r')).ok_or_else(malformed)?;
+        read_extensions(parts, "client-final")?;
         let signed = format!("{},{},{unproved}", self.first.bare, self.server_first);
         let Credential { stored_key, server_key, .. } = &self.credential;
-        let signature = self.mechanism.hmac(stored_key, signed.as_bytes());
-        let same_length = proof.len() == signature.len();
-        let client_key: Vec<u8> = proof.iter().zip(&signature).map(|(proof, sign)| proof ^ sign).collect();
-        let proved = bool::from(self.mechanism.hash(&client_key).ct_eq(stored_key));
+        let signature = self.mechanism.hmac(stored_key.bytes(), signed.as_bytes());
+        let same_length = proof.len() == signature.bytes().len();
+        let proved = self.mechanism.hash(xor(&proof, &signature).bytes()) == *stored_key;
         let same_nonce = bool::from(nonce.as_bytes().ct_eq(self.nonce.as_bytes()));
         let same_binding = binding == self.first.header.as_bytes();
-        if !(self.is_known && same_length && proved && same_nonce && same_binding) {
+        if !(self.is_known & same_length & proved & same_nonce & same_binding) {
             return Err(ScramError::InvalidCredentials);
         }
-        let signature = self.mechanism.hmac(server_key, signed.as_bytes());
-        Ok(format!("v={}", to_base64(&signature)).into_bytes())
+        let signature = self.mechanism.hmac(server_key.bytes(), signed.as_bytes());
+        Ok(format!("v={}", to_base64(signature.bytes())).into_bytes())
     }
 }
 
@@ -138,18 +157,17 @@ pub struct Decoy<'a> {
 }
 
 impl Decoy<'_> {
-    /// The credential of a user that does not exist. No proof fits it.
-    fn credential(&self, mechanism: Mechanism, user: &str) -> Credential {
-        let of = |what: &str| {
-            mechanism.hmac(self.secret, format!("{what}\0{}\0{user}", mechanism.name()).as_bytes())
-        };
-        let mut random = [0; SALT_LENGTH];
-        random.iter_mut().zip(of("salt")).for_each(|(to, byte)| *to = byte);
-        Credential {
-            salt: salt(random),
-            iterations: self.iterations,
-            stored_key: of("stored key"),
-            server_key: of("server key"),
-        }
+    /// The credential of a user or token that does not exist.
+    ///
+    /// A name gets different salts as a user and as a token. With one salt for both, two equal answers would show that
+    /// the user does not exist.
+    fn credential(&self, mechanism: Mechanism, first: &ClientFirst) -> Credential {
+        let (kind, iterations) =
+            if first.is_token { ("token", MIN_ITERATIONS) } else { ("user", self.iterations) };
+        let name = format!("{kind}\0{}\0{}", mechanism.name(), first.user);
+        let salt = salt_of(mechanism.hmac(self.secret, name.as_bytes()).bytes());
+        // A proof would need a preimage of zeros, and `finish` refuses an unknown user in any case.
+        let key = Secret::new(vec![0; mechanism.hash_length()]);
+        Credential { salt, iterations, stored_key: key.clone(), server_key: key }
     }
 }

@@ -2,6 +2,7 @@
 //! arrived.
 
 use super::template::{Template, VERSION};
+use crate::stream::Stream;
 use bytes::{Buf, BytesMut};
 use ottla_wire::messages::ProduceResponse;
 use ottla_wire::{ApiKey, Message, frame};
@@ -25,7 +26,7 @@ struct InFlight {
 }
 
 pub(crate) struct Link {
-    stream: TcpStream,
+    stream: Stream,
     template: Template,
     /// The partitions it sends to, each with the sequence number that is next.
     partitions: Vec<(i32, i32)>,
@@ -44,13 +45,13 @@ pub(crate) struct Link {
 impl Link {
     /// Takes over a connection. The template must know its producer.
     pub(crate) fn new(
-        stream: TcpStream,
+        stream: Stream,
         template: Template,
         partitions: &[i32],
         records: usize,
     ) -> std::io::Result<Link> {
-        stream.set_nodelay(true)?;
-        stream.set_nonblocking(true)?;
+        stream.socket().set_nodelay(true)?;
+        stream.socket().set_nonblocking(true)?;
         Ok(Link {
             stream,
             template,
@@ -66,8 +67,8 @@ impl Link {
         })
     }
 
-    pub(crate) fn stream(&self) -> &TcpStream {
-        &self.stream
+    pub(crate) fn socket(&self) -> &TcpStream {
+        self.stream.socket()
     }
 
     /// Requests without an answer.
@@ -82,6 +83,10 @@ impl Link {
 
     /// Whether it waits for the socket to take more.
     pub(crate) fn is_writing(&self) -> bool {
+        self.has_unwritten_requests() || self.stream.has_unsent_bytes()
+    }
+
+    fn has_unwritten_requests(&self) -> bool {
         self.large || self.written < self.out.len()
     }
 
@@ -112,7 +117,7 @@ impl Link {
 
     /// Writes what the socket takes.
     pub(crate) fn flush(&mut self) -> Result<(), String> {
-        while self.is_writing() {
+        while self.has_unwritten_requests() {
             let bytes = if self.large { self.template.bytes() } else { &self.out };
             match self.stream.write(&bytes[self.written..]) {
                 Ok(0) => return Err("the broker closed the connection".to_owned()),
@@ -128,7 +133,10 @@ impl Link {
                 self.written = 0;
             }
         }
-        Ok(())
+        match self.stream.flush() {
+            Err(e) if e.kind() != ErrorKind::WouldBlock => Err(format!("writing: {e}")),
+            _ => Ok(()),
+        }
     }
 
     /// Reads what has arrived and tells of each answer when its request was due.
@@ -153,7 +161,8 @@ impl Link {
             check(&answer, sent.correlation)?;
             answered(sent.due);
         }
-        Ok(())
+        // TLS may have buffered more bytes, which poll does not report.
+        if matches!(read, Ok(CHUNK)) { self.receive(answered) } else { Ok(()) }
     }
 }
 

@@ -219,7 +219,7 @@ fn receive(links: &mut [Link], wait: Duration, mut answered: impl FnMut(Instant)
             if link.is_writing() { PollFlags::IN | PollFlags::OUT } else { PollFlags::IN }
         };
         let mut waits: Vec<PollFd<'_>> =
-            links.iter().map(|link| PollFd::new(link.stream(), interest(link))).collect();
+            links.iter().map(|link| PollFd::new(link.socket(), interest(link))).collect();
         let limit = Timespec { tv_sec: wait.as_secs() as i64, tv_nsec: i64::from(wait.subsec_nanos()) };
         match poll(&mut waits, Some(&limit)) {
             Ok(_) | Err(rustix::io::Errno::INTR) => {}

@@ -65,7 +65,7 @@ pub(crate) fn run(settings: &Settings) -> Result<(), String> {
 }
 
 /// Reads the answer to Produce; that it names an error shows at the consumer.
-fn acknowledged(producer: &mut std::net::TcpStream) -> Result<(), String> {
+fn acknowledged(producer: &mut impl Read) -> Result<(), String> {
     let told = |e: std::io::Error| format!("Produce: {e}");
     let mut size = [0; 4];
     producer.read_exact(&mut size).map_err(told)?;

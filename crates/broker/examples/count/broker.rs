@@ -1,5 +1,7 @@
 //! Requests through the whole broker: connection, dispatch, API, core, log, and the response.
 
+mod consumer_group;
+
 use super::wire::batch;
 use bytes::Bytes;
 use ottla_broker::host::{self, DrivenHost, HostOptions, Snapshots};
@@ -88,7 +90,10 @@ struct Client {
 
 impl Client {
     async fn case(&mut self, name: &str, times: usize, most: usize) -> Result<(), String> {
-        self.create_topic().await?;
+        if name.starts_with("consumer") {
+            return self.consumer_group(name == "consumer-rebalance", times).await;
+        }
+        self.create_topic(PARTITIONS).await?;
         let frames = match name {
             "produce-1k" => produce_frames(most, 1, 1, self.producer(None).await?)?,
             "produce-16k" => produce_frames(most, 1, 15, self.producer(None).await?)?,
@@ -136,10 +141,10 @@ impl Client {
         decoded(&answer, R::KEY, version)
     }
 
-    async fn create_topic(&mut self) -> Result<(), String> {
+    async fn create_topic(&mut self, num_partitions: i32) -> Result<(), String> {
         let topic = CreatableTopic {
             name: Text::from_static(TOPIC),
-            num_partitions: PARTITIONS,
+            num_partitions,
             replication_factor: 1,
             ..Default::default()
         };

@@ -11,7 +11,7 @@ mod wire;
 use std::process::ExitCode;
 
 /// A case, and the most times it can run.
-const CASES: [(&str, usize); 13] = [
+const CASES: [(&str, usize); 15] = [
     ("produce-1k", 300),
     ("produce-16k", 150),
     ("produce-1m", 12),
@@ -20,6 +20,8 @@ const CASES: [(&str, usize); 13] = [
     ("fetch-100-partitions", 60),
     ("fetch-nothing", 300),
     ("transaction", 100),
+    ("consumer-heartbeat", 300),
+    ("consumer-rebalance", 3),
     ("wire-decode-produce", 300),
     ("wire-encode-fetch", 300),
     ("wire-metadata", 60),

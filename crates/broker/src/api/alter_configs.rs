@@ -1,14 +1,21 @@
-//! AlterConfigs 0-2: replaces the configuration of topics (resource type 2) and of the broker (4).
+//! AlterConfigs 0-2: replaces the configuration of topics (resource type 2), of the broker (4), of subscriptions to
+//! client metrics (16) and of groups (32).
 //! The broker's id and the empty name, which is the cluster's default, change the same configuration.
-//! Left out: loggers (8), client metrics (16) and groups (32), which are INVALID_REQUEST.
+//! Left out: the keys of share groups and streams groups.
+
+mod broker;
+mod loggers;
 
 use super::authorization::{Verdict, denied_text};
-use super::config_rows::{self, BROKER, GROUP, TOPIC};
+use super::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use super::{AnswerError, named_once, topic_error};
+use crate::audit;
 use crate::authorizer::Rights;
 use crate::context::Context;
 use crate::session::Session;
+use crate::telemetry::ClientSelector;
 use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp, ConfigTarget, TopicError};
+use ottla_core::config::{ConfigError, listener_of_store_key};
 use ottla_types::acl::Operation;
 use ottla_wire::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest,
@@ -31,6 +38,32 @@ struct ResourceResult {
     resource_name: Text,
     error: ErrorCode,
     message: Option<Text>,
+}
+
+impl ResourceResult {
+    fn new((resource_type, resource_name): (i8, Text), result: Result<(), Rejection>) -> ResourceResult {
+        let (error, message) = match result {
+            Ok(()) => (ErrorCode::NONE, None),
+            Err((error, message)) => (error, Some(message.into())),
+        };
+        ResourceResult { resource_type, resource_name, error, message }
+    }
+}
+
+/// Why the change of a resource is refused: the error code and the message.
+type Rejection = (ErrorCode, String);
+
+fn invalid_request(why: impl Into<String>) -> Rejection {
+    (ErrorCode::INVALID_REQUEST, why.into())
+}
+
+/// A well-formed change, by the way in which it is applied.
+enum Alteration {
+    /// The changes of all such resources of a request are one command.
+    Catalog(ConfigChange),
+    /// A command of its own, because two resources of a request may name the broker.
+    Broker(ConfigChange),
+    Loggers(Vec<(String, ConfigOp)>),
 }
 
 impl From<ResourceResult> for alter_configs_response::AlterConfigsResourceResponse {
@@ -105,12 +138,12 @@ fn take_refused<R>(
 
 /// The message for a denied resource. Kafka has none for the broker's configuration.
 fn denied_text_of(resource_type: i8) -> Option<Text> {
-    denied_text().filter(|_| [TOPIC, GROUP].contains(&resource_type))
+    denied_text().filter(|_| [TOPIC, GROUP, CLIENT_METRICS].contains(&resource_type))
 }
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: AlterConfigsRequest,
     _version: i16,
 ) -> Result<AlterConfigsResponse, AnswerError> {
@@ -120,7 +153,7 @@ pub(crate) async fn answer(
         replace: true,
         ops: resource.configs.into_iter().map(|config| (config.name, SET, config.value)).collect(),
     });
-    let results = alter(ctx, asked.collect(), request.validate_only).await?;
+    let results = alter(ctx, session, asked.collect(), request.validate_only).await?;
     Ok(AlterConfigsResponse {
         responses: results.into_iter().map(Into::into).collect(),
         ..Default::default()
@@ -130,7 +163,7 @@ pub(crate) async fn answer(
 /// IncrementalAlterConfigs.
 pub(crate) async fn answer_incremental(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: IncrementalAlterConfigsRequest,
     _version: i16,
 ) -> Result<IncrementalAlterConfigsResponse, AnswerError> {
@@ -144,7 +177,7 @@ pub(crate) async fn answer_incremental(
             .map(|config| (config.name, config.config_operation, config.value))
             .collect(),
     });
-    let results = alter(ctx, asked.collect(), request.validate_only).await?;
+    let results = alter(ctx, session, asked.collect(), request.validate_only).await?;
     Ok(IncrementalAlterConfigsResponse {
         responses: results.into_iter().map(Into::into).collect(),
         ..Default::default()
@@ -153,71 +186,97 @@ pub(crate) async fn answer_incremental(
 
 async fn alter(
     ctx: &Context,
+    session: &Session,
     asked: Vec<ResourceChange>,
     validate_only: bool,
 ) -> Result<Vec<ResourceResult>, AnswerError> {
     let key = |asked: &ResourceChange| (asked.resource_type, asked.resource_name.clone());
     let (asked, twice) = named_once(asked, key);
-    let invalid = |resource: (i8, Text), why: &str| ResourceResult {
-        resource_type: resource.0,
-        resource_name: resource.1,
-        error: ErrorCode::INVALID_REQUEST,
-        message: Some(why.into()),
-    };
-    let mut results: Vec<ResourceResult> =
-        twice.into_iter().map(|resource| invalid(resource, "the resource is named twice")).collect();
-    let mut targets = Vec::with_capacity(asked.len());
-    let mut changes = Vec::with_capacity(asked.len());
+    let named_twice =
+        |resource| ResourceResult::new(resource, Err(invalid_request("the resource is named twice")));
+    let mut results: Vec<ResourceResult> = twice.into_iter().map(named_twice).collect();
+    let (mut resources, mut changes) = (Vec::new(), Vec::new());
     for one in asked {
         let resource = key(&one);
-        match change(ctx, one) {
-            Ok(change) => {
+        let keys: Vec<Text> = one.ops.iter().map(|(key, ..)| key.clone()).collect();
+        let result = match parse(ctx, one) {
+            Ok(Alteration::Catalog(change)) => {
                 changes.push(change);
-                targets.push(resource);
+                resources.push(resource);
+                continue;
             }
-            Err(why) => results.push(invalid(resource, &why)),
+            Ok(Alteration::Broker(change)) => broker::alter(ctx, change, validate_only).await?,
+            Ok(Alteration::Loggers(ops)) => loggers::alter(&ctx.loggers, ops, validate_only),
+            Err(rejection) => Err(rejection),
+        };
+        if result.is_ok() && !validate_only {
+            audit::change(session, "broker configuration changed", format_args!("{keys:?}"));
         }
+        results.push(ResourceResult::new(resource, result));
     }
     let judged = ctx.shards.catalog().submit(AlterConfigs { changes, validate_only }).await?;
-    results.extend(targets.into_iter().zip(judged).map(|((resource_type, resource_name), result)| {
-        let (error, message) = match result {
-            Ok(()) => (ErrorCode::NONE, None),
-            Err(error) => refusal(resource_type, error),
-        };
-        ResourceResult { resource_type, resource_name, error, message }
-    }));
+    for (resource, result) in resources.into_iter().zip(judged) {
+        let result = result.map_err(|error| rejection(resource.0, error));
+        results.push(ResourceResult::new(resource, result));
+    }
     Ok(results)
 }
 
-/// A bad value of a topic is INVALID_CONFIG, a bad value of the broker INVALID_REQUEST, as in Kafka.
-fn refusal(resource_type: i8, error: TopicError) -> (ErrorCode, Option<Text>) {
+/// Kafka's choice between INVALID_CONFIG and INVALID_REQUEST depends on the type of the resource.
+fn rejection(resource_type: i8, error: TopicError) -> Rejection {
+    let is_invalid_request = match (resource_type, &error) {
+        (BROKER, TopicError::BadConfig(_))
+        | (CLIENT_METRICS, TopicError::BadConfig(ConfigError::UnknownKey(_))) => true,
+        (CLIENT_METRICS, TopicError::BadConfig(ConfigError::BadValue { value, .. })) => {
+            value.parse::<i32>().is_ok()
+        }
+        _ => false,
+    };
     let (code, message) = topic_error::explain(&match error {
         TopicError::UnknownName(name) => topic_error::missing(&name),
         other => other,
     });
-    let bad_for_broker = resource_type == BROKER && code == ErrorCode::INVALID_CONFIG;
-    (if bad_for_broker { ErrorCode::INVALID_REQUEST } else { code }, Some(message.into()))
+    if is_invalid_request { invalid_request(message) } else { (code, message) }
 }
 
-fn change(ctx: &Context, asked: ResourceChange) -> Result<ConfigChange, String> {
-    let name = &asked.resource_name[..];
-    let target = match asked.resource_type {
-        TOPIC if name.is_empty() => return Err("a topic's configuration needs the topic's name".to_owned()),
-        TOPIC => ConfigTarget::Topic(name.to_owned()),
-        BROKER if name.is_empty() || name.parse() == Ok(ctx.node_id) => ConfigTarget::Broker,
-        BROKER => return Err(format!("the only broker here is {}, not '{name}'", ctx.node_id)),
-        other => {
-            return Err(format!(
-                "configuration of resource type {other} is not served; 2 (topic) and 4 (broker) are"
-            ));
+fn parse(ctx: &Context, asked: ResourceChange) -> Result<Alteration, Rejection> {
+    let ResourceChange { resource_type, resource_name, replace, ops } = asked;
+    let name = String::from(&resource_name);
+    config_rows::check_name(ctx.node_id, resource_type, &name).map_err(invalid_request)?;
+    let ops = parse_ops(ops).map_err(invalid_request)?;
+    match resource_type {
+        TOPIC if name.is_empty() => Err(invalid_request("a topic's configuration needs the topic's name")),
+        TOPIC => Ok(Alteration::Catalog(ConfigChange { target: ConfigTarget::Topic(name), replace, ops })),
+        BROKER if name.is_empty() && ops.iter().any(|(key, _)| listener_of_store_key(key).is_some()) => {
+            Err(invalid_request(format!(
+                "keystores and truststores belong to one broker: name broker {}",
+                ctx.node_id
+            )))
         }
-    };
-    let (ops, twice) = named_once(asked.ops, |(key, ..)| key.clone());
+        BROKER => Ok(Alteration::Broker(ConfigChange { target: ConfigTarget::Broker, replace, ops })),
+        BROKER_LOGGER if replace => {
+            Err(invalid_request("log levels are changed with IncrementalAlterConfigs"))
+        }
+        BROKER_LOGGER => Ok(Alteration::Loggers(ops)),
+        GROUP => Ok(Alteration::Catalog(ConfigChange { target: ConfigTarget::Group(name), replace, ops })),
+        CLIENT_METRICS => {
+            if let Some((_, ConfigOp::Set(list) | ConfigOp::Append(list))) =
+                ops.iter().find(|(key, _)| key == "match")
+            {
+                ClientSelector::parse(list).map_err(|why| (ErrorCode::INVALID_CONFIG, why))?;
+            }
+            Ok(Alteration::Catalog(ConfigChange { target: ConfigTarget::ClientMetrics(name), replace, ops }))
+        }
+        other => Err(invalid_request(config_rows::unknown_type(other))),
+    }
+}
+
+fn parse_ops(ops: Vec<(Text, i8, Option<Text>)>) -> Result<Vec<(String, ConfigOp)>, String> {
+    let (ops, twice) = named_once(ops, |(key, ..)| key.clone());
     if let Some(key) = twice.first() {
         return Err(format!("the key '{key}' is named twice"));
     }
-    let ops = ops.into_iter().map(|(key, number, value)| Ok((String::from(&key), op(&key, number, value)?)));
-    Ok(ConfigChange { target, replace: asked.replace, ops: ops.collect::<Result<_, String>>()? })
+    ops.into_iter().map(|(key, number, value)| Ok((String::from(&key), op(&key, number, value)?))).collect()
 }
 
 /// The number of the operation that sets a key.

@@ -3,6 +3,7 @@
 
 use super::AnswerError;
 use super::authorization::{CLUSTER_DENIED, Verdict};
+use crate::audit;
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::session::Session;
@@ -69,9 +70,7 @@ pub(crate) async fn answer(
     let judged = ctx.shards.catalog().submit(AlterScram { changes }).await?;
     results.extend(names.into_iter().zip(judged).map(|(name, result)| match result {
         Ok(()) => {
-            tracing::info!(
-                principal = session.principal(), host = %session.host(), user = ?&*name, "SCRAM credentials are changed"
-            );
+            audit::change(session, "SCRAM credentials changed", &name);
             AlterUserScramCredentialsResult { user: name, error_message: None, ..Default::default() }
         }
         Err(_) => {
@@ -133,8 +132,8 @@ fn upsertion(one: &ScramCredentialUpsertion) -> ChangeResult {
         mechanism,
         salt: Bytes::from(keys.salt),
         iterations: one.iterations,
-        stored_key: Bytes::from(keys.stored_key),
-        server_key: Bytes::from(keys.server_key),
+        stored_key: Bytes::from_owner(keys.stored_key),
+        server_key: Bytes::from_owner(keys.server_key),
     }))
 }
 

@@ -1,5 +1,4 @@
 //! ApiVersions 0-5: the APIs that are served, and the features of the cluster.
-//! Left out: group.version, share.version and streams.version, which say that the newer group protocols are served.
 
 use super::advertised;
 use crate::context::Context;
@@ -18,22 +17,37 @@ struct Feature {
 /// The features of the cluster. Clients use transaction version 2 if `transaction.version` is at level 2 (T-03). Tools
 /// take the version of Apache Kafka from `metadata.version`, whose level is 33 for 4.4.
 const FEATURES: &[Feature] = &[
+    Feature { name: "group.version", supported: (0, 1), level: 1 },
     Feature { name: "metadata.version", supported: (7, 33), level: 33 },
+    Feature { name: "share.version", supported: (0, 2), level: 2 },
+    Feature { name: "streams.version", supported: (0, 1), level: 1 },
     Feature { name: "transaction.version", supported: (0, 2), level: 2 },
 ];
+
+/// These APIs are advertised only while a subscription exists, because clients call them if they are.
+const TELEMETRY: [ApiKey; 2] = [ApiKey::GET_TELEMETRY_SUBSCRIPTIONS, ApiKey::PUSH_TELEMETRY];
 
 /// Features never change while the broker runs. Clients ignore an epoch below 0 (T-04).
 const FEATURES_EPOCH: i64 = 0;
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: ApiVersionsRequest,
     version: i16,
 ) -> ApiVersionsResponse {
     match refused(ctx, &request, version) {
         Some(error) => ApiVersionsResponse { error_code: error.0, ..Default::default() },
-        None => served(version),
+        None => {
+            if version >= 3 {
+                session.set_software(&request.client_software_name, &request.client_software_version);
+            }
+            let mut response = served(version);
+            if !ctx.telemetry().has_subscriptions() {
+                response.api_keys.retain(|api| !TELEMETRY.contains(&ApiKey(api.api_key)));
+            }
+            response
+        }
     }
 }
 
@@ -134,7 +148,10 @@ mod tests {
     fn features_from_level_0_are_shown_from_version_4_on() {
         let names = |version| supported(version).into_iter().map(|f| f.name.to_string()).collect::<Vec<_>>();
         assert_eq!(names(3), ["metadata.version"]);
-        assert_eq!(names(4), ["metadata.version", "transaction.version"]);
+        assert_eq!(
+            names(4),
+            ["group.version", "metadata.version", "share.version", "streams.version", "transaction.version"]
+        );
     }
 
     #[test]

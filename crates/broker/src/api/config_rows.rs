@@ -1,19 +1,42 @@
 //! Configuration as clients see it: each key with its value, the source of the value, and its synonyms.
 
 use crate::authorizer::{Resource, Rights};
+use crate::loggers::Loggers;
 use ottla_core::Shard;
-use ottla_core::config::{BrokerKey, Kind, Settings, TOPIC_KEYS, TopicKey, broker_keys};
+use ottla_core::config::{
+    BrokerKey, CLIENT_METRICS_KEYS, Kind, Settings, TOPIC_KEYS, TopicKey, broker_key, broker_keys,
+    group_keys, listener_of_store_key,
+};
 use ottla_types::acl::Operation;
-use ottla_wire::ErrorCode;
+use ottla_wire::{ErrorCode, Text};
 use std::collections::BTreeMap;
 
 /// Resource types of configuration, as in KIP-133.
 pub(super) const TOPIC: i8 = 2;
 pub(super) const BROKER: i8 = 4;
-/// Resource types without configurations here.
 pub(super) const BROKER_LOGGER: i8 = 8;
 pub(super) const CLIENT_METRICS: i8 = 16;
 pub(super) const GROUP: i8 = 32;
+
+/// Checks the name of a resource that is not a topic. The error is a text for the client.
+pub(super) fn check_name(node_id: i32, resource_type: i8, name: &str) -> Result<(), String> {
+    match resource_type {
+        BROKER if name.is_empty() => Ok(()),
+        BROKER | BROKER_LOGGER if name.parse() != Ok(node_id) => {
+            Err(format!("the only broker here is {node_id}, not '{name}'"))
+        }
+        CLIENT_METRICS if name.is_empty() => Err("a subscription to client metrics needs a name".to_owned()),
+        GROUP if name.is_empty() => Err("a group's configuration needs the group id".to_owned()),
+        _ => Ok(()),
+    }
+}
+
+/// The message for a resource type without configuration.
+pub(super) fn unknown_type(resource_type: i8) -> String {
+    format!(
+        "resource type {resource_type} is not 2 (topic), 4 (broker), 8 (logger), 16 (client metrics) or 32 (group)"
+    )
+}
 
 /// The error code if the client may not do the operation on what the configuration belongs to (S-336, S-337).
 pub(super) fn denied(
@@ -47,12 +70,18 @@ pub(super) enum Source {
     Static = 4,
     /// The default.
     Default = 5,
+    /// The level of a logger.
+    Logger = 6,
+    /// Set for a subscription to client metrics.
+    ClientMetrics = 7,
+    /// Set for the group.
+    Group = 8,
 }
 
 /// A value that is in force, or would be if those before it were not set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Synonym {
-    pub(super) name: &'static str,
+    pub(super) name: Text,
     pub(super) value: String,
     pub(super) source: Source,
 }
@@ -60,7 +89,7 @@ pub(super) struct Synonym {
 /// A key with its value and its properties.
 #[derive(Clone, Debug)]
 pub(super) struct Row {
-    pub(super) name: &'static str,
+    pub(super) name: Text,
     pub(super) value: Option<String>,
     pub(super) read_only: bool,
     pub(super) kind: Kind,
@@ -70,9 +99,44 @@ pub(super) struct Row {
 }
 
 impl Row {
+    /// A key whose value has one source.
+    pub(super) fn single(name: &str, kind: Kind, value: &str, source: Source) -> Row {
+        let synonyms = vec![Synonym { name: name.into(), value: value.to_owned(), source }];
+        Row {
+            name: name.into(),
+            value: Some(value.to_owned()),
+            read_only: source == Source::Static,
+            kind,
+            doc: "",
+            synonyms,
+        }
+    }
+
     pub(super) fn source(&self) -> Source {
         self.synonyms.first().map_or(Source::Default, |synonym| synonym.source)
     }
+}
+
+/// The keys of a subscription to client metrics that has this configuration.
+pub(super) fn client_metrics(own: Option<&BTreeMap<String, String>>) -> Vec<Row> {
+    let row = |key: &BrokerKey| {
+        let value = own.and_then(|own| own.get(key.name));
+        let mut row =
+            Row::single(key.name, key.kind, value.map_or(key.default, |value| value), Source::ClientMetrics);
+        row.synonyms.retain(|_| value.is_some());
+        Row { doc: key.doc, ..row }
+    };
+    CLIENT_METRICS_KEYS.iter().map(row).collect()
+}
+
+/// A row for each logger.
+pub(super) fn loggers(loggers: &Loggers) -> Vec<Row> {
+    let levels = loggers.levels().into_iter();
+    levels
+        .map(|(name, level)| {
+            Row::single(&name, Kind::Text, &level.to_string().to_uppercase(), Source::Logger)
+        })
+        .collect()
 }
 
 /// The layers of the broker's configuration.
@@ -101,25 +165,78 @@ impl Layers {
     fn topic_row(&self, key: &'static TopicKey, own: Option<&String>) -> Row {
         let mut synonyms = Vec::new();
         if let Some(value) = own {
-            synonyms.push(Synonym { name: key.name, value: value.clone(), source: Source::Topic });
+            synonyms.push(Synonym {
+                name: Text::from_static(key.name),
+                value: value.clone(),
+                source: Source::Topic,
+            });
         }
         if let Some(broker_key) = key.broker_key {
             synonyms.append(&mut self.broker_synonyms(broker_key, key.default));
         }
         let inherited = || key.broker_key.and_then(|broker_key| self.now.value(broker_key));
         let value = own.cloned().or_else(inherited).unwrap_or_else(|| key.default.to_owned());
-        Row { name: key.name, value: Some(value), read_only: false, kind: key.kind, doc: key.doc, synonyms }
+        Row {
+            name: Text::from_static(key.name),
+            value: Some(value),
+            read_only: false,
+            kind: key.kind,
+            doc: key.doc,
+            synonyms,
+        }
     }
 
-    /// All keys of the broker: its own, and those that give topics their defaults.
+    /// All keys of a group that has this configuration (G-15).
+    pub(super) fn group(&self, own: Option<&BTreeMap<String, String>>) -> Vec<Row> {
+        let row = |key: BrokerKey| {
+            let name = key.name;
+            let default =
+                broker_key(&format!("group.{}", name.replace("assignor.name", "assignors"))).unwrap_or(key);
+            let mut row =
+                Row { name: name.into(), read_only: false, kind: key.kind, ..self.broker_row(&default) };
+            if row.value.is_none() {
+                // Unlike the broker's own keys, those of a group show an empty default.
+                row.value = Some(String::new());
+                row.synonyms.push(Synonym {
+                    name: default.name.into(),
+                    value: String::new(),
+                    source: Source::Default,
+                });
+            }
+            if let Some(value) = own.and_then(|own| own.get(name)) {
+                row.value = Some(value.clone());
+                row.synonyms
+                    .insert(0, Synonym { name: name.into(), value: value.clone(), source: Source::Group });
+            }
+            row
+        };
+        group_keys().map(row).collect()
+    }
+
+    /// All keys of the broker: its own, those that give topics their defaults, and those set for one listener.
     pub(super) fn broker(&self) -> Vec<Row> {
-        broker_keys().iter().map(|key| self.broker_row(key)).collect()
+        let of_listeners = self.now.all_given().keys().filter_map(|name| self.listener_row(name));
+        broker_keys().iter().map(|key| self.broker_row(key)).chain(of_listeners).collect()
+    }
+
+    /// The row of a key with the prefix of a listener; none for other keys.
+    fn listener_row(&self, name: &str) -> Option<Row> {
+        let general = self.broker_row(&broker_key(name).filter(|key| key.name != name)?);
+        let layers = [
+            (self.dynamic.get(name), Source::DynamicBroker),
+            (self.given.all_given().get(name), Source::Static),
+        ];
+        let own = layers
+            .into_iter()
+            .filter_map(|(value, source)| Some(Synonym { name: name.into(), value: value?.clone(), source }));
+        let synonyms = own.chain(general.synonyms).collect();
+        Some(Row { name: name.into(), value: self.now.given(name).map(str::to_owned), synonyms, ..general })
     }
 
     fn broker_row(&self, key: &BrokerKey) -> Row {
         let default = || default(key.name, key.default).map(str::to_owned);
         Row {
-            name: key.name,
+            name: Text::from_static(key.name),
             value: self.now.given(key.name).map(str::to_owned).or_else(default),
             read_only: !key.dynamic,
             kind: key.kind,
@@ -134,7 +251,7 @@ impl Layers {
         rows.retain_mut(|row| {
             row.synonyms.retain(|synonym| synonym.source == Source::DynamicBroker);
             row.synonyms.iter_mut().for_each(|synonym| synonym.source = Source::DynamicDefault);
-            !row.synonyms.is_empty()
+            !row.synonyms.is_empty() && listener_of_store_key(&row.name).is_none()
         });
         rows
     }
@@ -148,7 +265,7 @@ impl Layers {
         let mut synonyms = Vec::new();
         let mut push = |name, value: Option<&str>, source| {
             if let Some(value) = value {
-                synonyms.push(Synonym { name, value: value.to_owned(), source });
+                synonyms.push(Synonym { name: Text::from_static(name), value: value.to_owned(), source });
             }
         };
         for name in &names {

@@ -3,6 +3,7 @@
 use super::AnswerError;
 use super::acl_rows::{NO_AUTHORIZER, number};
 use super::authorization::Verdict;
+use crate::audit;
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::session::Session;
@@ -40,7 +41,7 @@ pub(crate) async fn answer(
         Err(why) => row(ErrorCode::INVALID_REQUEST, &why),
         Ok(acl) => match judged.next() {
             Some(Ok(())) => {
-                tracing::info!(principal = session.principal(), host = %session.host(), %acl, "an ACL is created");
+                audit::change(session, "ACL created", &acl);
                 row(ErrorCode::NONE, "")
             }
             Some(Err(error)) => row(ErrorCode::INVALID_REQUEST, &error.to_string()),

@@ -1,18 +1,21 @@
 //! CreatePartitions 0-3: raises the number of partitions of topics, or only validates it.
-//! Left out: throttling (KIP-599) and the time limit.
+//! Left out: the time limit.
 
 use super::authorization::{TOPIC_DENIED, Verdict, take_denied};
-use super::{AnswerError, named_once, topic_error};
+use super::{AnswerError, named_once, take_over_quota, topic_error};
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::host::HostGone;
 use crate::session::Session;
 use ottla_core::catalog::{CreatePartitions, TopicError};
 use ottla_types::acl::Operation;
-use ottla_wire::Text;
 use ottla_wire::messages::create_partitions_request::CreatePartitionsTopic;
 use ottla_wire::messages::create_partitions_response::CreatePartitionsTopicResult;
 use ottla_wire::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
+use ottla_wire::{ErrorCode, Text};
+
+/// From this version on a topic is refused when the client's quota is used up (KIP-599).
+const STRICT_FROM: i16 = 3;
 
 /// S-341: ALTER on each topic. A topic that is named twice is refused for that.
 pub(crate) fn authorize(
@@ -37,9 +40,9 @@ pub(crate) fn authorize(
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: CreatePartitionsRequest,
-    _version: i16,
+    version: i16,
 ) -> Result<CreatePartitionsResponse, AnswerError> {
     let (asked, twice) = named_once(request.topics, |topic| topic.name.clone());
     let duplicate = || TopicError::BadRequest("the topic is named twice".to_owned());
@@ -55,10 +58,30 @@ pub(crate) async fn answer(
             Err(error) => results.push(row(topic.name, Err(error))),
         }
     }
+    let mutations = ctx.mutations(session, version >= STRICT_FROM);
+    if mutations.are_limited() {
+        let costs = added_partitions(ctx, topics.clone()).await?;
+        let over_quota = take_over_quota(&mutations, costs.into_iter(), &mut names, &mut topics);
+        results.extend(over_quota.into_iter().map(|name| refused(name, topic_error::over_quota())));
+    }
     let validate_only = request.validate_only;
     let judged = ctx.shards.catalog().submit(CreatePartitions { topics, validate_only }).await?;
     results.extend(names.into_iter().zip(judged).map(|(name, result)| row(name, result.map(drop))));
-    Ok(CreatePartitionsResponse { results, ..Default::default() })
+    let throttle_time_ms = mutations.throttle_millis();
+    Ok(CreatePartitionsResponse { results, throttle_time_ms, ..Default::default() })
+}
+
+/// How many partitions each topic would get; none for a topic that is unknown or does not grow.
+async fn added_partitions(ctx: &Context, topics: Vec<(String, i32)>) -> Result<Vec<i64>, HostGone> {
+    let look = ctx.shards.catalog().read(move |shard, _| {
+        let added = |(name, count): (String, i32)| {
+            let now =
+                shard.catalog().topic_named(&name).map_or(i64::MAX, |topic| i64::from(topic.partitions));
+            i64::from(count).saturating_sub(now).max(0)
+        };
+        topics.into_iter().map(added).collect()
+    });
+    look.await
 }
 
 /// Checks the brokers that the client chose for the new partitions: a list for each partition, with the only broker.
@@ -93,8 +116,13 @@ async fn check_assignments(
 }
 
 fn row(name: Text, result: Result<(), TopicError>) -> CreatePartitionsTopicResult {
-    let Err(error) = result else { return CreatePartitionsTopicResult { name, ..Default::default() } };
-    let (code, message) = topic_error::explain(&error);
+    match result {
+        Ok(()) => CreatePartitionsTopicResult { name, ..Default::default() },
+        Err(error) => refused(name, topic_error::explain(&error)),
+    }
+}
+
+fn refused(name: Text, (code, message): (ErrorCode, String)) -> CreatePartitionsTopicResult {
     CreatePartitionsTopicResult {
         name,
         error_code: code.0,

@@ -1,10 +1,10 @@
 //! CreateTopics 2-7: creates topics, or only validates them.
-//! Left out: throttling of creations (KIP-599), policies, and the time limit. A topic exists when the response is sent.
+//! Left out: policies, and the time limit. A topic exists when the response is sent.
 
 use super::authorization::{TOPIC_DENIED, Verdict, denied_text, take_denied};
 use super::config_rows::{Layers, Row};
 use super::subject::{Reason, Topic};
-use super::{AnswerError, named_once, topic_error};
+use super::{AnswerError, named_once, take_over_quota, topic_error};
 use crate::Randomness;
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, random_topic_id, to_uuid};
@@ -16,6 +16,9 @@ use ottla_wire::messages::create_topics_response::{CreatableTopicConfigs, Creata
 use ottla_wire::messages::{CreateTopicsRequest, CreateTopicsResponse};
 use ottla_wire::{ErrorCode, Text};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// From this version on a topic is refused when the client's quota is used up (KIP-599).
+const STRICT_FROM: i16 = 6;
 
 /// S-320, S-321: CREATE on the cluster or on each topic. A client that may not see the configuration of a topic gets
 /// neither that nor the numbers that follow from it.
@@ -68,14 +71,22 @@ fn hide_configs(topic: &mut CreatableTopicResult) {
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: CreateTopicsRequest,
     version: i16,
 ) -> Result<CreateTopicsResponse, AnswerError> {
-    let (asked, twice) = named_once(request.topics, |topic| topic.name.clone());
+    let (mut asked, twice) = named_once(request.topics, |topic| topic.name.clone());
     let mut topics = Vec::with_capacity(asked.len());
     for topic in &asked {
         topics.push(new_topic(topic, &ctx.randomness)?);
+    }
+    let mutations = ctx.mutations(session, version >= STRICT_FROM);
+    let mut over_quota = Vec::new();
+    if mutations.are_limited() {
+        let judged = CreateTopics { topics: topics.clone(), validate_only: true };
+        let judged = ctx.shards.catalog().submit(judged).await?;
+        let costs = judged.iter().map(|result| result.as_ref().map_or(0, |one| i64::from(one.partitions)));
+        over_quota = take_over_quota(&mutations, costs, &mut asked, &mut topics);
     }
     let validate_only = request.validate_only;
     let results = ctx.shards.catalog().submit(CreateTopics { topics, validate_only }).await?;
@@ -87,14 +98,24 @@ pub(crate) async fn answer(
     };
     let mut topics = Vec::with_capacity(asked.len());
     for (topic, result) in asked.into_iter().zip(results) {
+        if result.is_ok() && topic.replication_factor > 1 && !validate_only {
+            let (topic, requested) = (&*topic.name, topic.replication_factor);
+            tracing::warn!(
+                topic,
+                requested,
+                "the replication factor is 1: there is one node, so its disk has the only copy"
+            );
+        }
         topics.push(match result {
             Ok(created) => done(topic, &created, layers.as_ref()),
-            Err(error) => refused(ctx, topic.name, &error),
+            Err(error) => refused(ctx, topic.name, topic_error::explain(&error)),
         });
     }
     let duplicate = || TopicError::BadRequest("the topic is named twice".to_owned());
-    topics.extend(twice.into_iter().map(|name| refused(ctx, name, &duplicate())));
-    Ok(CreateTopicsResponse { topics, ..Default::default() })
+    topics.extend(twice.into_iter().map(|name| refused(ctx, name, topic_error::explain(&duplicate()))));
+    topics.extend(over_quota.into_iter().map(|topic| refused(ctx, topic.name, topic_error::over_quota())));
+    let throttle_time_ms = mutations.throttle_millis();
+    Ok(CreateTopicsResponse { topics, throttle_time_ms, ..Default::default() })
 }
 
 fn new_topic(topic: &CreatableTopic, randomness: &Randomness) -> Result<NewTopic, AnswerError> {
@@ -131,15 +152,14 @@ fn done(topic: CreatableTopic, created: &TopicResult, layers: Option<&Layers>) -
 fn config(row: Row) -> CreatableTopicConfigs {
     CreatableTopicConfigs {
         config_source: row.source() as i8,
-        name: row.name.into(),
+        name: row.name,
         value: row.value.map(Text::from),
         read_only: row.read_only,
         ..Default::default()
     }
 }
 
-fn refused(ctx: &Context, name: Text, error: &TopicError) -> CreatableTopicResult {
-    let (code, message): (ErrorCode, String) = topic_error::explain(error);
+fn refused(ctx: &Context, name: Text, (code, message): (ErrorCode, String)) -> CreatableTopicResult {
     ctx.refused(Topic(&name), code, &Reason(None, &message));
     CreatableTopicResult {
         name,

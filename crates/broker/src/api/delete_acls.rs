@@ -3,6 +3,7 @@
 use super::AnswerError;
 use super::acl_rows::{self, NO_AUTHORIZER};
 use super::authorization::Verdict;
+use crate::audit;
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::session::Session;
@@ -41,7 +42,7 @@ pub(crate) async fn answer(
         Ok(_) => {
             let acls = deleted.next().unwrap_or_default();
             for acl in &acls {
-                tracing::info!(principal = session.principal(), host = %session.host(), %acl, "an ACL is deleted");
+                audit::change(session, "ACL deleted", acl);
             }
             let matching_acls = acls.into_iter().map(row).collect();
             DeleteAclsFilterResult { error_message: None, matching_acls, ..Default::default() }

@@ -2,17 +2,21 @@
 //! Left out: the time limit. A topic is deleted when the response is sent.
 
 use super::authorization::{TOPIC_DENIED, Verdict, denied_text, topic_name};
-use super::{AnswerError, named_once, topic_error};
+use super::{AnswerError, named_once, take_over_quota, topic_error};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_topic_id, to_uuid};
+use crate::host::HostGone;
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_core::catalog::{DeleteTopics, TopicError, TopicRef};
 use ottla_types::acl::Operation;
-use ottla_wire::Text;
 use ottla_wire::messages::delete_topics_request::DeleteTopicState;
 use ottla_wire::messages::delete_topics_response::DeletableTopicResult;
 use ottla_wire::messages::{DeleteTopicsRequest, DeleteTopicsResponse};
+use ottla_wire::{ErrorCode, Text};
+
+/// From this version on a topic is refused when the client's quota is used up (KIP-599).
+const STRICT_FROM: i16 = 5;
 
 /// S-322, S-323: DELETE on the cluster, or DESCRIBE and DELETE on each topic. The name of a topic that the request
 /// names by its id is shown to a client that may describe it.
@@ -68,7 +72,7 @@ fn denied_row(rights: &Rights<'_>, topic: &DeleteTopicState) -> Option<Deletable
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: DeleteTopicsRequest,
     version: i16,
 ) -> Result<DeleteTopicsResponse, AnswerError> {
@@ -78,7 +82,10 @@ pub(crate) async fn answer(
         .into_iter()
         .map(|(name, topic_id)| {
             let topic = DeleteTopicState { name, topic_id, ..Default::default() };
-            refused(&topic, &TopicError::BadRequest("the topic is named twice".to_owned()))
+            refused(
+                &topic,
+                topic_error::explain(&TopicError::BadRequest("the topic is named twice".to_owned())),
+            )
         })
         .collect();
     let mut asked_for = Vec::with_capacity(asked.len());
@@ -89,13 +96,24 @@ pub(crate) async fn answer(
                 topics.push(found);
                 asked_for.push(topic);
             }
-            Err(why) => responses.push(refused(&topic, &why)),
+            Err(why) => responses.push(refused(&topic, topic_error::explain(&why))),
         }
     }
-    let (asked_for, topics, both) = separate(ctx, asked_for, topics).await?;
+    let (mut asked_for, mut topics, both) = separate(ctx, asked_for, topics).await?;
     responses.extend(both.iter().map(|topic| {
-        refused(topic, &TopicError::BadRequest("the topic is named twice, by name and by id".to_owned()))
+        refused(
+            topic,
+            topic_error::explain(&TopicError::BadRequest(
+                "the topic is named twice, by name and by id".to_owned(),
+            )),
+        )
     }));
+    let mutations = ctx.mutations(session, version >= STRICT_FROM);
+    if mutations.are_limited() {
+        let costs = partitions(ctx, topics.clone()).await?;
+        let over_quota = take_over_quota(&mutations, costs.into_iter(), &mut asked_for, &mut topics);
+        responses.extend(over_quota.iter().map(|topic| refused(topic, topic_error::over_quota())));
+    }
     let results = ctx.shards.catalog().submit(DeleteTopics { topics }).await?;
     responses.extend(asked_for.iter().zip(results).map(|(topic, result)| match result {
         Ok(deleted) => {
@@ -106,9 +124,25 @@ pub(crate) async fn answer(
                 ..Default::default()
             }
         }
-        Err(error) => refused(topic, &error),
+        Err(error) => refused(topic, topic_error::explain(&error)),
     }));
-    Ok(DeleteTopicsResponse { responses, ..Default::default() })
+    let throttle_time_ms = mutations.throttle_millis();
+    Ok(DeleteTopicsResponse { responses, throttle_time_ms, ..Default::default() })
+}
+
+/// How many partitions each topic has; none if it is unknown.
+async fn partitions(ctx: &Context, topics: Vec<TopicRef>) -> Result<Vec<i64>, HostGone> {
+    let look = ctx.shards.catalog().read(move |shard, _| {
+        let count = |topic: &TopicRef| {
+            let found = match topic {
+                TopicRef::Name(name) => shard.catalog().topic_named(name),
+                TopicRef::Id(id) => shard.catalog().topic(*id),
+            };
+            found.map_or(0, |topic| i64::from(topic.partitions))
+        };
+        topics.iter().map(count).collect()
+    });
+    look.await
 }
 
 type TopicStates = Vec<DeleteTopicState>;
@@ -168,8 +202,7 @@ fn reference(topic: &DeleteTopicState) -> Result<TopicRef, TopicError> {
     }
 }
 
-fn refused(topic: &DeleteTopicState, error: &TopicError) -> DeletableTopicResult {
-    let (code, message) = topic_error::explain(error);
+fn refused(topic: &DeleteTopicState, (code, message): (ErrorCode, String)) -> DeletableTopicResult {
     DeletableTopicResult {
         name: topic.name.clone(),
         topic_id: topic.topic_id,

@@ -1,9 +1,9 @@
-//! DescribeConfigs 1-4: configuration of topics (resource type 2) and of the broker (4). Configuration that was set
-//! while the broker runs is shown under the broker's id and, as the cluster's default, under an empty name. Left out:
-//! loggers (8), client metrics (16) and groups (32), which are INVALID_REQUEST.
+//! DescribeConfigs 1-4: configuration of topics (resource type 2), of the broker (4), of its loggers (8), of
+//! subscriptions to client metrics (16) and of groups (32). Configuration that was set while the broker runs is shown
+//! under the broker's id and, as the cluster's default, under an empty name.
 
 use super::authorization::{Verdict, denied_text};
-use super::config_rows::{self, BROKER, Layers, Row, Source, Synonym, TOPIC};
+use super::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Layers, Row, Source, TOPIC};
 use super::{AnswerError, topic_error};
 use crate::authorizer::Rights;
 use crate::context::Context;
@@ -18,8 +18,8 @@ use ottla_wire::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use ottla_wire::{ErrorCode, Text};
 use std::collections::BTreeMap;
 
-/// A topic's own configuration, by topic name.
-type Own = BTreeMap<String, BTreeMap<String, String>>;
+/// The keys that were set for a resource, by its type and name.
+type Own = BTreeMap<(i8, Text), BTreeMap<String, String>>;
 
 /// What the response shows of each key in addition to its value.
 #[derive(Clone, Copy)]
@@ -56,12 +56,17 @@ pub(crate) async fn answer(
     request: DescribeConfigsRequest,
     _version: i16,
 ) -> Result<DescribeConfigsResponse, AnswerError> {
-    let topics = request.resources.iter().filter(|resource| resource.resource_type == TOPIC);
-    let names: Vec<String> = topics.map(|resource| String::from(&resource.resource_name)).collect();
+    let names: Vec<(i8, Text)> =
+        request.resources.iter().map(|one| (one.resource_type, one.resource_name.clone())).collect();
     let look = ctx.shards.catalog().read(move |shard, _| {
-        let own = |name: String| {
-            let configs = shard.catalog().topic_named(&name)?.configs.clone();
-            Some((name, configs))
+        let own = |(resource_type, name): (i8, Text)| {
+            let configs = match resource_type {
+                TOPIC => &shard.catalog().topic_named(&name)?.configs,
+                CLIENT_METRICS => shard.catalog().client_metrics().get(&*name)?,
+                GROUP => shard.catalog().group_configs().get(&*name)?,
+                _ => return None,
+            };
+            Some(((resource_type, name), configs.clone()))
         };
         (Layers::of(shard), names.into_iter().filter_map(own).collect::<Own>())
     });
@@ -88,41 +93,37 @@ fn rows(
     resource: &DescribeConfigsResource,
 ) -> Result<Vec<Row>, (ErrorCode, String)> {
     let name = &resource.resource_name[..];
+    config_rows::check_name(ctx.node_id, resource.resource_type, name)
+        .map_err(|why| (ErrorCode::INVALID_REQUEST, why))?;
+    let own = own.get(&(resource.resource_type, resource.resource_name.clone()));
     match resource.resource_type {
-        TOPIC => match own.get(name) {
+        TOPIC => match own {
             Some(own) => Ok(layers.topic(own)),
             None => Err(topic_error::explain(&topic_error::missing(name))),
         },
         BROKER if name.is_empty() => Ok(layers.cluster_default()),
-        BROKER if name.parse() == Ok(ctx.node_id) => {
+        BROKER => {
             let mut fixed = fixed_rows(ctx);
             let mut rows = layers.broker();
             rows.retain(|row| fixed.iter().all(|fixed| fixed.name != row.name));
             rows.append(&mut fixed);
             Ok(rows)
         }
-        BROKER => {
-            let why = format!("the only broker here is {}, not '{name}'", ctx.node_id);
-            Err((ErrorCode::INVALID_REQUEST, why))
-        }
-        other => {
-            let why =
-                format!("configuration of resource type {other} is not served; 2 (topic) and 4 (broker) are");
-            Err((ErrorCode::INVALID_REQUEST, why))
-        }
+        BROKER_LOGGER => Ok(config_rows::loggers(&ctx.loggers)),
+        CLIENT_METRICS => Ok(config_rows::client_metrics(own)),
+        GROUP => Ok(layers.group(own)),
+        other => Err((ErrorCode::INVALID_REQUEST, config_rows::unknown_type(other))),
     }
 }
 
 /// Keys that tools read and that are not configuration keys of the core.
 fn fixed_rows(ctx: &Context) -> Vec<Row> {
-    let row = |name, kind, value: String, doc| {
-        let synonyms = vec![Synonym { name, value: value.clone(), source: Source::Static }];
-        Row { name, value: Some(value), read_only: true, kind, doc, synonyms }
-    };
+    let row = |name, kind, value: String, doc| Row { doc, ..Row::single(name, kind, &value, Source::Static) };
     let (list, id) = (Kind::List(&[]), Kind::Int(0, i32::MAX));
-    let listener = format!("{}://{}:{}", ctx.listener.name, ctx.advertised().host, ctx.advertised().port);
+    let listeners: Vec<String> =
+        ctx.listeners.iter().map(|served| format!("{}://{}", served.name(), served.advertised())).collect();
     vec![
-        row("advertised.listeners", list, listener, "the address that clients connect to"),
+        row("advertised.listeners", list, listeners.join(","), "the addresses that clients connect to"),
         row("broker.id", id, ctx.node_id.to_string(), "another name of node.id"),
         row("log.dirs", list, ctx.data_folder.clone(), "the data folder"),
     ]
@@ -131,7 +132,7 @@ fn fixed_rows(ctx: &Context) -> Vec<Row> {
 fn found(resource: DescribeConfigsResource, rows: Vec<Row>, detail: Detail) -> DescribeConfigsResult {
     // An empty list of keys means all of them, as null does.
     let keys = resource.configuration_keys.unwrap_or_default();
-    let wanted = |row: &Row| keys.is_empty() || keys.iter().any(|key| *key == row.name);
+    let wanted = |row: &Row| keys.is_empty() || keys.contains(&row.name);
     let configs = rows.into_iter().filter(wanted).map(|row| config(row, detail)).collect();
     DescribeConfigsResult {
         error_message: Some(Text::default()),
@@ -144,19 +145,29 @@ fn found(resource: DescribeConfigsResource, rows: Vec<Row>, detail: Detail) -> D
 
 fn config(row: Row, detail: Detail) -> DescribeConfigsResourceResult {
     let source = row.source();
+    if source == Source::Logger {
+        // A logger has no type, synonyms or documentation.
+        let (name, value) = (row.name, row.value.map(Text::from));
+        return DescribeConfigsResourceResult {
+            name,
+            value,
+            config_source: source as i8,
+            ..Default::default()
+        };
+    }
     let synonyms = row.synonyms.into_iter().filter(|_| detail.synonyms);
     // passwords are never shown.
     let is_sensitive = row.kind == Kind::Password;
     let shown = |value: String| (!is_sensitive).then(|| Text::from(value));
     DescribeConfigsResourceResult {
-        name: Text::from_static(row.name),
+        name: row.name,
         value: row.value.and_then(shown),
         read_only: row.read_only,
         is_sensitive,
         config_source: source as i8,
         synonyms: synonyms
             .map(|synonym| DescribeConfigsSynonym {
-                name: Text::from_static(synonym.name),
+                name: synonym.name,
                 value: shown(synonym.value),
                 source: synonym.source as i8,
                 ..Default::default()

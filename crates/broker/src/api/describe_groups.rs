@@ -1,4 +1,4 @@
-//! DescribeGroups 0-6: groups with their members. A group that does not exist is Dead, and from version 6 on an error
+//! DescribeGroups 0-6: classic groups with their members. Any other group is Dead, and from version 6 on an error
 //! too. Left out: nothing.
 
 use super::authorization::{GROUP_DENIED, Verdict, take_denied};
@@ -89,7 +89,7 @@ fn absent(group_id: Text, version: i16, operations: Option<i32>) -> DescribedGro
         let authorized_operations = operations.unwrap_or(dead.authorized_operations);
         return DescribedGroup { group_id, authorized_operations, ..dead };
     }
-    let why = format!("there is no group '{group_id}'");
+    let why = format!("there is no classic group '{group_id}'");
     let error_code = ErrorCode::GROUP_ID_NOT_FOUND.0;
     DescribedGroup { group_id, error_code, error_message: Some(why.into()), ..dead }
 }

@@ -1,20 +1,31 @@
 //! Serves requests by the dispatch table: reads the header, finds the row, decodes the request, checks the
 //! authorization, answers, counts, and charges the response budget.
 
+mod local;
+
+pub use local::{LocalRequestError, answer_locally};
+
 use super::authorization::{self, Authorization, Verdict};
-use super::{APIS, Api, MuteUse, Order, Outcome, Repeat, api_versions, sasl_authenticate};
+use super::{
+    APIS, Api, Order, Outcome, Repeat, api_versions, illegal_sasl_state, injection, sasl_authenticate,
+};
 use crate::ApiMetrics;
 use crate::context::Context;
+use crate::login::Inadmissible;
+use crate::metrics::with_wait_timer;
 use crate::net::{
     BeginError, ConnectionEvent, ConnectionInfo, FrameBounds, Reply, ReplyFuture, RequestHandler,
 };
+use crate::quota::{self, Admission, OpenCounts, QuotaKind};
 use crate::session::{Listener, Session};
 use crate::trace::{Arrival, Recording, Stage};
 use bytes::Bytes;
-use ottla_auth::distinguished_name::subject_name;
 use ottla_types::TopicId;
 use ottla_wire::frame::{self, RequestHeader};
 use ottla_wire::{ApiKey, DecodeError, DecodeProblem, Reader, Response, Uuid, Versions};
+use std::future::poll_fn;
+use std::net::IpAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -84,26 +95,64 @@ fn begin<A: Api>(call: Call, mut body: Reader) -> Result<ReplyFuture, DecodeErro
     if let Some(notes) = &call.ctx.notes {
         notes.reach(Stage::Decoded);
     }
-    Ok(Box::pin(serve(request, call)))
+    let Some(action) = call.ctx.faults.take(A::KEY, &call.session.client_id) else {
+        return Ok(Box::pin(with_wait_timer(serve(request, call))));
+    };
+    let call = Call { ctx: injection::context(call.ctx, action), ..call };
+    Ok(injection::disturb(Box::pin(with_wait_timer(serve(request, call))), action))
 }
 
-async fn serve<A: Api>(mut request: A, call: Call) -> Reply {
+async fn serve<A: Api>(request: A, call: Call) -> Reply {
     let Call { begun, ctx, session, version, correlation_id } = call;
-    let outcome = match authorize(&ctx, &session, &mut request, version) {
-        Verdict::Allowed => request.answer(&ctx, &session, version).await,
-        Verdict::Refused(response) => Outcome::Send(response),
-        Verdict::Partly(completion) => {
-            authorization::complete(request.answer(&ctx, &session, version).await, completion)
-        }
-        Verdict::Closed(why) => Outcome::Close(why.to_owned()),
+    let quotas = ctx.shards.settings().quotas();
+    let answered = judge_and_answer(request, &ctx, &session, version);
+    let outcome = if quotas.limits_any(QuotaKind::RequestTime) {
+        let (outcome, busy) = with_busy_time(answered).await;
+        let percent = busy.as_secs_f64() * 100.0;
+        outcome.throttled(quotas.record(QuotaKind::RequestTime, session.client(), percent))
+    } else {
+        answered.await
     };
-    let (outcome, mute) = outcome.split_mute(A::MUTE);
+    let (mut outcome, mute) = outcome.split_mute();
+    if let Some(code) = ctx.injected_error {
+        injection::set_error(&mut outcome, code);
+    }
     let metrics = ctx.metrics().api(A::KEY);
     note_errors(&ctx, &outcome, metrics);
     let reply = reply(outcome, &session, correlation_id, version);
     count_reply(&reply, metrics, begun);
     note_reply(&ctx, &reply).await;
     if mute.is_zero() { reply } else { Reply::Muted(Box::new(reply), mute) }
+}
+
+async fn judge_and_answer<A: Api>(
+    mut request: A,
+    ctx: &Context,
+    session: &Session,
+    version: i16,
+) -> Outcome<A::Response> {
+    match authorize(ctx, session, &mut request, version) {
+        Verdict::Allowed => request.answer(ctx, session, version).await,
+        Verdict::Refused(response) => Outcome::Send(response),
+        Verdict::Partly(completion) => {
+            authorization::complete(request.answer(ctx, session, version).await, completion)
+        }
+        Verdict::Closed(why) => Outcome::Close(why.to_owned()),
+    }
+}
+
+/// Runs a future, and measures the time during which it is not waiting.
+async fn with_busy_time<F: Future>(future: F) -> (F::Output, Duration) {
+    let mut future = pin!(future);
+    let mut busy = Duration::ZERO;
+    let output = poll_fn(|cx| {
+        let begun = Instant::now();
+        let polled = future.as_mut().poll(cx);
+        busy += begun.elapsed();
+        polled
+    });
+    let output = output.await;
+    (output, busy)
 }
 
 /// Takes out of a request what the client may not do, by the API's row.
@@ -115,19 +164,47 @@ fn authorize<A: Api>(
 ) -> Verdict<A::Response> {
     let Authorization::Checked(check) = A::AUTHORIZATION else { return Verdict::Allowed };
     let rights = ctx.rights(session);
-    if rights.is_unlimited() { Verdict::Allowed } else { check(request, &rights, version) }
+    if rights.is_unlimited() {
+        Verdict::Allowed
+    } else {
+        check(request, &rights.for_request(A::KEY, version), version)
+    }
 }
 
-impl<T> Outcome<T> {
-    /// The outcome without its mute, and for how long the connection is muted.
-    fn split_mute(self, mute: MuteUse) -> (Outcome<T>, Duration) {
-        match (self, mute) {
-            (Outcome::Muted(outcome, span), MuteUse::Mutes) => (*outcome, span),
-            (Outcome::Muted(outcome, _), MuteUse::NoMute) => {
-                debug_assert!(false, "the row of the API says that it does not mute");
-                (*outcome, Duration::ZERO)
+impl<T: Response> Outcome<T> {
+    /// The outcome with this throttle time, if it is longer than that of the response.
+    fn throttled(mut self, span: Duration) -> Outcome<T> {
+        if span.is_zero() {
+            return self;
+        }
+        match &mut self {
+            Outcome::Send(response) | Outcome::Charged(response, _) | Outcome::SendAndClose(response, _) => {
+                response.set_throttle_time(response.throttle_time().max(quota::millis(span)));
             }
-            (outcome, _) => (outcome, Duration::ZERO),
+            Outcome::Nothing | Outcome::Close(_) | Outcome::Muted(..) => {}
+        }
+        Outcome::Muted(Box::new(self), span)
+    }
+
+    /// The outcome without its mute, and for how long the connection is muted: for the throttle time of the response at
+    /// least.
+    fn split_mute(self) -> (Outcome<T>, Duration) {
+        match self {
+            Outcome::Muted(outcome, span) => {
+                let (outcome, other) = outcome.split_mute();
+                (outcome, span.max(other))
+            }
+            Outcome::Send(response) => {
+                let span = u64::try_from(response.throttle_time()).unwrap_or(0);
+                (Outcome::Send(response), Duration::from_millis(span))
+            }
+            Outcome::Charged(response, charge) => {
+                let span = u64::try_from(response.throttle_time()).unwrap_or(0);
+                (Outcome::Charged(response, charge), Duration::from_millis(span))
+            }
+            outcome @ (Outcome::Nothing | Outcome::Close(_) | Outcome::SendAndClose(..)) => {
+                (outcome, Duration::ZERO)
+            }
         }
     }
 }
@@ -230,20 +307,6 @@ impl RequestHandler for Dispatch {
         Arc::new(session)
     }
 
-    fn identify(&self, certificate: Option<&[u8]>) -> Result<Option<String>, String> {
-        // With SASL the login says who the client is (S-27).
-        let Some(certificate) = certificate.filter(|_| self.listener.login.is_none()) else {
-            return Ok(None);
-        };
-        let subject = subject_name(certificate).map_err(|error| error.to_string())?;
-        let Some(rules) = &self.listener.mapping_rules else { return Ok(Some(subject)) };
-        match rules.apply(&subject) {
-            Ok(Some(name)) if !name.is_empty() => Ok(Some(name)),
-            Ok(_) => Err(format!("no rule of ssl.principal.mapping.rules gives a name to {subject:?}")),
-            Err(error) => Err(format!("{error}: {subject:?}")),
-        }
-    }
-
     fn frame_bounds(&self) -> FrameBounds {
         let login = self.listener.login.as_ref();
         login.map_or_else(FrameBounds::of_requests, |login| FrameBounds::before_login(login.max_receive))
@@ -280,14 +343,37 @@ impl RequestHandler for Dispatch {
     fn connection_event(&self, event: ConnectionEvent) {
         let metrics = self.context.metrics();
         match event {
-            ConnectionEvent::Accepted => metrics.accepted.add(1),
-            ConnectionEvent::Closed => metrics.closed.add(1),
+            ConnectionEvent::Accepted => {
+                metrics.accepted.add(1);
+                self.listener.metrics.accepted.add(1);
+            }
+            ConnectionEvent::Closed => {
+                metrics.closed.add(1);
+                self.listener.metrics.closed.add(1);
+            }
+            #[cfg(feature = "tls")]
+            ConnectionEvent::HandshakeFailed => self.listener.metrics.failed_handshakes.add(1),
             ConnectionEvent::Rejected => metrics.turned_away.add(1),
         }
     }
 
-    fn max_connections(&self) -> Option<usize> {
-        self.context.shards.settings().max_connections()
+    fn admit(&self, address: IpAddr, open: OpenCounts) -> Admission {
+        let settings = self.context.shards.settings();
+        match settings.connections().admit(&self.listener.name, address, open) {
+            Admission::Served => match settings.quotas().connect(address) {
+                Duration::ZERO => Admission::Served,
+                span => Admission::Held(span),
+            },
+            other => other,
+        }
+    }
+
+    fn accept_pause(&self) -> Duration {
+        self.context.shards.settings().connections().accept_pause(&self.listener.name)
+    }
+
+    fn unmutes(&self) -> u64 {
+        self.context.shards.settings().quotas().raises()
     }
 
     fn is_recording(&self) -> bool {
@@ -315,14 +401,24 @@ impl Dispatch {
     /// Charges a response to the response budget. If it has to wait, the response of a request that may be repeated is
     /// dropped and made again later, so that it takes no memory meanwhile.
     async fn charge(&self, reply: Reply, repeated: Option<(Arc<Session>, Bytes, usize)>) -> Reply {
-        let Reply::Send(chunks, None) = reply else { return reply };
+        let (reply, mute) = match reply {
+            Reply::Muted(reply, span) => (*reply, Some(span)),
+            reply => (reply, None),
+        };
+        let muted = |reply| match mute {
+            Some(span) => Reply::Muted(Box::new(reply), span),
+            None => reply,
+        };
+        let Reply::Send(chunks, None) = reply else { return muted(reply) };
         let size = chunks.iter().map(|chunk| chunk.len() as u64).sum();
         if let Some(charge) = self.context.response_budget.try_charge(size) {
-            return Reply::Send(chunks, Some(charge));
+            return muted(Reply::Send(chunks, Some(charge)));
         }
+        // A muted client was metered, and is not metered again.
+        let repeated = repeated.filter(|_| mute.is_none());
         let Some((mut session, frame, memory)) = repeated else {
             let charge = self.context.response_budget.charge(size).await;
-            return Reply::Send(chunks, Some(charge));
+            return muted(Reply::Send(chunks, Some(charge)));
         };
         drop(chunks);
         let charge = self.context.response_budget.charge(size).await;
@@ -347,9 +443,22 @@ impl Dispatch {
         let (header, body) = frame::read_request_header(&frame).map_err(bad)?;
         let RequestHeader { api_key: key, api_version: version, correlation_id, client_id, .. } = header;
         Session::set_client_id(session, client_id.as_ref());
-        if let Some(login) = session.login() {
-            let admitted = login.admit(key, tokio::time::Instant::now());
-            admitted.map_err(|why| BeginError::Malformed(log_line(session, key, version, why)))?;
+        if let Some(login) = session.login()
+            && let Err(why) =
+                login.admit(key, self.context.shards.settings().access(), tokio::time::Instant::now())
+        {
+            if why == Inadmissible::Expired {
+                self.listener.metrics.expired_connections.add(1);
+            }
+            let reason = log_line(session, key, version, why);
+            let response = illegal_sasl_state::response(
+                why,
+                (key, version),
+                correlation_id,
+                body.with_memory_limit(memory),
+            );
+            let Some(response) = response else { return Err(BeginError::Malformed(reason)) };
+            return Ok(Box::pin(std::future::ready(Reply::SendAndClose(response, reason))));
         }
         let Some(row) = ApiRow::find(key) else {
             let why = "byte 4, field RequestApiKey: this API is not served";

@@ -10,16 +10,15 @@ use crate::authorizer::Resource;
 use crate::context::Context;
 use crate::fetch_session::{FetchTargets, SessionError};
 use crate::net::ResponseCharge;
-use crate::reading::{
-    PartitionRead, PartitionRecords, ReadBounds, ReadError, ReadResult, RecordReader, TopicKey,
-};
+use crate::quota::{self, QuotaKind};
+use crate::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError, ReadResult, TopicKey};
 use crate::session::Session;
 use ottla_core::partitions::Isolation;
 use ottla_types::acl::Operation;
 use ottla_types::record;
 use ottla_wire::messages::fetch_response::{AbortedTransaction, FetchableTopicResponse, PartitionData};
 use ottla_wire::messages::{FetchRequest, FetchResponse};
-use ottla_wire::{ErrorCode, Records, Text};
+use ottla_wire::{ApiKey, ErrorCode, Records, Text};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -46,13 +45,15 @@ async fn respond(
     request: FetchRequest,
     version: i16,
 ) -> Result<(FetchResponse, ResponseCharge), AnswerError> {
+    let is_follower = is_follower(&request, version);
+    let meter = FetchMeter { ctx, client, is_exempt: is_follower };
+    let max_bytes = meter.most_at_once(request.max_bytes.min(MAX_BYTES));
     let bounds = ReadBounds {
-        max_bytes: u64::try_from(request.max_bytes.min(MAX_BYTES)).unwrap_or(0),
-        min_bytes: u64::try_from(request.min_bytes.min(request.max_bytes)).unwrap_or(0),
+        max_bytes: u64::try_from(max_bytes).unwrap_or(0),
+        min_bytes: u64::try_from(request.min_bytes.min(max_bytes)).unwrap_or(0),
         isolation: super::isolation(request.isolation_level),
     };
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-    let is_follower = is_follower(&request, version);
     let FetchTargets { reads, session } = match ctx.fetch_sessions.begin(request, version) {
         Ok(targets) => targets,
         Err(error) => {
@@ -63,15 +64,60 @@ async fn respond(
         }
     };
     let reads = Arc::new(reads);
-    let access = FetchAccess { ctx, session: client, is_follower };
+    let access = FetchAccess { ctx, session: client, is_follower, version };
     let (rows, charge) = access.read(&reads, bounds, Instant::now() + max_wait).await?;
     let session_id = session.as_ref().map_or(0, |session| session.id);
+    let throttle_time_ms = meter.throttle(&rows);
+    if throttle_time_ms > 0 {
+        // The session does not learn of these rows, so the next response shows what is new in them.
+        drop((rows, charge));
+        let empty = FetchResponse { session_id, throttle_time_ms, ..Default::default() };
+        return Ok((empty, ctx.response_budget.charge(0).await));
+    }
     let shown = match session {
         Some(session) => ctx.fetch_sessions.finish(&session, &reads, rows),
         None => rows.into_iter().map(Some).collect(),
     };
     let responses = by_topic(&reads, shown);
     Ok((FetchResponse { session_id, responses, ..Default::default() }, charge))
+}
+
+/// The quota of a client that fetches.
+struct FetchMeter<'a> {
+    ctx: &'a Context,
+    client: &'a Session,
+    is_exempt: bool,
+}
+
+impl FetchMeter<'_> {
+    /// The most bytes of one response: with a quota no more than it gives in all its windows.
+    fn most_at_once(&self, max_bytes: i32) -> i32 {
+        let quotas = self.ctx.shards.settings().quotas();
+        match quotas.most_at_once(QuotaKind::Fetch, self.client.client()) {
+            Some(most) if !self.is_exempt => max_bytes.min(most as i32),
+            _ => max_bytes,
+        }
+    }
+
+    /// Counts the bytes of a response with these rows. If the client has to wait, it gets an empty response, nothing is
+    /// counted, and this is for how long, in milliseconds.
+    fn throttle(&self, rows: &[PartitionData]) -> i32 {
+        let quotas = self.ctx.shards.settings().quotas();
+        if self.is_exempt || !quotas.limits_any(QuotaKind::Fetch) {
+            return 0;
+        }
+        let bytes: usize = rows.iter().map(row_bytes).sum();
+        quota::millis(quotas.try_record(QuotaKind::Fetch, self.client.client(), bytes as f64))
+    }
+}
+
+/// The bytes of a row, up to a few.
+fn row_bytes(row: &PartitionData) -> usize {
+    /// Index, error, three offsets, the preferred replica and the lengths.
+    const FIXED: usize = 40;
+    const OF_ABORTED: usize = 17;
+    let aborted = row.aborted_transactions.as_ref().map_or(0, Vec::len);
+    FIXED + OF_ABORTED * aborted + row.records.as_ref().map_or(0, Records::len)
 }
 
 /// S-305: whether a follower fetches, not a consumer.
@@ -85,6 +131,7 @@ struct FetchAccess<'a> {
     ctx: &'a Context,
     session: &'a Session,
     is_follower: bool,
+    version: i16,
 }
 
 impl FetchAccess<'_> {
@@ -108,10 +155,8 @@ impl FetchAccess<'_> {
             let allowed = reads.iter().zip(&may_read).filter(|(_, may)| **may);
             Arc::new(allowed.map(|(read, _)| read.clone()).collect())
         };
-        let reader =
-            RecordReader { host: ctx.shards.partitions(), log: &ctx.reader, budget: &ctx.response_budget };
         let deadline = if allowed.is_empty() && !reads.is_empty() { Instant::now() } else { deadline };
-        let (results, charge) = reader.read(&allowed, bounds, deadline).await?;
+        let (results, charge) = ctx.record_reader().read(&allowed, bounds, deadline).await?;
         let unchanged = acl_changes == ctx.shards.settings().access().acl_changes();
         let still = if unchanged { None } else { Some(self.may_read(reads)) };
         let mut results = results.into_iter();
@@ -129,7 +174,7 @@ impl FetchAccess<'_> {
 
     /// Whether the client may read each partition.
     fn may_read(&self, reads: &[PartitionRead]) -> Vec<bool> {
-        let rights = self.ctx.rights(self.session);
+        let rights = self.ctx.rights(self.session).for_request(ApiKey::FETCH, self.version);
         if rights.is_unlimited() {
             return vec![true; reads.len()];
         }
@@ -163,7 +208,7 @@ fn row(ctx: &Context, read: &PartitionRead, result: ReadResult, isolation: Isola
 }
 
 fn filled(ctx: &Context, records: PartitionRecords, isolation: Isolation) -> PartitionData {
-    let PartitionRecords { at, plan, chunks, bytes, offsets } = records;
+    let PartitionRecords { at, plan, chunks, bytes, offsets, .. } = records;
     if bytes > 0 {
         ctx.metrics().fetched(at.topic, bytes, offsets);
     }

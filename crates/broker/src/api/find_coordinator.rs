@@ -1,5 +1,4 @@
-//! FindCoordinator 0-6: this broker coordinates every group and every transactional id.
-//! Left out: coordinators of share groups (key type 2), which are answered INVALID_REQUEST.
+//! FindCoordinator 0-6: this broker coordinates every group, transactional id and share partition.
 
 use super::authorization::{Verdict, take_denied};
 use crate::authorizer::{Resource, Rights};
@@ -8,7 +7,7 @@ use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::find_coordinator_response::Coordinator;
 use ottla_wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
-use ottla_wire::{ErrorCode, Text};
+use ottla_wire::{ErrorCode, Text, Uuid};
 
 /// Key types: a group, a transactional id, a partition of a share group.
 pub(super) const GROUP: i8 = 0;
@@ -58,18 +57,28 @@ pub(crate) async fn answer(
     request: FindCoordinatorRequest,
     version: i16,
 ) -> FindCoordinatorResponse {
-    let served = matches!(request.key_type, GROUP | TRANSACTION);
+    let find = |key: Text| {
+        let served = matches!(request.key_type, GROUP | TRANSACTION)
+            || (request.key_type == SHARE && version >= 6 && is_share_key(&key));
+        find(ctx, session, key, served)
+    };
     if version < 4 {
-        return one(find(ctx, session, request.key, served));
+        return one(find(request.key));
     }
     let keys = request.coordinator_keys.into_iter();
-    let coordinators = keys.map(|key| find(ctx, session, key, served)).collect();
+    let coordinators = keys.map(find).collect();
     FindCoordinatorResponse { coordinators, ..Default::default() }
+}
+
+/// Whether a key has the form `group:topicId:partition` (G-04).
+fn is_share_key(key: &str) -> bool {
+    let [partition, topic, group] = key.rsplitn(3, ':').collect::<Vec<_>>()[..] else { return false };
+    partition.parse::<i32>().is_ok() && topic.parse::<Uuid>().is_ok() && !group.trim().is_empty()
 }
 
 fn find(ctx: &Context, session: &Session, key: Text, served: bool) -> Coordinator {
     if !served {
-        let why = "the coordinators of groups (key type 0) and of transactions (1) can be found here";
+        let why = "the key is not a group (type 0), a transactional id (1) or group:topicId:partition (2)";
         return Coordinator {
             key,
             node_id: -1,

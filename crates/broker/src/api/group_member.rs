@@ -34,8 +34,11 @@ pub(super) fn member_code(error: MemberError) -> ErrorCode {
 pub(super) fn fencing_code(error: CommitFencing) -> ErrorCode {
     match error {
         CommitFencing::UnknownGroup | CommitFencing::IllegalGeneration => ErrorCode::ILLEGAL_GENERATION,
+        CommitFencing::ShareGroup => ErrorCode::GROUP_ID_NOT_FOUND,
         CommitFencing::UnknownMember => ErrorCode::UNKNOWN_MEMBER_ID,
         CommitFencing::FencedInstance => ErrorCode::FENCED_INSTANCE_ID,
+        CommitFencing::StaleEpoch => ErrorCode::STALE_MEMBER_EPOCH,
+        CommitFencing::OldVersion => ErrorCode::UNSUPPORTED_VERSION,
         CommitFencing::RebalanceInProgress => ErrorCode::REBALANCE_IN_PROGRESS,
     }
 }

@@ -7,6 +7,7 @@ use super::group_member::{kept, new_member_id};
 use super::subject::Member;
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
+use crate::metrics::count_as_wait;
 use crate::session::Session;
 use ottla_core::groups::{JoinError, JoinGroup, JoinRefusal, Membership};
 use ottla_types::Millis;
@@ -57,7 +58,7 @@ pub(crate) async fn answer(
         protocol_type: request.protocol_type.into(),
         protocols: protocols.map(|p| (String::from(&p.name), kept(&p.metadata))).collect(),
     };
-    match ctx.shards.of_group(&join.group_id).submit(join).await? {
+    match count_as_wait(ctx.shards.of_group(&join.group_id).submit(join)).await? {
         Ok(joined) => Ok(joined_response(joined, version)),
         Err(refusal) => {
             ctx.refused(Member(&group_id, &member_id), code(refusal.error.error), &refusal.error);
@@ -109,6 +110,6 @@ fn code(error: JoinError) -> ErrorCode {
         JoinError::InconsistentProtocol => ErrorCode::INCONSISTENT_GROUP_PROTOCOL,
         JoinError::UnknownMember => ErrorCode::UNKNOWN_MEMBER_ID,
         JoinError::FencedInstance => ErrorCode::FENCED_INSTANCE_ID,
-        JoinError::Superseded => ErrorCode::REBALANCE_IN_PROGRESS,
+        JoinError::Superseded | JoinError::GroupUpgraded => ErrorCode::REBALANCE_IN_PROGRESS,
     }
 }

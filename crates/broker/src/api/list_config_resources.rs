@@ -1,5 +1,4 @@
 //! ListConfigResources 0-1: what has a configuration (KIP-1142). Version 0 lists subscriptions of client metrics only.
-//! Left out: there are neither such subscriptions (16) nor configurations of groups (32).
 
 use super::authorization::CLUSTER_DENIED;
 use super::authorization::Verdict;
@@ -42,23 +41,26 @@ pub(crate) async fn answer(
         return Ok(refused(ErrorCode::UNSUPPORTED_VERSION));
     }
     let names = ctx.shards.catalog().read(|shard, _| {
-        shard.catalog().topics_by_name().map(|topic| Text::from(topic.name.as_str())).collect::<Vec<_>>()
+        let topics = shard.catalog().topics_by_name().map(|topic| (TOPIC, &topic.name));
+        let subscriptions = shard.catalog().client_metrics().keys().map(|name| (CLIENT_METRICS, name));
+        let groups = shard.catalog().group_configs().keys().map(|name| (GROUP, name));
+        topics
+            .chain(subscriptions)
+            .chain(groups)
+            .map(|(of, name)| (of, Text::from(name.as_str())))
+            .collect::<Vec<_>>()
     });
-    let topics = names.await?;
+    let mut names = names.await?;
     let node = Text::from(ctx.node_id.to_string());
-    let resource = |resource_type: i8, resource_name: Text| ConfigResource {
+    names.extend([(BROKER, node.clone()), (BROKER_LOGGER, node)]);
+    names.retain(|(resource_type, _)| types.contains(resource_type));
+    names.sort_by_key(|(resource_type, _)| *resource_type);
+    let resource = |(resource_type, resource_name)| ConfigResource {
         resource_name,
         resource_type,
         ..Default::default()
     };
-    let mut config_resources = Vec::new();
-    for listed in TYPES.into_iter().filter(|listed| types.contains(listed)) {
-        match listed {
-            TOPIC => config_resources.extend(topics.iter().map(|name| resource(TOPIC, name.clone()))),
-            BROKER | BROKER_LOGGER => config_resources.push(resource(listed, node.clone())),
-            _ => {}
-        }
-    }
+    let config_resources = names.into_iter().map(resource).collect();
     Ok(ListConfigResourcesResponse { config_resources, ..Default::default() })
 }
 

@@ -1,5 +1,4 @@
 //! ListGroups 0-5: all groups, or those in certain states and of certain types.
-//! Left out: types other than "classic", of which there are no groups here.
 
 use crate::authorizer::Resource;
 use crate::context::Context;
@@ -11,21 +10,21 @@ use ottla_wire::Text;
 use ottla_wire::messages::list_groups_response::ListedGroup;
 use ottla_wire::messages::{ListGroupsRequest, ListGroupsResponse};
 
-/// The type of every group.
-const TYPE: &str = "classic";
-
 pub(crate) async fn answer(
     ctx: &Context,
     session: &Session,
     request: ListGroupsRequest,
     _version: i16,
 ) -> Result<ListGroupsResponse, HostGone> {
-    if !passes(&request.types_filter, TYPE) {
-        return Ok(ListGroupsResponse::default());
-    }
-    let states = request.states_filter;
+    let (types, states) = (
+        request.types_filter,
+        request.states_filter.iter().map(|state| state.trim().into()).collect::<Vec<Text>>(),
+    );
     let look = ctx.shards.groups().read(move |shard, _| {
-        let wanted = shard.groups().list().filter(|group| passes(&states, group.state.name()));
+        let wanted = shard
+            .groups()
+            .list()
+            .filter(|group| passes(&types, group.group_type.name()) && passes(&states, group.state.name()));
         wanted.map(row).collect::<Vec<_>>()
     });
     let mut groups = look.await?;
@@ -47,7 +46,7 @@ fn row(group: GroupListing<'_>) -> ListedGroup {
         group_id: group.group_id.into(),
         protocol_type: group.protocol_type.into(),
         group_state: Text::from_static(group.state.name()),
-        group_type: Text::from_static(TYPE),
+        group_type: Text::from_static(group.group_type.name()),
         ..Default::default()
     }
 }

@@ -85,6 +85,26 @@ pub(crate) async fn answer(
     Ok(ListOffsetsResponse { topics, ..Default::default() })
 }
 
+/// Looks up one offset for the broker itself. Without a record of that time, it is the high watermark.
+pub(super) async fn offset_of(
+    ctx: &Context,
+    topic: Text,
+    partition_index: i32,
+    kind: OffsetKind,
+) -> Result<Result<Offset, ErrorCode>, super::AnswerError> {
+    let timestamp = if let OffsetKind::Time(time) = kind { time.0 } else { LATEST };
+    let asked = ListOffsetsPartition { partition_index, timestamp, ..Default::default() };
+    let query = PartitionQuery { topic, asked, kind: Some(kind), isolation: Isolation::Uncommitted };
+    let queries = [query.clone(), PartitionQuery { kind: Some(OffsetKind::Latest), ..query.clone() }];
+    let [wanted, latest] =
+        ctx.shards.partitions().peek(|shard, _, _| queries.map(|query| query.look(shard, Offset(0)))).await?;
+    let mut row = query.settle(ctx, wanted).await?;
+    if row.error_code == 0 && row.offset < 0 {
+        row = query.settle(ctx, latest).await?;
+    }
+    Ok(if row.error_code == 0 { Ok(Offset(row.offset)) } else { Err(ErrorCode(row.error_code)) })
+}
+
 /// One partition of the request.
 #[derive(Clone)]
 struct PartitionQuery {
@@ -210,7 +230,7 @@ async fn search(
 
 /// The kind of offset that is requested.
 #[derive(Clone, Copy)]
-enum OffsetKind {
+pub(super) enum OffsetKind {
     Latest,
     Earliest,
     LatestTime,

@@ -4,6 +4,7 @@ use super::describe_transactions::status_name;
 use crate::authorizer::Resource;
 use crate::context::Context;
 use crate::session::Session;
+use crate::whole_match;
 use ottla_core::transactions::{Transaction, TransactionFilter};
 use ottla_types::acl::Operation;
 use ottla_types::record::TransactionStatus;
@@ -64,10 +65,7 @@ pub(crate) async fn answer(
 fn pattern(given: Option<&str>) -> Result<Option<Regex>, regex_lite::Error> {
     match given {
         None | Some("") => Ok(None),
-        Some(pattern) => {
-            Regex::new(pattern)?;
-            Regex::new(&format!("^(?:{pattern})$")).map(Some)
-        }
+        Some(pattern) => whole_match::compile(pattern).map(Some),
     }
 }
 

@@ -9,7 +9,9 @@ use crate::context::{Context, random_topic_id, to_topic_id, to_uuid};
 use crate::host::HostGone;
 use crate::session::Session;
 use ottla_core::catalog::LEADER_EPOCH;
-use ottla_core::catalog::{CreateTopics, NewTopic, Topic, TopicError, is_internal};
+use ottla_core::catalog::{
+    CreateOffsetsTopic, CreateTopics, NewTopic, OFFSETS_TOPIC, Topic, TopicError, is_internal,
+};
 use ottla_types::TopicId;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::metadata_response::{
@@ -89,7 +91,10 @@ pub(crate) async fn answer(
             }
         }
     }
+    let throttle_time_ms =
+        if request.allow_auto_topic_creation { ctx.mutations(session, false).throttle_millis() } else { 0 };
     let mut response = MetadataResponse {
+        throttle_time_ms,
         brokers: vec![broker(ctx, session)],
         cluster_id: Some(ctx.cluster_id.clone()),
         controller_id: ctx.node_id,
@@ -155,13 +160,18 @@ async fn by_name(
     may_create: bool,
 ) -> Result<Vec<MetadataResponseTopic>, AnswerError> {
     let (mut found, creates) = look_up(ctx, names.clone()).await?;
+    if names.iter().any(|name| name == OFFSETS_TOPIC) && !found.contains_key(OFFSETS_TOPIC) {
+        // The topic is a copy, which costs nothing until a client asks for it.
+        ctx.shards.catalog().submit(CreateOffsetsTopic(random_topic_id(&ctx.randomness)?)).await?;
+        found.append(&mut look_up(ctx, vec![OFFSETS_TOPIC.to_owned()]).await?.0);
+    }
     let missing = names.iter().filter(|name| !found.contains_key(*name) && !is_internal(name));
     let missing: Vec<String> = missing.cloned().collect();
     let mut errors = BTreeMap::new();
     let mut denied = BTreeSet::new();
     if may_create && creates && !missing.is_empty() {
         let missing = may_be_created(ctx, session, missing, &mut denied);
-        errors = create(ctx, missing.clone()).await?;
+        errors = create(ctx, session, missing.clone()).await?;
         // As in Kafka, the first request after the deletion of a topic creates it again and does not see it yet.
         let visible = missing.into_iter().filter(|name| !ctx.deleted_topics.remove(name)).collect();
         found.append(&mut look_up(ctx, visible).await?.0);
@@ -210,8 +220,12 @@ async fn look_up(ctx: &Context, names: Vec<String>) -> Result<(BTreeMap<String, 
     look.await
 }
 
-/// Creates topics with the broker's defaults. Returns the errors by name.
-async fn create(ctx: &Context, names: Vec<String>) -> Result<BTreeMap<String, TopicError>, AnswerError> {
+/// Creates topics with the broker's defaults, and counts their partitions. Returns the errors by name.
+async fn create(
+    ctx: &Context,
+    session: &Session,
+    names: Vec<String>,
+) -> Result<BTreeMap<String, TopicError>, AnswerError> {
     let mut topics = Vec::with_capacity(names.len());
     for name in &names {
         topics.push(NewTopic {
@@ -224,6 +238,8 @@ async fn create(ctx: &Context, names: Vec<String>) -> Result<BTreeMap<String, To
         });
     }
     let results = ctx.shards.catalog().submit(CreateTopics { topics, validate_only: false }).await?;
+    let created: i64 = results.iter().flatten().map(|topic| i64::from(topic.partitions)).sum();
+    ctx.mutations(session, false).admit(created);
     Ok(names.into_iter().zip(results).filter_map(|(name, result)| Some((name, result.err()?))).collect())
 }
 

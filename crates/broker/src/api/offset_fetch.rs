@@ -1,7 +1,8 @@
 //! OffsetFetch 1-10: committed offsets of one group, or of several groups from version 8 on; by topic id in version 10.
-//! Left out: member id and epoch (version 9), which classic groups do not check (T-184).
+//! Consumer groups check the member id and epoch of version 9; classic groups do not (T-184).
 
 use super::authorization::{GROUP_DENIED, TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::group_member::fencing_code;
 use super::offset_topics::topic_ref;
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_uuid};
@@ -176,6 +177,14 @@ struct Query<'a> {
 
 impl Query<'_> {
     fn group(&self, asked: OffsetFetchRequestGroup) -> OffsetFetchResponseGroup {
+        if let Err(rejection) = self.shard.groups().check_offset_fetch(
+            &asked.group_id,
+            asked.member_id.as_deref(),
+            asked.member_epoch,
+        ) {
+            let error_code = fencing_code(rejection.error).0;
+            return OffsetFetchResponseGroup { group_id: asked.group_id, error_code, ..Default::default() };
+        }
         let topics = match asked.topics {
             None => self.all(&asked.group_id),
             Some(topics) => topics.into_iter().map(|topic| self.topic(&asked.group_id, topic)).collect(),

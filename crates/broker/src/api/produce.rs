@@ -12,6 +12,7 @@ use crate::api::{AnswerError, Outcome};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_topic_id};
 use crate::host::{BatchRule, LiveSettings, NoRoom, ProduceOutcome};
+use crate::quota::{self, QuotaKind};
 use crate::session::Session;
 use check::{BatchRefusal, CheckedBatch, RecordSummary, SuspectRecords, TopicViolation};
 use ottla_core::Rejection;
@@ -25,7 +26,7 @@ use ottla_wire::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
 use ottla_wire::messages::{ProduceRequest, ProduceResponse};
-use ottla_wire::{ErrorCode, Text, Uuid};
+use ottla_wire::{ErrorCode, Records, Text, Uuid};
 use std::time::Duration;
 
 /// S-301, S-302: WRITE on the transactional id of transactional batches, also if the request has no id, and WRITE on
@@ -91,20 +92,24 @@ fn is_transactional(partition: &PartitionProduceData) -> bool {
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: ProduceRequest,
     version: i16,
 ) -> Outcome<ProduceResponse> {
     let no_answer = request.acks == 0;
-    let response = match respond(ctx, request, version).await {
+    let bytes = record_bytes(ctx, &request);
+    let mut response = match respond(ctx, request, version).await {
         Err(broken) => return Outcome::Close(broken.to_string()),
         Ok(response) => response,
     };
+    let throttle = ctx.shards.settings().quotas().record(QuotaKind::Produce, session.client(), bytes);
+    response.throttle_time_ms = response.throttle_time_ms.max(quota::millis(throttle));
     // A client that asked for no response is muted too.
     let mute = u64::try_from(response.throttle_time_ms).unwrap_or(0);
-    let outcome = if !no_answer {
-        Outcome::Send(response)
-    } else if let Some(code) = first_error(&response) {
+    if !no_answer {
+        return Outcome::Send(response);
+    }
+    let outcome = if let Some(code) = first_error(&response) {
         // With acks 0 there is no response that could carry the error (T-50).
         Outcome::Close(format!("acks is 0 and a partition failed with {code}"))
     } else {
@@ -114,6 +119,16 @@ pub(crate) async fn answer(
         0 => outcome,
         millis => Outcome::Muted(Box::new(outcome), Duration::from_millis(millis)),
     }
+}
+
+/// Bytes of records in a request, as its client's quota counts them. 0 if no client has such a quota.
+fn record_bytes(ctx: &Context, request: &ProduceRequest) -> f64 {
+    if !ctx.shards.settings().quotas().limits_any(QuotaKind::Produce) {
+        return 0.0;
+    }
+    let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    let bytes: usize = partitions.flat_map(|one| &one.records).map(Records::len).sum();
+    bytes as f64
 }
 
 async fn respond(
@@ -278,7 +293,7 @@ impl BatchChecks {
         }
         let transactional_id = self.transactional_id.clone();
         let check = if self.version >= 12 { TransactionCheck::Add } else { TransactionCheck::Verify };
-        let produce = Produce { transactional_id, check, batches };
+        let produce = Produce { is_internal: false, transactional_id, check, batches };
         let Ok(ProduceOutcome { results, mute }) = ctx.shards.partitions().produce(produce).await? else {
             let full = || BatchRefusal {
                 reason: Some(Box::new(Reason(None, NoRoom))),

@@ -2,13 +2,14 @@
 
 use super::Outcome;
 use crate::context::Context;
-use crate::login::TokenOutcome;
+use crate::login::{TokenContext, TokenOutcome};
 use crate::net::Reply;
 use crate::session::Session;
 use bytes::{BufMut, Bytes, BytesMut};
 use ottla_wire::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ottla_wire::{ErrorCode, Text};
 use std::fmt::Write;
+use std::time::SystemTime;
 use tokio::time::{Instant, sleep};
 
 pub(crate) async fn answer(
@@ -57,13 +58,33 @@ pub(super) async fn answer_raw(ctx: &Context, session: &Session, token: &Bytes) 
 
 fn judge(ctx: &Context, session: &Session, token: &[u8]) -> TokenOutcome {
     let Some(login) = session.login() else { return TokenOutcome::Illegal };
-    let Ok(random) = ctx.randomness.uuid() else { return TokenOutcome::Illegal };
+    let mut random = [0; 16];
+    let Ok(()) = ctx.randomness.fill(&mut random) else { return TokenOutcome::Illegal };
     let nonce = random.iter().fold(String::new(), |mut text, byte| {
         // Writing to a string cannot fail.
         let _ = write!(text, "{byte:02x}");
         text
     });
-    login.token(ctx.shards.settings().access(), token, &nonce, Instant::now())
+    let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let context = TokenContext {
+        access: ctx.shards.settings().access(),
+        nonce: &nonce,
+        decoy_secret: &[&ctx.reader.log_id().to_le_bytes(), ctx.cluster_id.as_bytes()].concat(),
+        wall_seconds: wall.as_secs_f64(),
+    };
+    let metrics = &session.listener.metrics;
+    let (successes, failures) = match login.principal() {
+        None => (&metrics.successful_authentications, &metrics.failed_authentications),
+        Some(_) => (&metrics.successful_reauthentications, &metrics.failed_reauthentications),
+    };
+    let outcome = login.token(token, &context, Instant::now(), |mechanism, failure| {
+        failures.add(1);
+        ctx.login_audit.login_failure(session, mechanism.name(), &failure.user, &failure.reason);
+    });
+    if let TokenOutcome::Done(..) = outcome {
+        successes.add(1);
+    }
+    outcome
 }
 
 fn accepted(token: Vec<u8>) -> SaslAuthenticateResponse {

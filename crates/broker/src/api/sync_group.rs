@@ -7,6 +7,7 @@ use super::group_member::{kept, member_ref};
 use super::subject::{Member, Reason};
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
+use crate::metrics::count_as_wait;
 use crate::session::Session;
 use ottla_core::groups::{SyncError, SyncGroup};
 use ottla_types::acl::Operation;
@@ -52,7 +53,7 @@ pub(crate) async fn answer(
         protocol: request.protocol_name.map(String::from),
         assignments: assignments.map(|a| (String::from(&a.member_id), kept(&a.assignment))).collect(),
     };
-    match ctx.shards.of_group(&sync.member.group_id).submit(sync).await? {
+    match count_as_wait(ctx.shards.of_group(&sync.member.group_id).submit(sync)).await? {
         Ok(synced) => Ok(SyncGroupResponse {
             protocol_type: synced.protocol_type.map(Text::from),
             protocol_name: synced.protocol.map(Text::from),

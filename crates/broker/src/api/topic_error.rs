@@ -1,8 +1,10 @@
 //! Kafka's error codes and messages for refusals of the catalog.
 
+use crate::direct::DirectError;
 use ottla_core::catalog::{TopicError, check_name};
 use ottla_core::config::ConfigError;
 use ottla_wire::ErrorCode;
+use std::fmt;
 
 /// The code and the message for a refusal.
 pub(super) fn explain(error: &TopicError) -> (ErrorCode, String) {
@@ -30,6 +32,12 @@ pub(super) fn explain(error: &TopicError) -> (ErrorCode, String) {
     }
 }
 
+/// The code and the message for a topic whose partitions the client's quota does not allow.
+pub(super) fn over_quota() -> (ErrorCode, String) {
+    let why = "the client has used up its quota controller_mutation_rate: try again after throttle_time_ms";
+    (ErrorCode::THROTTLING_QUOTA_EXCEEDED, why.to_owned())
+}
+
 /// Why a topic does not exist: its name is not legal, or no topic has the name.
 pub(super) fn missing(name: &str) -> TopicError {
     match check_name(name) {
@@ -43,5 +51,14 @@ fn config_code(error: &ConfigError) -> ErrorCode {
     match error {
         ConfigError::ReadOnly(_) => ErrorCode::INVALID_REQUEST,
         _ => ErrorCode::INVALID_CONFIG,
+    }
+}
+
+impl fmt::Display for DirectError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            DirectError::Topic(error) => f.write_str(&explain(error).1),
+            DirectError::Broker(why) => f.write_str(why),
+        }
     }
 }

@@ -12,6 +12,7 @@ use super::subject::TransactionalId;
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::session::Session;
+use ottla_core::groups::CommitFencing;
 use ottla_core::offsets::{OffsetError, StageOffsets, TopicOffsets};
 use ottla_core::transactions::TransactionError;
 use ottla_types::acl::Operation;
@@ -116,6 +117,11 @@ fn row((partition_index, code): (i32, ErrorCode)) -> TxnOffsetCommitResponsePart
 /// A fenced producer always gets INVALID_PRODUCER_EPOCH here (T-163, T-220).
 fn code(error: OffsetError, version: i16) -> ErrorCode {
     match offset_code(error, version >= 6) {
+        // G-82: version 6 has the codes of KIP-848.
+        Ok(ErrorCode::STALE_MEMBER_EPOCH) if version < 6 => ErrorCode::ILLEGAL_GENERATION,
+        Ok(_) if version >= 6 && error == OffsetError::Fenced(CommitFencing::UnknownGroup) => {
+            ErrorCode::GROUP_ID_NOT_FOUND
+        }
         Ok(code) => code,
         Err(OtherOffsetError::InvalidGroupId) => ErrorCode::INVALID_GROUP_ID,
         Err(OtherOffsetError::Transaction(error)) => match error {

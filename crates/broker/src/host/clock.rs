@@ -3,36 +3,59 @@
 //! and retention, so that a correction (NTP after the boot, a restored virtual machine, a suspend) arrives at once.
 
 use ottla_types::Millis;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Reads the wall clock: the time since the Unix epoch.
 type WallClock = Box<dyn Fn() -> Duration + Send + Sync>;
+
+/// The time that a test has skipped: both clocks of a host are ahead by it. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub struct SkippedTime(Arc<AtomicU64>);
+
+impl SkippedTime {
+    /// Skips more time, and returns how much. The host notices when it runs next.
+    pub fn add(&self, span: Duration) -> Millis {
+        /// A thousand years: sums of times stay far from an overflow.
+        const MAX_SPAN: Millis = Millis(1 << 45);
+        let span = millis(span).min(MAX_SPAN);
+        self.0.fetch_add(span.0.unsigned_abs(), Relaxed);
+        span
+    }
+
+    fn get(&self) -> Duration {
+        Duration::from_millis(self.0.load(Relaxed))
+    }
+}
 
 /// Both clocks.
 pub(super) struct Clock {
     started: Instant,
     epoch: Duration,
     wall: WallClock,
+    skipped: SkippedTime,
 }
 
 impl Clock {
-    pub(super) fn start() -> Clock {
-        Clock::with_wall(Box::new(|| SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()))
+    pub(super) fn start(skipped: SkippedTime) -> Clock {
+        let wall = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        Clock { skipped, ..Clock::with_wall(Box::new(wall)) }
     }
 
     fn with_wall(wall: WallClock) -> Clock {
-        Clock { started: Instant::now(), epoch: wall(), wall }
+        Clock { started: Instant::now(), epoch: wall(), wall, skipped: SkippedTime::default() }
     }
 
     /// Steady time: milliseconds since the Unix epoch by the wall clock at the start, which never go back while the
     /// process runs.
     pub(super) fn now(&self) -> Millis {
-        millis(self.epoch + self.started.elapsed())
+        millis(self.epoch + self.started.elapsed() + self.skipped.get())
     }
 
     /// How far the wall clock is ahead of steady time; negative if it is behind.
     pub(super) fn wall_offset(&self, now: Millis) -> Millis {
-        millis((self.wall)()).since(now)
+        millis((self.wall)() + self.skipped.get()).since(now)
     }
 }
 
@@ -43,8 +66,6 @@ fn millis(since_epoch: Duration) -> Millis {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Arc;
-    use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
     #[test]
     fn the_wall_clock_may_be_set_and_the_steady_clock_goes_on() {

@@ -1,10 +1,12 @@
-//! The state of access control that connections read without a command: ACLs, users, and the names of topics by id. The
-//! machine writes it when it applies a record, so a change is in force before it is answered (S-01).
+//! The state of access control that connections read without a command: ACLs, users, tokens, and the names of topics by
+//! id. The machine writes it when it applies a record, so a change is in force before it is answered (S-01).
 
+use super::live_tokens::LiveTokens;
 use ottla_core::Shard;
 use ottla_core::acls::{Access, AclIndex, Decision};
 use ottla_core::users::Users;
 use ottla_types::TopicId;
+use ottla_types::acl::Acl;
 use ottla_types::record::{AclRecord, CatalogRecord, LogRecord, ScramCredential, ScramMechanism};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +18,10 @@ pub(crate) struct LiveAccess {
     acls: RwLock<AclIndex>,
     /// How often the ACLs have changed.
     acl_changes: AtomicU64,
+    /// How often topics were created or deleted.
+    topic_changes: AtomicU64,
     users: RwLock<Users>,
+    tokens: LiveTokens,
     topic_names: RwLock<BTreeMap<TopicId, Arc<str>>>,
 }
 
@@ -27,7 +32,9 @@ impl LiveAccess {
         LiveAccess {
             acls: RwLock::new(shard.acls().index().clone()),
             acl_changes: AtomicU64::new(0),
+            topic_changes: AtomicU64::new(0),
             users: RwLock::new(shard.users().clone()),
+            tokens: LiveTokens::of_shard(shard),
             topic_names: RwLock::new(names.collect()),
         }
     }
@@ -42,10 +49,13 @@ impl LiveAccess {
             LogRecord::Users(record) => write(&self.users).apply(record),
             LogRecord::Catalog(CatalogRecord::TopicCreated(created)) => {
                 write(&self.topic_names).insert(created.id, Arc::from(created.name.as_str()));
+                self.topic_changes.fetch_add(1, Ordering::Release);
             }
             LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => {
                 write(&self.topic_names).remove(&deleted.id);
+                self.topic_changes.fetch_add(1, Ordering::Release);
             }
+            LogRecord::DelegationTokens(record) => self.tokens.applied(record),
             LogRecord::Catalog(_)
             | LogRecord::Partitions(_)
             | LogRecord::Transactions(_)
@@ -59,6 +69,11 @@ impl LiveAccess {
     /// What the ACLs decide about one access.
     pub(crate) fn decide(&self, access: &Access<'_>) -> Decision {
         read(&self.acls).decide(access)
+    }
+
+    /// The ACL that decides about one access, if any applies.
+    pub(crate) fn deciding_acl(&self, access: &Access<'_>) -> Option<Acl> {
+        read(&self.acls).deciding_acl(access)
     }
 
     /// Whether the ACLs allow the operation on some resource of the type (S-209).
@@ -76,14 +91,34 @@ impl LiveAccess {
         read(&self.users).credential(user, mechanism).cloned()
     }
 
+    /// Whether a credential has neither been deleted nor replaced.
+    pub(crate) fn is_current(&self, credential: &ScramCredential) -> bool {
+        read(&self.users).credential(&credential.user, credential.mechanism) == Some(credential)
+    }
+
     /// The SCRAM iterations that most users have.
     pub(crate) fn usual_iterations(&self, mechanism: ScramMechanism) -> Option<i32> {
         read(&self.users).usual_iterations(mechanism)
     }
 
+    /// The delegation tokens.
+    pub(crate) fn tokens(&self) -> &LiveTokens {
+        &self.tokens
+    }
+
     /// Whether there is a topic of this name. It looks at all topics.
     pub(crate) fn knows_topic(&self, name: &str) -> bool {
         read(&self.topic_names).values().any(|known| **known == *name)
+    }
+
+    /// A number that increases whenever a client may see other topics than before.
+    pub(crate) fn topics_version(&self) -> u64 {
+        self.acl_changes() + self.topic_changes.load(Ordering::Acquire)
+    }
+
+    /// The names of all topics.
+    pub(crate) fn topic_names(&self) -> Vec<Arc<str>> {
+        read(&self.topic_names).values().cloned().collect()
     }
 
     /// The name of the topic with this id.

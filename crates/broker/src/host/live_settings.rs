@@ -3,15 +3,18 @@
 //! before the change is answered.
 
 use super::live_access::LiveAccess;
+use crate::quota::{ClientQuotas, ConnectionLimits};
+use crate::telemetry::Telemetry;
 use ottla_core::Shard;
-use ottla_core::catalog::TopicRef;
+use ottla_core::catalog::{OFFSETS_TOPIC, TopicRef};
 use ottla_core::config::{TopicCompression, TopicSettings, keys_without_effect};
-use ottla_types::record::{CatalogRecord, LogRecord};
+use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord};
 use ottla_types::{Millis, TimestampType, TopicId};
 use ottla_wire::codec::{Compression, Level};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use tokio::sync::Notify;
 
 /// The requirements of a topic on the bytes of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,8 +56,7 @@ impl BatchRule {
 #[derive(Debug)]
 pub(crate) struct LiveSettings {
     rules: RwLock<Rules>,
-    /// `max.connections` as set while the broker runs; 0 if it is not.
-    max_connections: AtomicUsize,
+    connections: ConnectionLimits,
     /// Wall time when the machine last ran.
     now: AtomicI64,
     /// Keys without effect that were logged.
@@ -62,6 +64,12 @@ pub(crate) struct LiveSettings {
     /// Producers were forgotten before they expired, which was logged.
     forgot_producers: AtomicBool,
     access: LiveAccess,
+    quotas: ClientQuotas,
+    telemetry: Telemetry,
+    /// Notified when records of a share group are due for its dead-letter queue.
+    pub(crate) dead_letters_due: Notify,
+    /// Notified when `__consumer_offsets` is created.
+    pub(crate) offsets_topic_created: Notify,
 }
 
 /// The rule of topics without a configuration of their own, and the topics that differ.
@@ -77,11 +85,15 @@ impl LiveSettings {
     pub(super) fn new(shard: &Shard) -> LiveSettings {
         let settings = LiveSettings {
             rules: RwLock::new(Rules::of(shard)),
-            max_connections: AtomicUsize::new(0),
+            connections: ConnectionLimits::new(shard.catalog().settings()),
             now: AtomicI64::new(0),
             named: Mutex::default(),
+            dead_letters_due: Notify::new(),
+            offsets_topic_created: Notify::new(),
             forgot_producers: AtomicBool::new(false),
             access: LiveAccess::of_shard(shard),
+            telemetry: Telemetry::new(shard.catalog()),
+            quotas: ClientQuotas::new(shard.quotas(), shard.catalog().settings()),
         };
         settings.read_broker(shard);
         let given = shard.catalog().given_settings().all_given().keys();
@@ -95,9 +107,24 @@ impl LiveSettings {
     /// Takes note of a record that was applied.
     pub(super) fn applied(&self, shard: &Shard, record: &LogRecord) {
         self.access.applied(record);
+        if let LogRecord::Quotas(record) = record {
+            self.quotas.applied(record);
+        }
+        if let LogRecord::Groups(GroupRecord::DeliveriesUpdated(updated)) = record
+            && updated
+                .partitions
+                .iter()
+                .flat_map(|one| &one.ranges)
+                .any(|range| range.delivery.state.is_archiving())
+        {
+            self.dead_letters_due.notify_one();
+        }
         let LogRecord::Catalog(record) = record else { return };
         match record {
             CatalogRecord::TopicCreated(created) => {
+                if created.name == OFFSETS_TOPIC {
+                    self.offsets_topic_created.notify_one();
+                }
                 self.write().put(shard, created.id);
                 self.name_keys(created.configs.iter().map(|(name, _)| name.as_str()));
             }
@@ -110,7 +137,10 @@ impl LiveSettings {
                 *self.write() = Rules::of(shard);
                 self.read_broker(shard);
             }
-            CatalogRecord::ClusterCreated(_) | CatalogRecord::PartitionsAdded(_) => {}
+            CatalogRecord::ClientMetricsConfigured(_) => self.telemetry.configure(shard.catalog()),
+            CatalogRecord::ClusterCreated(_)
+            | CatalogRecord::GroupConfigured(_)
+            | CatalogRecord::PartitionsAdded(_) => {}
         }
     }
 
@@ -132,9 +162,19 @@ impl LiveSettings {
         &self.access
     }
 
-    /// How many connections may be open, if that was set while the broker runs.
-    pub(crate) fn max_connections(&self) -> Option<usize> {
-        Some(self.max_connections.load(Ordering::Relaxed)).filter(|most| *most > 0)
+    /// The limits of clients, and the meters of what they use.
+    pub(crate) fn quotas(&self) -> &ClientQuotas {
+        &self.quotas
+    }
+
+    /// The subscriptions to client metrics, and the metrics.
+    pub(crate) fn telemetry(&self) -> &Telemetry {
+        &self.telemetry
+    }
+
+    /// The limits of connections.
+    pub(crate) fn connections(&self) -> &ConnectionLimits {
+        &self.connections
     }
 
     /// Wall time when the machine last ran: at most a minute ago.
@@ -157,10 +197,8 @@ impl LiveSettings {
     }
 
     fn read_broker(&self, shard: &Shard) {
-        let configs = shard.catalog().broker_configs();
-        let most = configs.get("max.connections").and_then(|text| text.trim().parse().ok());
-        self.max_connections.store(most.unwrap_or(0), Ordering::Relaxed);
-        self.name_keys(configs.keys().map(String::as_str));
+        self.connections.configure(shard.catalog().settings());
+        self.name_keys(shard.catalog().broker_configs().keys().map(String::as_str));
     }
 
     /// Logs keys without effect, each once.
@@ -215,8 +253,10 @@ impl Rules {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::quota::{Admission, OpenCounts};
     use ottla_core::config::Settings;
     use ottla_types::record::BrokerConfigured;
+    use std::net::IpAddr;
 
     #[test]
     fn a_key_without_effect_is_logged_once() {
@@ -235,6 +275,8 @@ mod tests {
         shard.apply(ottla_core::RecordPosition { position: at, payload: at }, &record);
         live.applied(&shard, &record);
         assert_eq!(named(), ["background.threads", "log.preallocate", "num.io.threads"]);
-        assert_eq!(live.max_connections(), Some(9));
+        let open = OpenCounts { all: 9, of_listener: 9, of_address: 9 };
+        let admission = live.connections().admit("PLAINTEXT", IpAddr::from([127, 0, 0, 1]), open);
+        assert_eq!(admission, Admission::Rejected("max.connections (9) are open already".to_owned()));
     }
 }

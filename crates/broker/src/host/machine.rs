@@ -1,7 +1,8 @@
 //! The state machine with its log: handles commands one after the other. The core judges a command, the log stores its
 //! records, and its reply is sent when they are durable.
 
-use super::clock::Clock;
+use super::clock::{Clock, SkippedTime};
+use super::events::EventLog;
 use super::housekeeping::Housekeeping;
 use super::live_settings::LiveSettings;
 use super::lock::{self, MachineLock, Run};
@@ -86,7 +87,19 @@ pub struct RunningHost {
 /// # Errors
 /// The log cannot be opened, or the system gives no thread.
 pub fn start(medium: Arc<dyn Medium>, options: HostOptions) -> Result<RunningHost, StartError> {
-    let clock = Clock::start();
+    start_ahead(medium, options, SkippedTime::default())
+}
+
+/// As [`start`], with clocks that a test can advance.
+///
+/// # Errors
+/// As for [`start`].
+pub fn start_ahead(
+    medium: Arc<dyn Medium>,
+    options: HostOptions,
+    skipped: SkippedTime,
+) -> Result<RunningHost, StartError> {
+    let clock = Clock::start(skipped);
     let now = clock.now();
     let lock = Arc::new(MachineLock::new(RUNS_IN_A_ROW));
     let wakeup = Wakeup::Lock(Arc::clone(&lock));
@@ -174,6 +187,7 @@ pub(super) fn prepare(
         next_ticket: 0,
         held: VecDeque::new(),
         watchers: Watchers::default(),
+        events: EventLog::default(),
         refused: false,
         failed: false,
     };
@@ -230,6 +244,7 @@ pub(super) struct Machine {
     held: VecDeque<(LogPosition, DelayedSend)>,
     pub(super) durable: LogPosition,
     watchers: Watchers,
+    events: EventLog,
     pub(super) housekeeping: Housekeeping,
     pub(super) rewriter: Rewriter,
     pub(super) throttle: Throttle,
@@ -358,6 +373,7 @@ impl Machine {
     }
 
     pub(super) fn step(&mut self, now: Millis, input: Input) {
+        self.events.is_timer = matches!(input, Input::Tick);
         self.shard.step(now, input, &mut self.effects);
         self.carry_out();
     }
@@ -395,6 +411,7 @@ impl Machine {
     fn append(&mut self, record: &LogRecord) -> bool {
         match self.log.append(record) {
             Ok(at) => {
+                self.events.log(&self.shard, record);
                 self.shard.apply(applied(at), record);
                 self.housekeeping.applied(record);
                 self.rewriter.applied(record);

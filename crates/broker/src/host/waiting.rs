@@ -72,7 +72,12 @@ mod tests {
 
     fn waiter(bytes: u64) -> (Waiter, oneshot::Receiver<Result<ProduceOutcome, NoRoom>>) {
         let (caller, receiver) = oneshot::channel();
-        let produce = Produce { transactional_id: None, check: TransactionCheck::Add, batches: Vec::new() };
+        let produce = Produce {
+            is_internal: false,
+            transactional_id: None,
+            check: TransactionCheck::Add,
+            batches: Vec::new(),
+        };
         let submission = Box::new(ProduceSubmission { produce, caller, traced: None });
         (Waiter { submission, brings: Tail { bytes, batches: 1 } }, receiver)
     }

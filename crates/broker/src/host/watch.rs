@@ -76,6 +76,7 @@ impl Watchers {
             | LogRecord::Acls(_)
             | LogRecord::Users(_)
             | LogRecord::Quotas(_)
+            | LogRecord::DelegationTokens(_)
             | LogRecord::SnapshotReached(_) => {}
         }
     }

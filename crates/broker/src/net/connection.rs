@@ -34,6 +34,8 @@ const HANG_UP_GRACE: Duration = Duration::from_millis(500);
 const LEAVE_GRACE: Duration = Duration::from_secs(30);
 /// Bytes that the arrays of a request may take without a charge to the budget.
 const FREE_MEMORY: usize = 1 << 10;
+/// How often a muted connection looks whether it may go on.
+const UNMUTE_INTERVAL: Duration = Duration::from_millis(250);
 /// The connection reads ahead while the requests in its queue are smaller than this together, in bytes.
 const READ_AHEAD: usize = 64 << 10;
 
@@ -126,6 +128,8 @@ pub(crate) struct Connection<H: RequestHandler, R, W> {
     deadline: Option<Instant>,
     /// No request begins before this time.
     muted_until: Option<Instant>,
+    /// [`RequestHandler::unmutes`] when the connection was muted.
+    unmutes: u64,
     stopping: bool,
 }
 
@@ -155,6 +159,7 @@ where
             writer,
             deadline: None,
             muted_until: None,
+            unmutes: 0,
             stopping: false,
         }
     }
@@ -203,7 +208,7 @@ where
             () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                 Err(CloseReason::Normal("requests were still pending when the time for them ended"))
             }
-            () = sleep_until(muted.unwrap_or_else(Instant::now)), if muted.is_some() => {
+            () = unmuted(&*self.handler, self.unmutes, muted.unwrap_or_else(Instant::now)), if muted.is_some() => {
                 self.muted_until = None;
                 Ok(())
             }
@@ -311,6 +316,7 @@ where
     fn unwrap_muted(&mut self, reply: Reply) -> Reply {
         let Reply::Muted(reply, span) = reply else { return reply };
         self.muted_until = self.muted_until.max(Some(Instant::now() + span));
+        self.unmutes = self.handler.unmutes();
         *reply
     }
 
@@ -384,6 +390,13 @@ async fn read<R>(state: &mut ReadState<R>) -> (RequestReader<R>, Result<NextRequ
     match state {
         ReadState::Reading(reading) => reading.await,
         ReadState::Idle(_) | ReadState::Large(..) | ReadState::Ended => std::future::pending().await,
+    }
+}
+
+/// Waits until a mute ends: at its time, or because connections that are muted may go on.
+async fn unmuted(handler: &impl RequestHandler, unmutes: u64, until: Instant) {
+    while handler.unmutes() == unmutes && Instant::now() < until {
+        sleep_until(until.min(Instant::now() + UNMUTE_INTERVAL)).await;
     }
 }
 

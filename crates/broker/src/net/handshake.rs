@@ -1,22 +1,56 @@
-//! The TLS handshake of a new connection, with a deadline, on a thread of its own: the operations of private keys do
-//! not delay the connections that are served (S-31).
+//! The TLS handshake of a new connection (S-31).
+//!
+//! Handshakes run on a thread of their own, so private key operations do not delay other connections. A handshake holds
+//! up to 64 KiB of its client's messages, so it needs one of [`SLOTS`] slots. A connection takes a slot when its first
+//! byte has arrived. While connections wait for a slot, slow handshakes are ended early.
 
+use super::read_ahead::{BUFFERS, ReadAheadSocket};
+use super::request_reader::HANDSHAKE_RECORD;
 use crate::tls::Tls;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use thiserror::Error;
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle, Runtime};
-use tokio::time::timeout;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-/// Time that a client gets for its handshake.
+/// Time from the start of a connection to the end of its handshake.
 const DEADLINE: Duration = Duration::from_secs(10);
+/// Handshakes in progress, of all listeners together.
+const SLOTS: usize = 512;
+/// Time that a handshake may hold its slot while no slot is free.
+const CONTENDED_DEADLINE: Duration = Duration::from_secs(2);
+/// Time that a connection waits for a slot. The queue that a burst of connections leaves is gone after it.
+const SLOT_WAIT: Duration = Duration::from_secs(3);
+
+/// Why a connection has no TLS session.
+#[derive(Debug, Error)]
+pub(super) enum HandshakeError {
+    /// Health checks of load balancers do this.
+    #[error("the client closed the connection before its first byte")]
+    HungUp,
+    #[error("the client does not use TLS, and this listener does: check its security.protocol")]
+    NotTls,
+    #[error("the TLS handshake took more than {} s", DEADLINE.as_secs())]
+    Timeout,
+    #[error("the TLS handshake was ended because {SLOTS} handshakes are in progress")]
+    Overload,
+    #[error("the TLS handshake failed: {0}")]
+    Io(#[from] io::Error),
+}
 
 /// The thread of handshakes. It ends when this is dropped.
 #[derive(Debug)]
-pub(crate) struct HandshakeThread(Option<Runtime>);
+pub(crate) struct HandshakeThread {
+    runtime: Option<Runtime>,
+    handle: Handle,
+    slots: Arc<Semaphore>,
+    read_buffers: Arc<Semaphore>,
+}
 
 impl HandshakeThread {
     /// Starts the thread.
@@ -26,45 +60,91 @@ impl HandshakeThread {
     pub(crate) fn start() -> io::Result<HandshakeThread> {
         let runtime =
             Builder::new_multi_thread().worker_threads(1).thread_name("ottla-tls").enable_time().build()?;
-        Ok(HandshakeThread(Some(runtime)))
+        Ok(HandshakeThread {
+            handle: runtime.handle().clone(),
+            runtime: Some(runtime),
+            slots: Arc::new(Semaphore::new(SLOTS)),
+            read_buffers: Arc::new(Semaphore::new(BUFFERS)),
+        })
     }
 
-    pub(crate) fn handle(&self) -> Option<Handle> {
-        self.0.as_ref().map(|runtime| runtime.handle().clone())
+    /// Runs the handshakes of one listener on this thread.
+    pub(crate) fn handshakes(&self, tls: Arc<Tls>) -> TlsHandshakes {
+        TlsHandshakes {
+            tls,
+            thread: self.handle.clone(),
+            slots: Arc::clone(&self.slots),
+            read_buffers: Arc::clone(&self.read_buffers),
+        }
     }
 }
 
 impl Drop for HandshakeThread {
     fn drop(&mut self) {
         // A runtime may not be dropped inside another one in the usual way.
-        if let Some(runtime) = self.0.take() {
+        if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }
     }
 }
 
+/// A connection after its handshake.
+pub(super) struct TlsConnection {
+    pub(super) stream: TlsStream<ReadAheadSocket>,
+    /// The name of the client by its certificate.
+    pub(super) client_name: Option<String>,
+}
+
 /// How new connections of a listener with TLS are accepted.
 #[derive(Clone, Debug)]
 pub(crate) struct TlsHandshakes {
-    pub(crate) tls: Arc<Tls>,
-    pub(crate) thread: Handle,
+    tls: Arc<Tls>,
+    thread: Handle,
+    slots: Arc<Semaphore>,
+    read_buffers: Arc<Semaphore>,
 }
 
 impl TlsHandshakes {
-    /// Makes the handshake. When it fails, the client has received the alert that says why (S-29).
-    pub(super) async fn accept(&self, stream: TcpStream) -> Result<TlsStream<TcpStream>, String> {
-        let acceptor = TlsAcceptor::from(self.tls.config());
-        let handshake = self.thread.spawn(timeout(DEADLINE, acceptor.accept(stream)));
-        match handshake.await {
-            Ok(Ok(Ok(stream))) => Ok(stream),
-            Ok(Ok(Err(error))) => Err(format!("the TLS handshake failed: {error}")),
-            Ok(Err(_)) => Err(format!("the TLS handshake took more than {} s", DEADLINE.as_secs())),
-            Err(_) => Err("the broker stops".to_owned()),
+    /// Makes the handshake. If TLS refuses the client, the client has received the alert that says why (S-29).
+    pub(super) async fn accept(&self, stream: TcpStream) -> Result<Box<TlsConnection>, HandshakeError> {
+        let deadline = Instant::now() + DEADLINE;
+        let mut first = [0];
+        let peeked =
+            timeout_at(deadline, stream.peek(&mut first)).await.map_err(|_| HandshakeError::Timeout)?;
+        if !matches!(peeked, Ok(1)) {
+            return Err(HandshakeError::HungUp);
+        }
+        let _slot = timeout(SLOT_WAIT, self.slots.acquire()).await.map_err(|_| HandshakeError::Overload)?;
+        match self.thread.spawn(self.clone().negotiate(stream, deadline)).await.map_err(io::Error::other)? {
+            Err(_) if first != [HANDSHAKE_RECORD] => Err(HandshakeError::NotTls),
+            result => result,
         }
     }
-}
 
-/// The certificate that the client presented, in DER.
-pub(super) fn client_certificate(stream: &TlsStream<TcpStream>) -> Option<&[u8]> {
-    stream.get_ref().1.peer_certificates()?.first().map(AsRef::as_ref)
+    async fn negotiate(
+        self,
+        stream: TcpStream,
+        deadline: Instant,
+    ) -> Result<Box<TlsConnection>, HandshakeError> {
+        let stream = ReadAheadSocket::new(stream, Arc::clone(&self.read_buffers));
+        let accepting = timeout_at(deadline, TlsAcceptor::from(self.tls.config()).accept(stream));
+        let stream = tokio::select! {
+            biased;
+            accepted = accepting => accepted.map_err(|_| HandshakeError::Timeout)??,
+            () = self.contended() => return Err(HandshakeError::Overload),
+        };
+        let client_name = match stream.get_ref().1.peer_certificates() {
+            Some([certificate, ..]) => self.tls.client_name(certificate).map_err(io::Error::other)?,
+            _ => None,
+        };
+        Ok(Box::new(TlsConnection { stream, client_name }))
+    }
+
+    /// Waits until a handshake has to release its slot for another one.
+    async fn contended(&self) {
+        sleep(CONTENDED_DEADLINE).await;
+        while self.slots.available_permits() > 0 {
+            sleep(CONTENDED_DEADLINE / 8).await;
+        }
+    }
 }

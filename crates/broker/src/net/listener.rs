@@ -1,22 +1,27 @@
 //! Accepts the connections of one TCP listener, counts them, and ends them when the broker stops.
 
 use super::connection::CloseReason;
-use super::handshake::{TlsHandshakes, client_certificate};
+#[cfg(feature = "tls")]
+use super::handshake::HandshakeError;
+use super::handshake::TlsHandshakes;
 use super::protocol_errors::ProtocolErrors;
 use super::{
     Connection, ConnectionEvent, ConnectionInfo, RequestBudget, RequestHandler, RequestReader, ResponseWriter,
 };
 use crate::Limits;
+use crate::quota::{Admission, OpenCounts};
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::io;
-use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinHandle, JoinSet};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 /// Pause after a failed accept, for example when no file descriptor is free.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -46,6 +51,7 @@ impl ListenerTask {
         let address = listener.local_addr()?;
         let (stop, stopping) = watch::channel(false);
         let acceptor = Acceptor {
+            address,
             handler,
             limits: Arc::new(limits),
             shared,
@@ -82,6 +88,8 @@ impl Drop for ListenerTask {
 
 /// The state of the accepting task.
 struct Acceptor<H> {
+    /// The address on which it accepts.
+    address: SocketAddr,
     handler: Arc<H>,
     limits: Arc<Limits>,
     shared: SharedByListeners,
@@ -95,15 +103,22 @@ struct Acceptor<H> {
 impl<H: RequestHandler> Acceptor<H> {
     async fn run(mut self, listener: TcpListener) {
         let mut connections = JoinSet::new();
+        let mut paused_until = Instant::now();
         loop {
             tokio::select! {
-                accepted = listener.accept() => match accepted {
-                    Ok((stream, peer)) => self.admit(stream, peer, &mut connections),
-                    Err(error) => {
-                        tracing::warn!(%error, "cannot accept a connection");
-                        sleep(ACCEPT_PAUSE).await;
-                    }
-                },
+                accepted = accept_after(paused_until, &listener) => {
+                    let pause = match accepted {
+                        Ok((stream, peer)) => {
+                            self.admit(stream, peer, &mut connections);
+                            self.handler.accept_pause()
+                        }
+                        Err(error) => {
+                            tracing::warn!(%error, "cannot accept a connection");
+                            ACCEPT_PAUSE
+                        }
+                    };
+                    paused_until = Instant::now() + pause;
+                }
                 Some(ended) = connections.join_next() => log_panic(ended),
                 _ = self.stopping.changed() => break,
             }
@@ -119,10 +134,27 @@ impl<H: RequestHandler> Acceptor<H> {
     }
 
     fn admit(&mut self, stream: TcpStream, peer: SocketAddr, connections: &mut JoinSet<()>) {
-        let most = self.handler.max_connections().unwrap_or(self.limits.max_connections);
-        if !self.shared.open.try_add(most) {
+        let address = peer.ip().to_canonical();
+        let admission =
+            self.shared.open.admit(self.address, address, |open| self.handler.admit(address, open));
+        if let Admission::Rejected(why) = admission {
             self.handler.connection_event(ConnectionEvent::Rejected);
-            self.rejected.warn(peer, format_args!("max.connections ({most}) are open already"));
+            self.rejected.warn(peer, why);
+            return;
+        }
+        let counted = CountedConnection::new(
+            Arc::clone(&self.handler),
+            Arc::clone(&self.shared.open),
+            self.address,
+            address,
+        );
+        if let Admission::Held(span) = admission {
+            self.handler.connection_event(ConnectionEvent::Rejected);
+            self.rejected.warn(peer, "this address opens connections faster than connection_creation_rate");
+            connections.spawn(async move {
+                sleep(span).await;
+                drop((stream, counted));
+            });
             return;
         }
         if let Err(error) = stream.set_nodelay(true) {
@@ -130,7 +162,6 @@ impl<H: RequestHandler> Acceptor<H> {
         }
         let info = ConnectionInfo { number: self.shared.open.next_number(), peer, certificate_name: None };
         let misbehaved = Arc::clone(&self.misbehaved);
-        let counted = CountedConnection::new(Arc::clone(&self.handler), Arc::clone(&self.shared.open));
         let acceptance = Acceptance {
             handler: Arc::clone(&self.handler),
             limits: Arc::clone(&self.limits),
@@ -143,8 +174,11 @@ impl<H: RequestHandler> Acceptor<H> {
             let reason = match tls {
                 None => {
                     let (source, sink) = stream.into_split();
-                    acceptance.serve(info, source, sink).await
+                    Box::pin(acceptance.serve(info, source, sink)).await
                 }
+                #[cfg(not(feature = "tls"))]
+                Some(tls) => match *tls {},
+                #[cfg(feature = "tls")]
                 Some(tls) => Box::pin(acceptance.serve_encrypted(&tls, info, stream)).await,
             };
             if reason.is_ordinary() {
@@ -177,6 +211,7 @@ impl<H: RequestHandler> Acceptance<H> {
     }
 
     /// The same after the TLS handshake, which says who the client is if it presents a certificate.
+    #[cfg(feature = "tls")]
     async fn serve_encrypted(
         self,
         tls: &TlsHandshakes,
@@ -188,17 +223,23 @@ impl<H: RequestHandler> Acceptance<H> {
             accepted = tls.accept(stream) => accepted,
             _ = stopping.wait_for(|stopping| *stopping) => return CloseReason::Normal("the broker stops"),
         };
-        let identified = accepted.and_then(|stream| {
-            let certificate_name = self.handler.identify(client_certificate(&stream))?;
-            Ok((stream, certificate_name))
-        });
-        match identified {
-            Ok((stream, certificate_name)) => {
-                let (source, sink) = tokio::io::split(stream);
-                self.serve(ConnectionInfo { certificate_name, ..info }, source, sink).await
+        let serving = match accepted {
+            Ok(connection) => {
+                let (source, sink) = tokio::io::split(connection.stream);
+                // The state of a served connection is large. It is allocated only after the handshake.
+                Box::pin(self.serve(
+                    ConnectionInfo { certificate_name: connection.client_name, ..info },
+                    source,
+                    sink,
+                ))
             }
-            Err(why) => CloseReason::Refused(why),
-        }
+            Err(HandshakeError::HungUp) => return CloseReason::Normal("the client closed the connection"),
+            Err(error) => {
+                self.handler.connection_event(ConnectionEvent::HandshakeFailed);
+                return CloseReason::Refused(error.to_string());
+            }
+        };
+        serving.await
     }
 }
 
@@ -212,15 +253,52 @@ pub(crate) struct SharedByListeners {
 /// The connections of all listeners.
 #[derive(Debug, Default)]
 pub(crate) struct OpenConnections {
-    open: AtomicUsize,
+    open: Mutex<OpenByPlace>,
     accepted: AtomicU64,
 }
 
+#[derive(Debug, Default)]
+struct OpenByPlace {
+    all: usize,
+    by_listener: HashMap<SocketAddr, usize>,
+    by_address: HashMap<IpAddr, usize>,
+}
+
 impl OpenConnections {
-    /// Counts one more connection, unless so many are open.
-    fn try_add(&self, most: usize) -> bool {
-        let add = |open: usize| (open < most).then_some(open + 1);
-        self.open.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok()
+    /// Counts one more connection, unless it is rejected.
+    fn admit(
+        &self,
+        listener: SocketAddr,
+        address: IpAddr,
+        judge: impl FnOnce(OpenCounts) -> Admission,
+    ) -> Admission {
+        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let admission = judge(OpenCounts {
+            all: open.all,
+            of_listener: open.by_listener.get(&listener).copied().unwrap_or(0),
+            of_address: open.by_address.get(&address).copied().unwrap_or(0),
+        });
+        if !matches!(admission, Admission::Rejected(_)) {
+            open.all += 1;
+            *open.by_listener.entry(listener).or_default() += 1;
+            *open.by_address.entry(address).or_default() += 1;
+        }
+        admission
+    }
+
+    /// Counts one connection less.
+    fn remove(&self, listener: SocketAddr, address: IpAddr) {
+        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        open.all = open.all.saturating_sub(1);
+        if let Some(count) = open.by_listener.get_mut(&listener) {
+            *count = count.saturating_sub(1);
+        }
+        if let Entry::Occupied(mut count) = open.by_address.entry(address) {
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
+            }
+        }
     }
 
     /// Numbers the connections from 1.
@@ -233,20 +311,33 @@ impl OpenConnections {
 struct CountedConnection<H: RequestHandler> {
     handler: Arc<H>,
     open: Arc<OpenConnections>,
+    listener: SocketAddr,
+    address: IpAddr,
 }
 
 impl<H: RequestHandler> CountedConnection<H> {
-    fn new(handler: Arc<H>, open: Arc<OpenConnections>) -> CountedConnection<H> {
+    fn new(
+        handler: Arc<H>,
+        open: Arc<OpenConnections>,
+        listener: SocketAddr,
+        address: IpAddr,
+    ) -> CountedConnection<H> {
         handler.connection_event(ConnectionEvent::Accepted);
-        CountedConnection { handler, open }
+        CountedConnection { handler, open, listener, address }
     }
 }
 
 impl<H: RequestHandler> Drop for CountedConnection<H> {
     fn drop(&mut self) {
-        self.open.open.fetch_sub(1, Ordering::Relaxed);
+        self.open.remove(self.listener, self.address);
         self.handler.connection_event(ConnectionEvent::Closed);
     }
+}
+
+/// Accepts a connection once a pause is over.
+async fn accept_after(pause: Instant, listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
+    sleep_until(pause).await;
+    listener.accept().await
 }
 
 fn log_panic(ended: Result<(), JoinError>) {

@@ -28,6 +28,8 @@ const BUSY_BUFFER: usize = 64 << 10;
 /// Requests up to this size, in bytes, are copied out of the busy buffer, so that it can be reused.
 const COPIED: usize = 8 << 10;
 
+/// The first byte of a TLS handshake.
+pub(super) const HANDSHAKE_RECORD: u8 = 0x16;
 /// Why the connection cannot be read further.
 #[derive(Debug, Error)]
 pub(crate) enum ReadError {
@@ -197,6 +199,10 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
         let why = match usize::try_from(announced) {
             Err(_) => "negative".to_owned(),
             Ok(size) if size < least => format!("too small for a request header ({least} bytes)"),
+            Ok(size) if size > most && self.buffer.starts_with(&[HANDSHAKE_RECORD, 3]) => {
+                "the start of a TLS handshake, and this listener has no TLS: check security.protocol"
+                    .to_owned()
+            }
             Ok(size) if size > most && most < self.limits.max_request_bytes => {
                 format!("over sasl.server.max.receive.size ({most}), and the client is not authenticated")
             }

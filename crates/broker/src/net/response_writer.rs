@@ -54,11 +54,13 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
     /// response waits for memory.
     pub(crate) async fn flush(&mut self, stall: Duration) -> Result<(), WriteError> {
         let mut waited = Duration::ZERO;
-        while self.left > 0 {
+        let mut is_sent = self.left == 0;
+        while !is_sent {
             let goal = self.left.saturating_sub(STALL_STEP);
             let span = SLOW_AFTER.min(stall.saturating_sub(waited));
             if let Ok(written) = timeout(span, self.write_down_to(goal)).await {
                 written?;
+                is_sent = self.left == 0;
                 waited = Duration::ZERO;
                 continue;
             }
@@ -95,7 +97,8 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
             }
             self.advance(written);
         }
-        Ok(())
+        // TLS keeps what the socket did not take, and sends it only with the next write or a flush.
+        if self.left == 0 { self.sink.flush().await } else { Ok(()) }
     }
 
     fn advance(&mut self, mut written: usize) {
@@ -135,6 +138,20 @@ mod tests {
         );
         flushed.unwrap();
         assert_eq!(got, expected);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_end_of_a_response_does_not_stay_in_a_sink_that_buffers() {
+        let (near, mut far) = tokio::io::duplex(10);
+        let mut writer = ResponseWriter::new(tokio::io::BufWriter::new(near));
+        writer.push(vec![Bytes::from_static(&[1; 25])], None);
+        let slow_client = async {
+            tokio::time::sleep(3 * SLOW_AFTER).await;
+            timeout(SLOW_AFTER, far.read_exact(&mut [0; 25])).await
+        };
+        let (flushed, read) = tokio::join!(writer.flush(Duration::from_secs(60)), slow_client);
+        flushed.unwrap();
+        assert_eq!(read.unwrap().unwrap(), 25);
     }
 
     #[tokio::test(start_paused = true)]

@@ -6,9 +6,10 @@ use super::{
     RequestBudget, RequestHandler, RequestReader, ResponseWriter, SharedByListeners,
 };
 use crate::Limits;
+use crate::quota::{Admission, OpenCounts};
 use crate::trace::Recording;
 use bytes::{BufMut, Bytes, BytesMut};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, duplex, split};
@@ -39,6 +40,10 @@ struct Script {
     events: mpsc::UnboundedSender<Event>,
     /// Held requests with at most this number continue.
     released: watch::Receiver<u8>,
+    /// How many connections may be open.
+    most: usize,
+    /// Further connections are held for this long before they are closed.
+    held: Option<Duration>,
 }
 
 struct Noted(mpsc::UnboundedSender<Event>, u8);
@@ -87,6 +92,14 @@ impl RequestHandler for Script {
 
     fn connection_event(&self, _coming: ConnectionEvent) {}
 
+    fn admit(&self, _: IpAddr, open: OpenCounts) -> Admission {
+        match self.held {
+            _ if open.all < self.most => Admission::Served,
+            Some(span) => Admission::Held(span),
+            None => Admission::Rejected("told to".to_owned()),
+        }
+    }
+
     fn may_overlap(&self, head: &[u8]) -> bool {
         head[0] == HOLD
     }
@@ -99,10 +112,15 @@ struct World {
 }
 
 async fn world(limits: Limits) -> World {
+    world_for(usize::MAX, None, limits).await
+}
+
+/// A world for so many connections. Further ones are held, or closed at once.
+async fn world_for(most: usize, held: Option<Duration>, limits: Limits) -> World {
     let (events_in, events) = mpsc::unbounded_channel();
     let (release, released) = watch::channel(0);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let script = Script { events: events_in, released };
+    let script = Script { events: events_in, released, most, held };
     let budget = RequestBudget::of(&limits, None);
     let shared = SharedByListeners { open: Arc::default(), budget };
     let server = ListenerTask::start(listener, Arc::new(script), limits, shared, None).unwrap();
@@ -359,7 +377,7 @@ async fn a_large_request_behind_a_waiting_one_is_not_read_yet() {
 
 #[tokio::test]
 async fn a_connection_beyond_the_limit_is_closed() {
-    let world = world(Limits { max_connections: 2, ..Limits::default() }).await;
+    let world = world_for(2, None, Limits::default()).await;
     let mut first = world.connect().await;
     ask(&mut first, ECHO, 1, 8).await;
     assert!(answer(&mut first).await.is_some());
@@ -377,6 +395,21 @@ async fn a_connection_beyond_the_limit_is_closed() {
             break;
         }
     }
+}
+
+#[tokio::test]
+async fn q_28_a_held_connection_is_not_read_and_then_closed() {
+    let world = world_for(1, Some(Duration::from_millis(200)), Limits::default()).await;
+    let mut first = world.connect().await;
+    ask(&mut first, ECHO, 1, 8).await;
+    assert!(answer(&mut first).await.is_some());
+    let begun = Instant::now();
+    let mut held = world.connect().await;
+    let _ = held.write_all(&[0, 0, 0, 8, ECHO, 4, 0, 0, 0, 0, 0, 0]).await;
+    assert!(is_closed(&mut held).await);
+    assert!(begun.elapsed() >= Duration::from_millis(200));
+    ask(&mut first, ECHO, 2, 8).await;
+    assert!(answer(&mut first).await.is_some());
 }
 
 #[tokio::test]
@@ -411,7 +444,8 @@ async fn stopping_waits_no_longer_than_the_grace_period() {
 /// The client's end of a connection over a pipe with a small buffer, and the sender that stops the connection. For
 /// virtual time.
 fn piped() -> (DuplexStream, watch::Sender<bool>) {
-    let script = Script { events: mpsc::unbounded_channel().0, released: watch::channel(0).1 };
+    let (events, released) = (mpsc::unbounded_channel().0, watch::channel(0).1);
+    let script = Script { events, released, most: usize::MAX, held: None };
     let limits = Arc::new(Limits::default());
     let (peer, broker) = duplex(64);
     let (source, sink) = split(broker);

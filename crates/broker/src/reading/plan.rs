@@ -29,6 +29,21 @@ pub(crate) struct PartitionRead {
     pub(crate) last_fetched_epoch: i32,
 }
 
+impl PartitionRead {
+    /// A read without a check of leader epochs.
+    pub(crate) fn new(at: TopicPartition, from: Offset, max_bytes: u64) -> PartitionRead {
+        let topic = TopicKey::Id(Uuid(at.topic.0));
+        PartitionRead {
+            topic,
+            partition: at.partition,
+            from,
+            max_bytes,
+            leader_epoch: -1,
+            last_fetched_epoch: -1,
+        }
+    }
+}
+
 impl Display for PartitionRead {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.topic {

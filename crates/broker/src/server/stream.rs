@@ -1,9 +1,9 @@
 //! Serves connections that do not come from a TCP listener, such as pipes in simulation.
 
-use crate::Limits;
 use crate::api::Dispatch;
 use crate::context::Context;
 use crate::net::{Connection, ConnectionInfo, RequestHandler, RequestReader, ResponseWriter};
+use crate::{Limits, background};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -29,6 +29,11 @@ impl StreamServer {
     /// The broker's context.
     pub fn context(&self) -> &Arc<Context> {
         &self.context
+    }
+
+    /// Writes dead letters and `__consumer_offsets` until the future is dropped.
+    pub fn background(&self) -> impl Future<Output = ()> + Send + 'static {
+        background::run(Arc::clone(&self.context))
     }
 
     /// Serves one connection. The future returns the reason for which the connection ended. Dropping it cuts the

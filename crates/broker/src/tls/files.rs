@@ -7,6 +7,8 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 use zeroize::Zeroizing;
 
+const MAX_FILE_BYTES: u64 = 8 << 20;
+
 /// A certificate with those that signed it, and its private key.
 pub(super) struct KeyMaterial {
     pub(super) chain: Vec<CertificateDer<'static>>,
@@ -143,18 +145,45 @@ fn source(
             Err(format!("{prefix}.password has no meaning for PEM; ssl.key.password is that of the key"))
         }
         (_, false, None) => Ok(Source::PemFile(path)),
-        (_, true, Some(text)) => Ok(Source::Text(text)),
+        (_, true, Some(text)) => Ok(Source::Text(with_line_breaks(&text))),
         (_, true, None) => Ok(Source::None),
     }
 }
 
 fn read(path: &PathBuf) -> Result<Zeroizing<Vec<u8>>, String> {
-    fs::read(path).map(Zeroizing::new).map_err(|error| format!("{}: {error}", path.display()))
+    let failed = |error: std::io::Error| format!("{}: {error}", path.display());
+    // A client may have chosen the path. A device or a pipe would be read without end.
+    let metadata = fs::metadata(path).map_err(failed)?;
+    if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES {
+        return Err(format!(
+            "{}: it is not a regular file of at most {MAX_FILE_BYTES} bytes",
+            path.display()
+        ));
+    }
+    fs::read(path).map(Zeroizing::new).map_err(failed)
 }
 
 fn certificates(pem: &[u8], place: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    read.map_err(|error| format!("{place}: a certificate cannot be read: {error}"))
+    read.map_err(|_| not_pem(place))
+}
+
+/// The errors of the PEM parser quote the line, which is the whole private key if the line breaks were lost.
+fn not_pem(place: &str) -> String {
+    format!("{place}: it is not valid PEM")
+}
+
+/// Puts the markers of PEM text on lines of their own. In Kafka's properties and commands, blanks replace line breaks.
+fn with_line_breaks(text: &str) -> Zeroizing<String> {
+    let mut lines = Zeroizing::new(String::with_capacity(2 * text.len()));
+    for part in text.split("-----") {
+        if part.starts_with("BEGIN ") || part.starts_with("END ") {
+            lines.extend(["-----", part, "-----\n"]);
+        } else {
+            lines.extend(part.split_whitespace().flat_map(|line| [line, "\n"]));
+        }
+    }
+    lines
 }
 
 /// The label of an encrypted key in PKCS#8.
@@ -164,14 +193,14 @@ const ENCRYPTED_END: &str = "-----END ENCRYPTED PRIVATE KEY-----";
 /// The only private key of a PEM text (S-22, S-23).
 fn private_key(pem: &[u8], password: &str, place: &str) -> Result<PrivateKeyDer<'static>, String> {
     let text = String::from_utf8_lossy(pem);
-    let mut keys: Vec<PrivateKeyDer<'static>> = PrivateKeyDer::pem_slice_iter(pem)
-        .collect::<Result<_, _>>()
-        .map_err(|error| format!("{place}: the private key cannot be read: {error}"))?;
+    let mut keys: Vec<PrivateKeyDer<'static>> =
+        PrivateKeyDer::pem_slice_iter(pem).collect::<Result<_, _>>().map_err(|_| not_pem(place))?;
     let mut rest = &*text;
     while let Some(begin) = rest.find(ENCRYPTED) {
+        rest = &rest[begin..];
         let end = rest.find(ENCRYPTED_END).ok_or_else(|| format!("{place}: the private key is cut short"))?;
         let end = end + ENCRYPTED_END.len();
-        keys.push(decrypt(&rest[begin..end], password, place)?);
+        keys.push(decrypt(&rest[..end], password, place)?);
         rest = &rest[end..];
     }
     match keys.len() {

@@ -152,7 +152,8 @@ impl Recording {
         arrival: Arrival,
         (head, frame): (RequestHead, &Bytes),
     ) -> Recording {
-        let body = head.body.map(|at| frame.slice(at..)).filter(|_| !secrets::may_have_any(head.api));
+        let body =
+            head.body.map(|at| frame.slice(at..)).filter(|_| !secrets::may_have_any(head.api, head.version));
         let notes = Notes {
             received: arrival.at,
             stages: std::array::from_fn(|_| AtomicU64::new(NEVER)),
@@ -216,7 +217,7 @@ impl Recording {
             return TracedFrame { bytes: Bytes::new(), size };
         }
         self.held += taken;
-        let bytes = if secrets::may_have_any(self.head.api) {
+        let bytes = if secrets::may_have_any(self.head.api, self.head.version) {
             let mut whole = joined(chunks, size);
             secrets::mask(&mut whole, self.head.api, self.head.version, direction);
             Bytes::copy_from_slice(&whole[..taken])

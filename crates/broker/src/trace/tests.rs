@@ -131,6 +131,38 @@ fn secrets_are_masked_in_every_version() {
 }
 
 #[test]
+fn sensitive_settings_are_masked_also_after_very_many_others() {
+    use ottla_wire::messages::AlterConfigsRequest;
+    use ottla_wire::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
+    let setting = |name: &str, value: Option<&str>| AlterableConfig {
+        name: name.into(),
+        value: value.map(Into::into),
+        ..Default::default()
+    };
+    let request = |others: usize| {
+        let mut configs = vec![setting("retention.ms", Some("1")); others];
+        configs.push(setting("listener.name.x.ssl.keystore.key", Some("secret")));
+        configs.push(setting("ssl.key.password", None));
+        configs.push(setting("ssl.keystore.type", Some("PEM")));
+        AlterConfigsRequest {
+            resources: vec![AlterConfigsResource { configs, ..Default::default() }],
+            ..Default::default()
+        }
+    };
+    for version in 0..=2 {
+        only_secrets_are_gone(masked_request(&request(1), version), 1);
+    }
+    assert!(!String::from_utf8_lossy(&masked_request(&request(30_000), 0).1).contains("secret"));
+}
+
+#[test]
+fn a_token_that_begins_like_a_request_is_masked() {
+    let mut token = BytesMut::from(&b"\0\0\0\x0d\0Alice\0secret"[..]);
+    secrets::mask(&mut token, ApiKey(i16::from(b'A')), i16::from_be_bytes(*b"li"), Direction::Request);
+    assert_eq!(&token[4..], b"\0Ali*********");
+}
+
+#[test]
 fn bytes_that_cannot_be_decoded_count_as_secret() {
     let (sent, _) = masked_request(&RenewDelegationTokenRequest::default(), 2);
     let mut torn = BytesMut::from(&[&sent[..sent.len() - 10], b"\xff\xff\xff\xff\xff secret"].concat()[..]);

@@ -86,7 +86,13 @@ pub(crate) async fn set_topic(peer: &mut Peer, key: &str, value: &str) {
 }
 
 /// Keys that hold secrets and whose names do not say so.
-const SECRET: [&str; 2] = ["sasl.jaas.config", "ssl.keystore.key"];
+const SECRET: [&str; 5] = [
+    "delegation.token.secret.key",
+    "password.encoder.secret",
+    "sasl.jaas.config",
+    "ssl.keystore.certificate.chain",
+    "ssl.keystore.key",
+];
 
 #[tokio::test]
 async fn all_keys_of_a_topic_and_of_the_broker_are_shown() {
@@ -232,7 +238,8 @@ async fn keys_without_effect_are_taken_and_say_so() {
         let said = row.documentation.as_ref().unwrap().contains("has no effect");
         assert_eq!(said, !key.has_effect, "{}", key.name);
         assert_eq!(row.read_only, !key.dynamic, "{}", key.name);
-        if key.dynamic && !key.default.is_empty() {
+        // Keystores change only for a listener with TLS.
+        if key.dynamic && !key.default.is_empty() && !key.name.starts_with("ssl.") {
             let set = [(key.name, SET, Some(key.default))];
             assert_eq!(alter(&mut peer, (BROKER, "1"), &set).await, ErrorCode::NONE, "{}", key.name);
         }

@@ -42,7 +42,7 @@ pub(crate) async fn create(peer: &mut Peer, configs: &[(&str, &str)]) -> Uuid {
     response.topics[0].topic_id
 }
 
-fn records(count: i64, compression: Compression) -> Bytes {
+pub(crate) fn records(count: i64, compression: Compression) -> Bytes {
     let mut builder = BatchBuilder::new(compression);
     for n in 0..count {
         let value = format!("value-{n}");

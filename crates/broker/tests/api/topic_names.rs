@@ -10,7 +10,8 @@ use ottla_wire::messages::delete_topics_request::DeleteTopicState;
 use ottla_wire::messages::metadata_request::MetadataRequestTopic;
 use ottla_wire::messages::metadata_response::MetadataResponseTopic;
 use ottla_wire::messages::{
-    CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, FetchRequest, MetadataRequest,
+    ConsumerGroupHeartbeatRequest, CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
+    FetchRequest, MetadataRequest,
 };
 use ottla_wire::{ErrorCode, Uuid};
 use std::time::{Duration, Instant};
@@ -32,13 +33,13 @@ async fn create(peer: &mut Peer, names: &[&str]) -> Vec<ErrorCode> {
     names.iter().map(code).collect()
 }
 
-async fn delete(peer: &mut Peer, name: &str) -> ErrorCode {
+pub(crate) async fn delete(peer: &mut Peer, name: &str) -> ErrorCode {
     let topic = DeleteTopicState { name: Some(name.into()), ..Default::default() };
     let request = DeleteTopicsRequest { topics: vec![topic], timeout_ms: 1000, ..Default::default() };
     ErrorCode(peer.call(&request, 6).await.responses[0].error_code)
 }
 
-async fn metadata(peer: &mut Peer, name: &str) -> MetadataResponseTopic {
+pub(crate) async fn metadata(peer: &mut Peer, name: &str) -> MetadataResponseTopic {
     let topic = MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
     let request =
         MetadataRequest { topics: Some(vec![topic]), allow_auto_topic_creation: true, ..Default::default() };
@@ -68,20 +69,23 @@ async fn names_that_differ_in_dots_and_underscores_only_collide() {
 async fn internal_topics_are_not_for_clients() {
     let server = broker(&[]).await;
     let mut peer = Peer::connect(&server).await;
-    for name in ["__consumer_offsets", "__transaction_state"] {
+    for (name, code, partitions) in [
+        ("__consumer_offsets", ErrorCode::NONE, 50),
+        ("__transaction_state", ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, 0),
+    ] {
         for _ in 0..2 {
             let topic = metadata(&mut peer, name).await;
             let shown = (ErrorCode(topic.error_code), topic.is_internal, topic.partitions.len());
-            assert_eq!(shown, (ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, true, 0), "{name}");
+            assert_eq!(shown, (code, true, partitions), "{name}");
         }
         assert_eq!(create(&mut peer, &[name]).await, [ErrorCode::TOPIC_ALREADY_EXISTS]);
-        assert_eq!(delete(&mut peer, name).await, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
         let mut builder = BatchBuilder::new(Compression::None);
         builder.push(&NewRecord { timestamp: 1, key: Some(b"k"), value: None, headers: &[] });
         let mut request = produce_request(Uuid::ZERO, 0, builder.build().unwrap());
         request.topic_data[0].name = name.into();
         let part = peer.call(&request, 12).await.responses.remove(0).partition_responses.remove(0);
         assert_eq!(ErrorCode(part.error_code), ErrorCode::INVALID_TOPIC_EXCEPTION);
+        assert_eq!(delete(&mut peer, name).await, code);
     }
 }
 
@@ -100,6 +104,29 @@ async fn a_deleted_topic_is_seen_gone_before_a_client_creates_it_again() {
     let again = metadata(&mut peer, "t").await;
     assert_eq!((again.error_code, again.partitions.len()), (0, 1));
     assert_ne!(again.topic_id, before.topic_id);
+}
+
+#[tokio::test]
+async fn g_57_a_regular_expression_matches_topics_that_are_created_later() {
+    let server = broker(&[("group.consumer.assignment.interval.ms", "0")]).await;
+    let mut peer = Peer::connect(&server).await;
+    let beat = ConsumerGroupHeartbeatRequest {
+        group_id: "g".into(),
+        member_id: "m".into(),
+        topic_partitions: Some(vec![]),
+        ..Default::default()
+    };
+    let join = ConsumerGroupHeartbeatRequest {
+        rebalance_timeout_ms: 9000,
+        subscribed_topic_regex: Some("a.".into()),
+        ..beat.clone()
+    };
+    let member_epoch = peer.call(&join, 1).await.member_epoch;
+    create(&mut peer, &["ab", "abc"]).await;
+    let assignment =
+        peer.call(&ConsumerGroupHeartbeatRequest { member_epoch, ..beat }, 1).await.assignment.unwrap();
+    let topics: Vec<Uuid> = assignment.topic_partitions.iter().map(|topic| topic.topic_id).collect();
+    assert_eq!(topics, [metadata(&mut peer, "ab").await.topic_id]);
 }
 
 /// A Fetch that waits a minute for a record of the topic that tests share.

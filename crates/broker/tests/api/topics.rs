@@ -73,7 +73,7 @@ async fn topics_are_created_in_every_version_and_shown_from_5_on() {
 
 #[tokio::test]
 async fn each_topic_is_judged_by_itself_with_kafkas_codes() {
-    let server = broker(&[]).await;
+    let server = broker(&[("ottla.clamp.replication.factor", "false")]).await;
     let mut peer = Peer::connect(&server).await;
     peer.call(&create(vec![topic("there", 1, 1)]), 7).await;
     let cases = vec![

@@ -126,7 +126,7 @@ impl History {
                 batches.push(batch(at, owner, next, chance));
             }
         }
-        Produce { transactional_id: Some(name(id)), check, batches }
+        Produce { is_internal: false, transactional_id: Some(name(id)), check, batches }
     }
 
     fn stage(&self, id: u8, ledger: &Ledger, chance: &mut Chance) -> StageOffsets {
@@ -184,12 +184,12 @@ fn produce_plain(ledger: &Ledger, chance: &mut Chance) -> Produce {
     let nobody = (ProducerId::NONE, ProducerEpoch::NONE);
     let batches = vec![batch(partition(ledger, chance), nobody, -1, chance)];
     let check = TransactionCheck::Add;
-    Produce { transactional_id: None, check, batches }
+    Produce { is_internal: false, transactional_id: None, check, batches }
 }
 
 fn commit(ledger: &Ledger, chance: &mut Chance) -> CommitOffsets {
     let (member, topics) = (nobody(chance), vec![new_offset(ledger, chance)]);
-    CommitOffsets { member, topics }
+    CommitOffsets { member, topics, knows_member_epochs: true }
 }
 
 /// A group without members, used for its offsets only.

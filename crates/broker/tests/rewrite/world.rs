@@ -152,7 +152,7 @@ impl World {
         let transactional_id = owner.map(|_| "id".to_owned());
         let check = TransactionCheck::Add;
         let host = self.driven.host().clone();
-        let produce = Produce { transactional_id, check, batches };
+        let produce = Produce { is_internal: false, transactional_id, check, batches };
         Box::pin(async move { host.produce(produce).await })
     }
 

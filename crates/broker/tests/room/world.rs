@@ -105,7 +105,11 @@ impl World {
         let batches = topics.iter().map(|topic| batch(*topic, owner, first)).collect();
         let transactional_id = owner.map(|_| "id".to_owned());
         let check = TransactionCheck::Add;
-        let outcome = self.host.produce(Produce { transactional_id, check, batches }).await.unwrap()?;
+        let outcome = self
+            .host
+            .produce(Produce { is_internal: false, transactional_id, check, batches })
+            .await
+            .unwrap()?;
         Ok(outcome.results.iter().map(|one| one.unwrap().base_offset.0).collect())
     }
 
@@ -119,7 +123,11 @@ impl World {
         let mut batch = batch(topic, Some(producer), first);
         batch.summary.transactional = false;
         let (check, batches) = (TransactionCheck::Add, vec![batch]);
-        let outcome = self.host.produce(Produce { transactional_id: None, check, batches }).await.unwrap()?;
+        let outcome = self
+            .host
+            .produce(Produce { is_internal: false, transactional_id: None, check, batches })
+            .await
+            .unwrap()?;
         Ok(outcome.results[0].unwrap().base_offset.0)
     }
 
@@ -151,7 +159,10 @@ impl World {
         let topics = vec![TopicOffsets { topic: TopicRef::Id(at(topic).topic), offsets: vec![offset] }];
         let (instance_id, member_id, generation) = (None, String::new(), -1);
         let member = MemberRef { group_id: "group".to_owned(), generation, member_id, instance_id };
-        assert_eq!(self.host.submit(CommitOffsets { member, topics }).await?, [[Ok(())]]);
+        assert_eq!(
+            self.host.submit(CommitOffsets { member, topics, knows_member_epochs: true }).await?,
+            [[Ok(())]]
+        );
         Ok(())
     }
 

@@ -3,15 +3,15 @@
 use ottla_types::acl::WILDCARD;
 use std::net::IpAddr;
 
-/// The clients that the host of an ACL stands for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The clients that the host of an ACL stands for. Patterns for several addresses sort before single addresses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum HostPattern {
     /// Every client.
     Every,
-    /// The clients of one address.
-    Address(IpAddr),
     /// The clients whose addresses begin with the same bits.
     Block(IpAddr, u8),
+    /// The clients of one address.
+    Address(IpAddr),
     /// No client.
     Nothing,
 }

@@ -2,6 +2,7 @@
 //! nothing (S-208).
 
 use super::host::HostPattern;
+use super::radix_tree::RadixTree;
 use ottla_types::acl::{Acl, EVERY_PRINCIPAL, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use ottla_types::record::AclsChanged;
 use std::collections::BTreeMap;
@@ -42,20 +43,19 @@ pub struct AclIndex {
 /// The ACLs of one type of resource.
 #[derive(Clone, Debug, Default)]
 struct ResourceAcls {
-    literal: BTreeMap<String, PrincipalAcls>,
-    prefixed: BTreeMap<String, PrincipalAcls>,
-    /// The lengths of the prefixes, in bytes, each with the number of prefixes.
-    prefix_lengths: BTreeMap<usize, usize>,
+    literal: RadixTree<PrincipalAcls>,
+    prefixed: RadixTree<PrincipalAcls>,
 }
 
 /// The ACLs of one resource pattern, by principal.
 #[derive(Clone, Debug, Default)]
-struct PrincipalAcls(BTreeMap<String, HostAcls>);
+struct PrincipalAcls(RadixTree<HostAcls>);
 
 /// The ACLs of one pattern and principal.
 #[derive(Clone, Debug, Default)]
 struct HostAcls {
     every_host: Operations,
+    /// Sorted by pattern.
     hosts: Vec<(String, HostPattern, Operations)>,
 }
 
@@ -112,6 +112,15 @@ impl Operations {
     fn allows(self, operation: Operation) -> bool {
         self.allowed & granting(operation) != 0
     }
+
+    /// An operation in the set that allows or denies `operation`, preferably that operation itself.
+    fn find(self, operation: Operation, permission: Permission) -> Option<Operation> {
+        let bits = match permission {
+            Permission::Allow => self.allowed & granting(operation),
+            Permission::Deny => self.denied & denying(operation),
+        };
+        [operation].iter().chain(Operation::ALL).copied().find(|candidate| bits & bit(*candidate) != 0)
+    }
 }
 
 impl HostAcls {
@@ -121,8 +130,10 @@ impl HostAcls {
         }
         let at = self.hosts.iter().position(|(text, ..)| *text == acl.host);
         let at = at.unwrap_or_else(|| {
-            self.hosts.push((acl.host.clone(), HostPattern::parse(&acl.host), Operations::default()));
-            self.hosts.len() - 1
+            let pattern = HostPattern::parse(&acl.host);
+            let at = self.hosts.partition_point(|(text, other, _)| (*other, text) < (pattern, &acl.host));
+            self.hosts.insert(at, (acl.host.clone(), pattern, Operations::default()));
+            at
         });
         self.hosts[at].2.set(acl, exists);
         self.hosts.retain(|(_, _, operations)| !operations.is_empty());
@@ -134,37 +145,55 @@ impl HostAcls {
 
     fn operations(&self, client: IpAddr) -> Operations {
         let mut found = self.every_host;
-        for (_, pattern, operations) in &self.hosts {
-            if pattern.matches(client) {
-                found.join(*operations);
-            }
+        if !self.hosts.is_empty() {
+            self.matching(client).for_each(|(_, operations)| found.join(operations));
         }
         found
+    }
+
+    /// The entries of `hosts` that match a client. Addresses are found by binary search; blocks are compared in turn.
+    fn matching(&self, client: IpAddr) -> impl Iterator<Item = (&str, Operations)> {
+        let address = HostPattern::Address(client);
+        let first = self.hosts.partition_point(|(_, pattern, _)| *pattern < address);
+        let addresses = self.hosts[first..].iter().take_while(move |(_, pattern, _)| *pattern == address);
+        let blocks =
+            self.hosts.iter().take_while(|(_, pattern, _)| matches!(pattern, HostPattern::Block(..)));
+        let blocks = blocks.filter(move |(_, pattern, _)| pattern.matches(client));
+        addresses.chain(blocks).map(|(host, _, operations)| (host.as_str(), *operations))
     }
 }
 
 impl PrincipalAcls {
     fn set(&mut self, acl: &Acl, exists: bool) {
-        if exists {
-            return self.0.entry(acl.principal.clone()).or_default().set(acl, true);
-        }
-        if let Some(hosts) = self.0.get_mut(&acl.principal) {
-            hosts.set(acl, false);
-            if hosts.is_empty() {
-                self.0.remove(&acl.principal);
-            }
-        }
+        self.0.update(acl.principal.as_bytes(), |hosts| {
+            hosts.set(acl, exists);
+            !hosts.is_empty()
+        });
     }
 
     /// The operations that ACLs of the client's principal and of every principal name.
     fn operations(&self, principal: &str, client: IpAddr) -> Operations {
         let mut found = Operations::default();
         for principal in [principal, EVERY_PRINCIPAL] {
-            if let Some(hosts) = self.0.get(principal) {
+            if let Some(hosts) = self.0.get(principal.as_bytes()) {
                 found.join(hosts.operations(client));
             }
         }
         found
+    }
+
+    /// Principal, host and operation of an ACL with this permission that applies to the access.
+    fn find<'a>(
+        &'a self,
+        access: &Access<'a>,
+        permission: Permission,
+    ) -> Option<(&'a str, &'a str, Operation)> {
+        [access.principal, EVERY_PRINCIPAL].into_iter().find_map(|principal| {
+            let acls = self.0.get(principal.as_bytes())?;
+            acls.matching(access.host).chain([(WILDCARD, acls.every_host)]).find_map(|(host, operations)| {
+                Some((principal, host, operations.find(access.operation, permission)?))
+            })
+        })
     }
 }
 
@@ -174,49 +203,22 @@ impl ResourceAcls {
             PatternType::Literal => &mut self.literal,
             PatternType::Prefixed => &mut self.prefixed,
         };
-        let before = patterns.len();
-        match patterns.get_mut(&acl.resource_name) {
-            Some(principals) => {
-                principals.set(acl, exists);
-                if principals.0.is_empty() {
-                    patterns.remove(&acl.resource_name);
-                }
-            }
-            None if exists => {
-                patterns.entry(acl.resource_name.clone()).or_default().set(acl, true);
-            }
-            None => {}
-        }
-        let after = patterns.len();
-        if acl.pattern_type == PatternType::Prefixed {
-            self.count_prefix(acl.resource_name.len(), before, after);
-        }
+        patterns.update(acl.resource_name.as_bytes(), |principals| {
+            principals.set(acl, exists);
+            !principals.0.is_empty()
+        });
     }
 
-    fn count_prefix(&mut self, length: usize, before: usize, after: usize) {
-        if after > before {
-            *self.prefix_lengths.entry(length).or_default() += 1;
-        } else if after < before
-            && let Some(count) = self.prefix_lengths.get_mut(&length)
-        {
-            *count -= 1;
-            if *count == 0 {
-                self.prefix_lengths.remove(&length);
-            }
-        }
-    }
-
-    /// The ACLs whose patterns apply to a name.
-    fn applying<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a PrincipalAcls> {
-        let wildcard = if name == WILDCARD { None } else { self.literal.get(WILDCARD) };
-        self.literal.get(name).into_iter().chain(wildcard).chain(self.prefixes(name).map(|(_, acls)| acls))
-    }
-
-    /// The prefixes of a name, with their ACLs.
-    fn prefixes<'a>(&'a self, name: &'a str) -> impl Iterator<Item = (&'a str, &'a PrincipalAcls)> {
-        let lengths = self.prefix_lengths.range(..=name.len()).map(|(length, _)| *length);
-        let prefixes = lengths.filter_map(|length| name.get(..length));
-        prefixes.filter_map(|prefix| Some((prefix, self.prefixed.get(prefix)?)))
+    /// The patterns that apply to a name, with their ACLs, from the least to the most specific.
+    fn applying<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> impl Iterator<Item = (PatternType, &'a str, &'a PrincipalAcls)> {
+        let literal = |name: &'a str| Some((PatternType::Literal, name, self.literal.get(name.as_bytes())?));
+        let prefixes = self.prefixed.prefixes(name.as_bytes());
+        let prefixes =
+            prefixes.filter_map(|(length, acls)| Some((PatternType::Prefixed, name.get(..length)?, acls)));
+        literal(WILDCARD).into_iter().chain(prefixes).chain(literal(name))
     }
 }
 
@@ -236,7 +238,7 @@ impl AclIndex {
         let Some(acls) = self.by_type.get(&access.resource_type) else { return Decision::NoAcl };
         let mut decision = Decision::NoAcl;
         let mut operations = Operations::default();
-        for principals in acls.applying(access.resource_name) {
+        for (_, _, principals) in acls.applying(access.resource_name) {
             decision = Decision::Denied;
             operations.join(principals.operations(access.principal, access.host));
         }
@@ -244,6 +246,29 @@ impl AclIndex {
             return Decision::Allowed;
         }
         decision
+    }
+
+    /// The ACL that decides an access (S-400, S-403): a DENY that applies, else an ALLOW that applies. Among several it
+    /// is the one with the most specific resource. None if no ACL applies to the principal, host and operation.
+    ///
+    /// Unlike [`AclIndex::decide`] it allocates, but it also reads only the ACLs of the resource and the principal.
+    pub fn deciding_acl(&self, access: &Access<'_>) -> Option<Acl> {
+        let acls = self.by_type.get(&access.resource_type)?;
+        let least_specific_first: Vec<_> = acls.applying(access.resource_name).collect();
+        [Permission::Deny, Permission::Allow].into_iter().find_map(|permission| {
+            least_specific_first.iter().rev().find_map(|(pattern_type, name, principals)| {
+                let (principal, host, operation) = principals.find(access, permission)?;
+                Some(Acl {
+                    resource_type: access.resource_type,
+                    pattern_type: *pattern_type,
+                    resource_name: (*name).to_owned(),
+                    principal: principal.to_owned(),
+                    host: host.to_owned(),
+                    operation,
+                    permission,
+                })
+            })
+        })
     }
 
     /// Whether the client may do the operation on some resource of the type, which need not exist (S-209). The name in
@@ -256,7 +281,7 @@ impl AclIndex {
         let allowed = |principals: &PrincipalAcls| {
             principals.operations(principal, host).allowed & denying(operation) != 0
         };
-        if let Some(everything) = acls.literal.get(WILDCARD) {
+        if let Some(everything) = acls.literal.get(WILDCARD.as_bytes()) {
             if denied(everything) {
                 return false;
             }
@@ -264,9 +289,9 @@ impl AclIndex {
                 return true;
             }
         }
-        let covered = |name: &str| acls.prefixes(name).any(|(_, principals)| denied(principals));
+        let covered = |name: &[u8]| acls.prefixed.prefixes(name).any(|(_, principals)| denied(principals));
         let literal = acls.literal.iter().any(|(name, principals)| {
-            name != WILDCARD && allowed(principals) && !denied(principals) && !covered(name)
+            name != WILDCARD.as_bytes() && allowed(principals) && !denied(principals) && !covered(name)
         });
         literal || acls.prefixed.iter().any(|(prefix, principals)| allowed(principals) && !covered(prefix))
     }

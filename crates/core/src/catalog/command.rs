@@ -31,6 +31,13 @@ pub struct CreateTopics {
     pub validate_only: bool,
 }
 
+/// Creates [`super::OFFSETS_TOPIC`] with this id, unless it exists.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CreateOffsetsTopic(pub TopicId);
+
+/// [`CreateOffsetsTopic`] cannot fail.
+pub type CreateOffsetsTopicReply = ();
+
 /// A topic by name or by id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TopicRef {
@@ -63,6 +70,10 @@ pub enum ConfigTarget {
     Topic(String),
     /// The broker's.
     Broker,
+    /// That of the subscription to client metrics with this name.
+    ClientMetrics(String),
+    /// That of the group with this id.
+    Group(String),
 }
 
 /// What happens to one configuration key (IncrementalAlterConfigs, KIP-339).
@@ -139,6 +150,8 @@ pub enum TopicError {
 pub enum CatalogCommand {
     /// See [`CreateTopics`].
     CreateTopics(CreateTopics, Ticket<CreateTopicsReply>),
+    /// See [`CreateOffsetsTopic`].
+    CreateOffsetsTopic(CreateOffsetsTopic, Ticket<CreateOffsetsTopicReply>),
     /// See [`DeleteTopics`].
     DeleteTopics(DeleteTopics, Ticket<DeleteTopicsReply>),
     /// See [`CreatePartitions`].

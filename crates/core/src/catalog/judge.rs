@@ -3,13 +3,15 @@
 use super::{
     AlterConfigs, AlterConfigsReply, Catalog, CatalogCommand, ConfigChange, ConfigOp, ConfigTarget,
     CreatePartitions, CreatePartitionsReply, CreateTopics, CreateTopicsReply, DeleteTopics,
-    DeleteTopicsReply, NewTopic, TopicError, TopicRef, TopicResult, is_internal, metric_name, pairs,
+    DeleteTopicsReply, NewTopic, OFFSETS_TOPIC, TopicError, TopicRef, TopicResult, is_internal, metric_name,
+    pairs,
 };
 use crate::config::{self, ConfigError, TopicSettings};
 use crate::effect::Effects;
 use ottla_types::Millis;
 use ottla_types::record::{
-    BrokerConfigured, CatalogRecord, LogRecord, PartitionsAdded, TopicConfigured, TopicCreated, TopicDeleted,
+    BrokerConfigured, CatalogRecord, ClientMetricsConfigured, GroupConfigured, LogRecord, PartitionsAdded,
+    TopicConfigured, TopicCreated, TopicDeleted,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +27,14 @@ impl Catalog {
             CatalogCommand::CreateTopics(command, ticket) => {
                 let reply = self.create_topics(now, &command, out);
                 out.reply(ticket, reply);
+            }
+            CatalogCommand::CreateOffsetsTopic(command, ticket) => {
+                if !self.by_name.contains_key(OFFSETS_TOPIC) {
+                    let configs = vec![("cleanup.policy".to_owned(), "compact".to_owned())];
+                    let (name, partitions) = (OFFSETS_TOPIC.to_owned(), self.settings.offsets_partitions);
+                    out.append(TopicCreated { id: command.0, name, partitions, configs, at: now });
+                }
+                out.reply(ticket, ());
             }
             CatalogCommand::DeleteTopics(command, ticket) => {
                 let reply = self.delete_topics(now, &command, out);
@@ -220,20 +230,41 @@ impl Catalog {
                 })))
             }
             ConfigTarget::Broker => {
-                let configs = changed(&self.broker_configs, change, config::check_dynamic_broker_config)?;
-                self.given.overlaid(&configs).check()?;
-                Ok(LogRecord::Catalog(CatalogRecord::BrokerConfigured(BrokerConfigured {
-                    configs: pairs(&configs),
-                })))
+                Ok(BrokerConfigured { configs: pairs(&self.broker_configs_after(change)?) }.into())
+            }
+            ConfigTarget::Group(group_id) => {
+                let settings = &self.settings.groups;
+                let current = self.group_configs.get(group_id).cloned().unwrap_or_default();
+                let configs = changed(&current, change, |name, value| settings.check_key(name, value))?;
+                settings.of_group(Some(&configs)).check()?;
+                Ok(GroupConfigured { group_id: group_id.clone(), configs: pairs(&configs) }.into())
+            }
+            ConfigTarget::ClientMetrics(name) => {
+                let current = self.client_metrics.get(name).cloned().unwrap_or_default();
+                let configs = changed(&current, change, config::check_client_metrics_config)?;
+                Ok(ClientMetricsConfigured { name: name.clone(), configs: pairs(&configs) }.into())
             }
         }
+    }
+
+    /// The dynamic configuration that the broker would have after a change.
+    ///
+    /// # Errors
+    /// A key or value is not legal, or the result contradicts itself.
+    pub fn broker_configs_after(
+        &self,
+        change: &ConfigChange,
+    ) -> Result<BTreeMap<String, String>, TopicError> {
+        let configs = changed(&self.broker_configs, change, config::check_dynamic_broker_config)?;
+        self.given.overlaid(&configs).check()?;
+        Ok(configs)
     }
 }
 
 fn changed(
     current: &BTreeMap<String, String>,
     change: &ConfigChange,
-    check: fn(&str, &str) -> Result<(), ConfigError>,
+    check: impl Fn(&str, &str) -> Result<(), ConfigError>,
 ) -> Result<BTreeMap<String, String>, TopicError> {
     let mut configs = if change.replace { BTreeMap::new() } else { current.clone() };
     for (name, op) in &change.ops {

@@ -1,6 +1,8 @@
 //! Broker configuration: the keys that decide something here, and what they come to.
 
 use super::Kind;
+use super::group::GroupSettings;
+use super::group_key::GROUP_BROKER_KEYS;
 use super::ignored::IGNORED_BROKER_KEYS;
 use super::key::BrokerKey;
 use super::security::{SECURITY_KEYS, without_listener};
@@ -26,51 +28,53 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "auto.create.topics.enable",
         Kind::Boolean,
         "true",
-        "create a topic when a client first asks for it",
+        "create a topic when a client first requests it",
     ),
     fixed(
         "connections.max.idle.ms",
         Kind::Long(1, i64::MAX),
         "600000",
-        "how long a connection may be silent with no answer due, in milliseconds",
+        "how long a connection may be silent while no answer is due",
     ),
+    fixed(
+        "controller.quota.window.num",
+        POSITIVE,
+        "11",
+        "time windows over which the creation and deletion of partitions is metered for quotas",
+    ),
+    fixed("controller.quota.window.size.seconds", POSITIVE, "1", "the length of each of them, in seconds"),
     fixed(
         "default.replication.factor",
         Kind::Int(1, 32767),
         "1",
-        "copies of each partition where a client leaves it open",
+        "replicas of a new topic if the client does not say; see ottla.clamp.replication.factor",
     ),
-    fixed("delete.topic.enable", Kind::Boolean, "true", "allow topics to be deleted"),
+    fixed("delete.topic.enable", Kind::Boolean, "true", "allow DeleteTopics"),
     fixed(
         "group.initial.rebalance.delay.ms",
         Kind::Int(0, i32::MAX),
         "0",
-        "how long an empty group waits for more members, in milliseconds",
+        "how long an empty group waits for more members. (Kafka: 3000.)",
     ),
     fixed(
         "group.max.session.timeout.ms",
         Kind::Int(0, i32::MAX),
         "1800000",
-        "longest session timeout of a member, in milliseconds",
+        "the longest session timeout of a member",
     ),
-    fixed("group.max.size", POSITIVE, "2147483647", "most members of a group"),
+    fixed("group.max.size", POSITIVE, "2147483647", "members of a group"),
     fixed(
         "group.min.session.timeout.ms",
         Kind::Int(0, i32::MAX),
         "6000",
-        "shortest session timeout of a member, in milliseconds",
+        "the shortest session timeout of a member",
     ),
-    dynamic(
-        "log.cleaner.backoff.ms",
-        MILLIS,
-        "15000",
-        "how long compaction sleeps when there was nothing to do, in milliseconds",
-    ),
+    dynamic("log.cleaner.backoff.ms", MILLIS, "15000", "how long compaction waits if nothing was due"),
     dynamic(
         "log.cleaner.dedupe.buffer.size",
         Kind::Long(1, i64::MAX),
         "67108864",
-        "memory for the keys of one pass of compaction, in bytes: a pass that meets more keys ends early, and another follows",
+        "bytes of memory for the keys of a compaction pass",
     ),
     dynamic("log.cleanup.policy", Kind::List(&["compact", "delete"]), "delete", "default of cleanup.policy"),
     dynamic(
@@ -84,136 +88,167 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "log.retention.check.interval.ms",
         Kind::Long(1, i64::MAX),
         "300000",
-        "how often retention looks for old records, in milliseconds",
+        "how often retention looks for old records",
     ),
     fixed(
         "log.retention.hours",
         Kind::Int(-1, i32::MAX),
         "168",
-        "how long records are kept, in hours; see log.retention.ms",
+        "how long records are kept, if neither of the two is set",
     ),
     fixed(
         "log.retention.minutes",
         Kind::Int(-1, i32::MAX),
         "",
-        "how long records are kept, in minutes; see log.retention.ms",
+        "how long records are kept, if log.retention.ms is not set",
     ),
     dynamic(
         "log.retention.ms",
         Kind::Long(i64::MIN, i64::MAX),
         "",
-        "default of retention.ms; wins over minutes and hours",
+        "default of retention.ms. Takes precedence over minutes and hours",
     ),
     fixed(
         "log.roll.hours",
         POSITIVE,
         "168",
-        "how much time a part of a partition spans at most, in hours; see log.roll.ms",
+        "the maximum span of timestamps in a part, if log.roll.ms is not set",
     ),
-    dynamic("log.roll.ms", Kind::Long(1, i64::MAX), "", "default of segment.ms; wins over hours"),
-    dynamic("max.connections", POSITIVE, "10000", "open connections; one more is closed at once"),
+    dynamic("log.roll.ms", Kind::Long(1, i64::MAX), "", "default of segment.ms. Takes precedence over hours"),
+    dynamic(
+        "max.connection.creation.rate",
+        POSITIVE,
+        "2147483647",
+        "connections a second that are accepted, over the windows of quota.window.num. Further ones wait \
+         until they are accepted",
+    ),
+    dynamic("max.connections", POSITIVE, "10000", "open connections. A further one is closed at once"),
+    dynamic(
+        "max.connections.per.ip",
+        Kind::Int(0, i32::MAX),
+        "2147483647",
+        "open connections from one address. A further one is closed at once",
+    ),
+    dynamic(
+        "max.connections.per.ip.overrides",
+        Kind::Text,
+        "",
+        "the same for some addresses, as address:number with commas between",
+    ),
     dynamic("message.max.bytes", Kind::Int(0, i32::MAX), "1048588", "default of max.message.bytes"),
-    fixed("node.id", Kind::Int(0, i32::MAX), "1", "the id clients know this broker by"),
-    fixed("num.partitions", POSITIVE, "1", "partitions of a topic where a client leaves it open"),
+    fixed("node.id", Kind::Int(0, i32::MAX), "1", "the id of this broker"),
+    fixed("num.partitions", POSITIVE, "1", "partitions of a new topic if the client does not say"),
     fixed(
         "offset.metadata.max.bytes",
         Kind::Int(0, i32::MAX),
         "4096",
-        "longest note with a committed offset, in UTF-16 units",
+        "the longest metadata of a committed offset, in UTF-16 code units",
     ),
     fixed(
         "offsets.retention.check.interval.ms",
         Kind::Long(1, i64::MAX),
         "600000",
-        "how often old offsets are looked for, in milliseconds",
+        "how often expired offsets are removed",
     ),
-    fixed(
-        "offsets.retention.minutes",
-        POSITIVE,
-        "10080",
-        "how long an empty group's offsets are kept, in minutes",
-    ),
+    fixed("offsets.retention.minutes", POSITIVE, "10080", "how long the offsets of an empty group are kept"),
     fixed(
         "offsets.topic.num.partitions",
         POSITIVE,
         "50",
-        "partitions that groups are spread over, as transactions list them",
+        "partitions of __consumer_offsets over which groups are spread, as transactions list them",
     ),
     fixed(
         "ottla.clamp.replication.factor",
         Kind::Boolean,
-        "false",
-        "take a replication factor above the number of brokers for the number of brokers",
+        "true",
+        "reduce a replication factor above the number of brokers to that number, instead of refusing it",
     ),
     fixed(
         "ottla.group.bytes",
         Kind::Long(0, i64::MAX),
         "16777216",
-        "what the members of all groups say of themselves and are assigned, in bytes",
+        "bytes of metadata and assignments of the members of all groups",
     ),
     fixed(
         "ottla.producers.max",
         POSITIVE,
         "100000",
-        "producers without transactions that are remembered, counted for each partition they write to; the least recently \
-         used are forgotten when there are more",
+        "producers without transactions that are remembered, counted for each partition. Above it the least \
+         recently used are forgotten, which is logged once: a batch that such a producer sends again is then \
+         appended a second time, where Kafka would recognize it for a day (producer.id.expiration.ms). Set it \
+         above the number of producers times the partitions each writes to",
     ),
     fixed(
         "ottla.queued.max.response.bytes",
         Kind::Long(1, i64::MAX),
         "25165824",
-        "answers that their peers have not taken yet, of all connections together, in bytes",
+        "answers that clients have not read yet, of all connections",
     ),
     fixed(
         "ottla.recent.bytes",
         Kind::Long(0, i64::MAX),
         "50331648",
-        "the end of the log that is kept in memory for readers, in bytes",
+        "the end of the log that is kept in memory for readers",
     ),
     fixed(
         "ottla.rewrite.buffer.bytes",
         Kind::Long(65_536, 1 << 40),
         "33554432",
-        "memory in which batches are sorted on their way from the log into runs, in bytes",
+        "bytes of memory in which batches are sorted for a run",
     ),
-    fixed("ottla.runs.max", Kind::Int(2, i32::MAX), "128", "runs; small ones are merged when there are more"),
+    fixed("ottla.runs.max", Kind::Int(2, i32::MAX), "128", "runs above which small ones are merged"),
     fixed(
         "ottla.snapshot.bytes",
         Kind::Long(1 << 20, i64::MAX),
         "268435456",
-        "bytes of log after which a snapshot is written; with fewer a start has less to read",
+        "bytes of log after which a snapshot is written",
     ),
     fixed(
         "ottla.tail.max.batches",
         Kind::Int(1, i32::MAX),
         "1000000",
-        "batches that are not in runs yet; Produce waits when there are more",
+        "batches of the log that may not be in runs yet. Produce waits when there are more",
     ),
     fixed(
         "ottla.tail.max.bytes",
         Kind::Long(1, i64::MAX),
         "536870912",
-        "bytes of log that are not in runs yet, but at least three log segments; Produce waits when there are more",
+        "bytes of the log that may not be in runs yet, at least three segments. Produce waits when there are \
+         more",
     ),
     fixed(
         "ottla.trace.bytes",
         Kind::Long(0, i64::MAX),
         "8388608",
-        "what is recorded of exchanges while that is on, in bytes",
+        "recorded requests and responses, while recording is on",
     ),
     dynamic(
         "producer.id.expiration.ms",
         Kind::Int(1, i32::MAX),
         "86400000",
-        "how long an idle producer is remembered, in milliseconds",
+        "how long an idle producer is remembered",
     ),
     fixed(
         "queued.max.request.bytes",
         Kind::Long(1, i64::MAX),
         "92274688",
-        "requests received or being answered, of all connections together, in bytes; one of the largest is counted apart",
+        "requests received or being answered, of all connections. One of the largest size is counted \
+         separately",
     ),
-    fixed("socket.request.max.bytes", POSITIVE, "67108864", "the largest request, in bytes"),
+    fixed(
+        "quota.window.num",
+        POSITIVE,
+        "11",
+        "time windows over which bytes and request time are metered for quotas, the one that runs included",
+    ),
+    fixed("quota.window.size.seconds", POSITIVE, "1", "the length of each of them, in seconds"),
+    fixed("socket.request.max.bytes", POSITIVE, "67108864", "the largest request"),
+    fixed(
+        "telemetry.max.bytes",
+        POSITIVE,
+        "1048576",
+        "the largest push of client metrics, also when decompressed",
+    ),
     BrokerKey {
         name: "transaction.abort.timed.out.transaction.cleanup.interval.ms",
         kind: Kind::Int(1, i32::MAX),
@@ -226,21 +261,20 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "transaction.max.timeout.ms",
         Kind::Int(1, i32::MAX),
         "900000",
-        "longest transaction timeout a client may ask for, in milliseconds",
+        "the longest transaction timeout that a client may request",
     ),
     fixed(
         "transactional.id.expiration.ms",
         Kind::Int(1, i32::MAX),
         "604800000",
-        "how long an idle transactional id is remembered, in milliseconds",
+        "how long an idle transactional id is remembered",
     ),
 ];
 
 /// All configuration keys of the broker, by name: its own, and those that only give a topic key its default, which can
 /// all be changed while the broker runs.
 pub fn broker_keys() -> Vec<BrokerKey> {
-    let mut keys: Vec<BrokerKey> =
-        BROKER_KEYS.iter().chain(SECURITY_KEYS).chain(IGNORED_BROKER_KEYS).copied().collect();
+    let mut keys: Vec<BrokerKey> = own_keys().copied().collect();
     let own = keys.len();
     for key in TOPIC_KEYS.iter().filter_map(of_topic_key) {
         if keys.iter().take(own).all(|known| known.name != key.name) {
@@ -251,17 +285,20 @@ pub fn broker_keys() -> Vec<BrokerKey> {
     keys
 }
 
+fn own_keys() -> impl Iterator<Item = &'static BrokerKey> {
+    [BROKER_KEYS, GROUP_BROKER_KEYS, SECURITY_KEYS, IGNORED_BROKER_KEYS].into_iter().flatten()
+}
+
 /// The broker key that gives a topic key its default.
 fn of_topic_key(key: &super::TopicKey) -> Option<BrokerKey> {
     let super::TopicKey { kind, default, has_effect, doc, .. } = *key;
     key.broker_key.map(|name| BrokerKey { name, kind, default, dynamic: true, has_effect, doc })
 }
 
-/// The broker key of this name.
-pub(super) fn find(name: &str) -> Option<BrokerKey> {
+/// The broker key of this name, which may have the prefix of a listener.
+pub fn find(name: &str) -> Option<BrokerKey> {
     let name = without_listener(name).unwrap_or(name);
-    let own = BROKER_KEYS.iter().chain(SECURITY_KEYS).chain(IGNORED_BROKER_KEYS);
-    let own = own.clone().find(|key| key.name == name).copied();
+    let own = own_keys().find(|key| key.name == name).copied();
     own.or_else(|| TOPIC_KEYS.iter().filter(|key| key.broker_key == Some(name)).find_map(of_topic_key))
 }
 
@@ -269,6 +306,7 @@ pub(super) fn find(name: &str) -> Option<BrokerKey> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
     given: BTreeMap<String, String>,
+    pub(crate) groups: GroupSettings,
     /// `node.id`.
     pub node_id: i32,
     /// `num.partitions`.
@@ -321,6 +359,16 @@ pub struct Settings {
     pub runs_max: usize,
     /// `ottla.group.bytes`.
     pub group_bytes: usize,
+    /// `delegation.token.max.lifetime.ms`.
+    pub token_max_lifetime: Millis,
+    /// `delegation.token.expiry.time.ms`.
+    pub token_expiry_time: Millis,
+    /// `delegation.token.expiry.check.interval.ms`.
+    pub token_expiry_check_interval: Millis,
+    /// `quota.window.num` and `quota.window.size.seconds`.
+    pub quota_windows: (u32, u32),
+    /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
+    pub controller_quota_windows: (u32, u32),
 }
 
 impl Default for Settings {
@@ -331,7 +379,7 @@ impl Default for Settings {
 
 impl Settings {
     /// These settings with some keys replaced.
-    pub(crate) fn overlaid(&self, more: &BTreeMap<String, String>) -> Settings {
+    pub fn overlaid(&self, more: &BTreeMap<String, String>) -> Settings {
         let mut given = self.given.clone();
         given.extend(more.iter().map(|(name, value)| (name.clone(), value.clone())));
         Settings::resolve(given)
@@ -402,8 +450,12 @@ impl Settings {
         let millis = |name: &str| Millis(number(name));
         let size = |name: &str| u64::try_from(number(name)).unwrap_or_default();
         let count = |name: &str| usize::try_from(number(name)).unwrap_or(usize::MAX);
+        let few = |name: &str| u32::try_from(number(name)).unwrap_or(u32::MAX);
+        let windows =
+            |of: &str| (few(&format!("{of}.window.num")), few(&format!("{of}.window.size.seconds")));
         let flag = |name: &str| text(name).eq_ignore_ascii_case("true");
         Settings {
+            groups: GroupSettings::resolve(text),
             node_id: int("node.id"),
             num_partitions: int("num.partitions"),
             default_replication_factor: i16::try_from(number("default.replication.factor")).unwrap_or(1),
@@ -419,6 +471,9 @@ impl Settings {
             producers_max: count("ottla.producers.max"),
             offsets_retention: Millis(number("offsets.retention.minutes") * 60_000),
             offsets_retention_check_interval: millis("offsets.retention.check.interval.ms"),
+            token_max_lifetime: millis("delegation.token.max.lifetime.ms"),
+            token_expiry_time: millis("delegation.token.expiry.time.ms"),
+            token_expiry_check_interval: millis("delegation.token.expiry.check.interval.ms"),
             offset_metadata_max: count("offset.metadata.max.bytes"),
             offsets_partitions: int("offsets.topic.num.partitions"),
             group_initial_rebalance_delay: millis("group.initial.rebalance.delay.ms"),
@@ -430,6 +485,8 @@ impl Settings {
             rewrite_buffer: size("ottla.rewrite.buffer.bytes"),
             runs_max: count("ottla.runs.max"),
             group_bytes: count("ottla.group.bytes"),
+            quota_windows: windows("quota"),
+            controller_quota_windows: windows("controller.quota"),
             given,
         }
     }
@@ -463,7 +520,7 @@ mod tests {
         };
         let cases: [&[(&str, &str)]; 3] = [
             &[("group.min.session.timeout.ms", "5000000")],
-            &[("default.replication.factor", "3")],
+            &[("default.replication.factor", "3"), ("ottla.clamp.replication.factor", "false")],
             &[("log.cleaner.min.compaction.lag.ms", "9"), ("log.cleaner.max.compaction.lag.ms", "8")],
         ];
         for case in cases {
@@ -472,7 +529,7 @@ mod tests {
         let joined =
             [("group.min.session.timeout.ms", "5000000"), ("group.max.session.timeout.ms", "6000000")];
         judge(&joined).unwrap();
-        judge(&[("default.replication.factor", "3"), ("ottla.clamp.replication.factor", "true")]).unwrap();
+        judge(&[("default.replication.factor", "3")]).unwrap();
     }
 
     #[test]

@@ -34,6 +34,8 @@ pub enum ConfigError {
     UnknownKey(String),
     /// The key cannot be changed on a running broker.
     ReadOnly(String),
+    /// On a running broker the key can be changed only with the prefix of a listener.
+    NeedsListener(String),
     /// A key without a value.
     NullValue(String),
     /// A key that is not a list was appended to or subtracted from.
@@ -64,6 +66,9 @@ impl fmt::Display for ConfigError {
             ConfigError::UnknownKey(name) => write!(f, "unknown configuration key '{name}'"),
             ConfigError::ReadOnly(name) => {
                 write!(f, "'{name}' cannot be changed while the broker runs; set it at start")
+            }
+            ConfigError::NeedsListener(name) => {
+                write!(f, "'{name}' is changed for one listener: use listener.name.<listener>.{name}")
             }
             ConfigError::NullValue(name) => write!(f, "'{name}' needs a value"),
             ConfigError::NotAList(name) => {
@@ -123,7 +128,8 @@ impl Kind {
         }
     }
 
-    fn expectation(self) -> String {
+    /// The legal values, in words.
+    pub fn expectation(self) -> String {
         match self {
             Kind::Boolean => "true or false".to_owned(),
             Kind::Int(low, high) => format!("a number from {low} to {high}"),
@@ -145,7 +151,7 @@ fn is_replica(item: &str) -> bool {
 }
 
 /// The items of a list, without the empty ones.
-pub(super) fn items(list: &str) -> impl Iterator<Item = &str> {
+pub fn items(list: &str) -> impl Iterator<Item = &str> {
     list.split(',').map(str::trim).filter(|item| !item.is_empty())
 }
 

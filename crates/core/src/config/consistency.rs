@@ -2,6 +2,7 @@
 
 use super::{ConfigError, Settings, TopicSettings, check_broker_config};
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 impl Settings {
     /// Settings from configuration under Kafka's names; what is not given has its default.
@@ -38,6 +39,37 @@ impl Settings {
             let (name, value) = ("log.retention.ms".to_owned(), "0".to_owned());
             return Err(ConfigError::BadValue { name, value, expected: "-1, or 1 and more".to_owned() });
         }
+        self.check_connections()?;
+        self.groups.check()?;
         TopicSettings::resolve(self, &BTreeMap::new()).check()
     }
+
+    fn check_connections(&self) -> Result<(), ConfigError> {
+        let name = "max.connections.per.ip.overrides";
+        let value = self.value(name).unwrap_or_default();
+        if connections_of_addresses(&value).is_none() {
+            let expected = "address:number with commas between, for example 10.0.0.1:20,::1:5".to_owned();
+            return Err(ConfigError::BadValue { name: name.to_owned(), value, expected });
+        }
+        if value.trim().is_empty() && self.value("max.connections.per.ip").as_deref() == Some("0") {
+            return Err(ConfigError::Contradiction {
+                name: "max.connections.per.ip".to_owned(),
+                value: "0".to_owned(),
+                why: format!("{name} names no address, so no client could connect"),
+            });
+        }
+        Ok(())
+    }
+}
+
+/// The most connections of single addresses, from the text `address:number` with commas between. None if the text is
+/// something else.
+pub fn connections_of_addresses(text: &str) -> Option<BTreeMap<IpAddr, usize>> {
+    let entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
+    let limit = |entry: &str| {
+        let (address, most) = entry.rsplit_once(':')?;
+        let address: IpAddr = address.trim().parse().ok()?;
+        Some((address.to_canonical(), most.trim().parse().ok()?))
+    };
+    entries.map(limit).collect()
 }

@@ -11,31 +11,23 @@ const fn ignored(name: &'static str, kind: Kind, default: &'static str) -> Broke
 
 const COUNT: Kind = Kind::Int(1, i32::MAX);
 const RATE: Kind = Kind::Long(1, i64::MAX);
+const THROTTLE: Kind = Kind::Long(0, i64::MAX);
 const ANY_NUMBER: Kind = Kind::Double(f64::NEG_INFINITY, f64::INFINITY);
-/// Kafka's bounds on the interval between two assignments of a group, in milliseconds.
-const ASSIGNMENT_INTERVAL: Kind = Kind::Int(0, 15_000);
 /// Kafka's lower bound on the cached buffers of its coordinators, in bytes.
 const CACHED_BUFFER: Kind = Kind::Int(524_288, i32::MAX);
 const MAX_RATE: &str = "9223372036854775807";
-const MAX_COUNT: &str = "2147483647";
 
 /// The keys, by name.
 pub const IGNORED_BROKER_KEYS: &[BrokerKey] = &[
     ignored("background.threads", COUNT, "10"),
-    ignored("errors.deadletterqueue.auto.create.topics.enable", Kind::Boolean, "false"),
-    ignored("errors.deadletterqueue.topic.name.prefix", Kind::Text, "dlq."),
     ignored("follower.fetch.last.tiered.offset.enable", Kind::Boolean, "false"),
-    ignored("group.consumer.assignment.interval.ms", ASSIGNMENT_INTERVAL, "1000"),
+    ignored("follower.replication.throttled.rate", THROTTLE, MAX_RATE),
     ignored("group.coordinator.cached.buffer.max.bytes", CACHED_BUFFER, "1048588"),
-    ignored("group.share.assignment.interval.ms", ASSIGNMENT_INTERVAL, "1000"),
-    ignored("group.streams.assignment.interval.ms", ASSIGNMENT_INTERVAL, "1000"),
+    ignored("leader.replication.throttled.rate", THROTTLE, MAX_RATE),
     ignored("log.cleaner.io.buffer.load.factor", ANY_NUMBER, "0.9"),
     ignored("log.cleaner.io.buffer.size", Kind::Int(0, i32::MAX), "524288"),
     ignored("log.cleaner.io.max.bytes.per.second", ANY_NUMBER, "1.7976931348623157E308"),
     ignored("log.cleaner.threads", COUNT, "1"),
-    ignored("max.connection.creation.rate", COUNT, MAX_COUNT),
-    ignored("max.connections.per.ip", COUNT, MAX_COUNT),
-    ignored("max.connections.per.ip.overrides", Kind::Text, ""),
     ignored("num.io.threads", COUNT, "8"),
     ignored("num.network.threads", COUNT, "3"),
     ignored("num.recovery.threads.per.data.dir", COUNT, "2"),
@@ -49,6 +41,7 @@ pub const IGNORED_BROKER_KEYS: &[BrokerKey] = &[
     ignored("remote.log.manager.fetch.max.bytes.per.second", RATE, MAX_RATE),
     ignored("remote.log.manager.follower.thread.pool.size", COUNT, "2"),
     ignored("remote.log.reader.threads", COUNT, "10"),
+    ignored("replica.alter.log.dirs.io.max.bytes.per.second", THROTTLE, MAX_RATE),
     ignored("share.coordinator.cached.buffer.max.bytes", CACHED_BUFFER, "1048588"),
     ignored("transaction.partition.verification.enable", Kind::Boolean, "true"),
 ];

@@ -1,4 +1,4 @@
-//! Broker keys of security: listeners, TLS, SASL, authorization. They are given at start; a key of TLS or SASL may be
+//! Broker keys of security: listeners, TLS, SASL, authorization. Most are given at start. A key of TLS or SASL may be
 //! given for one listener, as `listener.name.<listener>.<key>`, or for one of its mechanisms (S-14).
 
 use super::check::Kind;
@@ -6,6 +6,11 @@ use super::key::BrokerKey;
 
 const fn key(name: &'static str, kind: Kind, default: &'static str, doc: &'static str) -> BrokerKey {
     BrokerKey { name, kind, default, dynamic: false, has_effect: true, doc }
+}
+
+/// A key of a keystore or truststore. It can be changed for one listener while the broker runs (S-40).
+const fn store(name: &'static str, kind: Kind, default: &'static str, doc: &'static str) -> BrokerKey {
+    BrokerKey { dynamic: true, ..key(name, kind, default, doc) }
 }
 
 const fn ignored(name: &'static str, kind: Kind, default: &'static str) -> BrokerKey {
@@ -45,6 +50,30 @@ pub const SECURITY_KEYS: &[BrokerKey] = &[
         "0",
         "how long a login lasts before the client has to authenticate again, in milliseconds; 0 for no limit",
     ),
+    key(
+        "delegation.token.expiry.check.interval.ms",
+        Kind::Long(1, i64::MAX),
+        "3600000",
+        "how often delegation tokens that are over are removed, in milliseconds",
+    ),
+    key(
+        "delegation.token.expiry.time.ms",
+        Kind::Long(1, i64::MAX),
+        "86400000",
+        "how long a delegation token lasts unless it is renewed, in milliseconds",
+    ),
+    key(
+        "delegation.token.max.lifetime.ms",
+        Kind::Long(1, i64::MAX),
+        "604800000",
+        "how long a delegation token lasts at most, in milliseconds",
+    ),
+    key(
+        "delegation.token.secret.key",
+        Kind::Password,
+        "",
+        "the key that delegation tokens are derived from; without it there are none, and another one ends all",
+    ),
     ignored("inter.broker.listener.name", Kind::Text, ""),
     key(
         "listener.security.protocol.map",
@@ -59,8 +88,38 @@ pub const SECURITY_KEYS: &[BrokerKey] = &[
         "the addresses to listen on, as NAME://host:port with commas between; the default is the address of --listen",
     ),
     key(
+        "ottla.allow.anonymous.super.user",
+        Kind::Boolean,
+        "false",
+        "start although User:ANONYMOUS is a super user and a listener off loopback accepts anonymous clients",
+    ),
+    key(
+        "ottla.sasl.close.revoked",
+        Kind::Boolean,
+        "false",
+        "close a connection at its next request when its SCRAM credential or delegation token was deleted or replaced",
+    ),
+    key(
+        "ottla.sasl.oauthbearer.jwks.ca.location",
+        Kind::Text,
+        "",
+        "a PEM file of the certificates that sign that of sasl.oauthbearer.jwks.endpoint.url; without it those of Mozilla",
+    ),
+    key(
+        "ottla.sasl.oauthbearer.unsecured",
+        Kind::Boolean,
+        "false",
+        "accept tokens of OAUTHBEARER without a signature, on loopback, for tests",
+    ),
+    key(
+        "password.encoder.secret",
+        Kind::Password,
+        "",
+        "the secret that encrypts passwords and private keys that are set while the broker runs",
+    ),
+    key(
         "sasl.enabled.mechanisms",
-        Kind::List(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]),
+        Kind::List(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]),
         "",
         "the SASL mechanisms by which clients may authenticate",
     ),
@@ -72,12 +131,79 @@ pub const SECURITY_KEYS: &[BrokerKey] = &[
     ),
     ignored("sasl.mechanism.inter.broker.protocol", Kind::Text, "GSSAPI"),
     key(
+        "sasl.oauthbearer.allow.unverified.audience",
+        Kind::Boolean,
+        "false",
+        "whether tokens for any audience are accepted where sasl.oauthbearer.expected.audience is empty",
+    ),
+    key(
+        "sasl.oauthbearer.allow.unverified.issuer",
+        Kind::Boolean,
+        "false",
+        "whether tokens of any issuer are accepted where sasl.oauthbearer.expected.issuer is empty",
+    ),
+    key(
+        "sasl.oauthbearer.clock.skew.seconds",
+        Kind::Int(0, i32::MAX),
+        "30",
+        "by how many seconds the clocks of the broker and of the issuer of tokens may differ",
+    ),
+    key(
+        "sasl.oauthbearer.expected.audience",
+        Kind::Text,
+        "",
+        "audiences with commas between; a token must name one of them in aud",
+    ),
+    key("sasl.oauthbearer.expected.issuer", Kind::Text, "", "the issuer that tokens must name in iss"),
+    key(
+        "sasl.oauthbearer.jwks.endpoint.refresh.ms",
+        Kind::Long(1, i64::MAX),
+        "3600000",
+        "how often the keys that sign tokens are read again, in milliseconds",
+    ),
+    key(
+        "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
+        Kind::Long(1, i64::MAX),
+        "10000",
+        "the longest pause before a failed request for the keys is repeated, in milliseconds",
+    ),
+    key(
+        "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms",
+        Kind::Long(1, i64::MAX),
+        "100",
+        "the pause before a failed request for the keys is repeated, in milliseconds; each is twice the one before",
+    ),
+    key(
+        "sasl.oauthbearer.jwks.endpoint.url",
+        Kind::Text,
+        "",
+        "the keys that sign tokens (a JSON Web Key Set): an https address, or file:// and a path",
+    ),
+    key("sasl.oauthbearer.scope.claim.name", Kind::Text, "scope", "the claim of a token with its scopes"),
+    key(
+        "sasl.oauthbearer.sub.claim.name",
+        Kind::Text,
+        "sub",
+        "the claim of a token with the name of the user",
+    ),
+    // Any other class would decide about logins, and must not be ignored.
+    ignored(
+        "sasl.server.callback.handler.class",
+        Kind::OneOf(&[
+            "",
+            "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
+        ]),
+        "",
+    ),
+    key(
         "sasl.server.max.receive.size",
         Kind::Int(1, i32::MAX),
         "524288",
         "the largest request before a client is authenticated, in bytes",
     ),
     ignored("security.inter.broker.protocol", Kind::Text, "PLAINTEXT"),
+    ignored("ssl.allow.dn.changes", Kind::Boolean, "false"),
+    ignored("ssl.allow.san.changes", Kind::Boolean, "false"),
     ignored("ssl.cipher.suites", Kind::List(&[]), ""),
     key(
         "ssl.client.auth",
@@ -92,17 +218,17 @@ pub const SECURITY_KEYS: &[BrokerKey] = &[
         "the versions of TLS that clients may use",
     ),
     ignored("ssl.endpoint.identification.algorithm", Kind::Text, "https"),
-    key("ssl.key.password", Kind::Password, "", "the password of the private key"),
-    key(
+    store("ssl.key.password", Kind::Password, "", "the password of the private key"),
+    store(
         "ssl.keystore.certificate.chain",
-        Kind::Text,
+        Kind::Password,
         "",
         "the broker's certificate and those that signed it, as PEM text",
     ),
-    key("ssl.keystore.key", Kind::Password, "", "the broker's private key, as PEM text"),
-    key("ssl.keystore.location", Kind::Text, "", "the file of the broker's private key and certificates"),
-    key("ssl.keystore.password", Kind::Password, "", "the password of a PKCS12 file; PEM files have none"),
-    key(
+    store("ssl.keystore.key", Kind::Password, "", "the broker's private key, as PEM text"),
+    store("ssl.keystore.location", Kind::Text, "", "the file of the broker's private key and certificates"),
+    store("ssl.keystore.password", Kind::Password, "", "the password of a PKCS12 file; PEM files have none"),
+    store(
         "ssl.keystore.type",
         Kind::OneOf(&["PEM", "PKCS12", "JKS"]),
         "PEM",
@@ -115,15 +241,25 @@ pub const SECURITY_KEYS: &[BrokerKey] = &[
         "the rules that make a principal of the subject of a client's certificate",
     ),
     ignored("ssl.protocol", Kind::Text, "TLSv1.3"),
-    key(
+    store(
         "ssl.truststore.certificates",
         Kind::Text,
         "",
         "the certificates that sign those of clients, as PEM text",
     ),
-    key("ssl.truststore.location", Kind::Text, "", "the file of the certificates that sign those of clients"),
-    key("ssl.truststore.password", Kind::Password, "", "the password of a PKCS12 file; PEM files have none"),
-    key(
+    store(
+        "ssl.truststore.location",
+        Kind::Text,
+        "",
+        "the file of the certificates that sign those of clients",
+    ),
+    store(
+        "ssl.truststore.password",
+        Kind::Password,
+        "",
+        "the password of a PKCS12 file; PEM files have none",
+    ),
+    store(
         "ssl.truststore.type",
         Kind::OneOf(&["PEM", "PKCS12", "JKS"]),
         "PEM",
@@ -151,4 +287,15 @@ pub(super) fn without_listener(name: &str) -> Option<&str> {
         known.then_some(key)
     };
     Some(key).filter(of_listener).or_else(|| of_mechanism().filter(of_listener))
+}
+
+/// Whether a key without a prefix belongs to a keystore or truststore.
+pub(super) fn is_store_key(name: &str) -> bool {
+    SECURITY_KEYS.iter().any(|key| key.dynamic && key.name == name)
+}
+
+/// The listener in `listener.name.<listener>.<key>`, if the key belongs to a keystore or truststore (S-40).
+pub fn listener_of_store_key(name: &str) -> Option<&str> {
+    let (listener, _) = name.strip_prefix("listener.name.")?.split_once('.')?;
+    without_listener(name).is_some_and(is_store_key).then_some(listener)
 }

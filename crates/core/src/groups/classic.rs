@@ -29,62 +29,20 @@ mod leave;
 mod member;
 mod rebalance;
 mod store;
-mod subscription;
 mod sync;
+mod upgrade;
 mod view;
 
 pub(super) use member::size;
 
-use super::command::{JoinError, JoinGroupReply, JoinRefusal, MemberError, SyncError, SyncGroupReply};
-use crate::catalog::Catalog;
-use crate::effect::{Effects, Ticket, TicketId};
-use crate::refusal::{Facts, Rejection};
+use super::command::{JoinError, MemberError, SyncError};
+use super::turn::Turn;
+use crate::effect::TicketId;
+use crate::refusal::Facts;
 use member::Member;
 use ottla_types::Millis;
 use ottla_types::record::ClassicGroupUpdated;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The broker's bounds for groups.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Rules {
-    pub(super) initial_delay: Millis,
-    pub(super) min_session: Millis,
-    pub(super) max_session: Millis,
-    pub(super) max_size: usize,
-}
-
-/// What an event needs next to the group: the time, the rules, the topics, and where its effects go.
-pub(super) struct Turn<'a> {
-    /// Steady time, for timers.
-    pub(super) now: Millis,
-    /// Wall time, for records.
-    pub(super) wall: Millis,
-    pub(super) rules: Rules,
-    /// For kinds of groups whose assignor runs in the broker.
-    #[expect(dead_code, reason = "classic groups assign partitions in their leader")]
-    pub(super) catalog: &'a Catalog,
-    pub(super) out: &'a mut Effects,
-}
-
-impl Turn<'_> {
-    pub(super) fn reply_join(&mut self, ticket: Ticket<JoinGroupReply>, reply: JoinGroupReply) {
-        self.out.reply(ticket, reply);
-    }
-
-    pub(super) fn refuse_join(
-        &mut self,
-        ticket: Ticket<JoinGroupReply>,
-        member_id: &str,
-        error: impl Into<Rejection<JoinError>>,
-    ) {
-        let refusal = JoinRefusal { member_id: member_id.to_owned(), error: error.into() };
-        self.reply_join(ticket, Err(refusal));
-    }
-
-    pub(super) fn reply_sync(&mut self, ticket: Ticket<SyncGroupReply>, reply: SyncGroupReply) {
-        self.out.reply(ticket, reply);
-    }
-}
 
 /// The first rebalance of a group waits for more members (group.initial.rebalance.delay.ms).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,13 @@
 //! The commands for groups, their replies, and why they are refused.
 
+use super::consumer_heartbeat::{ConsumerHeartbeat, ConsumerHeartbeatReply};
+use super::membership::MembershipError;
+use super::streams_heartbeat::{StreamsHeartbeat, StreamsHeartbeatReply};
 use crate::effect::Ticket;
 use crate::refusal::{Facts, Rejection, words};
 use bytes::Bytes;
 use ottla_types::Millis;
+use ottla_types::record::ClassicMember;
 use std::fmt::{self, Display};
 
 /// Joins a group, or rejoins it (JoinGroup).
@@ -33,6 +37,22 @@ pub struct JoinGroup {
     pub protocol_type: String,
     /// Protocols it supports, in its order of preference, each with its metadata.
     pub protocols: Vec<(String, Bytes)>,
+}
+
+impl JoinGroup {
+    /// The member that the request describes, without an assignment.
+    pub(super) fn to_member(&self, member_id: String) -> ClassicMember {
+        ClassicMember {
+            member_id,
+            instance_id: self.instance_id.clone(),
+            client_id: self.client_id.clone(),
+            client_host: self.client_host.clone(),
+            rebalance_timeout: self.rebalance_timeout,
+            session_timeout: self.session_timeout,
+            protocols: self.protocols.clone(),
+            assignment: Bytes::new(),
+        }
+    }
 }
 
 /// Fetches a member's assignment; the leader sends those of all members (SyncGroup).
@@ -102,6 +122,10 @@ pub enum GroupCommand {
     SyncGroup(SyncGroup, Ticket<SyncGroupReply>),
     /// See [`Heartbeat`].
     Heartbeat(Heartbeat, Ticket<HeartbeatReply>),
+    /// See [`ConsumerHeartbeat`].
+    ConsumerHeartbeat(ConsumerHeartbeat, Ticket<ConsumerHeartbeatReply>),
+    /// See [`StreamsHeartbeat`].
+    StreamsHeartbeat(StreamsHeartbeat, Ticket<StreamsHeartbeatReply>),
     /// See [`LeaveGroup`].
     LeaveGroup(LeaveGroup, Ticket<LeaveGroupReply>),
     /// See [`DeleteGroups`].
@@ -177,6 +201,8 @@ pub enum JoinError {
     FencedInstance,
     /// The same member sent a newer request.
     Superseded,
+    /// The group became a consumer group while the request waited (G-71).
+    GroupUpgraded,
     /// The metadata of the members of all groups takes as much memory as it may.
     NoMemory,
 }
@@ -266,6 +292,7 @@ words! { JoinError:
     },
     JoinError::UnknownMember => "the group does not know the member",
     JoinError::FencedInstance => "another member has taken over the static id",
+    JoinError::GroupUpgraded => "the group has become a consumer group, the member has to rejoin",
     JoinError::Superseded => "the same member sent a newer request",
 }
 
@@ -325,26 +352,42 @@ impl From<MemberError> for Rejection<HeartbeatError> {
     }
 }
 
+/// How offsets are committed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CommitKind {
+    Plain { knows_member_epochs: bool },
+    Transactional,
+}
+
 /// Why a group does not take a member's offsets (T-165).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommitFencing {
     /// A generation was given, and there is no such group.
     UnknownGroup,
+    /// The group is a share group (G-80).
+    ShareGroup,
     /// The group does not know this member, or it has members and the request names none.
     UnknownMember,
     /// Another member took over this static id.
     FencedInstance,
     /// The member believes in another generation.
     IllegalGeneration,
+    /// The member epoch is too high, or older than the assignment of a partition (G-80, G-81).
+    StaleEpoch,
+    /// A member of the consumer protocol uses a version of OffsetCommit without member epochs (G-80).
+    OldVersion,
     /// The member's generation has no assignment yet.
     RebalanceInProgress,
 }
 
 words! { CommitFencing:
     CommitFencing::UnknownGroup => "there is no such group, and a generation was given",
+    CommitFencing::ShareGroup => "a share group has no committed offsets",
     CommitFencing::UnknownMember => "the group does not know the member",
     CommitFencing::FencedInstance => "another member has taken over the static id",
     CommitFencing::IllegalGeneration => "not the group's generation",
+    CommitFencing::StaleEpoch => "the member epoch does not show that the member owns the partitions",
+    CommitFencing::OldVersion => "members of a consumer group need version 9 of OffsetCommit",
     CommitFencing::RebalanceInProgress => "the member's generation has no assignment yet",
 }
 
@@ -358,6 +401,15 @@ impl From<MemberError> for Rejection<CommitFencing> {
         match error {
             MemberError::Unknown => refuse_commit(CommitFencing::UnknownMember, Facts::None),
             MemberError::Fenced => refuse_commit(CommitFencing::FencedInstance, Facts::None),
+        }
+    }
+}
+
+impl From<MemberError> for Rejection<MembershipError> {
+    fn from(error: MemberError) -> Rejection<MembershipError> {
+        match error {
+            MemberError::Unknown => MembershipError::UnknownMember.by("G-24"),
+            MemberError::Fenced => MembershipError::FencedInstance.by("G-25"),
         }
     }
 }

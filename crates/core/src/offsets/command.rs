@@ -33,6 +33,8 @@ pub struct TopicOffsets {
 /// Commits offsets outside a transaction (OffsetCommit).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitOffsets {
+    /// True from version 9 on. A member of the consumer protocol may not use an older version (G-80).
+    pub knows_member_epochs: bool,
     /// For which group, and as which member.
     pub member: MemberRef,
     /// The offsets.

@@ -7,6 +7,7 @@ use super::{
 };
 use crate::catalog::{Catalog, Topic};
 use crate::effect::Effects;
+use crate::groups::{CommitKind, MemberRef};
 use crate::hash::offsets_partition;
 use crate::refusal::{Facts, Rejection};
 use crate::transactions::{TransactionCheck, TransactionClaim};
@@ -64,8 +65,12 @@ impl Offsets {
         others: &Others<'_>,
         gone: &mut Vec<TopicPartition>,
     ) -> Result<Results<OffsetDeleteError>, DeleteOffsetsError> {
-        let group = others.groups.classic(&ask.group_id).ok_or(DeleteOffsetsError::UnknownGroup)?;
-        if !group.is_empty() && !group.is_consumer() {
+        let group = others
+            .groups
+            .get(&ask.group_id)
+            .filter(|group| group.has_offsets())
+            .ok_or(DeleteOffsetsError::UnknownGroup)?;
+        if group.has_other_protocol() {
             return Err(DeleteOffsetsError::NotEmpty);
         }
         let offsets = self.groups.get(&ask.group_id);
@@ -92,7 +97,8 @@ fn commit_offsets(
     out: &mut Effects,
 ) -> CommitOffsetsReply {
     let gate = if any_exists(others.catalog, &ask.topics) {
-        others.groups.admit_commit(now, &ask.member, true).map_err(|refusal| refusal.map(OffsetError::Fenced))
+        let kind = CommitKind::Plain { knows_member_epochs: ask.knows_member_epochs };
+        admit_member(now, &ask.member, kind, &ask.topics, others)
     } else {
         Ok(())
     };
@@ -106,13 +112,13 @@ fn commit_offsets(
 
 fn stage_offsets(
     now: Millis,
-    mut ask: StageOffsets,
+    ask: StageOffsets,
     others: &mut Others<'_>,
     out: &mut Effects,
 ) -> StageOffsetsReply {
-    let topics = std::mem::take(&mut ask.topics);
-    let gate = if any_exists(others.catalog, &topics) { admit_stage(now, &ask, others, out) } else { Ok(()) };
-    let (results, offsets) = judge_offsets(others.wall, others.catalog, topics, gate);
+    let gate =
+        if any_exists(others.catalog, &ask.topics) { admit_stage(now, &ask, others, out) } else { Ok(()) };
+    let (results, offsets) = judge_offsets(others.wall, others.catalog, ask.topics, gate);
     if !offsets.is_empty() {
         out.append(OffsetsStaged {
             group_id: ask.member.group_id,
@@ -144,7 +150,26 @@ fn admit_stage(
     };
     let admitted = others.transactions.admit(now, &claim, (&[], &[home]), out);
     admitted.map_err(|refusal| refusal.map(OffsetError::Transaction))?;
-    others.groups.admit_commit(now, &ask.member, false).map_err(|refusal| refusal.map(OffsetError::Fenced))
+    admit_member(now, &ask.member, CommitKind::Transactional, &ask.topics, others)
+}
+
+fn admit_member(
+    now: Millis,
+    member: &MemberRef,
+    kind: CommitKind,
+    topics: &[TopicOffsets],
+    others: &mut Others<'_>,
+) -> Result<(), Refusal> {
+    let catalog = others.catalog;
+    let partitions = topics.iter().flat_map(|asked| {
+        let topic = catalog.topic_by(&asked.topic);
+        asked.offsets.iter().filter_map(move |new| existing(topic, new.partition))
+    });
+    others.groups.start_timers(now, catalog);
+    others
+        .groups
+        .admit_commit((now, catalog), member, kind, partitions)
+        .map_err(|refusal| refusal.map(OffsetError::Fenced))
 }
 
 /// False if nothing asked for exists: then neither the transaction nor the group is looked at (T-161).

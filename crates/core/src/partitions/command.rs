@@ -30,6 +30,8 @@ pub struct Produce {
     pub transactional_id: Option<String>,
     /// What happens to partitions that are not in the transaction yet.
     pub check: TransactionCheck,
+    /// The broker itself writes, so the topic may be an internal one.
+    pub is_internal: bool,
     /// The batches.
     pub batches: Vec<ProduceBatch>,
 }

@@ -19,6 +19,7 @@ type Refusal = Rejection<ProduceError>;
 struct Entry {
     place: Result<TopicPartition, Refusal>,
     batch: ProduceBatch,
+    by_broker: bool,
 }
 
 impl Entry {
@@ -36,8 +37,8 @@ impl Partitions {
         others: Others<'_>,
         out: &mut Effects,
     ) -> ProduceReply {
-        let Produce { transactional_id, check, batches } = command;
-        let mut entries = entries(transactional_id.is_some(), batches, others.catalog);
+        let Produce { transactional_id, check, is_internal, batches } = command;
+        let mut entries = entries(transactional_id.is_some(), is_internal, batches, others.catalog);
         if let Some(transactional_id) = transactional_id {
             let mut admission = Admission { now, check, transactional_id, others, out };
             self.admit_batches(&mut entries, &mut admission);
@@ -97,11 +98,12 @@ impl Partitions {
         catalog: &Catalog,
         out: &mut Effects,
     ) -> Result<AppendResult, Refusal> {
-        let Entry { place, batch } = entry;
+        let Entry { place, batch, by_broker } = entry;
         let at = place?;
         let topic = catalog.topic(at.topic).ok_or(ProduceError::UnknownTopic)?;
         let partition = self.get(at).ok_or(ProduceError::UnknownPartition)?;
-        check_against_topic(now, topic, &batch)?;
+        // The broker's own timestamps are right, even if its clock has been set since it read them.
+        check_against_topic(if by_broker { batch.earliest } else { now }, topic, &batch)?;
         let from_zero = batch.summary.transactional && check == TransactionCheck::Add;
         let judged = partition.judge_batch(&batch.summary, from_zero);
         match judged.map_err(|refusal| refusal.map(ProduceError::from))? {
@@ -126,7 +128,7 @@ struct Admission<'a> {
 }
 
 /// The batches with what is refused before any transaction is asked about (T-49, T-56, T-57, T-60, T-61).
-fn entries(has_id: bool, batches: Vec<ProduceBatch>, catalog: &Catalog) -> Vec<Entry> {
+fn entries(has_id: bool, by_broker: bool, batches: Vec<ProduceBatch>, catalog: &Catalog) -> Vec<Entry> {
     let transactional = batches.iter().filter(|batch| batch.summary.transactional);
     let owners: BTreeSet<_> = transactional.map(|batch| owner(&batch.summary)).collect();
     let mut seen = BTreeSet::new();
@@ -137,7 +139,7 @@ fn entries(has_id: bool, batches: Vec<ProduceBatch>, catalog: &Catalog) -> Vec<E
         if owners.len() > 1 {
             return Err(Rejection::by("T-56", ProduceError::SeveralProducers, Facts::None));
         }
-        let at = place(batch, catalog)?;
+        let at = place(batch, by_broker, catalog)?;
         if !seen.insert(at) {
             return Err(ProduceError::RepeatedPartition.into());
         }
@@ -145,10 +147,10 @@ fn entries(has_id: bool, batches: Vec<ProduceBatch>, catalog: &Catalog) -> Vec<E
         Ok(at)
     };
     let places: Vec<_> = batches.iter().map(judge).collect();
-    batches.into_iter().zip(places).map(|(batch, place)| Entry { place, batch }).collect()
+    batches.into_iter().zip(places).map(|(batch, place)| Entry { place, batch, by_broker }).collect()
 }
 
-fn place(batch: &ProduceBatch, catalog: &Catalog) -> Result<TopicPartition, Refusal> {
+fn place(batch: &ProduceBatch, by_broker: bool, catalog: &Catalog) -> Result<TopicPartition, Refusal> {
     let unknown = |error| Rejection::by("T-61", error, Facts::None);
     let topic = match &batch.topic {
         TopicRef::Name(name) => catalog.topic_named(name),
@@ -158,7 +160,7 @@ fn place(batch: &ProduceBatch, catalog: &Catalog) -> Result<TopicPartition, Refu
         TopicRef::Name(name) => Some(name),
         TopicRef::Id(_) => topic.map(|topic| &topic.name),
     };
-    if name.is_some_and(|name| is_internal(name)) {
+    if !by_broker && name.is_some_and(|name| is_internal(name)) {
         return Err(ProduceError::InternalTopic.into());
     }
     let topic = topic.ok_or(unknown(ProduceError::UnknownTopic))?;

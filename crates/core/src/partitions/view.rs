@@ -7,6 +7,10 @@ use crate::refusal::Refusal;
 use ottla_types::record::{AbortedTransaction, RunPart, StoredBatch};
 use ottla_types::{Millis, Offset};
 use std::fmt::{self, Display};
+use std::ops::Range;
+
+/// Bytes that are added to an estimate within a part: two batches of the default size of producers.
+const PART_MARGIN: u64 = 32 << 10;
 
 /// The isolation level of a reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -173,6 +177,18 @@ impl Partition {
             }
         }
         bytes + self.index.tail().bytes_between(from, end, enough - bytes)
+    }
+
+    /// The bytes of the batches that hold these offsets, counted up to `enough`. Inside a part they are estimated
+    /// generously, because the batches at both ends may hold other offsets too.
+    pub fn bytes_holding(&self, offsets: &Range<Offset>, enough: u64) -> u64 {
+        let parts =
+            self.index.parts_from(offsets.start).iter().take_while(|part| part.base_offset < offsets.end);
+        let parts = parts.map(|part| (share(part, offsets.start, offsets.end) + PART_MARGIN).min(part.bytes));
+        let batches =
+            self.index.tail().from(offsets.start).take_while(|batch| batch.base_offset < offsets.end);
+        let mut sizes = parts.chain(batches.map(|batch| u64::from(size(&batch))));
+        sizes.try_fold(0, |sum, bytes| Some(sum + bytes).filter(|sum| *sum < enough)).unwrap_or(enough)
     }
 
     /// The end of what a reader sees (T-210).

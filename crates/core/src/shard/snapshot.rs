@@ -113,6 +113,7 @@ impl Shard {
                 self.acls.snapshot(rows);
                 self.users.snapshot(rows);
                 self.quotas.snapshot(rows);
+                self.delegation_tokens.snapshot(rows);
             }
             SnapshotUnit::Topic(id) => self.catalog.snapshot_topic(*id, rows),
             SnapshotUnit::Partition(at) => self.partitions.snapshot_of(*at, rows),
@@ -127,7 +128,10 @@ impl Shard {
 /// How many items a row holds, itself not counted.
 fn weight(row: &LogRecord) -> usize {
     match row {
-        LogRecord::Catalog(_) | LogRecord::Quotas(_) | LogRecord::SnapshotReached(_) => 0,
+        LogRecord::Catalog(_)
+        | LogRecord::Quotas(_)
+        | LogRecord::DelegationTokens(_)
+        | LogRecord::SnapshotReached(_) => 0,
         LogRecord::Acls(AclRecord::AclsChanged(row)) => row.added.len(),
         LogRecord::Users(UserRecord::ScramChanged(row)) => row.stored.len(),
         LogRecord::Partitions(row) => partition_weight(row),
@@ -140,6 +144,10 @@ fn weight(row: &LogRecord) -> usize {
         },
         LogRecord::Groups(row) => match row {
             GroupRecord::ClassicUpdated(row) => row.members.len(),
+            GroupRecord::ConsumerUpdated(row) => row.targets.iter().map(|(_, target)| 1 + target.len()).sum(),
+            GroupRecord::ShareUpdated(row) => row.members.len() + row.initialized.len(),
+            GroupRecord::DeliveriesUpdated(row) => row.partitions.iter().map(|one| one.ranges.len()).sum(),
+            GroupRecord::StreamsUpdated(row) => row.targets.iter().map(|(_, target)| 1 + target.len()).sum(),
             GroupRecord::Deleted(_) => 0,
         },
         LogRecord::Offsets(row) => match row {

@@ -111,6 +111,22 @@ proptest! {
     }
 
     #[test]
+    fn s_403_the_deciding_acl_exists_and_explains_the_decision(acls in prop::collection::vec(any_acl(), 0..24)) {
+        let index = index(&acls);
+        for access in every_access() {
+            let applying = |has_effect: fn(&Acl, Operation) -> bool| -> Vec<&Acl> {
+                acls.iter().filter(|acl| concerns(acl, &access) && has_effect(acl, access.operation)).collect()
+            };
+            let denying = applying(denies);
+            let candidates = if denying.is_empty() { applying(allows) } else { denying };
+            match index.deciding_acl(&access) {
+                Some(acl) => prop_assert!(candidates.contains(&&acl), "{} for {:?}", acl, access),
+                None => prop_assert!(candidates.is_empty(), "{:?}", access),
+            }
+        }
+    }
+
+    #[test]
     fn s_216_removing_acls_leaves_the_others(
         acls in prop::collection::btree_set(any_acl(), 0..12),
         removed in 0usize..12,

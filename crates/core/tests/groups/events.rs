@@ -12,6 +12,9 @@ fn in_state(state: GroupState) -> (World, i32) {
     let mut generation = world.stable(&["a", "s-1"]);
     match state {
         GroupState::Stable => {}
+        GroupState::NotReady | GroupState::Assigning | GroupState::Reconciling => {
+            panic!("{state} is no state of a classic group")
+        }
         GroupState::PreparingRebalance => drop(world.join(&Joiner::named("a").known())),
         GroupState::CompletingRebalance => {
             world.join(&Joiner::named("a").known());

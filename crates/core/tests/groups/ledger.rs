@@ -48,7 +48,11 @@ pub(crate) type Results = Vec<Result<(), OffsetError>>;
 impl World {
     pub(crate) fn commit_all(&mut self, member: &MemberRef, topics: Vec<TopicOffsets>) -> Results {
         let member = member.clone();
-        self.ask(CommitOffsets { member, topics }).concat().into_iter().map(kind).collect()
+        self.ask(CommitOffsets { member, topics, knows_member_epochs: true })
+            .concat()
+            .into_iter()
+            .map(kind)
+            .collect()
     }
 
     /// Commits one offset.

@@ -333,7 +333,7 @@ impl Joiner {
 
 /// Metadata of a consumer that subscribes to these topics.
 pub(crate) fn subscription(topics: &[&str]) -> Bytes {
-    let mut bytes = vec![0, 1];
+    let mut bytes = vec![0, 0];
     bytes.extend((topics.len() as u32).to_be_bytes());
     for topic in topics {
         bytes.extend((topic.len() as u16).to_be_bytes());

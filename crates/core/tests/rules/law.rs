@@ -183,7 +183,7 @@ impl Play {
         let input = match event {
             Event::Commit { group, partition, offset } => {
                 let topics = vec![self.new_offset(partition, offset)];
-                input(CommitOffsets { member: nobody(group), topics })
+                input(CommitOffsets { member: nobody(group), topics, knows_member_epochs: true })
             }
             Event::Stage { id, age, group, partition, verify } => {
                 let owner = self.owner(id, age);

@@ -57,6 +57,7 @@ fn ends(world: &World) -> (i64, i64, i64) {
 fn nothing_is_readable_before_it_is_durable() {
     let mut world = World::new();
     let produce = ottla_core::partitions::Produce {
+        is_internal: false,
         transactional_id: None,
         check: ottla_core::transactions::TransactionCheck::Add,
         batches: vec![ottla_core::partitions::ProduceBatch {

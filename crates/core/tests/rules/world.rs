@@ -383,7 +383,7 @@ pub(crate) fn producing(
             payload: Bytes::new(),
         })
         .collect();
-    input(Produce { transactional_id: id.map(str::to_owned), check, batches })
+    input(Produce { is_internal: false, transactional_id: id.map(str::to_owned), check, batches })
 }
 
 /// TxnOffsetCommit at version 5 of one offset, of group "g" without members.

@@ -4,7 +4,8 @@ use ottla_core::catalog::{
     AlterConfigsReply, CatalogCommand, CreatePartitionsReply, CreateTopicsReply, DeleteTopicsReply,
 };
 use ottla_core::groups::{
-    DeleteGroupsReply, GroupCommand, HeartbeatReply, JoinGroupReply, LeaveGroupReply, SyncGroupReply,
+    ConsumerHeartbeatReply, DeleteGroupsReply, GroupCommand, HeartbeatReply, JoinGroupReply, LeaveGroupReply,
+    SyncGroupReply,
 };
 use ottla_core::offsets::{CommitOffsetsReply, DeleteOffsetsReply, OffsetCommand, StageOffsetsReply};
 use ottla_core::partitions::{DeleteRecordsReply, PartitionCommand, ProduceReply, WriteTxnMarkersReply};
@@ -33,6 +34,7 @@ pub(crate) enum Answer {
     JoinGroup(JoinGroupReply),
     SyncGroup(SyncGroupReply),
     Heartbeat(HeartbeatReply),
+    ConsumerHeartbeat(ConsumerHeartbeatReply),
     LeaveGroup(LeaveGroupReply),
     DeleteGroups(DeleteGroupsReply),
     CommitOffsets(CommitOffsetsReply),
@@ -64,9 +66,12 @@ impl Tickets {
         match input {
             Input::Tick | Input::Durable(_) | Input::Partitions(PartitionCommand::InstallParts(_)) => {}
             // The tests of access control have a shard of their own.
-            Input::Acls(_) | Input::Users(_) | Input::Quotas(_) => {}
+            Input::Acls(_) | Input::Users(_) | Input::Quotas(_) | Input::DelegationTokens(_) => {}
+            // So have those of share groups and streams groups.
+            Input::ShareGroups(_) => {}
             Input::Catalog(command) => match command {
                 CatalogCommand::CreateTopics(_, ticket) => note!(ticket, Answer::CreateTopics),
+                CatalogCommand::CreateOffsetsTopic(..) => {}
                 CatalogCommand::DeleteTopics(_, ticket) => note!(ticket, Answer::DeleteTopics),
                 CatalogCommand::CreatePartitions(_, ticket) => note!(ticket, Answer::CreatePartitions),
                 CatalogCommand::AlterConfigs(_, ticket) => note!(ticket, Answer::AlterConfigs),
@@ -90,6 +95,8 @@ impl Tickets {
                 GroupCommand::JoinGroup(_, ticket) => note!(ticket, Answer::JoinGroup),
                 GroupCommand::SyncGroup(_, ticket) => note!(ticket, Answer::SyncGroup),
                 GroupCommand::Heartbeat(_, ticket) => note!(ticket, Answer::Heartbeat),
+                GroupCommand::ConsumerHeartbeat(_, ticket) => note!(ticket, Answer::ConsumerHeartbeat),
+                GroupCommand::StreamsHeartbeat(..) => {}
                 GroupCommand::LeaveGroup(_, ticket) => note!(ticket, Answer::LeaveGroup),
                 GroupCommand::DeleteGroups(_, ticket) => note!(ticket, Answer::DeleteGroups),
             },

@@ -1,9 +1,12 @@
-//! Access control: ACLs, users, quotas.
+//! Access control: ACLs, users, quotas, delegation tokens.
 
 use super::field::{DecodeError, Field, Reader, fields};
 use crate::span::FieldValue;
 use ottla_types::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use ottla_types::record::{AclsChanged, QuotasChanged, ScramChanged, ScramCredential, ScramMechanism};
+use ottla_types::record::{
+    AclsChanged, DelegationToken, DelegationTokensRemoved, QuotasChanged, ScramChanged, ScramCredential,
+    ScramMechanism,
+};
 
 fields! {
     Acl { resource_type, pattern_type, resource_name, principal, host, operation, permission }
@@ -11,6 +14,8 @@ fields! {
     ScramCredential { user, mechanism, salt, iterations, stored_key, server_key }
     ScramChanged { removed, stored }
     QuotasChanged { entity, limits }
+    DelegationToken { id, owner, requester, renewers, issued, expires, latest }
+    DelegationTokensRemoved { ids }
 }
 
 /// Stores an enum as the byte of its number.
@@ -41,6 +46,7 @@ numbered! {
 pub(crate) mod tests {
     use super::*;
     use crate::record::generators::{any_bytes, few, round_trip};
+    use ottla_types::Millis;
     use ottla_types::record::LogRecord;
     use proptest::prelude::*;
     use proptest::{option, sample::select};
@@ -74,6 +80,21 @@ pub(crate) mod tests {
         )
     }
 
+    fn any_token() -> impl Strategy<Value = DelegationToken> {
+        let times = (any::<i64>(), any::<i64>(), any::<i64>());
+        (".{0,8}", ".{0,8}", ".{0,8}", few(".{0,8}"), times).prop_map(
+            |(id, owner, requester, renewers, (issued, expires, latest))| DelegationToken {
+                id,
+                owner,
+                requester,
+                renewers,
+                issued: Millis(issued),
+                expires: Millis(expires),
+                latest: Millis(latest),
+            },
+        )
+    }
+
     pub(crate) fn any_record() -> impl Strategy<Value = LogRecord> {
         prop_oneof![
             (few(any_acl()), few(any_acl()))
@@ -84,6 +105,8 @@ pub(crate) mod tests {
             }),
             (few((".{0,8}", option::of(".{0,8}"))), few((".{0,8}", any::<u64>())))
                 .prop_map(|(entity, limits)| LogRecord::from(QuotasChanged { entity, limits })),
+            any_token().prop_map(LogRecord::from),
+            few(".{0,8}").prop_map(|ids| LogRecord::from(DelegationTokensRemoved { ids })),
         ]
     }
 

@@ -2,8 +2,8 @@
 
 use super::field::fields;
 use ottla_types::record::{
-    BrokerConfigured, ClusterCreated, PartitionsAdded, ProducerIdsReserved, TopicConfigured, TopicCreated,
-    TopicDeleted,
+    BrokerConfigured, ClientMetricsConfigured, ClusterCreated, GroupConfigured, PartitionsAdded,
+    ProducerIdsReserved, TopicConfigured, TopicCreated, TopicDeleted,
 };
 
 fields! {
@@ -13,6 +13,8 @@ fields! {
     PartitionsAdded { id, partitions }
     TopicConfigured { id, configs }
     BrokerConfigured { configs }
+    ClientMetricsConfigured { name, configs }
+    GroupConfigured { group_id, configs }
     ProducerIdsReserved { next }
 }
 
@@ -52,6 +54,10 @@ pub(crate) mod tests {
             any_configs().prop_map(|configs| LogRecord::Catalog(CatalogRecord::BrokerConfigured(
                 BrokerConfigured { configs }
             ))),
+            (".{0,20}", any_configs())
+                .prop_map(|(name, configs)| ClientMetricsConfigured { name, configs }.into()),
+            (".{0,20}", any_configs())
+                .prop_map(|(group_id, configs)| GroupConfigured { group_id, configs }.into()),
             any::<i64>().prop_map(|next| {
                 LogRecord::Transactions(TransactionRecord::ProducerIdsReserved(ProducerIdsReserved {
                     next: ProducerId(next),

@@ -172,7 +172,7 @@ macro_rules! integers {
         }
     )*};
 }
-integers!(u8, i16, u32, i32, u64, i64);
+integers!(u8, u16, i16, u32, i32, u64, i64);
 
 macro_rules! wrappers {
     ($($kind:ident($inner:ty) $word:literal $value:expr;)*) => {$(
@@ -284,6 +284,16 @@ impl<T: Field> Field for Option<T> {
     fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let present = input.field::<bool>("present")?;
         present.then(|| input.field::<T>(T::WORD)).transpose()
+    }
+}
+
+impl<T: Field> Field for Box<T> {
+    const WORD: &'static str = T::WORD;
+    fn put(&self, out: &mut Vec<u8>) {
+        T::put(self, out);
+    }
+    fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        T::take(input).map(Box::new)
     }
 }
 

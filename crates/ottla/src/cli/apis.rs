@@ -1,7 +1,7 @@
 //! `ottla apis`: every API of the protocol, and which of them this broker serves.
 
 use super::failure::Failure;
-use super::out::Out;
+use super::out::{Out, OutputFlags};
 use clap::Args;
 use ottla_broker::served_versions;
 use ottla_microscope::page::highest_version;
@@ -18,9 +18,8 @@ use serde_json::{Value, json};
 /// of every version.
 #[derive(Args)]
 pub(crate) struct Apis {
-    /// Print JSON instead of aligned text.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 const HEADINGS: [&str; 10] = [
@@ -38,7 +37,7 @@ const HEADINGS: [&str; 10] = [
 
 impl Apis {
     pub(super) fn run(self, out: &mut Out) -> Result<(), Failure> {
-        if self.json {
+        if self.output.is_json() {
             return Ok(out.json(&Value::Array(API_TABLE.iter().map(described).collect()))?);
         }
         Ok(out.table(&HEADINGS, &API_TABLE.iter().map(row).collect::<Vec<_>>())?)

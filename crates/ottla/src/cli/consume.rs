@@ -1,53 +1,79 @@
 //! `ottla consume`: prints records.
 
+mod filter;
+mod range;
+
 use super::Connect;
 use super::failure::Failure;
-use super::format::{self, Pattern};
-use super::out::Out;
+use super::format::{self, Pattern, Rendering};
+use super::lookup::{PartitionFlag, TopicSelection};
+use super::out::{Out, wants_colour};
+use super::position::Position;
+use crate::signals::stop_signal;
+use crate::terminal::say;
 use clap::{Args, ValueEnum};
-use ottla_client::{
-    Client, ConsumedRecord, Consumer, GroupConsumer, GroupOffset, GroupOptions, Isolation, Start,
-};
+use filter::RecordFilter;
+use ottla_client::{Client, ConsumedRecord, GroupConsumer, GroupOffset, GroupOptions, Isolation, Topic};
+use range::RangeReader;
+use std::collections::BTreeMap;
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 /// How long one fetch waits for records.
 const WAIT: Duration = Duration::from_millis(500);
+/// The same, if the command ends at the end of the topics.
+const SHORT_WAIT: Duration = Duration::from_millis(20);
+/// How long an interrupted or failed member tries to leave its group.
+const LEAVE_WAIT: Duration = Duration::from_secs(2);
 
-/// Print the records of a topic, from the beginning, and then new records as they arrive.
+/// Print the records of topics, from the beginning, and then new records as they arrive.
 ///
-/// Ends with Ctrl-C, after --count records, or with --exit-at-end at the end of the topic. A terminal gets control
+/// Ends with Ctrl-C, after --count records, at --until, or with --exit-at-end. A terminal gets control
 /// characters of records escaped; a pipe or file gets the bytes as they are.
 #[derive(Args)]
 pub(crate) struct Consume {
     #[command(flatten)]
     connect: Connect,
-    /// Topic to read.
-    topic: String,
-    /// Where to start: beginning, end, or an offset. With --group it applies only where the group has no committed
-    /// offset.
-    #[arg(long, value_name = "PLACE", default_value = "beginning", value_parser = start_at)]
-    from: StartAt,
-    /// Read this partition only.
-    #[arg(short, long, value_name = "NUMBER", conflicts_with = "group")]
-    partition: Option<i32>,
+    #[command(flatten)]
+    selection: TopicSelection,
+    /// Where to start: beginning, end, an offset, -N for N offsets before the end, or a time (-15m, 2026-01-31T12:00Z,
+    /// @MILLISECONDS). With --group it applies only where the group has no committed offset.
+    #[arg(long, value_name = "POSITION", default_value = "beginning", allow_hyphen_values = true)]
+    from: Position,
+    /// Stop before this position, written as for --from, or at the current end if that is earlier.
+    #[arg(long, value_name = "POSITION", allow_hyphen_values = true, conflicts_with = "group")]
+    until: Option<Position>,
+    /// Start at the last N records of each partition that pass the filters.
+    #[arg(short = 'n', long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(conflicts_with_all = ["from", "group"])]
+    last: Option<u32>,
+    #[command(flatten)]
+    partitions: PartitionFlag,
     /// Read as a member of this consumer group: partitions are shared with the other members, offsets are committed as
     /// records are printed.
-    #[arg(short, long, value_name = "GROUP")]
+    #[arg(short, long, value_name = "GROUP", conflicts_with = "partition")]
     group: Option<String>,
     /// Which records of transactions to print.
     #[arg(short, long, value_enum, value_name = "LEVEL", default_value_t = IsolationLevel::ReadCommitted)]
     isolation: IsolationLevel,
     /// End after N records.
-    #[arg(short, long, value_name = "N")]
+    #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
     count: Option<usize>,
     /// End when all partitions are read to their end.
     #[arg(short, long)]
     exit_at_end: bool,
     /// Print each record by this pattern: %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T
-    /// timestamp; \n, \t and \xNN as usual.
+    /// timestamp, %d date and time, %K and %S sizes of key and value; \n, \t and \xNN as usual.
     #[arg(short, long, value_name = "PATTERN", default_value = format::DEFAULT)]
     format: Pattern,
+    /// Indent values that are JSON; other values are printed as they are.
+    #[arg(long, conflicts_with = "hex")]
+    pretty: bool,
+    /// Print keys, values and header values in hexadecimal.
+    #[arg(long)]
+    hex: bool,
+    #[command(flatten)]
+    filter: RecordFilter,
 }
 
 /// Isolation level.
@@ -60,53 +86,33 @@ enum IsolationLevel {
     ReadUncommitted,
 }
 
-/// Where to start.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum StartAt {
-    Beginning,
-    End,
-    Offset(i64),
-}
-
-fn start_at(text: &str) -> Result<StartAt, String> {
-    match text {
-        "beginning" | "earliest" => Ok(StartAt::Beginning),
-        "end" | "latest" => Ok(StartAt::End),
-        _ => match text.parse() {
-            Ok(offset) if offset >= 0 => Ok(StartAt::Offset(offset)),
-            _ => Err("expected beginning, end, or an offset from 0 on".to_owned()),
-        },
-    }
-}
-
-impl StartAt {
-    fn start(self) -> Start {
-        if self == StartAt::End { Start::Latest } else { Start::Earliest }
-    }
-}
-
 /// A consumer without or with a group.
 enum Reader {
-    Alone(Consumer),
+    Alone(RangeReader),
     Member(GroupConsumer),
 }
 
 impl Consume {
     pub(super) async fn run(self, out: &mut Out) -> Result<(), Failure> {
         let client = self.connect.client().await?;
+        let topics = self.selection.resolve(&client).await?;
         let mut reader = match &self.group {
-            Some(group) => self.member(&client, group)?,
-            None => self.alone(&client).await?,
+            Some(group) => self.member(&client, group, &topics)?,
+            None => self.alone(&client, &topics).await?,
         };
         let read = tokio::select! {
-            read = self.read(&mut reader, out) => read,
-            _ = tokio::signal::ctrl_c() => Ok(()),
+            read = self.read(&mut reader, out) => Some(read),
+            _ = tokio::signal::ctrl_c() => None,
+            // Only a member has work to do on SIGTERM.
+            () = stop_signal(), if self.group.is_some() => None,
         };
-        out.flush()?;
-        if let Reader::Member(member) = reader {
-            member.leave().await?;
+        match (reader, &read) {
+            (Reader::Alone(_), _) => {}
+            (Reader::Member(member), Some(Ok(()))) => member.leave().await?,
+            // The broker may be down. Then the session timeout removes the member.
+            (Reader::Member(member), _) => drop(tokio::time::timeout(LEAVE_WAIT, member.leave()).await),
         }
-        read
+        read.unwrap_or(Ok(()))
     }
 
     fn isolation(&self) -> Isolation {
@@ -116,95 +122,99 @@ impl Consume {
         }
     }
 
-    fn member(&self, client: &Client, group: &str) -> Result<Reader, Failure> {
-        if let StartAt::Offset(_) = self.from {
+    fn member(&self, client: &Client, group: &str, topics: &[Topic]) -> Result<Reader, Failure> {
+        let Position::Query(start) = self.from else {
             return Err(Failure::new("a group cannot start from an offset given here")
-                .remedy("Set it with `ottla group reset`, or start from beginning or end."));
-        }
-        let options = GroupOptions {
-            start: self.from.start(),
-            isolation: self.isolation(),
-            ..GroupOptions::new(group, &[&self.topic])
+                .remedy("Set it with `ottla group reset`, or start from beginning, end or a time."));
         };
+        let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+        let options = GroupOptions { start, isolation: self.isolation(), ..GroupOptions::new(group, &names) };
         Ok(Reader::Member(GroupConsumer::new(client, options)))
     }
 
-    async fn alone(&self, client: &Client) -> Result<Reader, Failure> {
-        let topic = client.topic(&self.topic, false).await?;
-        let partitions: Vec<i32> = match self.partition {
-            Some(partition) => vec![partition],
-            None => topic.partitions.keys().copied().collect(),
-        };
-        partitions.iter().try_for_each(|partition| topic.leader(*partition).map(drop))?;
-        let mut consumer = Consumer::new(client, self.isolation());
-        if let StartAt::Offset(offset) = self.from {
-            partitions.iter().for_each(|partition| consumer.assign(&self.topic, *partition, offset));
-            return Ok(Reader::Alone(consumer));
+    async fn alone(&self, client: &Client, topics: &[Topic]) -> Result<Reader, Failure> {
+        let isolation = self.isolation();
+        let mut reader = RangeReader::new(client, isolation);
+        let mut scanner = RangeReader::new(client, isolation);
+        for topic in topics {
+            let (name, partitions) = (&topic.name, self.partitions.resolve(topic)?);
+            let resolve = async |at: Position| at.resolve(client, name, &partitions, isolation).await;
+            let ends = resolve(self.until.unwrap_or(Position::END)).await?;
+            for (from, until) in resolve(self.from).await?.into_iter().zip(ends) {
+                let (mut start, end) = (from.offset, until.clamped());
+                if let Some(count) = self.last {
+                    start =
+                        scanner.find_last((name, from.partition), start..end, count, &self.filter).await?;
+                }
+                reader.add(name, from.partition, start, self.until.map(|_| end));
+            }
         }
-        let start = self.from.start();
-        for (partition, place) in
-            client.list_offsets(&self.topic, &partitions, start, self.isolation()).await?
-        {
-            consumer.assign(&self.topic, partition, place.offset);
-        }
-        Ok(Reader::Alone(consumer))
+        Ok(Reader::Alone(reader))
     }
 
     async fn read(&self, reader: &mut Reader, out: &mut Out) -> Result<(), Failure> {
-        let mut left = self.count.unwrap_or(usize::MAX);
-        while left > 0 {
+        // A terminal acts on control characters; a program that reads a pipe gets the bytes as they are.
+        let escape = io::stdout().is_terminal();
+        let rendering = Rendering { escape, hex: self.hex, pretty: self.pretty, colour: wants_colour() };
+        let ends = self.exit_at_end || self.until.is_some();
+        let wait = if ends { SHORT_WAIT } else { WAIT };
+        let mut announce_end = io::stderr().is_terminal();
+        let mut remaining = self.count.unwrap_or(usize::MAX);
+        while remaining > 0 {
             let records = match reader {
-                Reader::Alone(consumer) => consumer.poll(WAIT).await?,
-                Reader::Member(member) => member.poll(WAIT).await?,
+                Reader::Alone(ranges) => ranges.poll(wait).await?,
+                Reader::Member(member) => member.poll(wait).await?,
             };
-            let shown = &records[..records.len().min(left)];
-            for record in shown {
-                self.print(record, out)?;
+            let mut handled = 0;
+            while remaining > 0
+                && let Some(record) = records.get(handled)
+            {
+                handled += 1;
+                if self.filter.accepts(record) {
+                    self.print(record, rendering, out)?;
+                    remaining -= 1;
+                }
             }
             out.flush()?;
-            left -= shown.len();
             let at_end = match reader {
-                Reader::Alone(consumer) => consumer.at_end(),
+                Reader::Alone(ranges) => ranges.at_end(),
                 Reader::Member(member) => {
-                    if shown.len() == records.len() {
+                    if handled == records.len() {
                         member.commit().await?;
                     } else {
-                        member.commit_at(&behind(shown)).await?;
+                        member.commit_at(&behind(&records[..handled])).await?;
                     }
                     member.at_end()
                 }
             };
-            if self.exit_at_end && at_end {
+            if at_end && ends {
                 break;
+            }
+            if at_end && remaining > 0 && std::mem::take(&mut announce_end) {
+                say("reached the end, waiting for new records; Ctrl-C stops");
             }
         }
         Ok(())
     }
 
-    fn print(&self, record: &ConsumedRecord, out: &mut Out) -> Result<(), Failure> {
-        if self.connect.is_json() {
-            return Ok(out.json_line(&format::json(record))?);
+    fn print(&self, record: &ConsumedRecord, rendering: Rendering, out: &mut Out) -> io::Result<()> {
+        match self.connect.is_json() {
+            true if self.pretty => out.json(&format::json(record, self.hex)),
+            true => out.json_line(&format::json(record, self.hex)),
+            false => out.raw(&self.format.print(record, rendering)),
         }
-        // A terminal acts on control characters; a program that reads a pipe gets the bytes as they are.
-        Ok(out.raw(&self.format.print(record, io::stdout().is_terminal()))?)
     }
 }
 
 /// The offsets after these records, one for each partition.
 fn behind(records: &[ConsumedRecord]) -> Vec<GroupOffset> {
-    let mut offsets: Vec<GroupOffset> = Vec::new();
+    let mut next = BTreeMap::new();
     for record in records {
-        let next = record.offset + 1;
-        match offsets.iter_mut().find(|offset| offset.partition == record.partition) {
-            Some(offset) => offset.offset = next,
-            None => offsets.push(GroupOffset {
-                topic: record.topic.to_string(),
-                partition: record.partition,
-                offset: next,
-            }),
-        }
+        next.insert((&*record.topic, record.partition), record.offset + 1);
     }
-    offsets
+    next.into_iter()
+        .map(|((topic, partition), offset)| GroupOffset { topic: topic.to_owned(), partition, offset })
+        .collect()
 }
 
 #[cfg(test)]
@@ -221,15 +231,6 @@ mod tests {
     fn parse(arguments: &[&str]) -> Result<Consume, clap::Error> {
         let arguments = ["consume", "t"].iter().chain(arguments);
         Wrapped::try_parse_from(arguments).map(|wrapped| wrapped.consume)
-    }
-
-    #[test]
-    fn a_start_is_a_name_or_an_offset() {
-        assert_eq!(start_at("beginning"), Ok(StartAt::Beginning));
-        assert_eq!(start_at("latest"), Ok(StartAt::End));
-        assert_eq!(start_at("17"), Ok(StartAt::Offset(17)));
-        assert!(start_at("-1").is_err());
-        assert!(start_at("middle").is_err());
     }
 
     #[test]

@@ -3,7 +3,7 @@
 mod capture;
 
 use super::failure::Failure;
-use super::out::Out;
+use super::out::{Out, OutputFlags};
 use super::schemas::{SchemaFiles, find};
 use super::tap::filter::{Filter, Filters};
 use super::tap::inspect::Inspector;
@@ -63,11 +63,10 @@ pub(crate) struct Decode {
 
 /// How to show a frame.
 #[derive(Args)]
-#[group(multiple = false)]
+#[group(multiple = false, args = ["json", "output", "tree", "summary"])]
 struct ShowFlags {
-    /// Print one JSON object per frame, which `ottla encode` accepts; records are decoded next to their bytes.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputFlags,
     /// Print a tree for each frame: the default, except for capture files.
     #[arg(long)]
     tree: bool,
@@ -123,8 +122,8 @@ impl Decode {
             schemas,
             filters: Filters::new(self.filter.clone()),
             inspector: Inspector::new(schemas.tables(), self.show.tree),
-            printer: FramePrinter::new(self.show.json, false),
-            json: self.show.json,
+            printer: FramePrinter::new(self.show.output.is_json(), false),
+            json: self.show.output.is_json(),
             count: FrameCount::default(),
             out,
         };
@@ -182,13 +181,13 @@ impl Decode {
     ) -> Result<(), Failure> {
         let explained = message(table, version, bytes, &Options::default());
         count.frame(explained.faults().is_empty());
-        if self.show.json && explained.faults().is_empty() {
+        if self.show.output.is_json() && explained.faults().is_empty() {
             let mut reader = Reader::new(bytes.clone());
             if let Ok(shown) = json::decode(table, version, &mut reader, json::Options { opened: true }) {
                 return Ok(out.json_line(&shown)?);
             }
         }
-        if self.show.json {
+        if self.show.output.is_json() {
             return Ok(out.json_line(&Value::Object(faulty(&explained)))?);
         }
         if self.show.summary {
@@ -214,7 +213,7 @@ impl Decode {
         };
         for frame in Frames::new(schemas.tables(), bytes, assume, &options) {
             count.frame(frame.explained.faults().is_empty());
-            if self.show.json {
+            if self.show.output.is_json() {
                 let (bytes, explained) = (frame.explained.source(0), Some(&frame.explained));
                 let shown = described(schemas, frame.direction, frame.api, bytes, explained);
                 out.json_line(&Value::Object(shown))?;

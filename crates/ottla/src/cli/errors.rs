@@ -1,7 +1,7 @@
 //! `ottla errors`: every error code of the protocol.
 
 use super::failure::Failure;
-use super::out::Out;
+use super::out::{Out, OutputFlags};
 use clap::Args;
 use ottla_wire::ErrorCode;
 use serde_json::{Value, json};
@@ -9,14 +9,13 @@ use serde_json::{Value, json};
 /// List every error code: number, name, whether clients try again, meaning.
 #[derive(Args)]
 pub(crate) struct Errors {
-    /// Print JSON instead of aligned text.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 impl Errors {
     pub(super) fn run(self, out: &mut Out) -> Result<(), Failure> {
-        if self.json {
+        if self.output.is_json() {
             return Ok(out.json(&Value::Array(ErrorCode::all().map(described).collect()))?);
         }
         let row = |code: ErrorCode| {

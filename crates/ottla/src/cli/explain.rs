@@ -1,7 +1,7 @@
 //! `ottla explain`: the reference page of an API or message.
 
 use super::failure::Failure;
-use super::out::Out;
+use super::out::{Out, OutputFlags, wants_colour};
 use super::schemas::{SchemaFiles, find};
 use clap::{Args, ValueEnum};
 use ottla_microscope::diff::diff;
@@ -14,8 +14,6 @@ use ottla_web::Site;
 use ottla_wire::tables::{Direction, MessageTable};
 use ottla_wire::{ApiInfo, Versions};
 use serde_json::{Value, json};
-use std::env;
-use std::io::{self, IsTerminal};
 
 /// Show an API byte by byte: its smallest request and response as a grid and as a tree, and its schema.
 ///
@@ -37,11 +35,10 @@ pub(crate) struct Explain {
     response: bool,
     #[command(flatten)]
     parts: PartFlags,
-    /// Print JSON: facts, bytes, trees, fields, schemas.
-    #[arg(long, conflicts_with_all = ["bytes", "tree", "schema"])]
-    json: bool,
+    #[command(flatten)]
+    output: OutputFlags,
     /// Print one self-contained HTML page: grid and tree, linked with each other, and schema.
-    #[arg(long, conflicts_with_all = ["json", "diff", "bytes", "tree", "schema"])]
+    #[arg(long, conflicts_with_all = ["json", "output", "diff", "bytes", "tree", "schema"])]
     html: bool,
     /// Show what changed from version A to version B: fields, nullability, tags, headers, sizes.
     #[arg(long, num_args = 2, value_names = ["A", "B"], conflicts_with_all = ["version", "bytes", "tree", "schema"])]
@@ -55,6 +52,7 @@ pub(crate) struct Explain {
 
 /// Which parts to show.
 #[derive(Args)]
+#[group(conflicts_with_all = ["json", "output"])]
 struct PartFlags {
     /// Show the grid of bytes.
     #[arg(long)]
@@ -88,9 +86,7 @@ pub(super) enum Color {
 impl Color {
     pub(super) fn paint(self) -> Paint {
         let wanted = match self {
-            Color::Auto => {
-                io::stdout().is_terminal() && env::var_os("NO_COLOR").is_none_or(|set| set.is_empty())
-            }
+            Color::Auto => wants_colour(),
             Color::Always => true,
             Color::Never => false,
         };
@@ -134,7 +130,7 @@ impl Explain {
         });
         let page = page.filter(|page| page.sides().next().is_some());
         let page = page.ok_or_else(|| no_version(api, version))?;
-        if self.json {
+        if self.output.is_json() {
             return Ok(out.json(&page_json::page(&page))?);
         }
         if self.html {
@@ -156,7 +152,7 @@ impl Explain {
         if let Some(side) = self.side(named) {
             changes.retain(|change| change.direction == side);
         }
-        if self.json {
+        if self.output.is_json() {
             let changes = page_json::changes(&changes);
             return Ok(out.json(&json!({ "name": api.name, "from": from, "to": to, "changes": changes }))?);
         }
@@ -180,7 +176,7 @@ impl Explain {
             return Err(missing(table.name, version, table.versions));
         }
         let schema = schemas.text(table.name).unwrap_or_default();
-        if self.json {
+        if self.output.is_json() {
             return Ok(out.json(&message_json(table, version, schema))?);
         }
         if !self.parts.schema {

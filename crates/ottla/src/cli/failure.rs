@@ -1,6 +1,6 @@
 //! Why a command failed: one sentence, and what to do about it where that is known.
 
-use ottla_client::ClientError;
+use ottla_client::{ClientError, SecurityError};
 use ottla_salvage::{OpenError, SalvageError};
 use ottla_wire::ErrorCode;
 use std::fmt;
@@ -11,12 +11,15 @@ use std::io;
 pub(crate) struct Failure {
     what: String,
     remedy: Option<String>,
+    code: Option<ErrorCode>,
     quiet: bool,
     status: u8,
 }
 
 /// The exit status of a command that failed.
 const FAILED: u8 = 1;
+/// The exit status that clap uses for wrong flags.
+const WRONG_USAGE: u8 = 2;
 /// The exit status of a command that found faults in its input.
 const FOUND_FAULTS: u8 = 3;
 /// The exit status of a command that found its data damaged.
@@ -26,12 +29,17 @@ const UNREADABLE: u8 = 2;
 
 impl Failure {
     pub(crate) fn new(what: impl Into<String>) -> Failure {
-        Failure { what: what.into(), remedy: None, quiet: false, status: FAILED }
+        Failure { what: what.into(), remedy: None, code: None, quiet: false, status: FAILED }
     }
 
     /// The command found faults in its input.
     pub(crate) fn faults(what: impl Into<String>) -> Failure {
         Failure { status: FOUND_FAULTS, ..Failure::new(what) }
+    }
+
+    /// The flags contradict each other.
+    pub(crate) fn usage(what: impl Into<String>) -> Failure {
+        Failure { status: WRONG_USAGE, ..Failure::new(what) }
     }
 
     /// The data is damaged.
@@ -55,6 +63,32 @@ impl Failure {
         self
     }
 
+    /// Adds a sentence after the remedy.
+    pub(crate) fn also(mut self, sentence: &str) -> Failure {
+        let first = self.remedy.take().map(|remedy| remedy + " ").unwrap_or_default();
+        self.remedy(first + sentence)
+    }
+
+    /// Replaces the remedy with the known name that is closest to `name`, if one is close enough for a typo.
+    pub(crate) fn suggest(self, name: &str, known: impl IntoIterator<Item = impl AsRef<str>>) -> Failure {
+        let name = name.to_lowercase();
+        let limit = (name.chars().count() / 3).clamp(1, 4);
+        let distances = known
+            .into_iter()
+            .map(|known| (strsim::osa_distance(&name, &known.as_ref().to_lowercase()), known));
+        match distances.min_by_key(|(distance, _)| *distance) {
+            Some((distance, known)) if distance <= limit => {
+                self.remedy(format!("Did you mean {:?}?", known.as_ref()))
+            }
+            _ => self,
+        }
+    }
+
+    /// The error code, if a broker refused.
+    pub(crate) fn code(&self) -> Option<ErrorCode> {
+        self.code
+    }
+
     /// True if the reader of the output has closed it: then there is nothing to report.
     pub(crate) fn is_quiet(&self) -> bool {
         self.quiet
@@ -65,9 +99,10 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.what.trim_end_matches('.'))?;
         match &self.remedy {
-            Some(remedy) => write!(f, ". {remedy}"),
-            None => f.write_str("."),
+            Some(remedy) => write!(f, ". {remedy}")?,
+            None => f.write_str(".")?,
         }
+        self.code.map_or(Ok(()), |code| write!(f, " [{}]", code.name()))
     }
 }
 
@@ -75,6 +110,12 @@ impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Failure {
         let quiet = error.kind() == io::ErrorKind::BrokenPipe;
         Failure { quiet, ..Failure::new(format!("cannot write the output: {error}")) }
+    }
+}
+
+impl From<SecurityError> for Failure {
+    fn from(error: SecurityError) -> Failure {
+        Failure::new(error.to_string())
     }
 }
 
@@ -102,11 +143,28 @@ impl From<SalvageError> for Failure {
 
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Failure {
-        let failure = Failure::new(error.to_string());
+        let failure = Failure { code: error.code(), ..Failure::new(sentence(&error)) };
         match remedy(&error) {
             Some(remedy) => failure.remedy(remedy),
             None => failure,
         }
+    }
+}
+
+/// States a refusal once: in the broker's words if it sent any, else by the meaning of the code.
+fn sentence(error: &ClientError) -> String {
+    let ClientError::Kafka { code, about, message, .. } = error else { return error.to_string() };
+    let missing = [
+        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+        ErrorCode::GROUP_ID_NOT_FOUND,
+        ErrorCode::TRANSACTIONAL_ID_NOT_FOUND,
+    ];
+    let normalized = |text: &str| text.to_lowercase().replace('"', "'");
+    match message {
+        Some(message) if normalized(message).contains(&normalized(about)) => message.clone(),
+        Some(message) => format!("{about}: {message}"),
+        None if missing.contains(code) => format!("{about} does not exist"),
+        None => format!("{about}: {}", code.meaning()),
     }
 }
 
@@ -128,6 +186,9 @@ fn remedy(error: &ClientError) -> Option<&'static str> {
         ClientError::Malformed { .. } => {
             Some("Check that the address is that of a plaintext listener of a Kafka broker.")
         }
+        ClientError::Incompatible { .. } => {
+            Some("Name a Kafka listener with --bootstrap-server; if it uses TLS, check --tls-ca.")
+        }
         ClientError::Unsupported { .. } => Some("This needs Ottla, or Apache Kafka 4.0 or later."),
         ClientError::Kafka { code, .. } => remedy_for_code(*code),
         ClientError::Misuse(_) => None,
@@ -139,15 +200,16 @@ fn remedy_for_code(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => "`ottla topic list` lists the topics.",
         ErrorCode::TOPIC_ALREADY_EXISTS => "Use --if-not-exists to keep it as it is, or choose another name.",
         ErrorCode::INVALID_REPLICATION_FACTOR => {
-            "Leave out --replication-factor to take the broker's default."
+            "Give a --replication-factor that is at most the number of brokers."
         }
         ErrorCode::OFFSET_OUT_OF_RANGE => "`ottla topic offsets` shows where partitions begin and end.",
         ErrorCode::GROUP_ID_NOT_FOUND => "`ottla group list` lists the groups.",
-        ErrorCode::NON_EMPTY_GROUP => "Stop the group's members first; `ottla group describe` shows them.",
+        ErrorCode::NON_EMPTY_GROUP => "`ottla group describe` shows the members to stop.",
         ErrorCode::TRANSACTIONAL_ID_NOT_FOUND => "`ottla txn list` lists the transactional ids.",
         ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_EPOCH => {
             "Another producer has taken over this transactional id, or the transaction timed out."
         }
+        ErrorCode::SECURITY_DISABLED => "Start the broker with authorizer.class.name to use ACLs.",
         ErrorCode::MESSAGE_TOO_LARGE => {
             "Raise max.message.bytes with `ottla topic alter`, or send smaller records."
         }

@@ -1,8 +1,12 @@
 //! Formats records: by patterns like those of kcat, and as JSON.
 
+mod pretty;
+
+use super::out::hex;
+use super::position::time_text;
 use ottla_client::{ConsumedRecord, Header};
 use ottla_wire::explain::escape_line;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 /// A parsed pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +22,22 @@ enum Part {
     Value,
     Headers,
     Timestamp,
+    Date,
+    KeySize,
+    ValueSize,
+}
+
+/// How the bytes of a record are printed.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Rendering {
+    /// Escape the control characters of the record, but not those of the pattern.
+    pub(super) escape: bool,
+    /// Print keys, values and header values in hexadecimal.
+    pub(super) hex: bool,
+    /// Indent values that are JSON.
+    pub(super) pretty: bool,
+    /// Colour indented JSON.
+    pub(super) colour: bool,
 }
 
 /// The default pattern: value and line end.
@@ -26,7 +46,7 @@ pub(super) const DEFAULT: &str = "%s\\n";
 impl std::str::FromStr for Pattern {
     type Err = String;
 
-    /// `%t %p %o %k %s %h %T %%`, and `\n \t \r \\ \0 \xNN`.
+    /// `%t %p %o %k %s %h %T %d %K %S %%`, and `\n \t \r \\ \0 \xNN`.
     fn from_str(text: &str) -> Result<Pattern, String> {
         let mut parts = Vec::new();
         let mut plain = Vec::new();
@@ -62,10 +82,27 @@ fn part(letter: Option<char>) -> Result<Part, String> {
         Some('s') => Part::Value,
         Some('h') => Part::Headers,
         Some('T') => Part::Timestamp,
+        Some('d') => Part::Date,
+        Some('K') => Part::KeySize,
+        Some('S') => Part::ValueSize,
         Some('%') => Part::Text(b"%".to_vec()),
-        Some(other) => return Err(format!("%{other} is not known; there are %t %p %o %k %s %h %T and %%")),
+        Some(other) => {
+            return Err(format!("%{other} is not known; there are %t %p %o %k %s %h %T %d %K %S and %%"));
+        }
         None => return Err("the pattern ends with %; write %% for a percent sign".to_owned()),
     })
+}
+
+/// The bytes of a text with the backslash escapes of patterns.
+pub(super) fn unescape(text: &str) -> Result<Vec<u8>, String> {
+    let (mut bytes, mut rest) = (Vec::new(), text.chars());
+    while let Some(c) = rest.next() {
+        match c {
+            '\\' => bytes.push(escaped(&mut rest)?),
+            other => bytes.extend(other.encode_utf8(&mut [0; 4]).as_bytes()),
+        }
+    }
+    Ok(bytes)
 }
 
 fn escaped(rest: &mut std::str::Chars<'_>) -> Result<u8, String> {
@@ -88,9 +125,10 @@ fn escaped(rest: &mut std::str::Chars<'_>) -> Result<u8, String> {
 }
 
 impl Pattern {
-    /// The record as bytes. A missing key or value is empty. With `escape`, control characters of the record are
-    /// escaped; those of the pattern are not.
-    pub(super) fn print(&self, record: &ConsumedRecord, escape: bool) -> Vec<u8> {
+    /// The record as bytes. A missing key or value is empty.
+    pub(super) fn print(&self, record: &ConsumedRecord, rendering: Rendering) -> Vec<u8> {
+        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        let size = |bytes: Option<&[u8]>| bytes.map_or("-1".to_owned(), |bytes| bytes.len().to_string());
         let mut out = Vec::new();
         for part in &self.0 {
             let part: Vec<u8> = match part {
@@ -102,11 +140,23 @@ impl Pattern {
                 Part::Partition => record.partition.to_string().into(),
                 Part::Offset => record.offset.to_string().into(),
                 Part::Timestamp => record.timestamp.to_string().into(),
-                Part::Key => record.key.as_deref().unwrap_or_default().to_vec(),
-                Part::Value => record.value.as_deref().unwrap_or_default().to_vec(),
-                Part::Headers => headers(&record.headers),
+                Part::Date => time_text(record.timestamp).into(),
+                Part::KeySize => size(key).into(),
+                Part::ValueSize => size(value).into(),
+                Part::Key => rendering.encode(key),
+                Part::Value => match value
+                    .filter(|_| rendering.pretty)
+                    .and_then(|value| pretty::indent(value, rendering.colour))
+                {
+                    Some(text) => {
+                        out.extend(text.as_bytes());
+                        continue;
+                    }
+                    None => rendering.encode(value),
+                },
+                Part::Headers => headers(&record.headers, rendering),
             };
-            if escape {
+            if rendering.escape {
                 out.extend(escape_line(&String::from_utf8_lossy(&part)).as_bytes());
             } else {
                 out.extend(part);
@@ -116,18 +166,29 @@ impl Pattern {
     }
 }
 
+impl Rendering {
+    fn encode(self, bytes: Option<&[u8]>) -> Vec<u8> {
+        let bytes = bytes.unwrap_or_default();
+        if self.hex { hex(bytes).into() } else { bytes.to_vec() }
+    }
+}
+
 /// `name=value`, separated by commas.
-fn headers(headers: &[Header]) -> Vec<u8> {
+fn headers(headers: &[Header], rendering: Rendering) -> Vec<u8> {
     let one = |(name, value): &Header| {
         let mut text = format!("{name}=").into_bytes();
-        text.extend(value.iter().flatten());
+        text.extend(rendering.encode(value.as_deref()));
         text
     };
     headers.iter().map(one).collect::<Vec<_>>().join(&b',')
 }
 
-/// The record as a JSON object. Bytes that are not UTF-8 become `{"hex": "…"}`.
-pub(super) fn json(record: &ConsumedRecord) -> Value {
+/// The record as a JSON object. Bytes that are not UTF-8, or all with `all_hex`, become `{"hex": "…"}`.
+pub(super) fn json(record: &ConsumedRecord, all_hex: bool) -> Value {
+    let bytes = |field: Option<&[u8]>| match field {
+        Some(field) if all_hex => json!({ "hex": hex(field) }),
+        _ => bytes(field),
+    };
     let headers = record.headers.iter().map(|(name, value)| json!([name, bytes(value.as_deref())]));
     json!({
         "topic": &*record.topic,
@@ -145,10 +206,7 @@ pub(super) fn bytes(bytes: Option<&[u8]>) -> Value {
     match bytes.map(std::str::from_utf8) {
         None => Value::Null,
         Some(Ok(text)) => Value::from(text),
-        Some(Err(_)) => {
-            let hex = bytes.unwrap_or_default().iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-            Value::Object(Map::from_iter([("hex".to_owned(), Value::from(hex))]))
-        }
+        Some(Err(_)) => json!({ "hex": hex(bytes.unwrap_or_default()) }),
     }
 }
 
@@ -170,13 +228,14 @@ mod tests {
     }
 
     fn print(pattern: &str) -> String {
-        String::from_utf8(pattern.parse::<Pattern>().unwrap().print(&record(), false)).unwrap()
+        String::from_utf8(pattern.parse::<Pattern>().unwrap().print(&record(), Rendering::default())).unwrap()
     }
 
     #[test]
     fn every_letter_prints_its_part() {
         assert_eq!(print("%t/%p@%o %k=%s [%h] %T %%"), "t/3@42 k=v [a=1,b=] 1700000000000 %");
         assert_eq!(print(r"\t%s\r\n\\\x41"), "\tv\r\n\\A");
+        assert_eq!(print("%d %K %S"), "2023-11-14T22:13:20.000Z 1 1");
         assert_eq!(print(DEFAULT), "v\n");
         assert_eq!(print(""), "");
     }
@@ -187,9 +246,11 @@ mod tests {
         odd.key = Some("\u{1b}[2J".into());
         odd.value = Some("v\nforged \u{202e}".into());
         let pattern = r"%k %s\n".parse::<Pattern>().unwrap();
-        let shown = String::from_utf8(pattern.print(&odd, true)).unwrap();
+        let shown =
+            String::from_utf8(pattern.print(&odd, Rendering { escape: true, ..Rendering::default() }))
+                .unwrap();
         assert_eq!(shown, "\\u{1b}[2J v\\nforged \\u{202e}\n");
-        assert_eq!(pattern.print(&odd, false), "\u{1b}[2J v\nforged \u{202e}\n".as_bytes());
+        assert_eq!(pattern.print(&odd, Rendering::default()), "\u{1b}[2J v\nforged \u{202e}\n".as_bytes());
     }
 
     #[test]
@@ -207,7 +268,7 @@ mod tests {
         odd.value = Some(bytes::Bytes::from_static(b"\xff\x00"));
         odd.key = None;
         assert_eq!(
-            json(&odd).to_string(),
+            json(&odd, false).to_string(),
             r#"{"topic":"t","partition":3,"offset":42,"timestamp":1700000000000,"key":null,"value":{"hex":"ff00"},"headers":[["a","1"],["b",null]]}"#
         );
     }
@@ -221,7 +282,7 @@ mod tests {
         #[test]
         fn no_pattern_makes_it_panic(text in ".{0,20}") {
             if let Ok(pattern) = text.parse::<Pattern>() {
-                pattern.print(&record(), true);
+                pattern.print(&record(), Rendering { escape: true, ..Rendering::default() });
             }
         }
     }

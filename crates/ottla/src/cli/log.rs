@@ -14,7 +14,8 @@ mod tree;
 mod verify;
 
 use super::failure::Failure;
-use super::out::Out;
+use super::out::{Out, counted};
+use super::progress::Progress;
 use clap::{Args, Subcommand};
 use ottla_salvage::{Damage, Folder};
 use std::path::PathBuf;
@@ -56,6 +57,12 @@ impl FolderArgument {
     fn open(&self) -> Result<Folder, Failure> {
         Ok(ottla_salvage::open(&self.folder)?)
     }
+
+    /// As `open`, and shows the bytes read. Their total is unknown: the log ends within a segment, and is read twice.
+    fn open_with_progress(&self, label: &str) -> Result<(Folder, Progress), Failure> {
+        let progress = Progress::bytes(label, None);
+        Ok((ottla_salvage::open_counting(&self.folder, progress.counter())?, progress))
+    }
 }
 
 /// A location in a file, as every line of these commands begins with it.
@@ -71,7 +78,7 @@ fn damage_text(damage: &Damage) -> String {
     }
     if let Some(groups) = damage.missing_groups {
         let groups = usize::try_from(groups).unwrap_or(usize::MAX);
-        text += &format!(", {} missing", line::counted(groups, "group"));
+        text += &format!(", {} missing", counted(groups, "group"));
     }
     text
 }

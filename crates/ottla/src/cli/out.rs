@@ -1,10 +1,47 @@
 //! Standard output: lines, aligned tables, JSON.
 
 use crate::terminal::escape_coloured;
+use clap::builder::styling::{AnsiColor, Style};
+use clap::{Args, ValueEnum};
 use ottla_wire::explain::{escape_line, escape_lines, is_unprintable};
 use serde_json::Value;
 use std::borrow::Cow;
-use std::io::{self, BufWriter, Write};
+use std::env;
+use std::io::{self, BufWriter, IsTerminal, Write};
+use unicode_width::UnicodeWidthStr;
+
+/// The flags that choose between text and JSON.
+#[derive(Args)]
+pub(crate) struct OutputFlags {
+    /// Form of the output: text, or JSON for programs.
+    #[arg(short, long, global = true, value_enum, default_value_t = Output::Text, help_heading = "Output")]
+    output: Output,
+    /// The same as --output json.
+    #[arg(long, global = true, help_heading = "Output")]
+    json: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Output {
+    /// Aligned text.
+    Text,
+    /// JSON: one document, or one object per line for a stream of records or frames.
+    Json,
+}
+
+impl OutputFlags {
+    pub(crate) fn is_json(&self) -> bool {
+        self.json || self.output == Output::Json
+    }
+}
+
+/// Whether standard output gets colours: on a terminal or with CLICOLOR_FORCE, and never with NO_COLOR.
+pub(crate) fn wants_colour() -> bool {
+    let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
+    let is_capable = io::stdout().is_terminal() && variable("TERM").is_none_or(|name| name != "dumb");
+    variable("NO_COLOR").is_none()
+        && (is_capable || variable("CLICOLOR_FORCE").is_some_and(|value| value != "0"))
+}
 
 /// The output of a command.
 pub(crate) struct Out {
@@ -50,7 +87,17 @@ impl Out {
 
     /// Prints rows below their headings, columns aligned.
     pub(crate) fn table(&mut self, headings: &[&str], rows: &[Vec<String>]) -> io::Result<()> {
-        self.to.write_all(table(headings, rows).as_bytes())
+        self.to.write_all(styled_table(headings, rows, wants_colour()).as_bytes())
+    }
+
+    /// Prints objects as a JSON array, or the fields named in `columns` as a table.
+    pub(crate) fn objects(&mut self, json: bool, columns: &[&str], objects: &[Value]) -> io::Result<()> {
+        if json {
+            return self.json(&Value::from(objects));
+        }
+        let headings: Vec<String> = columns.iter().map(|key| key.to_uppercase().replace('_', "-")).collect();
+        let rows = objects.iter().map(|object| columns.iter().map(|key| cell(&object[key])).collect());
+        self.table(&headings.iter().map(String::as_str).collect::<Vec<_>>(), &rows.collect::<Vec<_>>())
     }
 
     /// Flushes the output.
@@ -61,7 +108,7 @@ impl Out {
 
 /// Escapes characters that JSON allows in strings and a terminal acts on. Outside of strings, JSON text has only line
 /// ends of that kind.
-fn escape_json(text: &str) -> String {
+pub(super) fn escape_json(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
         if c != '\n' && is_unprintable(c) {
@@ -76,29 +123,72 @@ fn escape_json(text: &str) -> String {
 /// Formats a table: numbers right-aligned, other cells left-aligned, no blanks at line ends, control characters
 /// escaped.
 pub(crate) fn table(headings: &[&str], rows: &[Vec<String>]) -> String {
+    styled_table(headings, rows, false)
+}
+
+fn styled_table(headings: &[&str], rows: &[Vec<String>], colour: bool) -> String {
     let rows: Vec<Vec<Cow<'_, str>>> =
         rows.iter().map(|row| row.iter().map(|cell| escape_line(cell)).collect()).collect();
     let width = |column: usize| {
-        let cells = rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count());
+        let cells = rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.width());
         cells.chain([headings[column].len()]).max().unwrap_or(0)
     };
     let widths: Vec<usize> = (0..headings.len()).map(width).collect();
     let numeric = |column: usize| {
         let mut cells = rows.iter().filter_map(|row| row.get(column)).filter(|cell| **cell != "-").peekable();
-        cells.peek().is_some() && cells.all(|cell| cell.parse::<i64>().is_ok())
+        cells.peek().is_some() && cells.all(|cell| cell.parse().is_ok_and(f64::is_finite))
     };
     let numeric: Vec<bool> = (0..headings.len()).map(numeric).collect();
     let mut text = String::new();
     let headings: Vec<Cow<'_, str>> = headings.iter().map(|heading| (*heading).into()).collect();
-    for row in std::iter::once(&headings).chain(&rows) {
-        let cells = row.iter().zip(&widths).zip(&numeric).map(|((cell, width), numeric)| match numeric {
-            true => format!("{cell:>width$}"),
-            false => format!("{cell:<width$}"),
+    for (line, row) in std::iter::once(&headings).chain(&rows).enumerate() {
+        let cells = row.iter().zip(&widths).enumerate().map(|(column, (cell, width))| {
+            let style = match line {
+                _ if !colour || cell.is_empty() => Style::new(),
+                0 => Style::new().bold(),
+                _ => cell_style(&headings[column], cell),
+            };
+            let padding = " ".repeat(width - cell.width());
+            match numeric[column] {
+                true => format!("{padding}{style}{cell}{style:#}"),
+                false => format!("{style}{cell}{style:#}{padding}"),
+            }
         });
         text.push_str(cells.collect::<Vec<_>>().join("  ").trim_end());
         text.push('\n');
     }
     text
+}
+
+fn cell_style(heading: &str, cell: &str) -> Style {
+    match (heading, cell) {
+        (_, "-") | ("STATE", "Empty") | ("SOURCE", "default") => Style::new().dimmed(),
+        ("STATE", "Stable" | "CompleteCommit") | ("LAG", "0") | ("PERMISSION", "ALLOW") => {
+            AnsiColor::Green.on_default()
+        }
+        ("STATE", "Dead" | "CompleteAbort") | ("PERMISSION", "DENY") => AnsiColor::Red.on_default(),
+        ("STATE" | "LAG", _) => AnsiColor::Yellow.on_default(),
+        _ => Style::new(),
+    }
+}
+
+/// A JSON value as the cell of a table; null is a dash.
+pub(crate) fn cell(value: &Value) -> String {
+    match value {
+        Value::Null => "-".to_owned(),
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    }
+}
+
+/// A count with its noun, which gets an `s` unless the count is 1.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    let digit = |four: u8| char::from_digit(u32::from(four), 16).unwrap_or_default();
+    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
 }
 
 /// Numbers separated by commas.
@@ -137,6 +227,11 @@ mod tests {
             "b          1000  y z",
         ];
         assert_eq!(table(&["NAME", "LAG", "NOTE"], &rows).lines().collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn wide_characters_take_two_columns() {
+        assert_eq!(table(&["A", "B"], &[vec!["漢字".to_owned(), "x".to_owned()]]), "A     B\n漢字  x\n");
     }
 
     #[test]

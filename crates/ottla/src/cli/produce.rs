@@ -1,22 +1,32 @@
-//! `ottla produce`: sends lines of standard input as records.
+//! `ottla produce`: sends standard input or files as records.
+
+mod input;
+mod json_record;
 
 use super::failure::Failure;
+use super::format::unescape;
 use super::out::Out;
-use super::{Connect, name_and_value};
+use super::position::{parse_duration_ms, parse_time};
+use super::progress::Progress;
+use super::{Connect, lookup, name_and_value};
+use crate::signals::stop_signal;
+use crate::terminal::say;
 use bytes::Bytes;
-use clap::Args;
 use clap::builder::PossibleValuesParser;
+use clap::{Args, ValueEnum};
+use input::{Chunk, Input, Split};
 use ottla_client::{Compression, Producer, ProducerOptions, Record, RecordMetadata};
 use serde_json::json;
-use std::io::BufRead;
-use tokio::sync::mpsc;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::io::{self, IsTerminal};
+use std::path::PathBuf;
+use std::time::Duration;
 
-/// Lines that may wait to be sent before reading standard input pauses.
-const LINES_AHEAD: usize = 10_000;
-/// The most lines in one call of the producer.
-const LINES_AT_ONCE: usize = 5_000;
+/// The most records in one call of the producer.
+const RECORDS_AT_ONCE: usize = 5_000;
 
-/// Send lines from standard input, each as one record.
+/// Send lines from standard input or from files, each as one record.
 ///
 /// Every record is acknowledged by all replicas before the command ends, and retries do not duplicate records. With a
 /// transactional id all lines are one transaction: it commits when the input ends, and aborts if the command fails.
@@ -26,14 +36,35 @@ pub(crate) struct Produce {
     connect: Connect,
     /// Topic to send to; created if the broker creates topics automatically.
     topic: String,
+    /// Read these files instead of standard input.
+    #[arg(short, long, value_name = "FILE", num_args = 1..)]
+    file: Vec<PathBuf>,
+    /// Form of the input.
+    #[arg(short, long, value_enum, value_name = "FORM", default_value_t = InputForm::Text)]
+    input: InputForm,
+    /// End records at DELIM, instead of at \n or \r\n. It may contain \n, \t, \0 and \xNN.
+    #[arg(short = 'D', long, value_name = "DELIM", value_parser = delimiter)]
+    delimiter: Option<Bytes>,
     /// Key of every record. Equal keys go to the same partition and stay in order.
-    #[arg(short, long, conflicts_with = "key_delimiter")]
-    key: Option<String>,
-    /// Split each line at the first DELIM: key before it, value after. A line without it has no key.
-    #[arg(short = 'K', long, value_name = "DELIM", value_parser = not_empty)]
-    key_delimiter: Option<String>,
+    #[arg(short, long, group = "key_source")]
+    key: Option<OsString>,
+    /// Use the bytes of this file as the key of every record.
+    #[arg(long, value_name = "FILE", group = "key_source")]
+    key_file: Option<PathBuf>,
+    /// Split each line at the first DELIM, such as : or \t, into key and value. A line without it has no key.
+    #[arg(short = 'K', long, value_name = "DELIM", value_parser = delimiter, group = "key_source")]
+    key_delimiter: Option<Bytes>,
+    /// Send empty values as null, which deletes their keys from a compacted topic.
+    #[arg(short = 'Z', long)]
+    tombstones: bool,
+    /// Timestamp of every record: now, -15m, 2026-01-31T12:00Z or @MILLISECONDS.
+    #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true)]
+    timestamp: Option<i64>,
+    /// With --input json: send each record to the partition that its object names.
+    #[arg(long, conflicts_with = "partition")]
+    keep_partitions: bool,
     /// Send to this partition, instead of choosing by key.
-    #[arg(short, long, value_name = "NUMBER")]
+    #[arg(short, long, value_name = "NUMBER", allow_negative_numbers = true)]
     partition: Option<i32>,
     /// A header for every record; may be repeated.
     #[arg(short = 'H', long, value_name = "NAME=VALUE", value_parser = name_and_value)]
@@ -45,71 +76,169 @@ pub(crate) struct Produce {
     /// Send everything in one transaction under this id; another producer with this id is fenced.
     #[arg(long, value_name = "ID")]
     transactional_id: Option<String>,
+    /// The broker aborts the transaction if it is open for longer than this.
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_duration_ms)]
+    #[arg(requires = "transactional_id")]
+    transaction_timeout: i64,
     /// Print partition and offset of every record.
     #[arg(short, long)]
     verbose: bool,
 }
 
-fn not_empty(text: &str) -> Result<String, String> {
-    if text.is_empty() { Err("expected at least one character".to_owned()) } else { Ok(text.to_owned()) }
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum InputForm {
+    /// Each line is a value.
+    Text,
+    /// Each line is an object as `ottla consume -o json` prints it: key, value, headers, timestamp.
+    Json,
+    /// Each file, or all of standard input, is one value.
+    Whole,
+}
+
+fn delimiter(text: &str) -> Result<Bytes, String> {
+    if text.is_empty() {
+        return Err("expected at least one character".to_owned());
+    }
+    unescape(text).map(Bytes::from)
 }
 
 impl Produce {
     pub(super) async fn run(self, out: &mut Out) -> Result<(), Failure> {
+        self.check_flags()?;
+        let (key, input) = (self.fixed_key()?, Input::new(&self.file, self.split())?);
         let client = self.connect.client().await?;
+        if let Err(error) = client.ready_topic(&self.topic, true).await {
+            return Err(lookup::suggest_topic(&client, &self.topic, error).await);
+        }
         let options = ProducerOptions {
             transactional_id: self.transactional_id.clone(),
             compression: Compression::from_name(&self.compression).unwrap_or_default(),
-            ..Default::default()
+            transaction_timeout: Duration::from_millis(self.transaction_timeout.unsigned_abs()),
         };
         let mut producer = Producer::start(client, options).await?;
         if self.transactional_id.is_none() {
-            return self.send_all(&mut producer, out).await;
+            return self.send_all(&mut producer, input, key, out).await;
         }
         producer.begin().await?;
         let sent = tokio::select! {
-            sent = self.send_all(&mut producer, out) => sent,
-            _ = tokio::signal::ctrl_c() => Err(Failure::new("interrupted; the transaction was aborted")),
+            sent = self.send_all(&mut producer, input, key, out) => sent,
+            () = stop_signal() => Err(Failure::new("interrupted; nothing was committed")),
         };
         match sent {
             Ok(()) => Ok(producer.commit().await?),
             Err(failure) => {
-                producer.abort().await?;
+                if let Err(error) = producer.abort().await {
+                    say(format!("cannot abort the transaction, so it stays open until its timeout: {error}"));
+                }
                 Err(failure)
             }
         }
     }
 
-    async fn send_all(&self, producer: &mut Producer, out: &mut Out) -> Result<(), Failure> {
-        let mut lines = lines();
-        let mut batch = Vec::new();
-        while lines.recv_many(&mut batch, LINES_AT_ONCE).await > 0 {
-            let records: Result<Vec<Record>, Failure> =
-                batch.drain(..).map(|line| self.record(line?)).collect();
-            for placed in producer.send(&self.topic, self.partition, records?).await? {
-                self.print(placed, out)?;
+    fn check_flags(&self) -> Result<(), Failure> {
+        let conflict = match self.input {
+            InputForm::Json if self.key_delimiter.is_some() => "--input json takes no --key-delimiter",
+            InputForm::Whole if self.delimiter.is_some() => "--input whole takes no --delimiter",
+            InputForm::Text | InputForm::Whole if self.keep_partitions => {
+                "--keep-partitions needs --input json"
             }
-            out.flush()?;
+            _ => return Ok(()),
+        };
+        Err(Failure::usage(conflict))
+    }
+
+    fn fixed_key(&self) -> Result<Option<Bytes>, Failure> {
+        let Some(path) = &self.key_file else {
+            return Ok(self.key.clone().map(|key| key.into_encoded_bytes().into()));
+        };
+        Ok(Some(std::fs::read(path).map_err(|error| input::unreadable(path.display(), &error))?.into()))
+    }
+
+    fn split(&self) -> Split {
+        match (self.input, &self.delimiter) {
+            (InputForm::Whole, _) => Split::Never,
+            (_, Some(delimiter)) => Split::At(delimiter.clone()),
+            (_, None) => Split::Lines,
+        }
+    }
+
+    async fn send_all(
+        &self,
+        producer: &mut Producer,
+        input: Input,
+        key: Option<Bytes>,
+        out: &mut Out,
+    ) -> Result<(), Failure> {
+        if self.file.is_empty() && io::stdin().is_terminal() {
+            say(format!("reading records for topic {} from the terminal; Ctrl-D ends the input", self.topic));
+        }
+        let prints = (self.verbose || self.connect.is_json()) && io::stdout().is_terminal();
+        let progress =
+            input.total_bytes.filter(|_| !prints).map(|total| Progress::bytes("sending", Some(total)));
+        let (mut chunks, mut batch) = (input.spawn(), Vec::new());
+        while chunks.recv_many(&mut batch, RECORDS_AT_ONCE).await > 0 {
+            let (mut records, mut bytes) = (Vec::new(), 0);
+            let parsed = batch.drain(..).try_for_each(|chunk| {
+                let Chunk { content, source, number, input_bytes } = chunk?;
+                bytes += input_bytes;
+                if self.input != InputForm::Json || !content.trim_ascii().is_empty() {
+                    let wrong = |why| Failure::new(format!("{source}, line {number}: {why}"));
+                    records.push(self.record(content, key.clone()).map_err(wrong)?);
+                }
+                Ok::<(), Failure>(())
+            });
+            // The records before a wrong line are always sent, so that the user knows where to continue.
+            self.send(producer, records, out).await?;
+            parsed?;
+            progress.iter().for_each(|progress| progress.advance(bytes));
         }
         Ok(())
     }
 
-    fn record(&self, mut line: Bytes) -> Result<Record, Failure> {
-        let mut key = self.key.clone().map(Bytes::from);
-        if let Some(delimiter) = &self.key_delimiter {
-            let delimiter = delimiter.as_bytes();
-            if let Some(place) = line.windows(delimiter.len()).position(|window| window == delimiter) {
-                key = Some(line.split_to(place));
-                line = line.slice(delimiter.len()..);
-            }
+    /// Sends records, each to its partition if it has one, and prints their offsets in the order of the input.
+    async fn send(
+        &self,
+        producer: &mut Producer,
+        records: Vec<(Option<i32>, Record)>,
+        out: &mut Out,
+    ) -> Result<(), Failure> {
+        let mut by_partition: BTreeMap<_, (Vec<usize>, Vec<Record>)> = BTreeMap::new();
+        for (index, (partition, record)) in records.into_iter().enumerate() {
+            by_partition.entry(partition).or_default().extend([(index, record)]);
         }
-        let header = |(name, value): &(String, String)| (name.clone(), Some(Bytes::from(value.clone())));
-        Ok(Record {
-            key,
-            value: Some(line),
-            headers: self.header.iter().map(header).collect(),
-            timestamp: None,
-        })
+        let mut offsets = Vec::new();
+        for (partition, (indexes, records)) in by_partition {
+            offsets.extend(indexes.into_iter().zip(producer.send(&self.topic, partition, records).await?));
+        }
+        offsets.sort_by_key(|(index, _)| *index);
+        offsets.into_iter().try_for_each(|(_, placed)| self.print(placed, out))?;
+        Ok(out.flush()?)
+    }
+
+    /// The partition and the record of one line. Flags override the fields of a JSON object, and add to its headers.
+    fn record(&self, line: Bytes, key: Option<Bytes>) -> Result<(Option<i32>, Record), String> {
+        let (partition, mut record) = match self.input {
+            InputForm::Json => json_record::parse(&line)?,
+            InputForm::Text | InputForm::Whole => (None, self.split_key(line)),
+        };
+        record.key = key.or(record.key);
+        record.value.take_if(|value| self.tombstones && value.is_empty());
+        record.timestamp = self.timestamp.or(record.timestamp);
+        record
+            .headers
+            .extend(self.header.iter().map(|(name, value)| (name.clone(), Some(value.clone().into()))));
+        Ok((if self.keep_partitions { partition } else { self.partition }, record))
+    }
+
+    fn split_key(&self, mut line: Bytes) -> Record {
+        let mut key = None;
+        if let Some(delimiter) = &self.key_delimiter
+            && let Some(at) = line.windows(delimiter.len()).position(|window| window == &delimiter[..])
+        {
+            key = Some(line.split_to(at));
+            line = line.slice(delimiter.len()..);
+        }
+        Record { key, value: Some(line), ..Default::default() }
     }
 
     fn print(&self, placed: RecordMetadata, out: &mut Out) -> Result<(), Failure> {
@@ -122,33 +251,6 @@ impl Produce {
         }
         Ok(())
     }
-}
-
-/// Reads standard input on a thread of its own, line by line, without the line ends.
-fn lines() -> mpsc::Receiver<Result<Bytes, Failure>> {
-    let (sender, lines) = mpsc::channel(LINES_AHEAD);
-    std::thread::spawn(move || {
-        let mut input = std::io::stdin().lock();
-        loop {
-            let mut line = Vec::new();
-            let read = match input.read_until(b'\n', &mut line) {
-                Ok(0) => return,
-                Ok(_) => Ok(()),
-                Err(error) => Err(Failure::new(format!("cannot read standard input: {error}"))),
-            };
-            if line.last() == Some(&b'\n') {
-                line.pop();
-            }
-            if line.last() == Some(&b'\r') {
-                line.pop();
-            }
-            let ends = read.is_err();
-            if sender.blocking_send(read.map(|()| Bytes::from(line))).is_err() || ends {
-                return;
-            }
-        }
-    });
-    lines
 }
 
 #[cfg(test)]
@@ -165,7 +267,7 @@ mod tests {
     fn record(arguments: &[&str], line: &'static str) -> (Option<Bytes>, Option<Bytes>) {
         let arguments = ["produce", "t"].iter().chain(arguments);
         let produce = Wrapped::parse_from(arguments).produce;
-        let record = produce.record(Bytes::from_static(line.as_bytes())).unwrap();
+        let (_, record) = produce.record(line.into(), produce.fixed_key().unwrap()).unwrap();
         (record.key, record.value)
     }
 

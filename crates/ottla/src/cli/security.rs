@@ -6,10 +6,10 @@ use ottla_client::{Properties, Security};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// How to reach a cluster with TLS and SASL.
+/// How to reach a cluster with TLS.
 #[derive(Args)]
-pub(super) struct SecurityFlags {
-    /// Client properties under Kafka's names: security.protocol, sasl.*, ssl.* (certificates as PEM).
+pub(super) struct TlsFlags {
+    /// Client properties under Kafka's names: bootstrap.servers, security.protocol, sasl.*, ssl.* (PEM only).
     #[arg(long, global = true, value_name = "FILE", env = "OTTLA_COMMAND_CONFIG", help_heading = "Security")]
     command_config: Option<PathBuf>,
     /// Use TLS, and trust brokers whose certificates these sign (PEM).
@@ -21,6 +21,13 @@ pub(super) struct SecurityFlags {
     /// Private key of this client (PEM).
     #[arg(long, global = true, value_name = "FILE", requires = "tls_cert", help_heading = "Security")]
     tls_key: Option<PathBuf>,
+}
+
+/// How to reach a cluster with TLS and SASL.
+#[derive(Args)]
+pub(super) struct SecurityFlags {
+    #[command(flatten)]
+    tls: TlsFlags,
     /// Log in with SASL as this user.
     #[arg(
         long,
@@ -33,6 +40,9 @@ pub(super) struct SecurityFlags {
     /// File with the password of the user, in its first line.
     #[arg(long, global = true, value_name = "FILE", requires = "sasl_user", help_heading = "Security")]
     sasl_password_file: Option<PathBuf>,
+    /// Log in with SASL OAUTHBEARER and the token in this file.
+    #[arg(long, global = true, value_name = "FILE", conflicts_with = "sasl_user", help_heading = "Security")]
+    sasl_token_file: Option<PathBuf>,
     /// Mechanism of the login: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512.
     #[arg(
         long,
@@ -44,37 +54,50 @@ pub(super) struct SecurityFlags {
     sasl_mechanism: String,
 }
 
-impl SecurityFlags {
-    /// TLS and SASL of the file, overridden by the other flags.
-    pub(super) fn security(&self) -> Result<Security, Failure> {
+impl TlsFlags {
+    /// The properties of the file, overridden by the other flags.
+    pub(super) fn properties(&self) -> Result<Properties, Failure> {
         let mut properties = match &self.command_config {
-            Some(path) => parse_properties(&read(path)?),
+            Some(path) => ottla::parse_properties(&read(path)?),
             None => Properties::new(),
         };
-        let mut set = |key: &str, value: String| drop(properties.insert(key.to_owned(), value));
         if let Some(path) = &self.tls_ca {
-            set("ssl.truststore.location", path.display().to_string());
+            properties.insert("ssl.truststore.location".to_owned(), path.display().to_string());
         }
         if let (Some(chain), Some(key)) = (&self.tls_cert, &self.tls_key) {
-            set("ssl.keystore.certificate.chain", read(chain)?);
-            set("ssl.keystore.key", read(key)?);
+            properties.remove("ssl.keystore.location");
+            properties.insert("ssl.keystore.certificate.chain".to_owned(), read(chain)?);
+            properties.insert("ssl.keystore.key".to_owned(), read(key)?);
         }
+        if self.tls_ca.is_some() || self.tls_cert.is_some() {
+            let (_, has_sasl) = Security::protocol(&properties)?;
+            let protocol = if has_sasl { "SASL_SSL" } else { "SSL" };
+            properties.insert("security.protocol".to_owned(), protocol.to_owned());
+        }
+        Ok(properties)
+    }
+}
+
+impl SecurityFlags {
+    /// TLS and SASL of the file, overridden by the other flags. A flag never turns off the file's TLS or SASL.
+    pub(super) fn properties(&self) -> Result<Properties, Failure> {
+        let mut properties = self.tls.properties()?;
+        let (has_tls, _) = Security::protocol(&properties)?;
+        let mut set = |key: &str, value: String| drop(properties.insert(key.to_owned(), value));
         if let (Some(user), Some(path)) = (&self.sasl_user, &self.sasl_password_file) {
             let password = read(path)?;
             let password = password.lines().next().unwrap_or_default();
             set("sasl.mechanism", self.sasl_mechanism.clone());
             set("sasl.jaas.config", login_line(&self.sasl_mechanism, user, password));
         }
-        let protocol = match (self.tls_ca.is_some(), self.sasl_user.is_some()) {
-            (false, false) => None,
-            (true, false) => Some("SSL"),
-            (false, true) => Some("SASL_PLAINTEXT"),
-            (true, true) => Some("SASL_SSL"),
-        };
-        if let Some(protocol) = protocol {
-            set("security.protocol", protocol.to_owned());
+        if let Some(path) = &self.sasl_token_file {
+            set("sasl.mechanism", "OAUTHBEARER".to_owned());
+            set("sasl.oauthbearer.token.endpoint.url", format!("file://{}", path.display()));
         }
-        Security::from_properties(&properties).map_err(|error| Failure::new(error.to_string()))
+        if self.sasl_user.is_some() || self.sasl_token_file.is_some() {
+            set("security.protocol", if has_tls { "SASL_SSL" } else { "SASL_PLAINTEXT" }.to_owned());
+        }
+        Ok(properties)
     }
 }
 
@@ -89,45 +112,6 @@ fn login_line(mechanism: &str, user: &str, password: &str) -> String {
     )
 }
 
-fn read(path: &Path) -> Result<String, Failure> {
+pub(super) fn read(path: &Path) -> Result<String, Failure> {
     fs::read_to_string(path).map_err(|error| Failure::new(format!("{}: {error}", path.display())))
-}
-
-/// Reads Java's format of properties: `name=value` or `name: value`, comments with # and !, and a backslash at the end
-/// of a line that continues.
-fn parse_properties(text: &str) -> Properties {
-    let mut properties = Properties::new();
-    let mut lines = text.lines();
-    while let Some(line) = lines.next() {
-        let mut logical = line.trim_start().to_owned();
-        if logical.starts_with(['#', '!']) {
-            continue;
-        }
-        while logical.ends_with('\\') && !logical.ends_with("\\\\") {
-            logical.pop();
-            logical.push_str(lines.next().unwrap_or_default().trim_start());
-        }
-        if let Some((name, value)) = logical.split_once(['=', ':']) {
-            properties.insert(name.trim().to_owned(), value.trim_start().to_owned());
-        }
-    }
-    properties
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn properties_are_javas() {
-        let text = "# comment\n! too\nsecurity.protocol=SASL_SSL\n sasl.mechanism : PLAIN\n\
-                    sasl.jaas.config=a required \\\n  username=\"u=v\";\n\nnothing\n";
-        let read: Vec<(String, String)> = parse_properties(text).into_iter().collect();
-        let expected = [
-            ("sasl.jaas.config", "a required username=\"u=v\";"),
-            ("sasl.mechanism", "PLAIN"),
-            ("security.protocol", "SASL_SSL"),
-        ];
-        assert_eq!(read, expected.map(|(name, value)| (name.to_owned(), value.to_owned())));
-    }
 }

@@ -1,10 +1,11 @@
 //! `ottla site`: writes the reference as a folder of pages.
 
 use super::failure::Failure;
-use super::out::Out;
+use super::out::{Out, OutputFlags};
 use super::schemas::SchemaFiles;
 use clap::Args;
 use ottla_web::Site;
+use serde_json::json;
 use std::fs;
 use std::path::PathBuf;
 
@@ -18,6 +19,8 @@ pub(crate) struct WriteSite {
     out: PathBuf,
     #[command(flatten)]
     schemas: SchemaFiles,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 impl WriteSite {
@@ -36,6 +39,9 @@ impl WriteSite {
             })?;
             files += 1;
             bytes += content.len();
+        }
+        if self.output.is_json() {
+            return Ok(out.json(&json!({ "files": files, "bytes": bytes }))?);
         }
         Ok(out.line(format!(
             "{files} files, {bytes} bytes; begin at {}",

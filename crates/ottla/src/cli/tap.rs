@@ -7,14 +7,16 @@ pub(super) mod print;
 mod summary;
 
 use super::failure::Failure;
-use super::out::Out;
+use super::out::{Out, OutputFlags};
+use super::security::{TlsFlags, read};
 use crate::signals::stop_signal;
 use crate::terminal::say;
 use capture::Capture;
 use clap::Args;
 use filter::{Filter, Filters};
 use inspect::Inspector;
-use ottla::tap::{Event, RelayedFrame, Tap as Proxy};
+use ottla::tap::{Event, RelayedFrame, Tap as Proxy, TlsOptions, listener_config};
+use ottla_client::Security;
 use ottla_wire::tables::TableSet;
 use print::FramePrinter;
 use std::path::{Path, PathBuf};
@@ -39,17 +41,24 @@ pub(crate) struct Tap {
     #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',')]
     filter: Vec<Filter>,
     /// Show each frame as a tree, every byte explained.
-    #[arg(long, conflicts_with = "json")]
+    #[arg(long, conflicts_with_all = ["json", "output"])]
     tree: bool,
     /// Show the bytes of each frame in hexadecimal, its size in front included.
     #[arg(long)]
     bytes: bool,
-    /// Print one JSON object per frame and line.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputFlags,
     /// Also write the frames to a capture file for Wireshark and `ottla decode`.
     #[arg(long, value_name = "FILE")]
     pcapng: Option<PathBuf>,
+    /// Accept clients with TLS, and present this certificate chain to them (PEM).
+    #[arg(long, value_name = "FILE", requires = "listen_key", help_heading = "Security")]
+    listen_cert: Option<PathBuf>,
+    /// Private key of --listen-cert (PEM).
+    #[arg(long, value_name = "FILE", requires = "listen_cert", help_heading = "Security")]
+    listen_key: Option<PathBuf>,
+    #[command(flatten)]
+    cluster_tls: TlsFlags,
 }
 
 /// The state of a running command.
@@ -65,14 +74,24 @@ struct Session<'a> {
 
 impl Tap {
     pub(super) async fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let tls = self.tls()?;
+        let has_identity =
+            tls.cluster.as_ref().is_some_and(|config| config.client_auth_cert_resolver.has_certs());
         let capture = match self.pcapng {
             Some(path) => Some((Capture::create(&path).map_err(|e| unwritten(&path, &e))?, path)),
             None => None,
         };
-        let (tap, events) =
-            Proxy::start(&self.listen, &self.to).await.map_err(|error| Failure::new(error.to_string()))?;
+        let (tap, events) = Proxy::start_with(&self.listen, &self.to, tls)
+            .await
+            .map_err(|error| Failure::new(error.to_string()))?;
         say(format!("clients connect to {}, the tap to {}; Ctrl-C ends it", tap.address(), self.to));
-        let printer = FramePrinter::new(self.json, self.bytes);
+        if has_identity {
+            say(format!(
+                "every client that reaches {} uses the tap's certificate towards the cluster",
+                tap.address()
+            ));
+        }
+        let printer = FramePrinter::new(self.output.is_json(), self.bytes);
         let mut session = Session {
             out,
             filters: Filters::new(self.filter),
@@ -86,7 +105,18 @@ impl Tap {
             () = stop_signal() => {}
         }
         drop(tap);
-        session.end(self.json)
+        session.end(self.output.is_json())
+    }
+
+    fn tls(&self) -> Result<TlsOptions, Failure> {
+        let cluster = Security::tls_from_properties(&self.cluster_tls.properties()?)?;
+        let (Some(chain), Some(key)) = (&self.listen_cert, &self.listen_key) else {
+            return Ok(TlsOptions { listener: None, cluster });
+        };
+        let listener = listener_config(read(chain)?.as_bytes(), read(key)?.as_bytes()).map_err(|error| {
+            Failure::new(format!("cannot use {} with {}: {error}", chain.display(), key.display()))
+        })?;
+        Ok(TlsOptions { listener: Some(listener), cluster })
     }
 }
 

@@ -1,20 +1,19 @@
 //! `ottla topic`: lists, creates, changes and deletes topics.
 
+mod offsets;
+
+use super::configs::{self, Resource, Setting};
 use super::failure::{Failure, refused};
+use super::lookup::{self, TopicSelection};
 use super::out::{Out, numbers};
-use super::{Connect, name_and_value};
+use super::{Connect, config_entry};
 use clap::{Args, Subcommand};
-use ottla_client::{Client, Isolation, Node, Start, Topic as TopicMetadata};
+use ottla_client::{Client, Node, Topic as TopicMetadata};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::create_partitions_request::CreatePartitionsTopic;
 use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use ottla_wire::messages::delete_topics_request::DeleteTopicState;
-use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
-use ottla_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use ottla_wire::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
-    IncrementalAlterConfigsRequest,
-};
+use ottla_wire::messages::{CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -22,13 +21,6 @@ use std::collections::BTreeMap;
 const CHANGE_TIMEOUT: i32 = 30_000;
 /// The number that stands for the default of the broker.
 pub(super) const BROKER_DEFAULT: i16 = -1;
-/// A configuration resource that is a topic.
-const TOPIC_RESOURCE: i8 = 2;
-/// The source of a configuration that is set on the topic itself.
-const TOPIC_SOURCE: i8 = 1;
-/// Operations of IncrementalAlterConfigs.
-const SET: i8 = 0;
-const DELETE: i8 = 1;
 
 /// List, create, describe, change and delete topics.
 #[derive(Args)]
@@ -48,75 +40,83 @@ enum Command {
     Describe(Describe),
     Delete(Delete),
     Alter(Alter),
-    Offsets(Offsets),
+    Offsets(offsets::Offsets),
+    #[command(visible_alias = "trim")]
+    DeleteRecords(offsets::DeleteRecords),
 }
 
-/// Create a topic.
+/// Create topics.
+///
+/// `ottla config --topic` lists the keys of --config with their defaults and meanings.
 #[derive(Args)]
 struct Create {
-    /// Name of the new topic: letters, digits, `.`, `_` and `-`.
-    name: String,
+    /// Names of the new topics: letters, digits, `.`, `_` and `-`.
+    #[arg(required = true, value_name = "TOPIC")]
+    names: Vec<String>,
     /// Number of partitions [default: that of the broker]
-    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+    #[arg(short, long, value_name = "N", allow_negative_numbers = true,
+        value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
     /// Number of replicas [default: that of the broker]
-    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+    #[arg(short, long, value_name = "N", allow_negative_numbers = true,
+        value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
     /// A configuration for this topic under Kafka's name, such as retention.ms=60000; may be repeated.
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = name_and_value)]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = config_entry)]
     config: Vec<(String, String)>,
     /// Succeed without a change if the topic exists already.
     #[arg(long)]
     if_not_exists: bool,
 }
 
-/// Show partitions, leaders and configuration of one topic or all.
+/// Show partitions, leaders and configuration of the given topics, or of all.
 #[derive(Args)]
+#[command(mut_arg("topics", |topics| topics.required(false)))]
 struct Describe {
-    /// Name of the topic; without it, all topics.
-    name: Option<String>,
+    #[command(flatten)]
+    selection: TopicSelection,
+    /// Show every configuration key with the source of its value, defaults included.
+    #[arg(short, long)]
+    all: bool,
 }
 
-/// Delete a topic with all its records.
+/// Delete topics with all their records. If one of them does not exist, none is deleted.
 #[derive(Args)]
 struct Delete {
-    /// Name of the topic.
-    name: String,
+    #[command(flatten)]
+    selection: TopicSelection,
+    /// Skip topics that do not exist.
+    #[arg(long)]
+    if_exists: bool,
+    /// Show which topics would be deleted, and delete none.
+    #[arg(long)]
+    dry_run: bool,
 }
 
-/// Change a topic: more partitions, other configuration.
+/// Change topics: more partitions, other configuration.
 #[derive(Args)]
 #[group(required = true, multiple = true)]
 #[command(arg_required_else_help = true)]
 struct Changes {
     /// New number of partitions. It can only grow, and records with equal keys may go to other partitions afterwards.
-    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+    #[arg(short, long, value_name = "N", allow_negative_numbers = true,
+        value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
     /// Set a configuration under Kafka's name, such as retention.ms=60000; may be repeated.
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = name_and_value)]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = config_entry)]
     config: Vec<(String, String)>,
     /// Reset a configuration to the default of the broker; may be repeated.
     #[arg(long, value_name = "NAME")]
     delete_config: Vec<String>,
 }
 
-/// Change a topic: more partitions, other configuration.
+/// Change topics: more partitions, other configuration.
 #[derive(Args)]
 struct Alter {
-    /// Name of the topic.
-    name: String,
+    #[command(flatten)]
+    selection: TopicSelection,
     #[command(flatten)]
     changes: Changes,
-}
-
-/// Show the first and the next offset of each partition.
-///
-/// EARLIEST is the first offset that can be read, LATEST the offset of the next record. STABLE is the last stable
-/// offset, up to which read_committed consumers read: it is below LATEST while a transaction is open.
-#[derive(Args)]
-struct Offsets {
-    /// Name of the topic.
-    name: String,
 }
 
 impl Topic {
@@ -129,6 +129,7 @@ impl Topic {
             Command::Describe(describe) => describe.run(&client, json, out).await,
             Command::Delete(delete) => delete.run(&client, json, out).await,
             Command::Alter(alter) => alter.run(&client, json, out).await,
+            Command::DeleteRecords(delete) => delete.run(&client, json, out).await,
             Command::Offsets(offsets) => offsets.run(&client, json, out).await,
         }
     }
@@ -173,47 +174,80 @@ impl Create {
             value: Some(value.as_str().into()),
             ..Default::default()
         };
-        let topic = CreatableTopic {
-            name: self.name.as_str().into(),
-            num_partitions: self.partitions.unwrap_or(BROKER_DEFAULT.into()),
-            replication_factor: self.replication_factor.unwrap_or(BROKER_DEFAULT),
-            configs: self.config.iter().map(config).collect(),
-            ..Default::default()
+        let create_one = async |name: &str| {
+            let topic = CreatableTopic {
+                name: name.into(),
+                num_partitions: self.partitions.unwrap_or(BROKER_DEFAULT.into()),
+                replication_factor: self.replication_factor.unwrap_or(BROKER_DEFAULT),
+                configs: self.config.iter().map(config).collect(),
+                ..Default::default()
+            };
+            let keys = self.config.iter().map(|(key, _)| key);
+            let created = create(client, topic, self.if_not_exists).await;
+            let created = created.map_err(|failure| Resource::Topic(name).suggest_key(failure, keys))?;
+            Ok((created, if created { "created" } else { "exists already" }))
         };
-        let created = create(client, topic, self.if_not_exists).await?;
-        if json {
-            return Ok(out.json(&json!({ "name": self.name, "created": created }))?);
-        }
-        let done = if created { "created" } else { "exists already" };
-        Ok(out.line(format!("topic {} {done}", self.name))?)
+        change_each(&self.names, "created", create_one, json, out).await
     }
+}
+
+/// Changes topics up to the first failure, and reports those before it. `change` returns whether it changed the topic,
+/// which is the JSON field `key`, and the same in words.
+async fn change_each(
+    names: &[String],
+    key: &str,
+    change: impl AsyncFn(&str) -> Result<(bool, &'static str), Failure>,
+    json: bool,
+    out: &mut Out,
+) -> Result<(), Failure> {
+    let (mut outcomes, mut result) = (Vec::new(), Ok(()));
+    for name in names {
+        match change(name).await {
+            Ok(outcome) => outcomes.push((name, outcome)),
+            Err(failure) => {
+                result = Err(failure);
+                break;
+            }
+        }
+    }
+    let printed = match json {
+        true => out.json(
+            &outcomes.iter().map(|(name, (changed, _))| json!({ "name": name, key: changed })).collect(),
+        ),
+        false => outcomes.iter().try_for_each(|(name, (_, text))| out.line(format!("topic {name} {text}"))),
+    };
+    result.and(printed.map_err(Failure::from))
 }
 
 impl Describe {
     async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
-        let topics = match &self.name {
-            Some(name) => vec![client.topic(name, false).await?],
-            None => client.topics().await?,
-        };
-        let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
-        let configs = topic_configs(client, &names).await?;
-        if json {
-            let described = topics.iter().map(|topic| described(topic, configs.get(&topic.name)));
-            return Ok(out.json(&Value::Array(described.collect()))?);
-        }
-        for (index, topic) in topics.iter().enumerate() {
+        let mut objects = Vec::new();
+        for (index, topic) in self.selection.resolve(client).await?.iter().enumerate() {
+            let mut settings = Resource::Topic(&topic.name).describe(client).await?;
+            settings.retain(|setting| self.all || setting.source == "topic");
+            if json {
+                objects.push(described(topic, &settings));
+                continue;
+            }
             if index > 0 {
                 out.line("")?;
             }
-            print_topic(topic, configs.get(&topic.name), out)?;
+            print_topic(topic, if self.all { &[] } else { &settings }, out)?;
+            if self.all {
+                out.line("")?;
+                configs::print(&settings, false, out)?;
+            }
+        }
+        if json {
+            out.json(&objects.into())?;
         }
         Ok(())
     }
 }
 
-type Configs = BTreeMap<String, String>;
-
-fn described(topic: &TopicMetadata, configs: Option<&Configs>) -> Value {
+fn described(topic: &TopicMetadata, settings: &[Setting]) -> Value {
+    let values: BTreeMap<_, _> = settings.iter().map(|setting| (&setting.name, &setting.value)).collect();
+    let sources: BTreeMap<_, _> = settings.iter().map(|setting| (&setting.name, setting.source)).collect();
     let partitions = topic.partitions.iter().map(|(number, partition)| {
         json!({
             "partition": number,
@@ -227,15 +261,16 @@ fn described(topic: &TopicMetadata, configs: Option<&Configs>) -> Value {
         "name": topic.name,
         "id": topic.id.to_string(),
         "internal": topic.internal,
-        "configs": configs.cloned().unwrap_or_default(),
+        "configs": values,
+        "config_sources": sources,
         "partitions": partitions.collect::<Vec<_>>(),
     })
 }
 
-fn print_topic(topic: &TopicMetadata, configs: Option<&Configs>, out: &mut Out) -> Result<(), Failure> {
+fn print_topic(topic: &TopicMetadata, settings: &[Setting], out: &mut Out) -> Result<(), Failure> {
     out.line(format!("topic {}, id {}", topic.name, topic.id))?;
-    for (name, value) in configs.into_iter().flatten() {
-        out.line(format!("config {name}={value}"))?;
+    for Setting { name, value, .. } in settings {
+        out.line(format!("config {name}={}", value.as_deref().unwrap_or_default()))?;
     }
     let rows = topic.partitions.iter().map(|(number, partition)| {
         vec![
@@ -248,122 +283,47 @@ fn print_topic(topic: &TopicMetadata, configs: Option<&Configs>, out: &mut Out) 
     Ok(out.table(&["PARTITION", "LEADER", "REPLICAS", "IN-SYNC"], &rows.collect::<Vec<_>>())?)
 }
 
-/// The configuration that is set on the topics themselves, by topic.
-async fn topic_configs(client: &Client, names: &[&str]) -> Result<BTreeMap<String, Configs>, Failure> {
-    let resource = |name: &&str| DescribeConfigsResource {
-        resource_type: TOPIC_RESOURCE,
-        resource_name: (*name).into(),
-        configuration_keys: None,
-        ..Default::default()
-    };
-    let request =
-        DescribeConfigsRequest { resources: names.iter().map(resource).collect(), ..Default::default() };
-    let answer = client.call(Node::Any, request).await?;
-    let mut by_topic = BTreeMap::new();
-    for result in &answer.results {
-        let about = || quoted(&result.resource_name);
-        refused(result.error_code, "DescribeConfigs", about, result.error_message.as_deref())?;
-        let given = result.configs.iter().filter(|config| config.config_source == TOPIC_SOURCE);
-        let given = given.map(|c| (c.name.to_string(), c.value.as_deref().unwrap_or_default().to_owned()));
-        by_topic.insert(result.resource_name.to_string(), given.collect());
-    }
-    Ok(by_topic)
-}
-
 impl Delete {
     async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
-        delete(client, &self.name).await?;
-        if json {
-            return Ok(out.json(&json!({ "name": self.name, "deleted": true }))?);
-        }
-        Ok(out.line(format!("topic {} deleted", self.name))?)
+        let topics = match self.if_exists {
+            true => self.selection.existing(client).await?,
+            false => self.selection.resolve(client).await?,
+        };
+        let delete_one = async |name: &str| match self.dry_run {
+            true => Ok((false, "would be deleted")),
+            false => delete(client, name).await.map(|()| (true, "deleted")),
+        };
+        change_each(&lookup::names(&topics), "deleted", delete_one, json, out).await
     }
 }
 
 impl Alter {
     async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
-        if let Some(count) = self.changes.partitions {
-            self.grow(client, count).await?;
-        }
-        if !self.changes.config.is_empty() || !self.changes.delete_config.is_empty() {
-            self.configure(client).await?;
-        }
-        if json {
-            return Ok(out.json(&json!({ "name": self.name, "altered": true }))?);
-        }
-        Ok(out.line(format!("topic {} altered", self.name))?)
-    }
-
-    async fn grow(&self, client: &Client, count: i32) -> Result<(), Failure> {
-        let topic = CreatePartitionsTopic {
-            name: self.name.as_str().into(),
-            count,
-            assignments: None,
-            ..Default::default()
+        let Changes { partitions, config, delete_config } = &self.changes;
+        let alter_one = async |name: &str| {
+            // New partitions cannot be removed again, so a wrong key must fail first.
+            if !config.is_empty() || !delete_config.is_empty() {
+                Resource::Topic(name).check_deletions(client, delete_config).await?;
+                Resource::Topic(name).alter(client, config, delete_config).await?;
+            }
+            if let Some(count) = partitions {
+                grow(client, name, *count).await?;
+            }
+            Ok((true, "altered"))
         };
-        let request =
-            CreatePartitionsRequest { topics: vec![topic], timeout_ms: CHANGE_TIMEOUT, ..Default::default() };
-        let answer = client.call(Node::Any, request).await?;
-        for result in &answer.results {
-            let message = result.error_message.as_deref();
-            refused(result.error_code, "CreatePartitions", || quoted(&self.name), message)?;
-        }
-        Ok(())
-    }
-
-    async fn configure(&self, client: &Client) -> Result<(), Failure> {
-        let set = self.changes.config.iter().map(|(name, value)| AlterableConfig {
-            name: name.as_str().into(),
-            config_operation: SET,
-            value: Some(value.as_str().into()),
-            ..Default::default()
-        });
-        let delete = self.changes.delete_config.iter().map(|name| AlterableConfig {
-            name: name.as_str().into(),
-            config_operation: DELETE,
-            value: None,
-            ..Default::default()
-        });
-        let resource = AlterConfigsResource {
-            resource_type: TOPIC_RESOURCE,
-            resource_name: self.name.as_str().into(),
-            configs: set.chain(delete).collect(),
-            ..Default::default()
-        };
-        let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
-        let answer = client.call(Node::Any, request).await?;
-        for result in &answer.responses {
-            let message = result.error_message.as_deref();
-            refused(result.error_code, "IncrementalAlterConfigs", || quoted(&self.name), message)?;
-        }
-        Ok(())
+        let names = lookup::names(&self.selection.resolve(client).await?);
+        change_each(&names, "altered", alter_one, json, out).await
     }
 }
 
-impl Offsets {
-    async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
-        let topic = client.topic(&self.name, false).await?;
-        let partitions: Vec<i32> = topic.partitions.keys().copied().collect();
-        let look =
-            async |start, isolation| client.list_offsets(&self.name, &partitions, start, isolation).await;
-        let earliest = look(Start::Earliest, Isolation::ReadUncommitted).await?;
-        let latest = look(Start::Latest, Isolation::ReadUncommitted).await?;
-        let stable = look(Start::Latest, Isolation::ReadCommitted).await?;
-        let at = |found: &BTreeMap<i32, ottla_client::OffsetAndTimestamp>, partition| {
-            found.get(partition).map_or(-1, |found| found.offset)
-        };
-        let rows = partitions.iter().map(|p| (p, at(&earliest, p), at(&latest, p), at(&stable, p)));
-        if json {
-            let rows = rows.map(|(partition, earliest, latest, stable)| {
-                json!({ "partition": partition, "earliest": earliest, "latest": latest, "stable": stable })
-            });
-            return Ok(out.json(&Value::Array(rows.collect()))?);
-        }
-        let rows = rows.map(|(partition, earliest, latest, stable)| {
-            vec![partition.to_string(), earliest.to_string(), latest.to_string(), stable.to_string()]
-        });
-        Ok(out.table(&["PARTITION", "EARLIEST", "LATEST", "STABLE"], &rows.collect::<Vec<_>>())?)
+async fn grow(client: &Client, name: &str, count: i32) -> Result<(), Failure> {
+    let topic = CreatePartitionsTopic { name: name.into(), count, assignments: None, ..Default::default() };
+    let request =
+        CreatePartitionsRequest { topics: vec![topic], timeout_ms: CHANGE_TIMEOUT, ..Default::default() };
+    for result in &client.call(Node::Any, request).await?.results {
+        refused(result.error_code, "CreatePartitions", || quoted(name), result.error_message.as_deref())?;
     }
+    Ok(())
 }
 
 /// Creates a topic. False if it exists already and `tolerate` is set.

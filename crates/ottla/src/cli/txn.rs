@@ -1,10 +1,16 @@
 //! `ottla txn`: shows transactions and producers, and ends hanging transactions.
 
-use super::Connect;
+mod open;
+
+pub(super) use open::ongoing;
+
 use super::failure::{Failure, refused};
 use super::out::{Out, numbers};
+use super::position::now_ms;
+use super::{Connect, lookup};
 use clap::{Args, Subcommand};
 use ottla_client::{Client, Coordinator, Producer, ProducerOptions};
+use ottla_wire::ErrorCode;
 use ottla_wire::messages::describe_producers_request::TopicRequest;
 use ottla_wire::messages::describe_producers_response::ProducerState;
 use ottla_wire::messages::describe_transactions_response::TransactionState as DescribedTransaction;
@@ -14,7 +20,18 @@ use ottla_wire::messages::{
     DescribeProducersRequest, DescribeTransactionsRequest, ListTransactionsRequest, WriteTxnMarkersRequest,
 };
 use serde_json::{Value, json};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
+
+const STATES: [&str; 8] = [
+    "Empty",
+    "Ongoing",
+    "PrepareCommit",
+    "PrepareAbort",
+    "CompleteCommit",
+    "CompleteAbort",
+    "PrepareEpochFence",
+    "Dead",
+];
 
 /// List and describe transactions, show the producers of a topic, end hanging transactions.
 #[derive(Args)]
@@ -42,6 +59,7 @@ enum Command {
         /// Name of the topic.
         topic: String,
     },
+    FindHanging(open::FindHanging),
     Abort(Abort),
     /// Fence the producer of a transactional id: its open transaction is aborted, and it cannot begin another.
     Fence {
@@ -53,9 +71,8 @@ enum Command {
 /// List transactional ids with their state.
 #[derive(Args)]
 struct List {
-    /// Only ids in this state: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort; may be
-    /// repeated.
-    #[arg(long)]
+    /// Only ids in this state, in upper or lower case; may be repeated.
+    #[arg(long, ignore_case = true, value_parser = STATES)]
     state: Vec<String>,
 }
 
@@ -84,6 +101,7 @@ impl Txn {
             Command::List(list) => list.run(&client, json, out).await,
             Command::Describe { id } => show(&describe(&client, &id).await?, json, out),
             Command::Producers { topic } => producers(&client, &topic, json, out).await,
+            Command::FindHanging(find) => find.run(&client, json, out).await,
             Command::Abort(abort) => abort.run(&client, json, out).await,
             Command::Fence { id } => fence(client, &id, json, out).await,
         }
@@ -92,21 +110,8 @@ impl Txn {
 
 impl List {
     async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
-        let mut found: Vec<ListedTransaction> = Vec::new();
-        for node in client.brokers().await? {
-            let request = ListTransactionsRequest {
-                state_filters: self.state.iter().map(|state| state.as_str().into()).collect(),
-                ..Default::default()
-            };
-            let answer = client.call(node, request).await?;
-            refused(answer.error_code, "ListTransactions", || "all transactional ids".to_owned(), None)?;
-            if let Some(unknown) = answer.unknown_state_filters.first() {
-                return Err(Failure::new(format!("the broker knows no transaction state {:?}", &**unknown))
-                    .remedy("`ottla txn list --help` names the states."));
-            }
-            found.extend(answer.transaction_states);
-        }
-        found.sort_by(|a, b| a.transactional_id.cmp(&b.transactional_id));
+        let is_given = |state: &&str| self.state.iter().any(|given| given.eq_ignore_ascii_case(state));
+        let found = list(client, &STATES.into_iter().filter(is_given).collect::<Vec<_>>()).await?;
         if json {
             let found = found.iter().map(|txn| {
                 json!({
@@ -129,6 +134,26 @@ impl List {
     }
 }
 
+/// The transactional ids in these states, or all, sorted.
+async fn list(client: &Client, states: &[&str]) -> Result<Vec<ListedTransaction>, Failure> {
+    let mut found: Vec<ListedTransaction> = Vec::new();
+    for node in client.brokers().await? {
+        let request = ListTransactionsRequest {
+            state_filters: states.iter().map(|state| (*state).into()).collect(),
+            ..Default::default()
+        };
+        let answer = client.call(node, request).await?;
+        refused(answer.error_code, "ListTransactions", || "all transactional ids".to_owned(), None)?;
+        if let Some(unknown) = answer.unknown_state_filters.first() {
+            return Err(Failure::new(format!("the broker knows no transaction state {:?}", &**unknown))
+                .remedy("`ottla txn list --help` names the states."));
+        }
+        found.extend(answer.transaction_states);
+    }
+    found.sort_by(|a, b| a.transactional_id.cmp(&b.transactional_id));
+    Ok(found)
+}
+
 async fn describe(client: &Client, id: &str) -> Result<DescribedTransaction, Failure> {
     let node = client.coordinator(Coordinator::Transaction, id).await?;
     let request = DescribeTransactionsRequest { transactional_ids: vec![id.into()], ..Default::default() };
@@ -136,8 +161,13 @@ async fn describe(client: &Client, id: &str) -> Result<DescribedTransaction, Fai
     let Some(found) = answer.transaction_states.into_iter().next() else {
         return Err(Failure::new(format!("the broker does not describe transactional id {id:?}")));
     };
-    refused(found.error_code, "DescribeTransactions", || format!("transactional id {id:?}"), None)?;
-    Ok(found)
+    match refused(found.error_code, "DescribeTransactions", || format!("transactional id {id:?}"), None) {
+        Err(failure) if failure.code() == Some(ErrorCode::TRANSACTIONAL_ID_NOT_FOUND) => {
+            let known = list(client, &[]).await.unwrap_or_default();
+            Err(failure.suggest(id, known.iter().map(|txn| &*txn.transactional_id)))
+        }
+        result => result.map(|()| found),
+    }
 }
 
 fn show(txn: &DescribedTransaction, json: bool, out: &mut Out) -> Result<(), Failure> {
@@ -158,7 +188,7 @@ fn show(txn: &DescribedTransaction, json: bool, out: &mut Out) -> Result<(), Fai
     out.line(format!("transactional id {}, state {}", txn.transactional_id, txn.transaction_state))?;
     out.line(format!("producer id {}, epoch {}", txn.producer_id, txn.producer_epoch))?;
     out.line(format!("timeout {} ms", txn.transaction_timeout_ms))?;
-    if let Some(age) = started.map(|started| now().saturating_sub(started)) {
+    if let Some(age) = started.map(|started| now_ms().saturating_sub(started)) {
         out.line(format!("started {}.{:03} s ago", age / 1000, age % 1000))?;
     }
     for topic in &txn.topics {
@@ -168,7 +198,7 @@ fn show(txn: &DescribedTransaction, json: bool, out: &mut Out) -> Result<(), Fai
 }
 
 async fn producers(client: &Client, topic: &str, json: bool, out: &mut Out) -> Result<(), Failure> {
-    let known = client.topic(topic, false).await?;
+    let known = lookup::topic(client, topic).await?;
     let mut rows: Vec<(i32, ProducerState)> = Vec::new();
     for partition in known.partitions.keys() {
         let states = active_producers(client, topic, *partition).await?;
@@ -208,7 +238,7 @@ async fn active_producers(
     topic: &str,
     partition: i32,
 ) -> Result<Vec<ProducerState>, Failure> {
-    let node = client.topic(topic, false).await?.leader(partition)?;
+    let node = lookup::topic(client, topic).await?.leader(partition)?;
     let wanted =
         TopicRequest { name: topic.into(), partition_indexes: [partition].into(), ..Default::default() };
     let request = DescribeProducersRequest { topics: vec![wanted], ..Default::default() };
@@ -245,7 +275,7 @@ impl Abort {
             }],
             ..Default::default()
         };
-        let node = client.topic(topic, false).await?.leader(*partition)?;
+        let node = lookup::topic(client, topic).await?.leader(*partition)?;
         let request = WriteTxnMarkersRequest { markers: vec![marker], ..Default::default() };
         let answer = client.call(node, request).await?;
         let topics = answer.markers.iter().flat_map(|marker| &marker.topics);
@@ -282,9 +312,4 @@ async fn fence(client: Client, id: &str, json: bool, out: &mut Out) -> Result<()
         }))?);
     }
     Ok(out.line(format!("fenced {id}: epochs below {} of producer {} are refused", epoch.0, producer_id.0))?)
-}
-
-fn now() -> i64 {
-    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    since.map_or(0, |since| since.as_millis() as i64)
 }

@@ -1,17 +1,27 @@
-//! `ottla user`: the users of a stopped broker's data folder that log in with SCRAM.
+//! `ottla user`: the users that log in with SCRAM.
 
+mod store;
+
+use super::Connect;
 use super::failure::Failure;
 use super::out::Out;
 use clap::{Args, Subcommand, ValueEnum};
-use ottla::{NewUser, UserFolder};
+use ottla::{NewUser, UserView};
 use ottla_auth::scram::Mechanism;
 use ottla_auth::secret::Secret;
+use serde_json::{Value, json};
 use std::io::IsTerminal;
 use std::path::PathBuf;
+use store::UserStore;
 
-/// Make the first users of a broker: in the data folder, while the broker does not run.
+/// Add, delete and list SCRAM users: in a running cluster, or with --data in the folder of a stopped broker.
 #[derive(Args)]
 pub(crate) struct User {
+    /// Use this data folder of a stopped broker instead of a cluster; created if it does not exist.
+    #[arg(long, global = true, value_name = "FOLDER")]
+    data: Option<PathBuf>,
+    #[command(flatten)]
+    connect: Connect,
     #[command(subcommand)]
     command: UserCommand,
 }
@@ -19,8 +29,14 @@ pub(crate) struct User {
 #[derive(Subcommand)]
 enum UserCommand {
     Add(Add),
-    Delete(Delete),
-    List(List),
+    /// Remove all credentials of a user.
+    Delete {
+        /// Name of the user.
+        name: String,
+    },
+    /// List the users with their mechanisms.
+    #[command(visible_alias = "ls")]
+    List,
 }
 
 /// Store a user's SCRAM credential. Only keys that follow from the password are kept.
@@ -28,8 +44,6 @@ enum UserCommand {
 struct Add {
     /// Name of the user.
     name: String,
-    #[command(flatten)]
-    folder: FolderFlag,
     /// File with the password; without it, the password is read from standard input.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
@@ -39,29 +53,6 @@ struct Add {
     /// Rounds of hashing. More rounds slow down an attacker who has stolen the data folder, and each login.
     #[arg(long, value_name = "N", default_value_t = 8192, value_parser = clap::value_parser!(u32).range(4096..=16384))]
     iterations: u32,
-}
-
-/// Remove all credentials of a user.
-#[derive(Args)]
-struct Delete {
-    /// Name of the user.
-    name: String,
-    #[command(flatten)]
-    folder: FolderFlag,
-}
-
-/// List the users with their mechanisms.
-#[derive(Args)]
-struct List {
-    #[command(flatten)]
-    folder: FolderFlag,
-}
-
-#[derive(Args)]
-struct FolderFlag {
-    /// Data folder of the stopped broker; created if it does not exist.
-    #[arg(long, value_name = "FOLDER", env = "OTTLA_DATA", default_value = "ottla-data")]
-    data: PathBuf,
 }
 
 /// A SCRAM mechanism by its name in SASL.
@@ -75,26 +66,41 @@ enum ScramName {
 
 impl User {
     pub(super) async fn run(self, out: &mut Out) -> Result<(), Failure> {
-        match self.command {
-            UserCommand::Add(command) => command.run(out).await,
-            UserCommand::Delete(command) => command.run(out).await,
-            UserCommand::List(command) => command.run(out).await,
+        let (document, text) = match &self.command {
+            UserCommand::Add(add) => {
+                let user = add.user()?;
+                self.open().await?.store(&user).await?;
+                let mechanism = user.mechanism.name();
+                let document =
+                    json!({ "user": user.name, "mechanism": mechanism, "iterations": user.iterations });
+                (document, format!("user {} can log in with {mechanism}", user.name))
+            }
+            UserCommand::Delete { name } => {
+                if !self.open().await?.remove(name).await? {
+                    let known = self.open().await?.users().await.unwrap_or_default();
+                    return Err(Failure::new(format!("there is no user {name}"))
+                        .remedy("`ottla user list` lists the users.")
+                        .suggest(name, known.iter().map(|user| &user.name)));
+                }
+                (json!({ "user": name, "deleted": true }), format!("user {name} is deleted"))
+            }
+            UserCommand::List => {
+                return list(&self.open().await?.users().await?, self.connect.is_json(), out);
+            }
+        };
+        Ok(if self.connect.is_json() { out.json(&document) } else { out.line(text) }?)
+    }
+
+    async fn open(&self) -> Result<UserStore, Failure> {
+        match &self.data {
+            Some(folder) => UserStore::open_folder(folder),
+            None => Ok(UserStore::Cluster(self.connect.client().await?)),
         }
     }
 }
 
-impl FolderFlag {
-    fn open(&self) -> Result<UserFolder, Failure> {
-        let opened = UserFolder::open(&self.data);
-        opened.map_err(|error| {
-            Failure::new(error.to_string())
-                .remedy("while a broker runs, use kafka-configs --entity-type users on it")
-        })
-    }
-}
-
 impl Add {
-    async fn run(self, out: &mut Out) -> Result<(), Failure> {
+    fn user(&self) -> Result<NewUser, Failure> {
         let is_wire_safe = |byte: u8| (b' '..=b'~').contains(&byte);
         if self.name.is_empty() || !self.name.bytes().all(is_wire_safe) {
             return Err(Failure::new("the name of a user must be printable ASCII, else it could not log in"));
@@ -104,11 +110,7 @@ impl Add {
             ScramName::ScramSha256 => Mechanism::Sha256,
             ScramName::ScramSha512 => Mechanism::Sha512,
         };
-        let user = NewUser { name: self.name, mechanism, iterations: self.iterations, password };
-        let folder = self.folder.open()?;
-        folder.store(&user).await.map_err(|error| Failure::new(error.to_string()))?;
-        out.line(format!("user {} can log in with {}", user.name, mechanism.name()))?;
-        Ok(())
+        Ok(NewUser { name: self.name.clone(), mechanism, iterations: self.iterations, password })
     }
 
     /// The first line of the file, or of standard input.
@@ -134,30 +136,16 @@ impl Add {
     }
 }
 
-impl Delete {
-    async fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let removed = self.folder.open()?.remove(&self.name).await;
-        if !removed.map_err(|error| Failure::new(error.to_string()))? {
-            return Err(
-                Failure::new(format!("there is no user {}", self.name)).remedy("ottla user list shows all")
-            );
-        }
-        out.line(format!("user {} is deleted", self.name))?;
-        Ok(())
+fn list(users: &[UserView], json: bool, out: &mut Out) -> Result<(), Failure> {
+    let credentials = users.iter().flat_map(|user| {
+        user.mechanisms.iter().map(|(mechanism, iterations)| (&user.name, *mechanism, *iterations))
+    });
+    if json {
+        let object = |(user, name, count)| json!({ "user": user, "mechanism": name, "iterations": count });
+        return Ok(out.json(&Value::Array(credentials.map(object).collect()))?);
     }
-}
-
-impl List {
-    async fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let users = self.folder.open()?.users().await.map_err(|error| Failure::new(error.to_string()))?;
-        for user in users {
-            let mechanisms: Vec<String> = user
-                .mechanisms
-                .iter()
-                .map(|(name, rounds)| format!("{name} ({rounds} iterations)"))
-                .collect();
-            out.line(format!("{}  {}", user.name, mechanisms.join(", ")))?;
-        }
-        Ok(())
-    }
+    let rows = credentials.map(|(user, mechanism, iterations)| {
+        vec![user.clone(), mechanism.to_owned(), iterations.to_string()]
+    });
+    Ok(out.table(&["USER", "MECHANISM", "ITERATIONS"], &rows.collect::<Vec<_>>())?)
 }

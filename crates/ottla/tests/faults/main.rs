@@ -11,6 +11,7 @@
 mod binary;
 mod bombs;
 mod full;
+mod handshakes;
 mod memory;
 mod peers;
 mod rot;

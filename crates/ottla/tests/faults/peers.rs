@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// A wrapper that sets the limit of file descriptors.
-fn descriptors(most: u32) -> Vec<String> {
+pub(crate) fn descriptors(most: u32) -> Vec<String> {
     ["sh".to_owned(), "-c".to_owned(), format!("ulimit -n {most}; exec \"$0\" \"$@\"")].into()
 }
 

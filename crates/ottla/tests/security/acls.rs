@@ -5,13 +5,16 @@ use ottla::Broker;
 use ottla_wire::messages::create_acls_request::AclCreation;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
 use ottla_wire::messages::delete_acls_request::DeleteAclsFilter;
+use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use ottla_wire::messages::metadata_request::MetadataRequestTopic;
 use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_wire::messages::{
-    CreateAclsRequest, CreateTopicsRequest, DeleteAclsRequest, FetchRequest, InitProducerIdRequest,
+    CreateAclsRequest, CreateTopicsRequest, DeleteAclsRequest, DescribeConfigsRequest,
+    DescribeUserScramCredentialsRequest, FetchRequest, FetchResponse, InitProducerIdRequest, MetadataRequest,
     ProduceRequest,
 };
-use ottla_wire::{Text, Uuid};
+use ottla_wire::{ApiKey, Message, Text, Uuid, frame};
 
 struct World {
     _broker: Broker,
@@ -45,7 +48,12 @@ impl World {
 
     /// Allows alice an operation on the topic.
     fn grant(&mut self, operation: i8) {
-        let creation = AclCreation {
+        assert_eq!(self.try_grant(&[operation]), [0]);
+    }
+
+    /// The same for several operations. Returns the error code of each.
+    fn try_grant(&mut self, operations: &[i8]) -> Vec<i16> {
+        let creation = |&operation| AclCreation {
             resource_type: 2,
             resource_name: Text::from_static("t"),
             resource_pattern_type: 3,
@@ -55,9 +63,11 @@ impl World {
             permission_type: 3,
             ..Default::default()
         };
-        let created =
-            self.admin.call(&CreateAclsRequest { creations: vec![creation], ..Default::default() }, 3);
-        assert_eq!(created.results[0].error_code, 0);
+        let created = self.admin.call(
+            &CreateAclsRequest { creations: operations.iter().map(creation).collect(), ..Default::default() },
+            3,
+        );
+        created.results.iter().map(|result| result.error_code).collect()
     }
 
     /// Deletes every ACL.
@@ -134,4 +144,54 @@ fn s_326_a_producer_without_an_id_needs_write_on_any_topic() {
     assert_eq!((refused.error_code, refused.producer_id, refused.producer_epoch), (31, -1, -1));
     world.grant(WRITE);
     assert_eq!(world.alice.call(&request, 4).error_code, 0);
+}
+
+#[test]
+fn s_02_a_waiting_fetch_is_authorized_again_when_it_ends() {
+    let mut world = World::new();
+    world.grant(READ);
+    let partition = FetchPartition { partition_max_bytes: 1000, ..Default::default() };
+    let topic = FetchTopic { topic_id: world.topic, partitions: vec![partition], ..Default::default() };
+    world.alice.send(
+        &FetchRequest { max_wait_ms: 4000, min_bytes: 1, topics: vec![topic], ..Default::default() },
+        17,
+    );
+    std::thread::sleep(std::time::Duration::from_millis(200));
+    world.revoke();
+    let response = world.alice.exchange(b"").unwrap().into();
+    let (_, mut body) = frame::read_response_header(&response, ApiKey::FETCH, 17).unwrap();
+    assert_eq!(FetchResponse::decode(&mut body, 17).unwrap().responses[0].partitions[0].error_code, 29);
+}
+
+#[test]
+fn s_03_s_145_s_211_s_213_s_384_requests_that_kafka_drops_or_fails_whole_get_precise_errors() {
+    let mut world = World::new();
+    assert_eq!(world.try_grant(&[0, 1, READ]), [42, 42, 0]);
+    let all_users = DescribeUserScramCredentialsRequest { users: None, ..Default::default() };
+    assert_eq!(world.alice.call(&all_users, 0).error_code, 31);
+    let resource = |resource_type| DescribeConfigsResource {
+        resource_type,
+        resource_name: "t".into(),
+        ..Default::default()
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource(99), resource(2)], ..Default::default() };
+    let results = world.admin.call(&request, 4).results;
+    assert_eq!([results[0].error_code, results[1].error_code], [42, 0]);
+}
+
+#[test]
+fn s_381_a_hidden_topic_and_a_missing_one_are_answered_alike() {
+    let mut world = World::new();
+    let [hidden, missing] = ["t", "u"].map(|name| {
+        let topic = MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
+        let request = MetadataRequest {
+            topics: Some(vec![topic]),
+            include_topic_authorized_operations: true,
+            ..Default::default()
+        };
+        let mut response = world.alice.call(&request, 12);
+        response.topics[0].name = None;
+        response
+    });
+    assert_eq!((hidden.topics[0].error_code, &hidden), (29, &missing));
 }

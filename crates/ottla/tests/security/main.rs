@@ -1,12 +1,20 @@
-//! Listeners, TLS, SASL and ACLs, seen through sockets.
+//! Listeners, TLS, SASL, ACLs and quotas, seen through sockets.
 #![expect(
     clippy::unwrap_used,
     reason = "helpers of tests; clippy.toml lets tests unwrap, but not their helpers"
 )]
 
 mod acls;
+mod audit;
+mod commands;
+mod keystores;
+mod oauth;
 mod page;
+mod quotas;
 mod sasl;
 mod settings;
+mod tap;
+mod telemetry;
 mod tls;
+mod tokens;
 mod world;

@@ -64,7 +64,7 @@ fn rules_the_cluster(mut client: Client) -> bool {
 }
 
 #[test]
-fn the_set_ups_of_the_page_run_as_printed() {
+fn s_147_the_set_ups_of_the_page_run_as_printed() {
     let folder = tempfile::tempdir().unwrap();
     let (servers, clients) = (Authority::new("Server CA"), Authority::new("Client CA"));
     let server = servers.identity("broker");

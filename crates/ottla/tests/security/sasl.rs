@@ -1,9 +1,13 @@
 //! SASL: the conversation, its limits, and authenticating again.
 
-use crate::world::{AUTHORIZER, Client, PLAIN_USERS, store_user};
+use crate::world::{AUTHORIZER, Client, PLAIN_USERS, is_stored, store_user};
 use ottla::{Broker, Builder};
-use ottla_auth::scram::Mechanism;
-use ottla_wire::messages::{DescribeClusterRequest, MetadataRequest, SaslHandshakeRequest};
+use ottla_auth::scram::{ClientExchange, Mechanism};
+use ottla_auth::secret::Secret;
+use ottla_wire::messages::{
+    ApiVersionsRequest, DescribeClusterRequest, MetadataRequest, SaslAuthenticateRequest,
+    SaslHandshakeRequest,
+};
 use ottla_wire::{Text, frame};
 use std::io::Write;
 use std::net::SocketAddr;
@@ -116,6 +120,7 @@ fn s_108_a_large_frame_before_the_login_ends_the_connection() {
     let mut client = Client::plain(sasl);
     assert_eq!(client.log_in_plain("alice", "alice-secret").error_code, 0);
     let large = MetadataRequest {
+        allow_auto_topic_creation: false,
         topics: Some(
             (0..20_000).map(|number| topic(&format!("a-topic-with-a-long-name-{number}"))).collect(),
         ),
@@ -137,7 +142,7 @@ fn s_110_requests_behind_an_unfinished_login_wait_for_it() {
     let (_broker, sasl) = start();
     let mut client = Client::plain(sasl);
     assert_eq!(client.handshake("PLAIN"), 0);
-    let request = ottla_wire::messages::SaslAuthenticateRequest {
+    let request = SaslAuthenticateRequest {
         auth_bytes: bytes::Bytes::from_static(b"\0alice\0alice-secret"),
         ..Default::default()
     };
@@ -149,7 +154,7 @@ fn s_110_requests_behind_an_unfinished_login_wait_for_it() {
 }
 
 #[test]
-fn s_115_s_116_s_117_s_118_a_client_authenticates_again() {
+fn s_14_s_115_s_116_s_117_s_118_a_client_authenticates_again() {
     let broker = builder(Broker::in_memory())
         .set("connections.max.reauth.ms", "20000")
         .set("listener.name.sasl_plaintext.plain.connections.max.reauth.ms", "1500")
@@ -194,4 +199,90 @@ fn s_01_users_and_acls_survive_a_restart() {
     let request =
         DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
     assert_eq!(client.call(&request, 1).cluster_authorized_operations, 8096);
+}
+
+#[test]
+fn s_102_api_versions_may_be_repeated_before_the_login() {
+    let (_broker, sasl) = start();
+    let mut client = Client::plain(sasl);
+    assert_eq!([0, 1].map(|version| client.call(&ApiVersionsRequest::default(), version).error_code), [0, 0]);
+    assert_eq!(client.log_in_plain("alice", "alice-secret").error_code, 0);
+}
+
+#[test]
+fn s_110_s_116_s_118_lifetimes_bind_old_clients_too_and_new_ones_keep_their_order_and_mechanism() {
+    let broker = builder(Broker::in_memory()).set("connections.max.reauth.ms", "2000").start().unwrap();
+    let sasl = broker.addresses()[1].1;
+    let handshake = SaslHandshakeRequest { mechanism: "PLAIN".into(), ..Default::default() };
+    let token = SaslAuthenticateRequest { auth_bytes: "\0alice\0alice-secret".into(), ..Default::default() };
+    let [mut raw, mut version_0] = [sasl; 2].map(Client::plain);
+    raw.call(&handshake, 0);
+    raw.exchange(b"\0\0\0\x13\0alice\0alice-secret").unwrap();
+    version_0.call(&handshake, 1);
+    assert_eq!(version_0.call(&token, 0).error_code, 0);
+    let [mut pipelining, mut switching] = ["alice"; 2].map(|user| Client::logged_in(sasl, user));
+    sleep(Duration::from_millis(2100));
+    assert!(raw.try_call(&metadata(), 12).is_err() && version_0.try_call(&metadata(), 12).is_err());
+    assert_eq!(switching.handshake("SCRAM-SHA-256"), 33);
+    let frames = [
+        frame::request(1, None, &handshake, 1),
+        frame::request(2, None, &token, 2),
+        frame::request(3, None, &metadata(), 12),
+    ];
+    let all = frames.map(|frame| frame.unwrap().to_bytes()).concat();
+    assert_eq!([&all[..], b"", b""].map(|bytes| pipelining.exchange(bytes).unwrap()[3]), [1, 2, 3]);
+}
+
+#[test]
+fn s_134_the_salt_of_an_unknown_user_survives_a_restart_and_differs_between_folders() {
+    let salt = |folder: &tempfile::TempDir| {
+        let broker = builder(Broker::on_folder(folder.path())).start().unwrap();
+        let mut client = Client::plain(broker.addresses()[1].1);
+        client.handshake("SCRAM-SHA-256");
+        let challenge = client.token(b"n,,n=unknown,r=abc").auth_bytes;
+        challenge.split(|byte| *byte == b',').nth(1).unwrap().to_vec()
+    };
+    let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    assert_eq!(salt(&one), salt(&one));
+    assert_ne!(salt(&one), salt(&other));
+}
+
+#[test]
+fn s_135_a_replaced_credential_ends_logins_in_progress_and_on_request_connections() {
+    let mechanism = Mechanism::Sha256;
+    for closes in [false, true] {
+        let folder = tempfile::tempdir().unwrap();
+        let builder = builder(Broker::on_folder(folder.path()));
+        let broker = builder.set("ottla.sasl.close.revoked", closes.to_string()).start().unwrap();
+        let mut admin = Client::plain(broker.address());
+        let first_password = store_user(mechanism, "bob", "old");
+        admin.call(&first_password, 0);
+        let [mut open, mut halfway] = [broker.addresses()[1].1; 2].map(Client::plain);
+        open.log_in_scram(mechanism, "bob", "old");
+        open.call(&metadata(), 12);
+        halfway.handshake(mechanism.name());
+        let (mut exchange, first) =
+            ClientExchange::begin(mechanism, "bob", Secret::new("old"), "nonce", false);
+        let challenge = halfway.token(&first).auth_bytes;
+        admin.call(&store_user(mechanism, "bob", "new"), 0);
+        assert_eq!(halfway.token(&exchange.answer(&challenge).unwrap()).error_code, 58);
+        assert_eq!(open.try_call(&metadata(), 12).is_err(), closes);
+        drop(broker);
+        let sent = &first_password.upsertions[0];
+        assert_eq!(
+            [&sent.salt, &sent.salted_password].map(|bytes| is_stored(folder.path(), bytes)),
+            [true, false]
+        );
+    }
+}
+
+#[test]
+fn s_143_credentials_that_no_client_could_use_are_refused() {
+    let (broker, _) = start();
+    let mut requests =
+        ["short-salt", "short-hash", "nön-ascii"].map(|user| store_user(Mechanism::Sha256, user, "p"));
+    requests[0].upsertions[0].salt.truncate(7);
+    requests[1].upsertions[0].salted_password.truncate(31);
+    let mut admin = Client::plain(broker.address());
+    assert_eq!(requests.map(|request| admin.call(&request, 0).results[0].error_code), [93; 3]);
 }

@@ -78,3 +78,22 @@ fn s_17_with_an_authorizer_http_is_for_loopback() {
     assert!(refused.contains("HTTP is served on loopback only"), "{refused}");
     assert!(start("127.0.0.1:0").is_ok());
 }
+
+#[test]
+fn s_17_with_sasl_http_is_for_loopback() {
+    let builder = Broker::in_memory().set("listeners", "SASL_PLAINTEXT://127.0.0.1:0");
+    let refused = builder.set("sasl.enabled.mechanisms", "PLAIN").http("0.0.0.0:0").start().unwrap_err();
+    assert!(refused.to_string().contains("HTTP is served on loopback only"), "{refused}");
+}
+
+#[test]
+fn s_16_an_anonymous_super_user_off_loopback_needs_a_setting() {
+    let settings = [
+        ("authorizer.class.name", crate::world::AUTHORIZER),
+        ("super.users", "User:ANONYMOUS"),
+        ("listeners", "PLAINTEXT://0.0.0.0:0"),
+        ("ottla.allow.anonymous.super.user", "true"),
+    ];
+    assert_eq!([refusal(&settings[..2]), refusal(&settings)], ["", ""]);
+    assert!(refusal(&settings[..3]).contains("accepts anonymous clients"));
+}

@@ -1,10 +1,13 @@
 //! TLS: who is served, under which name, and new certificates without a restart.
 
-use crate::world::{AUTHORIZER, Authority, Client, Identity, builder};
+use crate::world::{AUTHORIZER, Authority, Client, Identity, PLAIN_USERS, builder, client_config};
 use ottla::Broker;
-use ottla_wire::messages::{DescribeClusterRequest, MetadataRequest};
+use ottla_wire::messages::{ApiVersionsRequest, DescribeClusterRequest, MetadataRequest};
+use rustls::{ClientConnection, ProtocolVersion, StreamOwned};
 use std::fs;
-use std::net::SocketAddr;
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
 
 fn cluster_bits() -> DescribeClusterRequest {
     DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() }
@@ -55,7 +58,7 @@ fn s_34_a_certificate_that_is_itself_in_the_truststore() {
 }
 
 #[test]
-fn s_53_s_54_rules_give_names_and_a_subject_without_one_is_refused() {
+fn s_29_s_53_s_54_rules_give_names_and_a_subject_without_one_is_refused() {
     let clients = Authority::new("Client CA");
     let authority = Authority::new("Server CA");
     let broker = builder("SSL://127.0.0.1:0", &authority.identity("broker"), &clients.pem())
@@ -68,7 +71,15 @@ fn s_53_s_54_rules_give_names_and_a_subject_without_one_is_refused() {
     let ask = |own: &Identity| is_super_user(broker.address(), &authority.pem(), Some(own));
     assert_eq!(ask(&clients.identity("duke")), Some(true));
     assert_eq!(ask(&clients.identity("daisy")), Some(false));
-    assert_eq!(ask(&clients.identity("mickey")), None);
+    for (own, alert) in [
+        (Some(clients.identity("mickey")), "AccessDenied"),
+        (Some(authority.identity("duke")), "UnknownCA"),
+        (None, "CertificateRequired"),
+    ] {
+        let mut client = Client::encrypted(broker.address(), &authority.pem(), own.as_ref());
+        let error = client.exchange(b"").unwrap_err().to_string();
+        assert!(error.contains(alert), "{error}");
+    }
 }
 
 #[test]
@@ -129,4 +140,64 @@ fn s_42_new_certificates_are_served_without_a_restart() {
     broker.reload_certificates();
     assert!(served(&new) && !served(&old));
     open.call(&cluster_bits(), 1);
+}
+
+#[test]
+fn s_20_s_28_s_33_both_versions_are_served_without_a_server_name_and_without_early_data() {
+    let authority = Authority::new("CA");
+    for (enabled, expected) in
+        [("TLSv1.2", ProtocolVersion::TLSv1_2), ("TLSv1.2,TLSv1.3", ProtocolVersion::TLSv1_3)]
+    {
+        let builder = builder("SSL://127.0.0.1:0", &authority.identity("broker"), "");
+        let broker = builder.set("ssl.enabled.protocols", enabled).start().unwrap();
+        let mut config = client_config(&authority.pem(), None);
+        (config.enable_sni, config.enable_early_data) = (false, true);
+        let config = Arc::new(config);
+        // The second connection resumes the session of the first.
+        for _ in 0..2 {
+            let mut connection =
+                ClientConnection::new(Arc::clone(&config), "localhost".try_into().unwrap()).unwrap();
+            assert!(connection.early_data().is_none());
+            let mut stream = StreamOwned::new(connection, TcpStream::connect(broker.address()).unwrap());
+            stream.write_all(&[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff]).unwrap();
+            stream.read_exact(&mut [0; 4]).unwrap();
+            assert_eq!(stream.conn.protocol_version(), Some(expected));
+        }
+    }
+}
+
+#[test]
+fn s_27_s_111_with_sasl_only_the_listener_can_require_a_certificate_and_the_login_names_the_client() {
+    let authority = Authority::new("CA");
+    for (key, without) in [("ssl.client.auth", true), ("listener.name.sasl_ssl.ssl.client.auth", false)] {
+        let broker = builder("SASL_SSL://127.0.0.1:0", &authority.identity("broker"), &authority.pem())
+            .set(key, "required")
+            .set("sasl.enabled.mechanisms", "PLAIN")
+            .set("sasl.jaas.config", PLAIN_USERS)
+            .set("authorizer.class.name", AUTHORIZER)
+            .set("super.users", "User:admin")
+            .start()
+            .unwrap();
+        let connect = |own: Option<&Identity>| Client::encrypted(broker.address(), &authority.pem(), own);
+        assert_eq!(connect(None).try_call(&ApiVersionsRequest::default(), 0).is_ok(), without);
+        let mut client = connect(Some(&authority.identity("duke")));
+        client.log_in_plain("admin", "admin-secret");
+        assert_eq!(client.call(&cluster_bits(), 1).cluster_authorized_operations, 8096);
+    }
+}
+
+#[test]
+fn s_31_half_handshakes_do_not_block_others_and_end_at_the_deadline() {
+    let (broker, authority) = broker("none", "", "User:ANONYMOUS");
+    let half = |_| {
+        let mut stream = TcpStream::connect(broker.address()).unwrap();
+        stream.write_all(&[0x16, 3, 1]).unwrap();
+        stream
+    };
+    let halves: Vec<TcpStream> = (0..20).map(half).collect();
+    assert_eq!(is_super_user(broker.address(), &authority.pem(), None), Some(true));
+    for mut stream in halves {
+        stream.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
+        assert_eq!(stream.read(&mut [0]).unwrap(), 0);
+    }
 }

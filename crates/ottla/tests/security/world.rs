@@ -4,9 +4,11 @@ use ottla::{Broker, Builder};
 use ottla_auth::scram::{ClientExchange, Mechanism};
 use ottla_auth::secret::Secret;
 use ottla_wire::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
+use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
+use ottla_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use ottla_wire::messages::{
-    AlterUserScramCredentialsRequest, Request, SaslAuthenticateRequest, SaslAuthenticateResponse,
-    SaslHandshakeRequest,
+    AlterUserScramCredentialsRequest, DescribeConfigsRequest, IncrementalAlterConfigsRequest, Request,
+    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
 };
 use ottla_wire::{Message, Text, frame};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType, IsCa, KeyPair};
@@ -49,11 +51,17 @@ impl Authority {
     }
 
     pub(crate) fn identity(&self, name: &str) -> Identity {
+        self.identity_until(name, 2999)
+    }
+
+    /// An identity that expires when this year begins.
+    pub(crate) fn identity_until(&self, name: &str, year: i32) -> Identity {
         let mut params =
             CertificateParams::new(vec!["localhost".to_owned(), "127.0.0.1".to_owned()]).unwrap();
         params.distinguished_name = DistinguishedName::new();
         params.distinguished_name.push(DnType::OrganizationName, "Org");
         params.distinguished_name.push(DnType::CommonName, name);
+        params.not_after = rcgen::date_time_ymd(year, 1, 1);
         let key = KeyPair::generate().unwrap();
         let chain = params.signed_by(&key, &self.0).unwrap().pem();
         Identity { chain, key: key.serialize_pem() }
@@ -88,6 +96,13 @@ impl Client {
         Client { stream: Box::new(connect(address)), sent: 0 }
     }
 
+    /// A connection of one of [`PLAIN_USERS`].
+    pub(crate) fn logged_in(address: SocketAddr, user: &str) -> Client {
+        let mut client = Client::plain(address);
+        assert_eq!(client.log_in_plain(user, &format!("{user}-secret")).error_code, 0);
+        client
+    }
+
     /// A connection with TLS. Its first request shows whether the broker takes the certificate.
     pub(crate) fn encrypted(address: SocketAddr, trusted: &str, own: Option<&Identity>) -> Client {
         Client::with_config(address, client_config(trusted, own))
@@ -113,6 +128,11 @@ impl Client {
         Ok(R::Response::decode(&mut body, version).unwrap())
     }
 
+    /// Sends a request without waiting for its response.
+    pub(crate) fn send<R: Request>(&mut self, request: &R, version: i16) {
+        self.stream.write_all(&frame::request(0, None, request, version).unwrap().to_bytes()).unwrap();
+    }
+
     /// Sends bytes and waits for a frame, which is returned without its length.
     pub(crate) fn exchange(&mut self, bytes: &[u8]) -> io::Result<Vec<u8>> {
         self.stream.write_all(bytes)?;
@@ -131,6 +151,30 @@ impl Client {
         // A reset is an end too.
         let _ = self.stream.read_to_end(&mut got);
         got
+    }
+
+    /// Sets keys of a resource, given by type and name; an empty value deletes its key. Returns the error and its text.
+    pub(crate) fn alter(&mut self, resource: (i8, &str), keys: &[(&str, &str)]) -> (i16, String) {
+        let result = self.call(&alter_request(resource, keys), 1).responses.remove(0);
+        (result.error_code, result.error_message.unwrap_or_default().to_string())
+    }
+
+    /// The value and the source of a key of a resource.
+    pub(crate) fn describe(&mut self, (resource_type, name): (i8, &str), key: &str) -> (Option<String>, i8) {
+        let resource = DescribeConfigsResource {
+            resource_type,
+            resource_name: name.into(),
+            configuration_keys: Some(vec![key.into()]),
+            ..Default::default()
+        };
+        let request = DescribeConfigsRequest {
+            resources: vec![resource],
+            include_synonyms: true,
+            ..Default::default()
+        };
+        let config = self.call(&request, 4).results.remove(0).configs.remove(0);
+        assert!(!config.is_sensitive || config.synonyms.iter().all(|synonym| synonym.value.is_none()));
+        (config.value.map(String::from), config.config_source)
     }
 
     pub(crate) fn handshake(&mut self, mechanism: &'static str) -> i16 {
@@ -156,9 +200,28 @@ impl Client {
         user: &str,
         password: &str,
     ) -> SaslAuthenticateResponse {
+        self.log_in_by(mechanism, (user, password), false)
+    }
+
+    /// Logs in with a delegation token and returns the last response.
+    pub(crate) fn log_in_token(
+        &mut self,
+        mechanism: Mechanism,
+        id: &str,
+        password: &str,
+    ) -> SaslAuthenticateResponse {
+        self.log_in_by(mechanism, (id, password), true)
+    }
+
+    fn log_in_by(
+        &mut self,
+        mechanism: Mechanism,
+        (user, password): (&str, &str),
+        is_token: bool,
+    ) -> SaslAuthenticateResponse {
         assert_eq!(self.handshake(mechanism.name()), 0);
         let (mut exchange, first) =
-            ClientExchange::begin(mechanism, user, Secret::new(password), "0123456789abcdef", false);
+            ClientExchange::begin(mechanism, user, Secret::new(password), "0123456789abcdef", is_token);
         let first = self.token(&first);
         assert_eq!(first.error_code, 0);
         let last = self.token(&exchange.answer(&first.auth_bytes).unwrap());
@@ -206,4 +269,45 @@ pub(crate) fn store_user(
         ..Default::default()
     };
     AlterUserScramCredentialsRequest { upsertions: vec![upsertion], ..Default::default() }
+}
+
+/// A request that sets keys of a resource; an empty value deletes its key.
+pub(crate) fn alter_request(
+    (resource_type, name): (i8, &str),
+    keys: &[(&str, &str)],
+) -> IncrementalAlterConfigsRequest {
+    let config = |&(key, value): &(&str, &str)| AlterableConfig {
+        name: key.into(),
+        config_operation: value.is_empty().into(),
+        value: Some(value.into()),
+        ..Default::default()
+    };
+    let resource = AlterConfigsResource {
+        resource_type,
+        resource_name: name.into(),
+        configs: keys.iter().map(config).collect(),
+        ..Default::default()
+    };
+    IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() }
+}
+
+/// The response to an HTTP request to a broker.
+pub(crate) fn http_get(broker: &Broker, path: &str) -> String {
+    let request = format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n");
+    String::from_utf8(Client::plain(broker.http_address().unwrap()).send_to_end(request.as_bytes())).unwrap()
+}
+
+/// The value of the series of `/metrics` whose line has this text.
+pub(crate) fn metric(broker: &Broker, text: &str) -> Option<f64> {
+    let all = http_get(broker, "/metrics");
+    all.lines().find(|line| !line.starts_with('#') && line.contains(text))?.rsplit(' ').next()?.parse().ok()
+}
+
+/// Whether a file of a data folder has these bytes in its first megabyte.
+pub(crate) fn is_stored(folder: &std::path::Path, bytes: &[u8]) -> bool {
+    std::fs::read_dir(folder).unwrap().any(|entry| {
+        let mut content = Vec::new();
+        std::fs::File::open(entry.unwrap().path()).unwrap().take(1 << 20).read_to_end(&mut content).unwrap();
+        content.windows(bytes.len()).any(|window| window == bytes)
+    })
 }

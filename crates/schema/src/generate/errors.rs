@@ -1,4 +1,4 @@
-//! Generates the visitor of the error codes in a response.
+//! Generates the functions that read and replace the error codes in a response.
 
 use super::{FieldSite, has_word, push_line};
 use crate::model::{FieldType, Kind};
@@ -11,37 +11,59 @@ pub(crate) fn emit(out: &mut String, message: &Message, item: &Struct) {
         push_line!(
             out,
             "pub(crate) fn each_error(&self, visit: &mut dyn FnMut(ErrorCode)) {{\n{}}}",
-            walk(message, item)
+            walk(message, item, false)
+        );
+        push_line!(
+            out,
+            "pub(crate) fn each_error_mut(&mut self, visit: &dyn Fn(ErrorCode) -> ErrorCode) {{\n{}}}",
+            walk(message, item, true)
         );
     }
 }
 
-/// The method `error_codes` of the trait `Response`.
+/// The methods `error_codes` and `replace_errors` of the trait `Response`.
 pub(crate) fn root(message: &Message) -> String {
     let name = &message.name;
     let body =
         if structs_with_errors(message).contains(name.as_str()) { "self.each_error(visit)" } else { "" };
     let visit = if has_word(body, "visit") { "visit" } else { "_visit" };
-    format!("fn error_codes(&self, {visit}: &mut dyn FnMut(ErrorCode)) {{ {body} }}")
+    let body_mut = body.replace("each_error", "each_error_mut");
+    format!(
+        "fn error_codes(&self, {visit}: &mut dyn FnMut(ErrorCode)) {{ {body} }}\n\
+         fn replace_errors(&mut self, {visit}: &dyn Fn(ErrorCode) -> ErrorCode) {{ {body_mut} }}"
+    )
 }
 
-fn walk(message: &Message, item: &Struct) -> String {
+fn walk(message: &Message, item: &Struct, replaces: bool) -> String {
+    let (each, iter, borrow) =
+        if replaces { ("each_error_mut", "iter_mut", "&mut ") } else { ("each_error", "iter", "&") };
     let structs_with_errors = structs_with_errors(message);
     let mut body = String::new();
     for member in &item.members {
         let site = FieldSite { message, item, member };
         let field = site.field();
         match &member.ty {
+            FieldType::Int16 if replaces && is_error(&member.name) => {
+                push_line!(body, "self.{field} = visit(ErrorCode(self.{field})).0;");
+            }
+            _ if replaces && member.name == "ErrorMessage" && site.optional() => {
+                push_line!(body, "self.{field} = None;")
+            }
             FieldType::Int16 if is_error(&member.name) => push_line!(body, "visit(ErrorCode(self.{field}));"),
             FieldType::Struct(name) if structs_with_errors.contains(name.as_str()) => match site.optional() {
-                true => push_line!(body, "if let Some(inner) = &self.{field} {{ inner.each_error(visit); }}"),
-                false => push_line!(body, "self.{field}.each_error(visit);"),
+                true => {
+                    push_line!(body, "if let Some(inner) = {borrow}self.{field} {{ inner.{each}(visit); }}")
+                }
+                false => push_line!(body, "self.{field}.{each}(visit);"),
             },
             FieldType::Array(element) => {
                 let FieldType::Struct(name) = &**element else { continue };
                 if structs_with_errors.contains(name.as_str()) {
-                    let iter = if site.optional() { ".iter().flatten()" } else { ".iter()" };
-                    push_line!(body, "for element in self.{field}{iter} {{ element.each_error(visit); }}");
+                    let flatten = if site.optional() { ".flatten()" } else { "" };
+                    push_line!(
+                        body,
+                        "for element in self.{field}.{iter}(){flatten} {{ element.{each}(visit); }}"
+                    );
                 }
             }
             _ => {}

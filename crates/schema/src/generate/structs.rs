@@ -1,6 +1,6 @@
 //! Generates the structs, their defaults, and the trait implementations of root structs.
 
-use super::{FieldSite, base_type, errors, kind, names, push_line, range};
+use super::{FieldSite, base_type, errors, kind, names, push_line, range, throttle};
 use crate::about::Glossary;
 use crate::model::{Default, Kind, Versions};
 use crate::resolve::{Message, Struct};
@@ -114,7 +114,11 @@ pub(crate) fn root(out: &mut String, message: &Message) {
         }
         Kind::Response => {
             let errors = errors::root(message);
-            push_line!(out, "impl Response for {name} {{ const KEY: ApiKey = ApiKey::{key}; {errors} }}");
+            let throttle = throttle::accessors(message);
+            push_line!(
+                out,
+                "impl Response for {name} {{ const KEY: ApiKey = ApiKey::{key}; {errors} {throttle} }}"
+            );
         }
         _ => {}
     }

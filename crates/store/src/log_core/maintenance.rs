@@ -10,7 +10,7 @@ use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// How long to wait before asking again for space.
+/// How long to wait before asking again for space, or for permission to free.
 const RETRY: Duration = Duration::from_millis(200);
 
 /// The outcome of a step of background work.
@@ -22,6 +22,8 @@ pub(crate) enum Maintenance {
     Idle,
     /// Space could not be reserved: try again later.
     OutOfSpace,
+    /// A backup keeps storage from being freed: try again later.
+    Postponed,
 }
 
 impl LogCore {
@@ -40,7 +42,8 @@ impl LogCore {
     /// Waits until there may be something to do; returns false if the thread should end.
     fn wait_for_maintenance(&self, last: Maintenance) -> bool {
         let mut state = self.lock();
-        if last == Maintenance::OutOfSpace && !state.stop {
+        let is_postponed = last == Maintenance::Postponed && !self.maintenance_is_due(&state);
+        if (last == Maintenance::OutOfSpace || is_postponed) && !state.stop {
             let waited = self.maintenance.wait_timeout(state, RETRY);
             return !waited.unwrap_or_else(PoisonError::into_inner).0.stop;
         }
@@ -57,7 +60,8 @@ impl LogCore {
 
     /// Does the most urgent step of work.
     pub(crate) fn maintain(&self) -> Result<Maintenance, LogFailure> {
-        if self.free_due()? {
+        let freeing = self.free_due()?;
+        if freeing == Maintenance::Done {
             return Ok(Maintenance::Done);
         }
         match self.store.maintain(self)? {
@@ -70,6 +74,10 @@ impl LogCore {
                 self.wake_waiters();
                 Ok(Maintenance::OutOfSpace)
             }
+            MaintenanceStep::Idle { due } if freeing == Maintenance::Postponed => {
+                self.maintenance_due.store(due, Ordering::Release);
+                Ok(Maintenance::Postponed)
+            }
             MaintenanceStep::Idle { due } => {
                 let state = self.lock();
                 let freeing = state.freeing.iter().map(|pending| pending.after).min();
@@ -80,23 +88,24 @@ impl LogCore {
         }
     }
 
-    /// Frees the targets whose records are durable; returns whether there were any.
-    fn free_due(&self) -> Result<bool, LogFailure> {
+    /// Frees the targets whose records are durable.
+    fn free_due(&self) -> Result<Maintenance, LogFailure> {
+        let durable = self.durable();
+        if self.lock().freeing.iter().all(|pending| pending.after > durable) {
+            return Ok(Maintenance::Idle);
+        }
+        let Some(_permit) = self.store.permit_freeing() else { return Ok(Maintenance::Postponed) };
         let due: Vec<FreeTarget> = {
             let mut state = self.lock();
-            let durable = self.durable();
             let due = state.freeing.extract_if(.., |pending| pending.after <= durable);
             due.flat_map(|pending| pending.targets).collect()
         };
-        if due.is_empty() {
-            return Ok(false);
-        }
         // The records that released them must survive a power failure before the bytes are freed.
         self.store.sync(u64::MAX)?;
         for target in due {
             self.free(&target)?;
         }
-        Ok(true)
+        Ok(Maintenance::Done)
     }
 
     fn free(&self, target: &FreeTarget) -> Result<(), LogFailure> {

@@ -1,8 +1,9 @@
 //! A folder on a disk, through the standard library: O_DIRECT where the file system allows it, and one process at a
 //! time.
 
-use super::{Medium, MediumFile};
+use super::{FreeingPermit, Medium, MediumFile, is_shortage};
 use crate::error::OpenError;
+use crate::names::IDENTITY;
 use ottla_layout::BLOCK;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind, Read};
@@ -44,7 +45,7 @@ impl DiskMedium {
             .map_err(OpenError::medium(&path.display().to_string(), "opening the lock file"))?;
         take_lock(&lock, name)?;
         write_pid(&lock).map_err(OpenError::medium(&path.display().to_string(), "writing the lock file"))?;
-        let buffered = open_direct(&path).err().map(|error| format!("O_DIRECT says: {error}"));
+        let buffered = open_direct(&path, true).err().map(|error| format!("O_DIRECT says: {error}"));
         Ok(DiskMedium {
             folder: folder.to_owned(),
             buffered,
@@ -76,6 +77,24 @@ impl DiskMedium {
         })
     }
 
+    /// Opens `folder` for reading while a broker may use it. That broker frees no storage as long as the medium exists.
+    ///
+    /// # Errors
+    /// It is not a data folder.
+    pub fn open_for_backup(folder: &Path) -> Result<DiskMedium, OpenError> {
+        let path = folder.join(IDENTITY);
+        let lock = File::open(&path).and_then(|file| file.lock_shared().map(|()| Arc::new(file)));
+        let lock = lock.map_err(OpenError::medium(&path.display().to_string(), "opening"))?;
+        // Direct reads leave no page in the cache that the broker is about to overwrite.
+        Ok(DiskMedium {
+            folder: folder.to_owned(),
+            buffered: None,
+            large_direct: false,
+            read_only: true,
+            lock,
+        })
+    }
+
     /// The same folder, written through the page cache: a write does not wait for the disk, a sync does. Large writes
     /// to segments still bypass the cache where the file system allows that, because they are faster then.
     #[must_use]
@@ -89,7 +108,7 @@ impl DiskMedium {
         let in_blocks = ["segment-", "run-"].iter().any(|prefix| name.starts_with(prefix));
         let large_only = self.large_direct && name.starts_with("segment-");
         let wanted = (self.buffered.is_none() && in_blocks) || large_only;
-        let direct = wanted.then(|| open_direct(&self.folder.join(name)).ok()).flatten();
+        let direct = wanted.then(|| open_direct(&self.folder.join(name), !self.read_only).ok()).flatten();
         Arc::new(DiskFile { plain, direct, large_only, _lock: Arc::clone(&self.lock) })
     }
 }
@@ -135,13 +154,13 @@ fn write_pid(lock: &File) -> io::Result<()> {
 }
 
 #[cfg(target_os = "linux")]
-fn open_direct(path: &Path) -> io::Result<File> {
+fn open_direct(path: &Path, is_writable: bool) -> io::Result<File> {
     let flag = rustix::fs::OFlags::DIRECT.bits() as i32;
-    OpenOptions::new().read(true).write(true).custom_flags(flag).open(path)
+    OpenOptions::new().read(true).write(is_writable).custom_flags(flag).open(path)
 }
 
 #[cfg(not(target_os = "linux"))]
-fn open_direct(_path: &Path) -> io::Result<File> {
+fn open_direct(_path: &Path, _is_writable: bool) -> io::Result<File> {
     let _ = OpenOptions::custom_flags;
     Err(ErrorKind::Unsupported.into())
 }
@@ -208,6 +227,15 @@ impl Medium for DiskMedium {
 
     fn sync_names(&self) -> io::Result<()> {
         File::open(&self.folder)?.sync_all()
+    }
+
+    fn permit_freeing(&self) -> Option<FreeingPermit> {
+        match OpenOptions::new().write(true).open(self.folder.join(IDENTITY)) {
+            Ok(file) if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) => None,
+            Err(error) if is_shortage(&error) => None,
+            // Other errors must not fill the disk. A backup that misses a file fails its verification.
+            locked => Some(Box::new(locked)),
+        }
     }
 
     fn free_space(&self) -> io::Result<u64> {

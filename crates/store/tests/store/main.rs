@@ -1,5 +1,6 @@
 //! Tests of the log through its public API, without and with faults.
 
+mod backup;
 mod common;
 mod crash;
 mod damage;

@@ -17,6 +17,10 @@ pub enum CatalogRecord {
     TopicConfigured(TopicConfigured),
     /// The broker's dynamic configuration was replaced.
     BrokerConfigured(BrokerConfigured),
+    /// A subscription to client metrics was replaced or removed.
+    ClientMetricsConfigured(ClientMetricsConfigured),
+    /// A group's own configuration was replaced or removed.
+    GroupConfigured(GroupConfigured),
 }
 
 /// The identity of a data folder.
@@ -72,5 +76,23 @@ pub struct TopicConfigured {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerConfigured {
     /// All dynamic configuration of the broker, sorted by name.
+    pub configs: Vec<(String, String)>,
+}
+
+/// A subscription to client metrics (KIP-714), replaced whole.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientMetricsConfigured {
+    /// The name of the subscription.
+    pub name: String,
+    /// Its configuration, sorted by key. An empty list removes the subscription.
+    pub configs: Vec<(String, String)>,
+}
+
+/// A group's configuration, replaced whole. The group need not exist (G-12).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupConfigured {
+    /// The group.
+    pub group_id: String,
+    /// All configuration given for this group, sorted by key.
     pub configs: Vec<(String, String)>,
 }

@@ -1,5 +1,8 @@
 //! The records of consumer groups: for each kind of group its own, and the end of a group.
 
+use super::consumer_group::ConsumerGroupUpdated;
+use super::share_group::{DeliveriesUpdated, ShareGroupUpdated};
+use super::streams_group::StreamsGroupUpdated;
 use crate::Millis;
 use bytes::Bytes;
 
@@ -8,6 +11,14 @@ use bytes::Bytes;
 pub enum GroupRecord {
     /// The durable state of a classic group was replaced: a generation is complete, or the group has become empty.
     ClassicUpdated(ClassicGroupUpdated),
+    /// A consumer group (KIP-848) was created or changed.
+    ConsumerUpdated(ConsumerGroupUpdated),
+    /// A share group (KIP-932) was created, or its members or partitions changed.
+    ShareUpdated(ShareGroupUpdated),
+    /// Records of a share group changed their state.
+    DeliveriesUpdated(DeliveriesUpdated),
+    /// A streams group (KIP-1071) was created or changed.
+    StreamsUpdated(StreamsGroupUpdated),
     /// A group of any kind was deleted, with its committed and staged offsets (T-188).
     Deleted(GroupDeleted),
 }
@@ -23,7 +34,7 @@ pub struct ClassicGroupUpdated {
     pub protocol_type: Option<String>,
     /// The chosen protocol (assignor), none if the group is empty.
     pub protocol: Option<String>,
-    /// Member id of the leader, none if the group is empty.
+    /// Member id of the leader. None if the group is empty, or was a consumer group and has to rebalance (G-75).
     pub leader: Option<String>,
     /// The members of the generation.
     pub members: Vec<ClassicMember>,
@@ -57,4 +68,18 @@ pub struct ClassicMember {
 pub struct GroupDeleted {
     /// The group.
     pub group_id: String,
+}
+
+impl GroupRecord {
+    /// The group that the record changes.
+    pub fn group_id(&self) -> &str {
+        match self {
+            GroupRecord::ClassicUpdated(record) => &record.group_id,
+            GroupRecord::ConsumerUpdated(record) => &record.group_id,
+            GroupRecord::ShareUpdated(record) => &record.group_id,
+            GroupRecord::DeliveriesUpdated(record) => &record.group_id,
+            GroupRecord::StreamsUpdated(record) => &record.group_id,
+            GroupRecord::Deleted(record) => &record.group_id,
+        }
+    }
 }

@@ -21,6 +21,13 @@ pub(super) fn process(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Resul
         started.as_secs_f64(),
     )?;
     encoder.gauge("ottla_uptime_seconds", "How long the broker has run", up.as_secs_f64())?;
+    let (address, id) = (app.broker.advertised().to_string(), app.broker.node_id().to_string());
+    let labels = vec![("address", address.into()), ("id", id.into())];
+    encoder.gauges(
+        "kafka_broker_info",
+        "The advertised address and the id of a broker",
+        [(labels, 1_u32)],
+    )?;
     encoder.gauge("kafka_brokers", "Brokers in the cluster", 1_u32)
 }
 
@@ -45,9 +52,20 @@ pub(super) fn requests(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> f
     )?;
     encoder.histograms(
         "ottla_request_duration_seconds",
-        "From the beginning of a request until its answer was ready, waits that the request used for included",
+        "From the beginning of a request until its answer was ready, waits that the request asked for included",
         NANOS,
         used.iter().map(|(key, api)| (name(*key), api.latency())),
+    )?;
+    encoder.histograms(
+        "ottla_request_work_seconds",
+        "The duration of a request without its wait for records or for the members of a group",
+        NANOS,
+        used.iter().map(|(key, api)| (name(*key), api.work())),
+    )?;
+    encoder.counters(
+        "ottla_request_wait_seconds",
+        "Time that requests waited for records or for the members of a group",
+        by_api(|api| api.wait_nanos.get()).map(|(labels, nanos)| (labels, nanos as f64 / NANOS)),
     )?;
     encoder.counters("ottla_request_bytes", "Bytes of requests", by_api(|api| api.bytes_in.get()))?;
     encoder.counters("ottla_response_bytes", "Bytes of responses", by_api(|api| api.bytes_out.get()))?;

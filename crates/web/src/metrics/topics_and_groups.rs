@@ -2,6 +2,7 @@
 
 use super::{Labels, MetricsEncoder};
 use crate::shard::figures::{GROUP_STATES, OffsetFigures, PartitionFigures, ShardFigures};
+use crate::shard::lag::TopicLag;
 use ottla_broker::{Metrics, TopicMetrics};
 use ottla_types::TopicId;
 use std::collections::HashMap;
@@ -18,6 +19,11 @@ pub(super) fn write(
     write_groups(figures, encoder)?;
     encoder.gauge("ottla_transactions_open", "Transactions that are open", figures.open_transactions)?;
     encoder.gauge(
+        "ottla_oldest_transaction_age_seconds",
+        "How long the oldest open transaction has been open; 0 if none is",
+        figures.oldest_transaction_age_ms as f64 / 1000.0,
+    )?;
+    encoder.gauge(
         "ottla_transactional_ids",
         "Transactional ids that are known",
         figures.transactional_ids,
@@ -27,6 +33,8 @@ pub(super) fn write(
         "Producers that partitions know, counted for each partition",
         figures.producers,
     )?;
+    encoder.gauge("ottla_acls", "ACLs", figures.acls)?;
+    encoder.gauge("ottla_delegation_tokens", "Delegation tokens", figures.delegation_tokens)?;
     let what = "Topics, partitions, groups and offsets that have no series here, for there are too many";
     encoder.gauge("ottla_series_left_out", what, figures.left_out)
 }
@@ -100,19 +108,68 @@ fn write_groups(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt
     let members =
         figures.groups.iter().map(|group| (vec![("consumergroup", (&group.id).into())], group.members));
     encoder.gauges("kafka_consumergroup_members", "Members of a group", members)?;
-    let by_offset = |figure: fn(&OffsetFigures) -> i64| {
-        figures.offsets.iter().map(move |one| {
-            let group = figures.groups.get(one.group).map_or("", |group| &group.id);
+    write_offsets(figures, encoder)?;
+    write_sums(figures, encoder)
+}
+
+fn write_offsets(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
+    let rows = |is_share: bool| {
+        figures.offsets.iter().filter_map(move |one| {
+            let group = figures.groups.get(one.group).filter(|group| group.is_share == is_share)?;
             let labels: Labels<'_> = vec![
-                ("consumergroup", group.into()),
+                (if is_share { "sharegroup" } else { "consumergroup" }, (&group.id).into()),
                 ("topic", (&one.topic).into()),
                 ("partition", one.partition.to_string().into()),
             ];
-            (labels, figure(one))
+            Some((labels, one))
         })
     };
-    let help = "The offset that a group committed";
-    encoder.gauges("kafka_consumergroup_current_offset", help, by_offset(|one| one.offset))?;
-    let help = "Records between the committed offset of a group and the high watermark";
-    encoder.gauges("kafka_consumergroup_lag", help, by_offset(|one| one.lag))
+    let lags = |is_share| rows(is_share).map(|(labels, one)| (labels, one.lag));
+    let seconds = |one: &OffsetFigures| {
+        let age_ms = one.oldest_unread.map_or(0, |oldest| figures.now_ms.saturating_sub(oldest.timestamp_ms));
+        age_ms.max(0) as f64 / 1000.0
+    };
+    let ages = |is_share| rows(is_share).map(|(labels, one)| (labels, seconds(one)));
+    let offsets = rows(false).map(|(labels, one)| (labels, one.offset));
+    encoder.gauges("kafka_consumergroup_current_offset", "The offset that a group committed", offsets)?;
+    let help = "Offsets that can be read between the committed offset of a group and the high watermark";
+    encoder.gauges("kafka_consumergroup_lag", help, lags(false))?;
+    encoder.gauges("ottla_sharegroup_lag", "Offsets that a share group has not completed", lags(true))?;
+    let help = "Age of the first batch that the group has not processed, by its timestamp";
+    encoder.gauges("ottla_consumergroup_lag_seconds", help, ages(false))?;
+    encoder.gauges("ottla_sharegroup_lag_seconds", help, ages(true))
+}
+
+fn write_sums(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
+    let sums = |figure: fn(&TopicLag) -> i64| {
+        figures.groups.iter().filter(|group| !group.is_share).flat_map(move |group| {
+            group.topics.iter().map(move |one| {
+                (vec![("consumergroup", (&group.id).into()), ("topic", (&one.topic).into())], figure(one))
+            })
+        })
+    };
+    let help = "The sum of the committed offsets of a group in a topic";
+    encoder.gauges("kafka_consumergroup_current_offset_sum", help, sums(|one| one.offset_sum))?;
+    let help = "The lag of a group in the partitions of a topic that have a committed offset";
+    encoder.gauges("kafka_consumergroup_lag_sum", help, sums(|one| one.lag - one.uncommitted))?;
+    let help = "Offsets in the partitions of a topic for which the group has not committed an offset";
+    encoder.gauges("ottla_consumergroup_uncommitted_lag", help, sums(|one| one.uncommitted))
+}
+
+/// The exporter's series about replicas. They are constant on one node, and common alert rules need them.
+pub(super) fn replicas(
+    figures: &ShardFigures,
+    node_id: i32,
+    encoder: &mut MetricsEncoder<'_>,
+) -> fmt::Result {
+    let families = [
+        ("kafka_topic_partition_leader", "The node that leads a partition", node_id),
+        ("kafka_topic_partition_leader_is_preferred", "1 if the preferred node leads a partition", 1),
+        ("kafka_topic_partition_replicas", "Replicas of a partition", 1),
+        ("kafka_topic_partition_in_sync_replica", "Replicas of a partition that are in sync", 1),
+        ("kafka_topic_partition_under_replicated_partition", "1 if a replica is not in sync", 0),
+    ];
+    families.into_iter().try_for_each(|(name, help, value)| {
+        encoder.gauges(name, help, figures.partitions.iter().map(|one| (labels(figures, one), value)))
+    })
 }

@@ -4,8 +4,8 @@
 use super::transactions::find;
 use crate::App;
 use crate::error::HttpError;
-use crate::format::{moment, span};
-use crate::guard::{Form, see_other};
+use crate::format::{moment, span, url_encode};
+use crate::guard::{Form, check_writable, see_other};
 use crate::layout::Layout;
 use crate::request::PageRequest;
 use crate::shard::abort::{self, Target};
@@ -30,6 +30,7 @@ pub(crate) struct AbortPage {
 }
 
 pub(crate) async fn confirm(request: PageRequest) -> Result<AbortPage, HttpError> {
+    check_writable(&request.app)?;
     let detail = find(&request).await?;
     let mut layout = request.layout(format!("Abort the transaction of {}?", detail.id), "Transactions");
     layout.refresh = false;
@@ -57,8 +58,4 @@ pub(crate) async fn abort(
     }
     tracing::info!(transactional_id = %id, producer_id, "an administrator aborted a transaction");
     Ok(see_other(&format!("/transaction?id={}", url_encode(&id))))
-}
-
-fn url_encode(text: &str) -> String {
-    form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }

@@ -1,12 +1,17 @@
 //! Live frames: the last exchanges of each connection, each with its stages, the broker's verdict, and its frames as
 //! trees.
 
+mod contents;
+
 use crate::App;
 use crate::error::HttpError;
 use crate::format::{hex, moment, size};
 use crate::guard::{Form, see_other};
 use crate::layout::Layout;
+use crate::reference::decode;
+use crate::reference::frame_view::FrameView;
 use crate::request::PageRequest;
+use crate::respond::download;
 use askama::Template;
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -36,6 +41,11 @@ pub(crate) struct FramesPage {
     on: bool,
     /// The filter of the list.
     filter: Filter,
+    errors_only: bool,
+    #[serde(skip)]
+    query: String,
+    /// Exchanges that pass the filter and are not in the capture file, because the end of a frame was not kept.
+    cut: usize,
     /// The filter of the recording.
     recorded: Filter,
     kept: usize,
@@ -75,6 +85,9 @@ struct ExchangeRow {
     version: i16,
     correlation_id: i32,
     received_ms: i64,
+    topics: Vec<String>,
+    /// Records in a Produce request or a Fetch response.
+    records: Option<i64>,
     /// From the last byte of the request to the last byte of the response.
     nanoseconds: Option<u64>,
     ending: String,
@@ -95,7 +108,8 @@ struct VerdictRow {
 pub(crate) async fn frames(request: PageRequest) -> Result<FramesPage, HttpError> {
     let trace = request.app.broker.trace();
     let filter = Filter::read(|name| request.query_param(name));
-    let mut found = trace.snapshot(&filter.parse()?);
+    let mut found = matching(&request)?;
+    let cut = found.iter().filter(|exchange| contents::is_cut(exchange)).count();
     found.reverse();
     let left_out = found.len().saturating_sub(MAX_ROWS);
     found.truncate(MAX_ROWS);
@@ -104,6 +118,9 @@ pub(crate) async fn frames(request: PageRequest) -> Result<FramesPage, HttpError
         layout: request.layout("Live frames", "Frames"),
         on: trace.is_on(),
         filter,
+        cut,
+        errors_only: !request.text("errors").is_empty(),
+        query: request.query.clone(),
         recorded: Filter::of(&trace.filter()),
         kept: usage.exchanges,
         bytes: (usage.bytes + usage.under_way) as u64,
@@ -114,6 +131,21 @@ pub(crate) async fn frames(request: PageRequest) -> Result<FramesPage, HttpError
         left_out,
         token: request.app.token.clone(),
     })
+}
+
+/// The exchanges that pass the filter of a request, oldest first.
+fn matching(request: &PageRequest) -> Result<Vec<Arc<Exchange>>, HttpError> {
+    let filter = Filter::read(|name| request.query_param(name)).parse()?;
+    let mut found = request.app.broker.trace().snapshot(&filter);
+    if !request.text("errors").is_empty() {
+        found.retain(|one| !one.errors.is_empty() || matches!(one.ending, Ending::Closed(_) | Ending::Lost));
+    }
+    Ok(found)
+}
+
+/// The exchanges that pass the filter, as a capture file.
+pub(crate) async fn capture(request: PageRequest) -> Result<Response, HttpError> {
+    Ok(download("ottla.pcapng", contents::pcapng(&matching(&request)?)))
 }
 
 /// Starts or stops the recording, or drops what was recorded.
@@ -207,6 +239,8 @@ impl ExchangeRow {
             version: exchange.version,
             correlation_id: exchange.correlation_id,
             received_ms: exchange.received_at,
+            topics: exchange.topics.clone(),
+            records: contents::record_count(exchange),
             nanoseconds: exchange.stages.written,
             ending: match &exchange.ending {
                 Ending::Answered => "answered".to_owned(),
@@ -248,7 +282,9 @@ pub(crate) struct FramePage {
     layout: Layout,
     #[serde(flatten)]
     row: ExchangeRow,
-    topics: Vec<String>,
+    /// The address of both frames on the page that decodes.
+    #[serde(skip)]
+    decode_link: Option<String>,
     groups: Vec<String>,
     transactional_ids: Vec<String>,
     stages: Vec<StageRow>,
@@ -278,6 +314,8 @@ struct FrameRow {
     cut: bool,
     hex: String,
     tree: String,
+    #[serde(skip)]
+    view: FrameView,
     faults: Vec<String>,
 }
 
@@ -296,39 +334,34 @@ pub(crate) async fn frame(request: PageRequest) -> Result<FramePage, HttpError> 
     let explain_response =
         |bytes: &Bytes| explain::response(set, exchange.api, exchange.version, bytes, &options);
     let stages = exchange.stages.reached().map(|(name, nanoseconds)| StageRow { name, nanoseconds });
+    let response_bytes = exchange.response.as_ref().map(|frame| frame.bytes.clone()).unwrap_or_default();
     Ok(FramePage {
         layout,
         row: ExchangeRow::of(&exchange),
-        topics: exchange.topics.clone(),
+        decode_link: decode::link(&[exchange.request.bytes.clone(), response_bytes].concat()),
         groups: exchange.groups.clone(),
         transactional_ids: exchange.transactional_ids.clone(),
         stages: stages.collect(),
-        request: FrameRow::of(&exchange.request, explain_request),
-        response: exchange.response.as_ref().map(|frame| FrameRow::of(frame, explain_response)),
+        request: FrameRow::of("request", &exchange.request, explain_request),
+        response: exchange.response.as_ref().map(|frame| FrameRow::of("response", frame, explain_response)),
     })
 }
 
 impl FrameRow {
-    fn of(frame: &TracedFrame, explain: impl Fn(&Bytes) -> Explanation) -> FrameRow {
+    fn of(id: &str, frame: &TracedFrame, explain: impl Fn(&Bytes) -> Explanation) -> FrameRow {
         let explained = explain(&frame.bytes);
+        let mut view = FrameView::new(id, &explained);
+        if frame.is_cut() {
+            // The frame ends early, which is no fault of the client.
+            view.faults.clear();
+        }
         FrameRow {
             bytes: frame.size,
             cut: frame.is_cut(),
             hex: hex(&frame.bytes),
             tree: explained.tree(),
-            // A frame whose end was not kept ends early, which is no fault of the client.
-            faults: match frame.is_cut() {
-                true => Vec::new(),
-                false => explained.faults().iter().map(ToString::to_string).collect(),
-            },
+            faults: view.faults.clone(),
+            view,
         }
-    }
-
-    /// The bytes in hex, sixteen a line.
-    fn lines(&self) -> String {
-        let pairs: Vec<&str> =
-            (0..self.hex.len() / 2).filter_map(|at| self.hex.get(2 * at..2 * at + 2)).collect();
-        let line = |(number, bytes): (usize, &[&str])| format!("{:6}  {}\n", 16 * number, bytes.join(" "));
-        pairs.chunks(16).enumerate().map(line).collect()
     }
 }

@@ -1,10 +1,12 @@
 //! The list of groups, and the page of one group with its members, assignment, offsets and lag.
 
+use crate::chart::{self, Chart};
 use crate::error::HttpError;
 use crate::format::moment;
+use crate::history::Subject;
 use crate::layout::Layout;
 use crate::request::PageRequest;
-use crate::shard::groups::{self, GroupDetail, GroupRow, MemberRow, OffsetRow};
+use crate::shard::groups::{self, Epochs, GroupDetail, GroupRow, MemberRow, OffsetRow, QueueDetail};
 use askama::Template;
 use serde::Serialize;
 
@@ -39,11 +41,19 @@ pub(crate) struct GroupPage {
     protocol_type: String,
     /// The assignment strategy; empty unless the group is stable.
     protocol: String,
+    epochs: Option<Epochs>,
+    waiting_for: Option<String>,
     lag: i64,
+    /// The part of the lag in partitions without a committed offset.
+    uncommitted: i64,
+    /// The part of the lag that a read_committed consumer cannot read yet.
+    held_back: i64,
     members: Vec<MemberRow>,
     members_left_out: usize,
     offsets: Vec<OffsetRow>,
     offsets_left_out: usize,
+    queue: Option<QueueDetail>,
+    charts: Vec<Chart>,
 }
 
 pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> {
@@ -53,20 +63,28 @@ pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> 
         .to_owned();
     let group = groups::find(&request.app.broker, id.clone()).await?;
     let group = group.ok_or_else(|| HttpError::not_found(format!("there is no group {id:?}")))?;
-    let GroupDetail { state, protocol_type, protocol, members, offsets } = group;
-    let lag = offsets.iter().map(|one| one.lag).sum();
+    let GroupDetail { state, protocol_type, protocol, epochs, waiting_for, members, offsets, queue } = group;
+    let lag = queue.as_ref().map_or_else(|| offsets.iter().map(|one| one.lag).sum(), |queue| queue.lag);
+    let uncommitted = offsets.iter().filter(|one| one.offset.is_none()).map(|one| one.lag).sum();
+    let held_back = offsets.iter().map(|one| one.held_back).sum();
     let (members, members_left_out) = super::truncate(members);
     let (offsets, offsets_left_out) = super::truncate(offsets);
     Ok(GroupPage {
         layout: request.layout(format!("Group {id}"), "Groups"),
+        charts: chart::draw(&request.app.history, Subject::Group(&id), &[chart::LAG, chart::PROGRESS]),
         id,
+        uncommitted,
+        held_back,
         state,
         protocol_type,
         protocol,
+        epochs,
+        waiting_for,
         lag,
         members,
         members_left_out,
         offsets,
         offsets_left_out,
+        queue,
     })
 }

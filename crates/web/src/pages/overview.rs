@@ -1,13 +1,19 @@
 //! The start page: the state of the broker in a few numbers.
 
+use crate::chart::{self, Chart};
 use crate::error::HttpError;
 use crate::format::{size, span};
 use crate::health::readiness;
+use crate::history::{Subject, quantile_ms};
 use crate::layout::Layout;
 use crate::request::PageRequest;
 use crate::shard::summary::{Summary, summary};
 use askama::Template;
+use ottla_broker::ApiMetrics;
+use ottla_wire::ApiKey;
 use serde::Serialize;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// The start page.
 #[derive(Template, Serialize)]
@@ -32,6 +38,33 @@ pub(crate) struct Overview {
     requests: u64,
     /// None if the broker is not ready.
     state: Option<Summary>,
+    /// The most frequent first.
+    apis: Vec<ApiRow>,
+    charts: Vec<Chart>,
+}
+
+/// The requests of an API since the start.
+#[derive(Serialize)]
+struct ApiRow {
+    name: &'static str,
+    requests: u64,
+    median_ms: f64,
+    p99_ms: f64,
+    errors: BTreeMap<&'static str, u64>,
+}
+
+impl ApiRow {
+    /// None for an API without requests.
+    fn of((key, api): (ApiKey, &ApiMetrics)) -> Option<ApiRow> {
+        let work = api.work();
+        Some(ApiRow {
+            name: key.name(),
+            requests: work.count(),
+            median_ms: quantile_ms(&work, 0.5)?,
+            p99_ms: quantile_ms(&work, 0.99)?,
+            errors: api.errors().into_iter().map(|(code, count)| (code.name(), count)).collect(),
+        })
+    }
 }
 
 pub(crate) async fn overview(request: PageRequest) -> Result<Overview, HttpError> {
@@ -42,13 +75,15 @@ pub(crate) async fn overview(request: PageRequest) -> Result<Overview, HttpError
         Some(_) => None,
     };
     let metrics = broker.metrics();
-    let advertised = broker.advertised();
+    let mut apis: Vec<_> = metrics.apis().filter_map(ApiRow::of).collect();
+    apis.sort_by_key(|api| Reverse(api.requests));
+    let charts = [chart::RECORDS, chart::BYTES, chart::LATENCY, chart::LAG];
     Ok(Overview {
         layout: request.layout("Overview", "Overview"),
         version: env!("CARGO_PKG_VERSION"),
         cluster_id: broker.cluster_id().to_owned(),
         node_id: broker.node_id(),
-        advertised: format!("{}:{}", advertised.host, advertised.port),
+        advertised: broker.advertised().to_string(),
         data: broker.data_folder().to_owned(),
         ready: why_not.is_none(),
         why_not,
@@ -59,6 +94,8 @@ pub(crate) async fn overview(request: PageRequest) -> Result<Overview, HttpError
         connections: metrics.accepted.get().saturating_sub(metrics.closed.get()),
         requests: metrics.apis().map(|(_, api)| api.latency().count()).sum(),
         state,
+        apis,
+        charts: chart::draw(&request.app.history, Subject::Broker, &charts),
     })
 }
 

@@ -1,22 +1,23 @@
 //! The records of a partition: keys, values, headers, markers, and the outcome of their transactions.
 
 use crate::error::HttpError;
-use crate::format::{ByteText, moment};
+use crate::format::moment;
 use crate::layout::Layout;
+use crate::record::{DEFAULT_SHOWN, MAX_DECOMPRESSED, RecordRow, http_error, offset_of, unreadable};
 use crate::request::PageRequest;
-use crate::shard::records::{self, Fate, ReadError, RecordQuery, RecordRange};
+use crate::respond::download;
+use crate::shard::records::{self, RecordQuery, RecordRange};
 use askama::Template;
-use axum::http::StatusCode;
-use ottla_wire::batch::{BatchError, BatchHeader, ControlRecord, Record, RecordSet, split};
+use axum::response::Response;
+use ottla_wire::batch::{BatchError, BatchHeader, RecordSet, split};
 use serde::Serialize;
 
 /// Rows that are shown by default, and at most.
 const DEFAULT_ROWS: usize = 50;
 const MAX_ROWS: usize = 500;
-/// Bytes that all batches of a page may take when decompressed; the next page shows the batches beyond them.
-const MAX_DECOMPRESSED: usize = 16 << 20;
-/// Bytes of a key or value that are shown by default, and of all rows together at most.
-const DEFAULT_SHOWN: usize = 1000;
+/// Bytes of batches that are read for a page.
+const MAX_BYTES: u64 = 1 << 20;
+/// The most bytes of keys, and of values, that a page shows.
 const MAX_SHOWN: usize = 4 << 20;
 
 /// Records of a partition.
@@ -38,34 +39,6 @@ pub(crate) struct RecordsPage {
     next_offset: i64,
 }
 
-/// A record, or a batch that cannot be read.
-#[derive(Serialize)]
-struct RecordRow {
-    offset: i64,
-    timestamp_ms: i64,
-    key: Option<ByteText>,
-    value: Option<ByteText>,
-    headers: Vec<HeaderRow>,
-    /// The type of a control record: `COMMIT`, `ABORT`.
-    control: Option<String>,
-    /// The outcome of its transaction.
-    fate: Fate,
-    producer_id: Option<i64>,
-    producer_epoch: Option<i16>,
-    sequence: Option<i32>,
-    /// First offset of its batch.
-    batch: i64,
-    compression: &'static str,
-    /// Why the batch cannot be read.
-    fault: Option<String>,
-}
-
-#[derive(Serialize)]
-struct HeaderRow {
-    name: String,
-    value: Option<ByteText>,
-}
-
 pub(crate) async fn records(request: PageRequest) -> Result<RecordsPage, HttpError> {
     let topic = request.path_param("topic").to_owned();
     let partition = request.path_param("partition");
@@ -75,7 +48,7 @@ pub(crate) async fn records(request: PageRequest) -> Result<RecordsPage, HttpErr
     let offset = request.number::<i64>("offset")?;
     let count = request.number::<usize>("count")?.unwrap_or(DEFAULT_ROWS).clamp(1, MAX_ROWS);
     let shown = request.number::<usize>("bytes")?.unwrap_or(DEFAULT_SHOWN).clamp(1, MAX_SHOWN / count);
-    let query = RecordQuery { topic: topic.clone(), partition, offset, count };
+    let query = RecordQuery { topic: topic.clone(), partition, offset, count, max_bytes: MAX_BYTES };
     let range = records::read(&request.app.broker, query).await;
     let range = range.map_err(|error| http_error(error, &topic, partition))?;
     let records = Rows { range: &range, count, shown, rows: Vec::new() }.read();
@@ -94,16 +67,27 @@ pub(crate) async fn records(request: PageRequest) -> Result<RecordsPage, HttpErr
     })
 }
 
-fn http_error(error: ReadError, topic: &str, partition: i32) -> HttpError {
-    match error {
-        ReadError::NoPartition => {
-            HttpError::not_found(format!("there is no partition {partition} of a topic named {topic:?}"))
-        }
-        ReadError::HostGone(gone) => gone.into(),
-        ReadError::Io(error) => {
-            HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the records cannot be read: {error}"))
-        }
-    }
+/// The whole key or value of a record, as a file.
+pub(crate) async fn download_field(request: PageRequest) -> Result<Response, HttpError> {
+    let [topic, partition, offset, field] =
+        ["topic", "partition", "offset", "field"].map(|name| request.path_param(name));
+    let missing =
+        || HttpError::not_found(format!("there is no {field} at offset {offset} of {topic}-{partition}"));
+    let (Ok(partition), Ok(offset), "key" | "value") = (partition.parse(), offset.parse::<i64>(), field)
+    else {
+        return Err(missing());
+    };
+    let query =
+        RecordQuery { topic: topic.to_owned(), partition, offset: Some(offset), count: 1, max_bytes: 1 };
+    let range = records::read(&request.app.broker, query).await;
+    let range = range.map_err(|error| http_error(error, topic, partition))?;
+    // The first batch may begin with deleted records.
+    let batch = range.chunks.iter().flat_map(split).next().filter(|_| offset >= range.start);
+    let batch = batch.ok_or_else(missing)?.map_err(unreadable)?;
+    let set = batch.records(MAX_DECOMPRESSED).map_err(unreadable)?;
+    let record = set.iter().map_while(Result::ok).find(|record| offset_of(batch.header(), record) == offset);
+    let bytes = record.and_then(|record| if field == "key" { record.key } else { record.value });
+    Ok(download(&format!("{topic}-{partition}-{offset}.{field}"), bytes.ok_or_else(missing)?.to_vec()))
 }
 
 /// Builds the rows of a page from the batches that were read.
@@ -127,7 +111,7 @@ impl Rows<'_> {
             let batch = match batch {
                 Ok(batch) => batch,
                 Err(error) => {
-                    self.rows.push(RecordRow::broken(None, error.to_string()));
+                    self.rows.push(RecordRow::broken(self.range, None, error.to_string()));
                     break;
                 }
             };
@@ -141,7 +125,7 @@ impl Rows<'_> {
                 }
             };
             if let Err(error) = added {
-                self.rows.push(RecordRow::broken(Some(batch.header()), error.to_string()));
+                self.rows.push(RecordRow::broken(self.range, Some(batch.header()), error.to_string()));
             }
         }
         self.rows
@@ -151,85 +135,12 @@ impl Rows<'_> {
     fn add(&mut self, header: &BatchHeader, set: &RecordSet) -> Result<(), BatchError> {
         for record in set.iter() {
             let record = record?;
-            let offset = header.base_offset + i64::from(record.offset_delta);
+            let offset = offset_of(header, &record);
             if self.rows.len() < self.count && offset >= self.range.offset {
-                self.rows.push(self.row(header, &record));
+                self.rows.push(RecordRow::new(self.range, header, &record, self.shown));
             }
         }
         Ok(())
-    }
-
-    fn row(&self, header: &BatchHeader, record: &Record<'_>) -> RecordRow {
-        let offset = header.base_offset + i64::from(record.offset_delta);
-        let has_producer = header.producer_id >= 0;
-        let has_sequence = has_producer && header.base_sequence >= 0;
-        let show = |bytes: &[u8]| ByteText::new(bytes, self.shown);
-        let headers = record.headers.clone().map(|header| HeaderRow {
-            name: String::from_utf8_lossy(header.key).into_owned(),
-            value: header.value.map(show),
-        });
-        let in_transaction = header.is_transactional() && !header.is_control();
-        RecordRow {
-            offset,
-            timestamp_ms: header.timestamp(record.timestamp_delta),
-            key: record.key.map(show),
-            value: record.value.map(show),
-            headers: headers.collect(),
-            control: header.is_control().then(|| control(record)),
-            fate: if in_transaction { self.range.fate(header.producer_id, offset) } else { Fate::Plain },
-            producer_id: has_producer.then_some(header.producer_id),
-            producer_epoch: has_producer.then_some(header.producer_epoch),
-            sequence: has_sequence.then(|| header.base_sequence.wrapping_add(record.offset_delta) & i32::MAX),
-            batch: header.base_offset,
-            compression: header.compression().map_or("unknown", |codec| codec.name()),
-            fault: None,
-        }
-    }
-}
-
-fn control(record: &Record<'_>) -> String {
-    match ControlRecord::of(record) {
-        Some(ControlRecord::End { commit: true, .. }) => "COMMIT".to_owned(),
-        Some(ControlRecord::End { commit: false, .. }) => "ABORT".to_owned(),
-        _ => "control record of an unknown type".to_owned(),
-    }
-}
-
-impl RecordRow {
-    /// The row of a batch that cannot be read, with the values of its header if that can be.
-    fn broken(header: Option<&BatchHeader>, fault: String) -> RecordRow {
-        RecordRow {
-            offset: header.map_or(-1, BatchHeader::last_offset),
-            timestamp_ms: header.map_or(-1, |header| header.max_timestamp),
-            key: None,
-            value: None,
-            headers: Vec::new(),
-            control: None,
-            fate: Fate::Plain,
-            producer_id: None,
-            producer_epoch: None,
-            sequence: None,
-            batch: header.map_or(-1, |header| header.base_offset),
-            compression: "unknown",
-            fault: Some(fault),
-        }
-    }
-
-    fn class(&self) -> &'static str {
-        match (self.control.is_some(), self.fate) {
-            (true, _) => "control",
-            (false, Fate::Aborted) => "aborted",
-            _ => "",
-        }
-    }
-
-    fn fate_word(&self) -> &'static str {
-        match self.fate {
-            Fate::Plain => "",
-            Fate::Committed => "committed",
-            Fate::Aborted => "aborted",
-            Fate::Open => "open",
-        }
     }
 }
 

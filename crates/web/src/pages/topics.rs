@@ -1,9 +1,12 @@
 //! The list of topics, and the page of one topic with its partitions and their producers.
 
+use crate::chart::{self, Chart};
 use crate::error::HttpError;
 use crate::format::{moment, size};
+use crate::history::{Measure, Subject};
 use crate::layout::Layout;
 use crate::request::PageRequest;
+use crate::shard::lag::{self, GroupLag};
 use crate::shard::topics::{self, PartitionRow, ProducerRow, TopicRow};
 use askama::Template;
 use serde::Serialize;
@@ -17,16 +20,45 @@ pub(crate) struct TopicsPage {
     layout: Layout,
     #[serde(skip)]
     filter: String,
-    topics: Vec<TopicRow>,
-    /// Topics beyond the rows that are shown.
+    #[serde(skip)]
+    sort: String,
+    topics: Vec<TopicEntry>,
+    /// Topics after the rows that are shown.
     left_out: usize,
+    /// The query of the page with those topics.
+    next: Option<String>,
+}
+
+#[derive(Serialize)]
+struct TopicEntry {
+    #[serde(flatten)]
+    topic: TopicRow,
+    /// None if the history has no figure.
+    records_per_second: Option<f64>,
 }
 
 pub(crate) async fn topics(request: PageRequest) -> Result<TopicsPage, HttpError> {
-    let filter = request.query_param("q").unwrap_or_default().to_owned();
-    let rows = topics::list(&request.app.broker, filter.clone()).await?;
-    let (topics, left_out) = super::truncate(rows);
-    Ok(TopicsPage { layout: request.layout("Topics", "Topics"), filter, topics, left_out })
+    let (filter, sort) = (request.text("q"), request.text("sort"));
+    let entry = |topic: TopicRow| TopicEntry {
+        records_per_second: request.app.history.latest(Subject::Topic(&topic.name), Measure::RecordsIn),
+        topic,
+    };
+    let mut rows: Vec<_> =
+        topics::list(&request.app.broker, filter.clone()).await?.into_iter().map(entry).collect();
+    let rank: fn(&TopicEntry) -> f64 = match sort.as_str() {
+        "" | "name" => |_| 0.0,
+        "partitions" => |one| one.topic.partitions.into(),
+        "offsets" => |one| one.topic.offsets as f64,
+        "size" => |one| one.topic.bytes as f64,
+        "rate" => |one| one.records_per_second.unwrap_or(0.0),
+        "newest" => |one| one.topic.newest_ms.unwrap_or(0) as f64,
+        _ => return Err(HttpError::bad_request("sort by name, partitions, offsets, size, rate or newest")),
+    };
+    rows.sort_by(|a, b| rank(b).total_cmp(&rank(a)));
+    let skip = request.number("skip")?.unwrap_or(0).min(rows.len());
+    let (topics, left_out) = super::truncate(rows.split_off(skip));
+    let next = (left_out > 0).then(|| request.query_with("skip", &(skip + topics.len()).to_string()));
+    Ok(TopicsPage { layout: request.layout("Topics", "Topics"), filter, sort, topics, left_out, next })
 }
 
 /// One topic.
@@ -43,15 +75,32 @@ pub(crate) struct TopicPage {
     partitions_left_out: usize,
     producers: Vec<ProducerRow>,
     producers_left_out: usize,
+    /// The groups that read the topic, each with its lag in this topic.
+    consumers: Vec<GroupLag>,
+    consumers_left_out: usize,
+    charts: Vec<Chart>,
 }
 
 pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> {
     let name = request.path_param("topic").to_owned();
     let topic = topics::find(&request.app.broker, name.clone()).await?;
-    let topic = topic.ok_or_else(|| HttpError::not_found(format!("there is no topic named {name:?}")))?;
+    let topic = topic.ok_or_else(|| HttpError::no_topic(&name))?;
     let (partitions, partitions_left_out) = super::truncate(topic.partitions);
     let (producers, producers_left_out) = super::truncate(topic.producers);
+    let mut consumers = lag::of_all_groups(&request.app.broker).await?;
+    consumers.retain_mut(|group| {
+        group.topics.retain(|one| one.topic == name);
+        !group.topics.is_empty()
+    });
+    let (consumers, consumers_left_out) = super::truncate(consumers);
     Ok(TopicPage {
+        consumers,
+        consumers_left_out,
+        charts: chart::draw(
+            &request.app.history,
+            Subject::Topic(&name),
+            &[chart::RECORDS, chart::BYTES, chart::LAG],
+        ),
         layout: request.layout(format!("Topic {name}"), "Topics"),
         name,
         id: topic.id,

@@ -1,7 +1,9 @@
 //! The list of transactional ids with the partitions that they hold back, and the page of one transactional id.
 
+use crate::chart::{self, Chart};
 use crate::error::HttpError;
 use crate::format::{moment, span};
+use crate::history::Subject;
 use crate::layout::Layout;
 use crate::request::PageRequest;
 use crate::shard::transactions::{self, BlockedPartition, TransactionDetail, TransactionRow};
@@ -16,6 +18,8 @@ pub(crate) struct TransactionsPage {
     layout: Layout,
     #[serde(skip)]
     filter: String,
+    #[serde(skip)]
+    min_age_seconds: Option<u32>,
     /// Open transactions first, the one that times out first in front.
     transactions: Vec<TransactionRow>,
     /// Transactional ids beyond the rows that are shown.
@@ -23,15 +27,28 @@ pub(crate) struct TransactionsPage {
     /// Partitions whose last stable offset is held back.
     held: Vec<BlockedPartition>,
     held_left_out: usize,
+    charts: Vec<Chart>,
 }
 
 pub(crate) async fn transactions(request: PageRequest) -> Result<TransactionsPage, HttpError> {
     let filter = request.query_param("q").unwrap_or_default().to_owned();
-    let (rows, blocked) = transactions::list(&request.app.broker, filter.clone()).await?;
+    let (mut rows, blocked) = transactions::list(&request.app.broker, filter.clone()).await?;
+    let min_age_seconds = request.number::<u32>("min_age_seconds")?;
+    rows.retain(|row| row.age_ms >= min_age_seconds.map(|seconds| i64::from(seconds) * 1000));
+    let charts = chart::draw(&request.app.history, Subject::Broker, &[chart::TRANSACTIONS]);
     let (transactions, left_out) = super::truncate(rows);
     let (held, held_left_out) = super::truncate(blocked);
     let layout = request.layout("Transactions", "Transactions");
-    Ok(TransactionsPage { layout, filter, transactions, left_out, held, held_left_out })
+    Ok(TransactionsPage {
+        layout,
+        filter,
+        min_age_seconds,
+        charts,
+        transactions,
+        left_out,
+        held,
+        held_left_out,
+    })
 }
 
 /// One transactional id.

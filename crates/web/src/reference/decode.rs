@@ -1,8 +1,10 @@
 //! The paste box: decodes the frames in pasted bytes or in a file.
 
 use super::frame_view::{FrameView, LegendEntry, legend};
-use super::{ReferenceLayout, serve};
 use crate::error::HttpError;
+use crate::format::{hex, url_encode};
+use crate::layout::Layout;
+use crate::request::PageRequest;
 use crate::respond::{html, internal_error};
 use askama::Template;
 use axum::extract::Multipart;
@@ -15,6 +17,7 @@ use ottla_microscope::names::{self, Subject};
 use ottla_microscope::stream::{Assume, Frames};
 use ottla_wire::explain::Options;
 use ottla_wire::tables::{Direction, TableSet};
+use ottla_wire::{ApiKey, smallest_frame};
 
 /// The largest input, in bytes.
 pub(crate) const MAX_BYTES: usize = 8 << 20;
@@ -24,6 +27,14 @@ const MAX_FRAMES: usize = 50;
 const MAX_DECOMPRESSED: usize = 16 << 20;
 /// The most nodes of a frame's tree.
 const MAX_NODES: usize = 50_000;
+
+/// The most bytes that a link to this page carries.
+const MAX_LINK_BYTES: usize = 4000;
+
+/// The address that decodes these bytes; none if they are too many for a link.
+pub(crate) fn link(bytes: &[u8]) -> Option<String> {
+    (bytes.len() <= MAX_LINK_BYTES).then(|| format!("/decode?text={}", hex(bytes)))
+}
 
 /// The fields of the form.
 #[derive(Clone, Debug, Default)]
@@ -39,7 +50,7 @@ struct Input {
 #[derive(Template)]
 #[template(path = "decode.html")]
 struct DecodePage {
-    layout: ReferenceLayout,
+    layout: Layout,
     input: Input,
     /// The encoding of the input, and the number of bytes.
     input_form: Option<(&'static str, usize)>,
@@ -48,6 +59,8 @@ struct DecodePage {
     notices: Vec<String>,
     /// Whether the input has more frames than are shown.
     more: bool,
+    /// The address that shows the same again.
+    link: Option<String>,
     error: Option<String>,
 }
 
@@ -80,7 +93,7 @@ fn summary(connection: &Connection, frame: &Frame) -> String {
 
 impl DecodePage {
     fn empty(input: Input) -> DecodePage {
-        let layout = serve::site().layout("Decode", "Decode", "/reference/");
+        let layout = Layout { section: "Decode", ..Layout::bare("Decode") };
         DecodePage {
             layout,
             input,
@@ -88,6 +101,7 @@ impl DecodePage {
             frames: Vec::new(),
             notices: Vec::new(),
             more: false,
+            link: None,
             error: None,
         }
     }
@@ -118,22 +132,41 @@ impl DecodePage {
         }
     }
 
+    /// Names of APIs, each with a link to a request and its response.
+    fn examples(&self) -> Vec<(&'static str, String)> {
+        let example = |(key, version): (ApiKey, i16)| {
+            let request = smallest_frame(key, Direction::Request, version)?;
+            let response = smallest_frame(key, Direction::Response, version)?;
+            Some((key.name(), link(&[request, response].concat())?))
+        };
+        [(ApiKey::METADATA, 12), (ApiKey::PRODUCE, 12), (ApiKey::FETCH, 12), (ApiKey::END_TXN, 5)]
+            .into_iter()
+            .filter_map(example)
+            .collect()
+    }
+
     fn legend(&self) -> Vec<LegendEntry> {
         legend(None)
     }
 }
 
-/// The empty form.
-pub(crate) async fn form() -> Response {
-    html(&DecodePage::empty(Input::default()))
+/// The form: empty, or with the frames of a link.
+pub(crate) async fn form(request: PageRequest) -> Response {
+    let [text, api, version] = ["text", "api", "version"].map(|name| request.text(name));
+    let responses = request.query_param("responses").is_some();
+    let input = Input { text, api, version, responses, file: Bytes::new() };
+    if input.text.is_empty() { html(&DecodePage::empty(input)) } else { respond(input).await }
 }
 
 /// The form with the frames of its input.
 pub(crate) async fn decode(form: Multipart) -> Response {
-    let input = match read(form).await {
-        Ok(input) => input,
-        Err(error) => return error.into_response(),
-    };
+    match read(form).await {
+        Ok(input) => respond(input).await,
+        Err(error) => error.into_response(),
+    }
+}
+
+async fn respond(input: Input) -> Response {
     // Decoding an input can take long, and these threads also serve Kafka clients.
     match tokio::task::spawn_blocking(move || html(&decode_input(input))).await {
         Ok(page) => page,
@@ -173,8 +206,18 @@ fn decode_input(input: Input) -> DecodePage {
     let form = match form {
         Form::Hex => "hex",
         Form::Base64 => "base64",
+        Form::Binary if page.input.file.is_empty() => {
+            page.error =
+                Some("this text is neither hex nor base64; to decode raw bytes, choose a file".to_owned());
+            return page;
+        }
         Form::Binary => "binary",
     };
+    let Input { api, version, responses, .. } = &page.input;
+    page.link = link(&bytes).map(|link| match responses {
+        true => format!("{link}&responses=1&api={}&version={}", url_encode(api), url_encode(version)),
+        false => link,
+    });
     page.input_form = Some((form, bytes.len()));
     let tables = TableSet::built_in();
     let options = Options { cap: MAX_DECOMPRESSED, max_nodes: MAX_NODES, ..Options::default() };

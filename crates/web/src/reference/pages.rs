@@ -1,7 +1,10 @@
 //! The pages of the reference: templates and their values.
 
 use super::frame_view::FrameView;
-use super::{ReferenceLayout, Site, versions};
+use super::{Site, versions};
+use crate::format::sentence;
+use crate::layout::{Layout, Place};
+use crate::shard::config::{self, KeySection};
 use askama::Template;
 use ottla_microscope::diff::{Change, diff};
 use ottla_microscope::page::{FieldRow, Page, Side, direction_name, fields, flexible, highest_version};
@@ -14,7 +17,7 @@ use std::collections::BTreeMap;
 /// source.
 const ERRORS: &str = include_str!("../../data/errors.tsv");
 /// The requests of stock clients, by API and version. `cargo xtask e2e --through-tap` counts them.
-const TRAFFIC: &str = include_str!("../../../microscope/data/traffic.tsv");
+const TRAFFIC: &str = include_str!("../../data/traffic.tsv");
 
 /// The error codes that the broker's response to an API may contain, ascending.
 fn known_errors(key: ApiKey) -> Vec<ErrorCode> {
@@ -37,20 +40,11 @@ fn clients(api: &ApiInfo) -> Vec<(&'static str, String)> {
     used.into_iter().map(|(client, versions)| (client, versions.join(", "))).collect()
 }
 
-/// Makes a sentence of a meaning: a capital letter at the start and a full stop at the end.
-fn sentence(about: &str) -> String {
-    let mut chars = about.chars();
-    match chars.next() {
-        Some(first) => first.to_uppercase().chain(chars).chain(['.']).collect(),
-        None => String::new(),
-    }
-}
-
 /// The page of an API at a version.
 #[derive(Template)]
 #[template(path = "api.html")]
 pub(super) struct ApiPage<'a> {
-    layout: ReferenceLayout,
+    layout: Layout,
     page: &'a Page,
     versions: Vec<i16>,
     served: Option<Versions>,
@@ -70,8 +64,10 @@ struct SideSection<'a> {
 
 impl<'a> ApiPage<'a> {
     pub(super) fn new(site: &Site, page: &'a Page, inline: bool) -> ApiPage<'a> {
-        let mut layout = site.layout(page.api.name, "", "../../");
-        layout.inline = inline;
+        let mut layout = site.layout(page.api.name, "APIs", "../../");
+        if inline {
+            layout.place = Place::SingleFile;
+        }
         let sides = page.sides().map(|side| SideSection {
             heading: direction_name(side.direction),
             about: sentence(side.message.about),
@@ -108,7 +104,7 @@ impl<'a> ApiPage<'a> {
 #[derive(Template)]
 #[template(path = "reference_index.html")]
 pub(super) struct IndexPage {
-    layout: ReferenceLayout,
+    layout: Layout,
     rows: Vec<IndexRow>,
     messages: Vec<(&'static str, &'static str)>,
 }
@@ -155,7 +151,7 @@ impl IndexPage {
 #[derive(Template)]
 #[template(path = "reference_errors.html")]
 pub(super) struct ErrorsPage {
-    layout: ReferenceLayout,
+    layout: Layout,
     codes: Vec<ErrorCode>,
 }
 
@@ -168,11 +164,28 @@ impl ErrorsPage {
     }
 }
 
+/// Every configuration key, without the values of a running broker.
+#[derive(Template)]
+#[template(path = "reference_configs.html")]
+pub(super) struct ConfigsPage {
+    layout: Layout,
+    sections: Vec<KeySection>,
+}
+
+impl ConfigsPage {
+    pub(super) fn new(site: &Site) -> ConfigsPage {
+        ConfigsPage {
+            layout: site.layout("Configuration keys", "Configuration", ""),
+            sections: config::reference(),
+        }
+    }
+}
+
 /// A message that is neither request nor response.
 #[derive(Template)]
 #[template(path = "reference_message.html")]
 pub(super) struct MessagePage {
-    layout: ReferenceLayout,
+    layout: Layout,
     table: &'static MessageTable,
     about: String,
     kind: &'static str,
@@ -213,7 +226,7 @@ impl MessagePage {
             (version, fields(table, version).into_iter().map(|field| row(field, version)).collect())
         };
         MessagePage {
-            layout: site.layout(table.name, "", "../"),
+            layout: site.layout(table.name, "APIs", "../"),
             about: sentence(table.about),
             kind,
             flexible: flexible(table.flexible),

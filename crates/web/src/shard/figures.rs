@@ -1,19 +1,30 @@
 //! The figures of topics, groups and transactions at one moment.
 
+use super::lag::{self, TopicLag};
+use super::lag_age::OldestUnread;
 use ottla_broker::Context;
 use ottla_broker::host::HostGone;
 use ottla_core::Shard;
-use ottla_core::groups::GroupState;
-use ottla_core::offsets::OffsetLookup;
-use ottla_types::TopicId;
+use ottla_core::groups::{GroupListing, GroupState};
+use ottla_types::{Millis, TopicId};
 use std::collections::HashMap;
+use std::time::Duration;
 
 /// The most partitions, groups, and offsets of groups that get series of their own; the others are only counted.
 pub(crate) const MAX_SERIES: usize = 5000;
+/// The most partitions of which a scrape reads a batch for the lag in seconds, and the longest time for all of them.
+const MAX_AGE_READS: usize = 200;
+const AGE_READ_TIME: Duration = Duration::from_secs(2);
 
 /// The states of a group, by Kafka's names.
-pub(crate) const GROUP_STATES: [GroupState; 4] =
-    [GroupState::Empty, GroupState::PreparingRebalance, GroupState::CompletingRebalance, GroupState::Stable];
+pub(crate) const GROUP_STATES: [GroupState; 6] = [
+    GroupState::Empty,
+    GroupState::PreparingRebalance,
+    GroupState::CompletingRebalance,
+    GroupState::Assigning,
+    GroupState::Reconciling,
+    GroupState::Stable,
+];
 
 /// What the shard holds at one moment.
 #[derive(Debug, Default)]
@@ -25,7 +36,14 @@ pub(crate) struct ShardFigures {
     pub(crate) offsets: Vec<OffsetFigures>,
     pub(crate) transactional_ids: usize,
     pub(crate) open_transactions: usize,
+    /// 0 if no transaction is open.
+    pub(crate) oldest_transaction_age_ms: i64,
+    pub(crate) now_ms: i64,
+    /// The number of topics in all of `groups`.
+    group_topics: usize,
     pub(crate) producers: usize,
+    pub(crate) acls: usize,
+    pub(crate) delegation_tokens: usize,
     /// Topics, partitions, groups and offsets beyond [`MAX_SERIES`].
     pub(crate) left_out: usize,
 }
@@ -46,6 +64,8 @@ pub(crate) struct GroupFigures {
     pub(crate) id: String,
     pub(crate) state: GroupState,
     pub(crate) members: usize,
+    pub(crate) is_share: bool,
+    pub(crate) topics: Vec<TopicLag>,
 }
 
 #[derive(Debug)]
@@ -56,18 +76,36 @@ pub(crate) struct OffsetFigures {
     pub(crate) partition: i32,
     pub(crate) offset: i64,
     pub(crate) lag: i64,
+    pub(crate) oldest_unread: Option<OldestUnread>,
 }
 
 /// Reads the figures of this moment.
 pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostGone> {
-    broker.shards().catalog().read(|shard, _| ShardFigures::of(shard)).await
+    let mut figures = broker.shards().catalog().read(ShardFigures::of).await?;
+    let is_estimate = |one: &&mut OffsetFigures| one.oldest_unread.is_some_and(|oldest| oldest.is_estimate);
+    let refine = async {
+        for one in figures.offsets.iter_mut().filter(is_estimate).take(MAX_AGE_READS) {
+            if let Ok(oldest) = OldestUnread::in_batches(broker, &one.topic, one.partition, one.offset).await
+            {
+                one.oldest_unread = oldest;
+            }
+        }
+    };
+    // With a slow disk the remaining estimates stay.
+    let _ = tokio::time::timeout(AGE_READ_TIME, refine).await;
+    Ok(figures)
 }
 
 impl ShardFigures {
-    fn of(shard: &Shard) -> ShardFigures {
+    fn of(shard: &Shard, now: Millis) -> ShardFigures {
+        let ages = shard.transactions().open().map(|one| now.since(one.state().started).0);
         let mut figures = ShardFigures {
             transactional_ids: shard.transactions().count(),
             open_transactions: shard.transactions().open_count(),
+            oldest_transaction_age_ms: ages.fold(0, i64::max),
+            now_ms: now.0,
+            acls: shard.acls().all().count(),
+            delegation_tokens: shard.delegation_tokens().all().count(),
             ..ShardFigures::default()
         };
         figures.add_topics(shard);
@@ -107,27 +145,39 @@ impl ShardFigures {
                 self.left_out += 1;
                 continue;
             }
-            let (id, state, members) = (listing.group_id.to_owned(), listing.state, listing.members);
-            self.add_offsets(shard, &id);
-            self.groups.push(GroupFigures { id, state, members });
+            self.add_group(shard, &listing);
         }
     }
 
-    /// Adds the committed offsets of the group that is added next.
-    fn add_offsets(&mut self, shard: &Shard, group_id: &str) {
-        let group = self.groups.len();
-        for (at, fetched) in shard.offsets().fetch_all(group_id, false) {
-            let OffsetLookup::Offset(committed) = fetched else { continue };
-            let found = shard.partitions().get(at).zip(shard.catalog().topic(at.topic));
-            let Some((partition, topic)) = found else { continue };
+    /// Adds a group with its offsets. Its sums cover the partitions without a series too.
+    fn add_group(&mut self, shard: &Shard, listing: &GroupListing<'_>) {
+        let lags = lag::of_group(shard, listing.group_id);
+        let mut topics = lag::by_topic(&lags);
+        let room = MAX_SERIES.saturating_sub(self.group_topics);
+        self.left_out += topics.len().saturating_sub(room);
+        topics.truncate(room);
+        self.group_topics += topics.len();
+        for one in lags {
+            let Some(offset) = one.offset else { continue };
             if self.offsets.len() >= MAX_SERIES {
                 self.left_out += 1;
                 continue;
             }
-            let offset = committed.offset.0;
-            let lag = (partition.high_watermark().0 - offset).max(0);
-            let (topic, partition) = (topic.name.clone(), at.partition);
-            self.offsets.push(OffsetFigures { group, topic, partition, offset, lag });
+            self.offsets.push(OffsetFigures {
+                group: self.groups.len(),
+                topic: one.topic.to_owned(),
+                partition: one.at.partition,
+                offset,
+                lag: one.lag,
+                oldest_unread: OldestUnread::in_index(one.log, offset),
+            });
         }
+        self.groups.push(GroupFigures {
+            id: listing.group_id.to_owned(),
+            state: listing.state,
+            members: listing.members,
+            is_share: shard.groups().share(listing.group_id).is_some(),
+            topics,
+        });
     }
 }

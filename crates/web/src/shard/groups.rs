@@ -1,12 +1,22 @@
 //! Groups, and one group with its members and committed offsets.
 
-use super::topics::name_of;
+mod share;
+mod streams;
+
+pub(crate) use share::QueueDetail;
+
+use super::blocking::{Blocker, OpenTransactions};
+use super::lag::{self, PartitionLag};
 use crate::format::ByteText;
 use ottla_broker::Context;
 use ottla_broker::host::HostGone;
 use ottla_core::Shard;
-use ottla_core::groups::{GroupListing, GroupView, MemberView};
+use ottla_core::catalog::Catalog;
+use ottla_core::groups::{
+    ConsumerGroupView, ConsumerView, GroupListing, GroupState, GroupView, MemberView, member_epoch,
+};
 use ottla_core::offsets::OffsetLookup;
+use ottla_types::{Millis, TopicPartition};
 use ottla_wire::messages::{ConsumerProtocolAssignment, Message};
 use serde::Serialize;
 
@@ -17,23 +27,50 @@ const MAX_SHOWN_BYTES: usize = 1000;
 #[derive(Serialize)]
 pub(crate) struct GroupRow {
     pub(crate) id: String,
+    pub(crate) group_type: &'static str,
     pub(crate) state: &'static str,
     pub(crate) protocol_type: String,
     pub(crate) members: usize,
-    /// Partitions with a committed offset.
+    /// Partitions of the topics that the group reads.
     pub(crate) partitions: usize,
-    /// Offsets between committed offsets and high watermarks.
     pub(crate) lag: i64,
+    /// The part of the lag that a read_committed consumer cannot read yet.
+    pub(crate) held_back: i64,
 }
 
 /// One group.
+#[derive(Default)]
 pub(crate) struct GroupDetail {
     pub(crate) state: &'static str,
     pub(crate) protocol_type: String,
     /// The assignment strategy; empty unless the group is stable.
     pub(crate) protocol: String,
+    /// None for a classic group.
+    pub(crate) epochs: Option<Epochs>,
+    /// What keeps the group from making progress.
+    pub(crate) waiting_for: Option<String>,
     pub(crate) members: Vec<MemberRow>,
     pub(crate) offsets: Vec<OffsetRow>,
+    /// Set for a share group.
+    pub(crate) queue: Option<QueueDetail>,
+}
+
+/// The epochs of a group whose assignment the broker computes.
+#[derive(Serialize)]
+pub(crate) struct Epochs {
+    pub(crate) group: i32,
+    pub(crate) assignment: i32,
+}
+
+/// How far a member is on its way to its target assignment.
+#[derive(Default, Serialize)]
+pub(crate) struct MemberProgress {
+    pub(crate) epoch: i32,
+    pub(crate) is_classic: bool,
+    pub(crate) revoking: Vec<TopicAssignment>,
+    pub(crate) target: Vec<TopicAssignment>,
+    /// The input partitions of the standby tasks of a stream thread.
+    pub(crate) standby: Vec<TopicAssignment>,
 }
 
 /// A member of a group.
@@ -47,25 +84,32 @@ pub(crate) struct MemberRow {
     pub(crate) assignment: Vec<TopicAssignment>,
     /// The assignment as bytes, if it is not one of a consumer.
     pub(crate) raw: Option<ByteText>,
+    /// None in a classic group.
+    pub(crate) progress: Option<MemberProgress>,
 }
 
 /// The partitions of a topic that are assigned to a member.
-#[derive(Serialize)]
+#[derive(PartialEq, Serialize)]
 pub(crate) struct TopicAssignment {
     pub(crate) topic: String,
     pub(crate) partitions: Vec<i32>,
 }
 
-/// A committed offset.
+/// The position of a group in a partition.
 #[derive(Serialize)]
 pub(crate) struct OffsetRow {
     pub(crate) topic: String,
     pub(crate) partition: i32,
-    pub(crate) offset: i64,
+    /// None if the group has not committed an offset.
+    pub(crate) offset: Option<i64>,
     pub(crate) high_watermark: i64,
+    /// Without a commit it counts from the start of the partition.
     pub(crate) lag: i64,
+    /// The part of the lag that a read_committed consumer cannot read yet.
+    pub(crate) held_back: i64,
+    pub(crate) held: Option<Blocker>,
     pub(crate) metadata: String,
-    pub(crate) committed_ms: i64,
+    pub(crate) committed_ms: Option<i64>,
     /// Producers whose open transactions stage another offset for the partition.
     pub(crate) staged_by: Vec<i64>,
 }
@@ -81,50 +125,142 @@ pub(crate) async fn list(broker: &Context, filter: String) -> Result<Vec<GroupRo
 
 /// One group; none if there is no group of that id.
 pub(crate) async fn find(broker: &Context, id: String) -> Result<Option<GroupDetail>, HostGone> {
-    let read = broker.shards().groups().read(move |shard, _| {
-        let group = shard.groups().describe(&id)?;
-        Some((group, committed_offsets(shard, &id).collect::<Vec<_>>()))
+    let read = broker.shards().groups().read(move |shard, now| {
+        if let Some(group) = shard.groups().share(&id) {
+            return Some(share::detail(shard, group, now));
+        }
+        let offsets = offset_rows(shard, &id, now);
+        if let Some(group) = shard.groups().streams(&id) {
+            return Some(GroupDetail { offsets, ..streams::detail(group, shard.catalog()) });
+        }
+        if let Some(group) = shard.groups().describe_consumer(&id, shard.catalog()) {
+            return Some(GroupDetail::of_consumer_group(&group, shard.catalog(), offsets));
+        }
+        let GroupView { state, protocol_type, protocol, members } = shard.groups().describe(&id)?;
+        let members = members.into_iter().map(|member| MemberRow::of(member, &protocol_type)).collect();
+        let waiting_for = match state {
+            GroupState::PreparingRebalance => Some("all members to send JoinGroup".to_owned()),
+            GroupState::CompletingRebalance => Some("the leader to send the assignment".to_owned()),
+            _ => None,
+        };
+        Some(GroupDetail {
+            state: state.name(),
+            protocol_type,
+            protocol,
+            epochs: None,
+            queue: None,
+            waiting_for,
+            members,
+            offsets,
+        })
     });
-    let Some((group, offsets)) = read.await? else { return Ok(None) };
-    let GroupView { state, protocol_type, protocol, members } = group;
-    let members = members.into_iter().map(|member| MemberRow::of(member, &protocol_type)).collect();
-    Ok(Some(GroupDetail { state: state.name(), protocol_type, protocol, members, offsets }))
+    read.await
 }
 
-impl GroupRow {
-    fn of(shard: &Shard, group: &GroupListing<'_>) -> GroupRow {
-        let lags: Vec<i64> = committed_offsets(shard, group.group_id).map(|one| one.lag).collect();
-        GroupRow {
-            id: group.group_id.to_owned(),
+impl GroupDetail {
+    fn of_consumer_group(
+        group: &ConsumerGroupView<'_>,
+        catalog: &Catalog,
+        offsets: Vec<OffsetRow>,
+    ) -> GroupDetail {
+        let members: Vec<_> =
+            group.members.iter().map(|member| MemberRow::of_consumer(member, catalog)).collect();
+        GroupDetail {
             state: group.state.name(),
-            protocol_type: group.protocol_type.to_owned(),
-            members: group.members,
-            partitions: lags.len(),
-            lag: lags.iter().sum(),
+            protocol_type: "consumer".to_owned(),
+            protocol: group.assignor.to_owned(),
+            epochs: Some(Epochs { group: group.group_epoch, assignment: group.assignment_epoch }),
+            waiting_for: waiting_for(group.state, group.assignment_epoch, &members),
+            queue: None,
+            members,
+            offsets,
         }
     }
 }
 
-/// The committed offsets of a group whose partitions exist.
-fn committed_offsets<'a>(shard: &'a Shard, group_id: &'a str) -> impl Iterator<Item = OffsetRow> + 'a {
-    let all = shard.offsets().fetch_all(group_id, false);
-    all.filter_map(move |(at, fetched)| {
-        let OffsetLookup::Offset(committed) = fetched else { return None };
-        let high_watermark = shard.partitions().get(at)?.high_watermark().0;
-        Some(OffsetRow {
-            topic: name_of(shard, at)?,
-            partition: at.partition,
-            offset: committed.offset.0,
-            high_watermark,
-            lag: (high_watermark - committed.offset.0).max(0),
-            metadata: committed.metadata.clone(),
-            committed_ms: committed.at.0,
-            staged_by: shard.offsets().stagers(group_id, at).map(|producer| producer.0).collect(),
+/// What keeps a consumer or streams group from becoming stable; the cause that takes longest comes first.
+fn waiting_for(state: GroupState, assignment_epoch: i32, members: &[MemberRow]) -> Option<String> {
+    let first = |what: &str, applies: &dyn Fn(&MemberRow, &MemberProgress) -> bool| {
+        let member = members
+            .iter()
+            .find(|member| member.progress.as_ref().is_some_and(|progress| applies(member, progress)))?;
+        Some(format!("member {} to {what}", member.member_id))
+    };
+    first("revoke partitions", &|_, progress| !progress.revoking.is_empty())
+        .or_else(|| {
+            first("restart, or its session to expire", &|_, progress| {
+                progress.epoch == member_epoch::LEAVE_TEMPORARILY
+            })
         })
-    })
+        .or_else(|| {
+            (state == GroupState::Assigning).then(|| "a heartbeat after the assignment interval".to_owned())
+        })
+        .or_else(|| first("learn of the new assignment", &|_, progress| progress.epoch < assignment_epoch))
+        .or_else(|| {
+            first("take its new partitions", &|member, progress| member.assignment != progress.target)
+        })
+}
+
+impl GroupRow {
+    fn of(shard: &Shard, group: &GroupListing<'_>) -> GroupRow {
+        let lags = lag::of_group(shard, group.group_id);
+        GroupRow {
+            id: group.group_id.to_owned(),
+            group_type: group.group_type.name(),
+            state: group.state.name(),
+            protocol_type: group.protocol_type.to_owned(),
+            members: group.members,
+            partitions: lags.len(),
+            lag: lags.iter().map(|one| one.lag).sum(),
+            held_back: lags.iter().map(PartitionLag::held_back).sum(),
+        }
+    }
+}
+
+fn offset_rows(shard: &Shard, group_id: &str, now: Millis) -> Vec<OffsetRow> {
+    let open = OpenTransactions::new(shard, now);
+    let row = |one: PartitionLag<'_>| {
+        let committed = match shard.offsets().fetch(group_id, one.at, false) {
+            OffsetLookup::Offset(committed) => Some(committed),
+            _ => None,
+        };
+        OffsetRow {
+            topic: one.topic.to_owned(),
+            partition: one.at.partition,
+            offset: one.offset,
+            high_watermark: one.log.high_watermark().0,
+            lag: one.lag,
+            held_back: one.held_back(),
+            held: open.blocker(one.log).filter(|_| one.held_back() > 0),
+            metadata: committed.map(|committed| committed.metadata.clone()).unwrap_or_default(),
+            committed_ms: committed.map(|committed| committed.at.0),
+            staged_by: shard.offsets().stagers(group_id, one.at).map(|producer| producer.0).collect(),
+        }
+    };
+    lag::of_group(shard, group_id).into_iter().map(row).collect()
 }
 
 impl MemberRow {
+    fn of_consumer(member: &ConsumerView<'_>, catalog: &Catalog) -> MemberRow {
+        let by_topic = |sorted| TopicAssignment::list(sorted, catalog);
+        let metadata = member.metadata;
+        MemberRow {
+            member_id: metadata.member_id.clone(),
+            instance_id: metadata.instance_id.clone(),
+            client_id: metadata.client_id.clone(),
+            client_host: metadata.client_host.clone(),
+            assignment: by_topic(&member.assigned),
+            raw: None,
+            progress: Some(MemberProgress {
+                epoch: member.epoch,
+                is_classic: metadata.classic.is_some(),
+                revoking: by_topic(&member.revoking),
+                target: by_topic(member.target),
+                standby: Vec::new(),
+            }),
+        }
+    }
+
     fn of(member: MemberView, protocol_type: &str) -> MemberRow {
         let consumer = (protocol_type == "consumer")
             .then(|| ConsumerProtocolAssignment::from_versioned_bytes(&member.assignment).ok())
@@ -138,6 +274,7 @@ impl MemberRow {
         MemberRow {
             assignment: assignment.collect(),
             raw: raw.then(|| ByteText::new(&member.assignment, MAX_SHOWN_BYTES)),
+            progress: None,
             member_id: member.member_id,
             instance_id: member.instance_id,
             client_id: member.client_id,
@@ -147,6 +284,13 @@ impl MemberRow {
 }
 
 impl TopicAssignment {
+    fn list(sorted: &[TopicPartition], catalog: &Catalog) -> Vec<TopicAssignment> {
+        catalog
+            .by_topic(sorted)
+            .map(|(topic, partitions)| TopicAssignment { topic: topic.name.clone(), partitions })
+            .collect()
+    }
+
     /// The partition numbers, separated by commas.
     pub(crate) fn numbers(&self) -> String {
         self.partitions.iter().map(i32::to_string).collect::<Vec<_>>().join(", ")

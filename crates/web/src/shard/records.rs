@@ -1,30 +1,39 @@
 //! The batches of a partition from an offset on, with the state of their transactions.
 
+use super::topics::{newest_ms, partitions};
 use bytes::Bytes;
 use ottla_broker::Context;
 use ottla_broker::host::HostGone;
 use ottla_core::Shard;
 use ottla_core::partitions::{Isolation, Partition, ReadPlan};
 use ottla_types::record::AbortedTransaction;
-use ottla_types::{Offset, ProducerId};
+use ottla_types::{Millis, Offset, ProducerId};
+use ottla_wire::batch::split;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 
-/// Bytes of batches that are read for a page; a single batch may be larger.
-const MAX_BYTES: u64 = 1 << 20;
+/// Bytes of batches that one step of a search reads.
+const WINDOW_BYTES: u64 = 256 << 10;
+/// How often a read starts again because its segment or run was freed.
+const MAX_REPLANS: usize = 8;
 
 /// The records to read.
+#[derive(Clone)]
 pub(crate) struct RecordQuery {
     pub(crate) topic: String,
     pub(crate) partition: i32,
     /// The first offset; without one, the last `count` records are read. An offset out of range is moved into it.
     pub(crate) offset: Option<i64>,
     pub(crate) count: usize,
+    /// The most bytes of batches; the first batch may be larger.
+    pub(crate) max_bytes: u64,
 }
 
 /// Batches of a partition, read.
 pub(crate) struct RecordRange {
+    pub(crate) partition: i32,
     pub(crate) start: i64,
     pub(crate) last_stable_offset: i64,
     pub(crate) high_watermark: i64,
@@ -57,17 +66,98 @@ pub(crate) enum ReadError {
     Io(io::Error),
 }
 
-/// Reads records of a partition.
-pub(crate) async fn read(broker: &Context, query: RecordQuery) -> Result<RecordRange, ReadError> {
-    let plan = broker
-        .shards()
-        .partitions()
-        .read(move |shard, _| plan(shard, &query))
-        .await
-        .map_err(ReadError::HostGone)?;
-    let (mut range, plan) = plan.ok_or(ReadError::NoPartition)?;
-    range.chunks = broker.read_plan(&plan).await.map_err(ReadError::Io)?;
-    Ok(range)
+/// The offsets of a partition that a search covers.
+pub(crate) struct SearchRange {
+    pub(crate) partition: i32,
+    pub(crate) offsets: Range<i64>,
+    /// No record in the range has a later timestamp.
+    pub(crate) newest_ms: i64,
+}
+
+impl From<HostGone> for ReadError {
+    fn from(gone: HostGone) -> ReadError {
+        ReadError::HostGone(gone)
+    }
+}
+
+/// Reads records of a partition. The result has no batch only at the end of the partition.
+pub(crate) async fn read(broker: &Context, mut query: RecordQuery) -> Result<RecordRange, ReadError> {
+    let mut replans = 0;
+    loop {
+        let copy = query.clone();
+        let plan = broker.shards().partitions().read(move |shard, _| plan(shard, &copy)).await?;
+        let (range, plan) = plan.ok_or(ReadError::NoPartition)?;
+        match (broker.read_plan(&plan).await, plan.last_offset()) {
+            // Compaction has removed the planned records.
+            (Ok(chunks), Some(last)) if chunks.iter().all(Bytes::is_empty) => query.offset = Some(last.0 + 1),
+            (Ok(chunks), _) => return Ok(RecordRange { chunks, ..range }),
+            (Err(error), _) if error.kind() == io::ErrorKind::NotFound && replans < MAX_REPLANS => {
+                replans += 1
+            }
+            (Err(error), _) => return Err(ReadError::Io(error)),
+        }
+    }
+}
+
+/// For each partition of a topic, the offsets that may hold records of `from_ms` or later.
+pub(crate) async fn search_ranges(
+    broker: &Context,
+    topic: String,
+    from_ms: Option<i64>,
+) -> Result<Option<Vec<SearchRange>>, HostGone> {
+    let range = move |(partition, log): (i32, &Partition)| {
+        let (start, end) = (log.log_start(), log.high_watermark());
+        let at_time = |time| log.find_time(Millis(time), start, Isolation::Uncommitted);
+        let first = from_ms.map_or(start, |time| at_time(time).map_or(end, |source| source.base_offset()));
+        SearchRange {
+            partition,
+            offsets: first.max(start).0..end.0,
+            newest_ms: newest_ms(log).unwrap_or(i64::MAX),
+        }
+    };
+    let all = move |shard: &Shard, _| {
+        Some(partitions(shard, shard.catalog().topic_named(&topic)?).map(range).collect())
+    };
+    broker.shards().partitions().read(all).await
+}
+
+/// Reads about [`WINDOW_BYTES`] at the end of `offsets`. Returns the offset from which the batches are complete. The
+/// batches may hold offsets outside of the range too.
+pub(crate) async fn read_last(
+    broker: &Context,
+    topic: &str,
+    partition: i32,
+    offsets: Range<i64>,
+) -> Result<(i64, Vec<RecordRange>), ReadError> {
+    let (name, Range { start, end }) = (topic.to_owned(), offsets);
+    let window = broker.shards().partitions().read(move |shard, _| {
+        let log = shard.partitions().get(shard.catalog().partition_named(&name, partition)?)?;
+        let fits = |from: i64| log.bytes_holding(&(Offset(from)..Offset(end)), WINDOW_BYTES) < WINDOW_BYTES;
+        let mut from = end - 1;
+        loop {
+            let earlier = (from - (end - from)).max(start);
+            if earlier >= from || !fits(earlier) {
+                return Some(from);
+            }
+            from = earlier;
+        }
+    });
+    let from = window.await?.ok_or(ReadError::NoPartition)?;
+    let (mut next, mut pieces) = (from, Vec::new());
+    while next < end {
+        let query = RecordQuery {
+            topic: topic.to_owned(),
+            partition,
+            offset: Some(next),
+            count: 0,
+            max_bytes: WINDOW_BYTES,
+        };
+        let piece = read(broker, query).await?;
+        let last = piece.chunks.iter().flat_map(split).map_while(Result::ok).last();
+        next = last.map_or(end, |batch| batch.header().last_offset().max(next) + 1);
+        pieces.push(piece);
+    }
+    Ok((from, pieces))
 }
 
 fn plan(shard: &Shard, query: &RecordQuery) -> Option<(RecordRange, ReadPlan)> {
@@ -76,10 +166,11 @@ fn plan(shard: &Shard, query: &RecordQuery) -> Option<(RecordRange, ReadPlan)> {
     let (start, high_watermark) = (partition.log_start(), partition.high_watermark());
     let last = high_watermark.0 - i64::try_from(query.count).unwrap_or(i64::MAX);
     let offset = Offset(query.offset.unwrap_or(last)).min(high_watermark).max(start);
-    let plan = partition.read(offset, MAX_BYTES, true, Isolation::Uncommitted).ok()?;
+    let plan = partition.read(offset, query.max_bytes, true, Isolation::Uncommitted).ok()?;
     let last = plan.last_offset().unwrap_or(offset);
     let open = partition.producers().filter_map(|state| Some((state.producer_id, state.transaction_start?)));
     let range = RecordRange {
+        partition: query.partition,
         start: start.0,
         last_stable_offset: partition.last_stable().0,
         high_watermark: high_watermark.0,

@@ -1,13 +1,13 @@
 //! Topics, and one topic with its partitions and their producers.
 
 use super::blocking::{Blocker, OpenTransactions};
-use crate::format::hex;
 use ottla_broker::Context;
 use ottla_broker::host::HostGone;
 use ottla_core::Shard;
 use ottla_core::catalog::Topic;
-use ottla_core::partitions::Partition;
-use ottla_types::{Millis, TopicPartition};
+use ottla_core::partitions::{Isolation, Partition};
+use ottla_types::{Millis, TopicId, TopicPartition};
+use ottla_wire::Uuid;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -22,6 +22,9 @@ pub(crate) struct TopicRow {
     pub(crate) bytes: u64,
     /// Partitions whose last stable offset is held back by a transaction.
     pub(crate) held_partitions: usize,
+    pub(crate) cleanup_policy: &'static str,
+    /// The largest timestamp of a record.
+    pub(crate) newest_ms: Option<i64>,
 }
 
 /// One topic.
@@ -62,10 +65,14 @@ pub(crate) struct ProducerRow {
     pub(crate) transaction_start: Option<i64>,
 }
 
-/// The topics whose name contains `filter`, by name.
+/// The topics whose name contains `filter` or whose id is `filter`, by name.
 pub(crate) async fn list(broker: &Context, filter: String) -> Result<Vec<TopicRow>, HostGone> {
+    let id = filter.parse().ok();
     let rows = broker.shards().catalog().read(move |shard, _| {
-        let topics = shard.catalog().topics_by_name().filter(|topic| topic.name.contains(&filter));
+        let topics = shard
+            .catalog()
+            .topics_by_name()
+            .filter(|topic| topic.name.contains(&filter) || id == Some(Uuid(topic.id.0)));
         topics.map(|topic| TopicRow::of(shard, topic)).collect()
     });
     rows.await
@@ -81,22 +88,41 @@ pub(super) fn name_of(shard: &Shard, at: TopicPartition) -> Option<String> {
     shard.catalog().topic(at.topic).map(|topic| topic.name.clone())
 }
 
+/// The largest timestamp of a record of the partition.
+pub(super) fn newest_ms(partition: &Partition) -> Option<i64> {
+    Some(partition.find_latest_time(Isolation::Uncommitted)?.max_timestamp().0).filter(|millis| *millis >= 0)
+}
+
+/// The id and the name of every topic.
+pub(crate) async fn names(broker: &Context) -> Result<Vec<(TopicId, String)>, HostGone> {
+    let all =
+        |shard: &Shard, _| shard.catalog().topics().map(|topic| (topic.id, topic.name.clone())).collect();
+    broker.shards().catalog().read(all).await
+}
+
 impl TopicRow {
     fn of(shard: &Shard, topic: &Topic) -> TopicRow {
         let all = || partitions(shard, topic).map(|(_, partition)| partition);
         TopicRow {
             name: topic.name.clone(),
-            id: hex(&topic.id.0),
+            id: Uuid(topic.id.0).to_string(),
             partitions: topic.partitions,
             offsets: all().map(|one| one.high_watermark().0 - one.log_start().0).sum(),
             bytes: all().map(Partition::bytes).sum(),
             held_partitions: all().filter(|one| one.holder().is_some()).count(),
+            cleanup_policy: match (topic.settings.compact, topic.settings.delete) {
+                (true, true) => "compact, delete",
+                (true, false) => "compact",
+                (false, true) => "delete",
+                (false, false) => "none",
+            },
+            newest_ms: all().filter_map(newest_ms).max(),
         }
     }
 }
 
 /// The partitions of a topic by ascending number.
-fn partitions<'a>(shard: &'a Shard, topic: &Topic) -> impl Iterator<Item = (i32, &'a Partition)> {
+pub(super) fn partitions<'a>(shard: &'a Shard, topic: &Topic) -> impl Iterator<Item = (i32, &'a Partition)> {
     let id = topic.id;
     (0..topic.partitions).filter_map(move |partition| {
         Some((partition, shard.partitions().get(TopicPartition { topic: id, partition })?))
@@ -118,7 +144,7 @@ impl TopicDetail {
             })
         });
         Some(TopicDetail {
-            id: hex(&topic.id.0),
+            id: Uuid(topic.id.0).to_string(),
             configs: topic.configs.clone(),
             producers: producers.collect(),
             partitions: partitions(shard, topic)

@@ -94,3 +94,8 @@ async fn the_reference_is_served() {
     assert_eq!(world.get("/reference/apis/Fetch/v99.html").await.status, StatusCode::NOT_FOUND);
     assert_eq!(world.get("/reference/site.js").await.status, StatusCode::OK);
 }
+
+#[tokio::test]
+async fn text_in_no_known_encoding_is_refused() {
+    assert!(World::new().await.page("/decode?text=hello,+world!").await.contains("neither hex nor base64"));
+}

@@ -1,7 +1,11 @@
 //! Metrics, health, and a broker that is not ready.
 
-use crate::world::{HOSTILE, World, open_transaction};
-use axum::http::StatusCode;
+use crate::world::{HOSTILE, World, open_transaction, request};
+use axum::body::Body;
+use axum::http::{Method, StatusCode};
+use ottla_client::Node;
+use ottla_wire::messages::FetchRequest;
+use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use std::collections::BTreeMap;
 
 /// The series of a scrape, each with its value.
@@ -23,10 +27,18 @@ async fn figures_are_told_in_the_text_format_of_prometheus() {
     assert_eq!(before["ottla_transactions_open"], 1.0);
     assert_eq!(before["ottla_partition_last_stable_offset_lag{topic=\"letters\",partition=\"0\"}"], 1.0);
     assert_eq!(before["ottla_topic_produced_records_total{topic=\"letters\"}"], 1.0);
+    let age_ms = loop {
+        let age_ms = world.json("/transactions").await["transactions"][0]["age_ms"].as_f64().unwrap();
+        if age_ms > 0.0 {
+            break age_ms;
+        }
+    };
+    assert!(world.metric("ottla_oldest_transaction_age_seconds").await >= age_ms / 1000.0);
     producer.commit().await.unwrap();
     let answer = world.get("/metrics").await;
     let after = series(&answer.text);
     assert_eq!(after["ottla_transactions_ended_total{result=\"commit\"}"], 1.0);
+    assert_eq!(after["ottla_oldest_transaction_age_seconds"], 0.0);
     assert_eq!(after["ottla_transactions_open"], 0.0);
     assert_eq!(after["kafka_topic_partition_current_offset{topic=\"letters\",partition=\"0\"}"], 2.0);
     assert_eq!(after["ottla_requests_total{api=\"EndTxn\"}"], 1.0);
@@ -100,4 +112,37 @@ async fn a_shard_that_is_gone_leaves_what_can_be_said_without_it() {
     assert_eq!(answer.status, StatusCode::OK);
     assert!(series(&answer.text).contains_key("ottla_uptime_seconds"));
     assert!(!answer.text.contains("ottla_transactions_open"));
+}
+
+#[tokio::test]
+async fn the_wait_of_a_fetch_is_not_work() {
+    let world = World::new().await;
+    world.create("letters", 1).await;
+    let topic_id = world.json("/topics/letters").await["id"].as_str().unwrap().parse().unwrap();
+    let partitions = vec![FetchPartition { partition_max_bytes: 1000, ..Default::default() }];
+    let topics = vec![FetchTopic { topic_id, partitions, ..Default::default() }];
+    let fetch = FetchRequest { max_wait_ms: 100, min_bytes: 1, topics, ..Default::default() };
+    // On a busy machine the time of one Fetch can be over before it begins to wait.
+    for _ in 0..5 {
+        world.client.call(Node::Any, fetch.clone()).await.unwrap();
+    }
+    let seconds = async |name| world.metric(&format!("ottla_request_{name}{{api=\"Fetch\"}}")).await;
+    let (wait, work) = (seconds("wait_seconds_total").await, seconds("work_seconds_sum").await);
+    assert!(wait > 0.0 && (wait + work - seconds("duration_seconds_sum").await).abs() < 1e-6);
+    assert_eq!(world.metric("ottla_request_wait_seconds_total{api=\"CreateTopics\"}").await, 0.0);
+}
+
+#[tokio::test]
+async fn a_compressed_scrape_has_the_series_of_replicas() {
+    let world = World::with(&[("node.id", "7")], false).await;
+    world.create("t", 1).await;
+    let scrape = request(Method::GET, "/metrics").header("accept-encoding", "br, gzip");
+    let answer = world.send(scrape.body(Body::empty()).unwrap()).await;
+    assert_eq!(answer.headers["content-encoding"], "gzip");
+    let text = std::io::read_to_string(flate2::read::GzDecoder::new(&answer.bytes[..])).unwrap();
+    let value =
+        |name| series(&text)[&*format!("kafka_topic_partition_{name}{{topic=\"t\",partition=\"0\"}}")];
+    let names =
+        ["leader", "leader_is_preferred", "replicas", "in_sync_replica", "under_replicated_partition"];
+    assert_eq!(names.map(value), [7.0, 1.0, 1.0, 1.0, 0.0]);
 }

@@ -30,12 +30,13 @@ async fn exchanges_are_recorded_while_somebody_asks_for_it() {
     assert_eq!((&json["on"], &json["ring"], apis(&json)), (&json!(true), &json!(5), vec!["Produce"]));
     assert_eq!(apis(&world.json("/frames?topic=other").await), [""; 0]);
     assert!(world.page("/frames").await.contains("Produce v"));
+    assert_eq!(json["exchanges"][0]["records"], 1);
     let path = format!("/frame?seq={}", json["exchanges"][0]["seq"]);
     let one = world.json(&path).await;
     assert_eq!((&one["topics"], &one["request"]["faults"]), (&json!(["letters"]), &json!([])));
     assert!(one["request"]["tree"].as_str().unwrap().contains("TransactionalId"), "{one}");
     assert!(one["stages"].as_array().unwrap().len() >= 4);
-    assert!(world.page(&path).await.contains("<pre class=\"tree\""));
+    assert!(world.page(&path).await.contains("id=\"responseb0\""));
     assert_eq!(say(&world, &[("do", "stop")]).await, StatusCode::SEE_OTHER);
     producer.send("letters", Some(0), vec![record("key", "unseen")]).await.unwrap();
     assert_eq!(apis(&world.json("/frames?api=Produce").await).len(), 1);

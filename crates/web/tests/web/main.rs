@@ -3,10 +3,16 @@
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
 mod aborts;
+mod actions;
 mod codes;
+mod config;
 mod decode;
 mod figures;
 mod frames;
+mod grafana;
+mod groups;
 mod guard;
+mod lag;
+mod messages;
 mod pages;
 mod world;

@@ -1,6 +1,6 @@
 //! Each page, and the JSON behind it.
 
-use crate::world::{HOSTILE, HOSTILE_IN_QUERY, World, open_transaction, record};
+use crate::world::{HOSTILE, HOSTILE_IN_QUERY, World, column, open_transaction, record};
 use axum::http::StatusCode;
 use bytes::Bytes;
 use ottla_client::{GroupConsumer, GroupOptions};
@@ -178,8 +178,44 @@ async fn pages_need_nothing_from_elsewhere() {
         let json = json.replace("&#38;", "&");
         assert_eq!(world.get(&format!("/api/v1{json}")).await.status, StatusCode::OK, "{path}: {json}");
     }
-    for (path, kind) in [("/style.css", "text/css"), ("/refresh.js", "text/javascript")] {
+    for (path, kind) in [("/style.css", "text/css"), ("/console.js", "text/javascript")] {
         let answer = world.get(path).await;
         assert!(answer.headers["content-type"].to_str().unwrap().starts_with(kind));
+    }
+}
+
+#[tokio::test]
+async fn topics_are_sorted_paged_and_found_by_the_id_that_kafka_prints() {
+    let world = World::new().await;
+    for (name, partitions) in [("a", 1), ("b", 3), ("c", 2)] {
+        world.create(name, partitions).await;
+    }
+    let names = async |query: &str| column(&world.json(&format!("/topics?{query}")).await["topics"], "name");
+    assert_eq!(names("sort=partitions").await, json!(["b", "c", "a"]));
+    assert_eq!(names("sort=partitions&skip=2").await, json!(["a"]));
+    let id = world.host.read(|shard, _| shard.catalog().topic_named("c").unwrap().id).await.unwrap();
+    let id = ottla_wire::Uuid(id.0).to_string();
+    assert_eq!((id.len(), names(&format!("q={id}")).await), (22, json!(["c"])));
+    assert!(world.page("/topics/c").await.contains(&id));
+    assert_eq!(world.get("/topics?sort=colour").await.status, StatusCode::BAD_REQUEST);
+}
+
+#[tokio::test]
+async fn offsets_and_errors_are_worded_for_people() {
+    let world = World::new().await;
+    world.create("letters", 1).await;
+    world.append(0, 0..1500, "v").await;
+    assert!(world.page("/topics/letters/0").await.contains("Offsets 0 to 1,499"));
+    let page = world.get("/nothing").await.text;
+    assert!(page.contains("There is no page at this address.") && page.contains("Back to the overview"));
+}
+
+#[tokio::test]
+async fn transactions_are_filtered_by_age() {
+    let world = World::new().await;
+    let _producers = (open_transaction(&world).await, world.producer(Some("idle")).await);
+    for (age, ids) in [("", json!([HOSTILE, "idle"])), ("0", json!([HOSTILE])), ("86400", json!([]))] {
+        let json = world.json(&format!("/transactions?min_age_seconds={age}")).await;
+        assert_eq!(column(&json["transactions"], "id"), ids);
     }
 }

@@ -10,8 +10,9 @@ use ottla_client::{Client, GroupOffset, Membership, Node, Producer, ProducerOpti
 use ottla_core::config::Settings;
 use ottla_store::{MemoryMedium, Options};
 use ottla_web::{App, routes};
-use ottla_wire::messages::CreateTopicsRequest;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
+use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use ottla_wire::messages::{CreateTopicsRequest, OffsetCommitRequest};
 use serde_json::Value;
 use std::sync::Arc;
 use tokio::net::TcpListener;
@@ -25,6 +26,7 @@ pub(crate) const HOSTILE_IN_QUERY: &str = "%3Cscript%3Ealert%28%27%26%22%27%29%3
 
 pub(crate) struct World {
     pub(crate) client: Client,
+    pub(crate) app: Arc<App>,
     pub(crate) router: Router,
     pub(crate) host: Host,
     /// Says that the log failed.
@@ -37,6 +39,7 @@ pub(crate) struct Answer {
     pub(crate) status: StatusCode,
     pub(crate) headers: HeaderMap,
     pub(crate) text: String,
+    pub(crate) bytes: Bytes,
 }
 
 impl Answer {
@@ -53,8 +56,18 @@ impl World {
 
     /// A broker whose HTTP side believes that it listens at this address.
     pub(crate) async fn listening_at(address: &str) -> World {
+        World::start(address, &[], false).await
+    }
+
+    pub(crate) async fn with(settings: &[(&str, &str)], is_read_only: bool) -> World {
+        World::start("127.0.0.1:9080", settings, is_read_only).await
+    }
+
+    async fn start(address: &str, settings: &[(&str, &str)], is_read_only: bool) -> World {
+        let settings =
+            settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         let options = HostOptions {
-            settings: Settings::default(),
+            settings: Settings::from_configs(&settings).unwrap(),
             log: Options::memory(),
             cluster_id: "ottla-test-cluster-id0".to_owned(),
             snapshots: Snapshots::every(1 << 20),
@@ -71,7 +84,8 @@ impl World {
         let names = vec!["Named.Example".to_owned()];
         let app = App::new(Arc::clone(server.context()), failed, address.parse().unwrap(), names).unwrap();
         let client = Client::connect(&bootstrap.to_string()).await.unwrap();
-        World { client, router: routes(Arc::new(app)), host, failure, _server: server }
+        let app = Arc::new(app.read_only(is_read_only));
+        World { client, router: routes(Arc::clone(&app)), app, host, failure, _server: server }
     }
 
     pub(crate) async fn send(&self, request: Request<Body>) -> Answer {
@@ -81,7 +95,8 @@ impl World {
         Answer {
             status: parts.status,
             headers: parts.headers,
-            text: String::from_utf8(body.to_vec()).unwrap(),
+            text: String::from_utf8_lossy(&body).into_owned(),
+            bytes: body,
         }
     }
 
@@ -122,6 +137,36 @@ impl World {
         assert_eq!(answer.topics[0].error_code, 0, "{answer:?}");
     }
 
+    /// Appends a batch to "letters" with a record for each timestamp. Its key is `k` and the timestamp.
+    pub(crate) async fn append(&self, partition: i32, times: impl IntoIterator<Item = i64>, value: &str) {
+        let records = times
+            .into_iter()
+            .map(|time| Record { timestamp: Some(time), ..record(&format!("k{time}"), value) });
+        self.producer(None).await.send("letters", Some(partition), records.collect()).await.unwrap();
+    }
+
+    /// Commits an offset in "letters".
+    pub(crate) async fn commit(&self, group: &str, partition_index: i32, committed_offset: i64) {
+        let partitions =
+            vec![OffsetCommitRequestPartition { partition_index, committed_offset, ..Default::default() }];
+        let topic_id = self.json("/topics/letters").await["id"].as_str().unwrap().parse().unwrap();
+        let topics = vec![OffsetCommitRequestTopic {
+            name: "letters".into(),
+            topic_id,
+            partitions,
+            ..Default::default()
+        }];
+        let request = OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() };
+        assert_eq!(self.client.call(Node::Any, request).await.unwrap().topics[0].partitions[0].error_code, 0);
+    }
+
+    /// The value of a series of `/metrics`.
+    pub(crate) async fn metric(&self, series: &str) -> f64 {
+        let text = self.get("/metrics").await.text;
+        let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+        value.unwrap_or_else(|| panic!("no series {series}")).parse().unwrap()
+    }
+
     pub(crate) async fn producer(&self, transactional_id: Option<&str>) -> Producer {
         let transactional_id = transactional_id.map(str::to_owned);
         let options = ProducerOptions { transactional_id, ..Default::default() };
@@ -149,4 +194,9 @@ pub(crate) async fn open_transaction(world: &World) -> Producer {
     let offset = GroupOffset { topic: "letters".to_owned(), partition: 1, offset: 0 };
     producer.send_offsets(&Membership::outside(HOSTILE), &[offset]).await.unwrap();
     producer
+}
+
+/// One field of each row.
+pub(crate) fn column(rows: &Value, name: &str) -> Value {
+    rows.as_array().unwrap().iter().map(|row| row[name].clone()).collect()
 }

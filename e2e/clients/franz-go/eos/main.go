@@ -8,12 +8,15 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"e2e/franz-go/security"
 )
 
 var programs = map[string]struct {
@@ -51,7 +54,7 @@ func fail(code int, why string) {
 func note(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
 
 func settings(bootstrap string, more ...kgo.Opt) []kgo.Opt {
-	return append([]kgo.Opt{
+	return slices.Concat(security.Options(), []kgo.Opt{
 		kgo.SeedBrokers(bootstrap),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
@@ -59,7 +62,7 @@ func settings(bootstrap string, more ...kgo.Opt) []kgo.Opt {
 		kgo.FetchMaxWait(50 * time.Millisecond),
 		kgo.UnknownTopicRetries(-1),
 		kgo.RequestRetries(1 << 20),
-	}, more...)
+	}, more)
 }
 
 func admin(bootstrap string) (*kadm.Client, error) {

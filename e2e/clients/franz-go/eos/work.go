@@ -61,6 +61,9 @@ func work(args []string) error {
 		kgo.RequireStableFetchOffsets(),
 		kgo.SessionTimeout(6*time.Second),
 		kgo.HeartbeatInterval(200*time.Millisecond))
+	if args[5] == "consumer" {
+		opts = append(opts, kgo.ServerSideBalancer(), kgo.Balancers(kgo.CooperativeStickyBalancer()))
+	}
 	if args[5] == "static" {
 		opts = append(opts, kgo.InstanceID(group+"-"+slot))
 	}

@@ -75,6 +75,9 @@ public final class Eos {
         Map<String, Object> consuming = common(bootstrap);
         consuming.putAll(Map.of("group.id", group, "auto.offset.reset", "earliest", "enable.auto.commit", false, "isolation.level",
             "read_committed", "session.timeout.ms", 6000, "heartbeat.interval.ms", 200, "fetch.max.wait.ms", 50, "max.poll.records", BATCH));
+        if (words[6].equals("consumer")) {
+            Kit.useConsumerProtocol(consuming);
+        }
         if (words[6].equals("static")) {
             consuming.put("group.instance.id", group + "-" + slot);
         }
@@ -88,8 +91,10 @@ public final class Eos {
     }
 
     private static Map<String, Object> common(String bootstrap) {
-        return new HashMap<>(Map.of("bootstrap.servers", bootstrap, "reconnect.backoff.ms", 20, "reconnect.backoff.max.ms", 200,
+        Map<String, Object> settings = new HashMap<>(Kit.security());
+        settings.putAll(Map.of("bootstrap.servers", bootstrap, "reconnect.backoff.ms", 20, "reconnect.backoff.max.ms", 200,
             "retry.backoff.ms", 20, "default.api.timeout.ms", CALL_MS, "request.timeout.ms", CALL_MS));
+        return settings;
     }
 
     private void run(String source) throws Exception {

@@ -7,7 +7,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.stream.Collectors;
+import java.util.concurrent.CopyOnWriteArraySet;
 import java.util.stream.IntStream;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
@@ -19,7 +19,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.FencedInstanceIdException;
 
-/** Groups of the classic protocol. */
+/** Groups of the classic and the consumer protocol. */
 final class Groups {
     private static final Set<Integer> ALL = Set.of(0, 1, 2, 3);
 
@@ -30,7 +30,7 @@ final class Groups {
         private final Main.Env env;
         private final Map<String, Object> settings;
         final List<String> values = new CopyOnWriteArrayList<>();
-        volatile Set<Integer> assigned = Set.of();
+        final Set<Integer> assigned = new CopyOnWriteArraySet<>();
         volatile int rebalances;
         volatile RuntimeException error;
         private volatile boolean going = true;
@@ -47,13 +47,13 @@ final class Groups {
         @Override
         public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
             rebalances++;
-            assigned = partitions.stream().map(TopicPartition::partition).collect(Collectors.toSet());
+            assigned.addAll(partitions.stream().map(TopicPartition::partition).toList());
         }
 
         @Override
         public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
             rebalances++;
-            assigned = Set.of();
+            assigned.removeAll(partitions.stream().map(TopicPartition::partition).toList());
         }
 
         @Override
@@ -120,6 +120,33 @@ final class Groups {
             Kit.equal(numbers, IntStream.range(0, 200).boxed().toList(), "records read");
         }
         Kit.equal(committed(env, env.runId() + "-g"), List.of(50L, 50L, 50L, 50L), "committed offsets");
+        return "";
+    }
+
+    static String migration(Main.Env env) throws Exception {
+        Kit.create(env, env.runId(), 4);
+        String group = env.runId() + "-g";
+        List<String> protocols = List.of("classic", "consumer", "consumer", "classic", "classic");
+        List<String> types = List.of("CLASSIC", "CONSUMER", "CONSUMER", "CONSUMER", "CLASSIC");
+        List<Member> members = new ArrayList<>(List.of(new Member(env, Map.of())));
+        try (KafkaProducer<byte[], byte[]> producer = Kit.producer(env, Map.of()); Admin admin = Kit.admin(env)) {
+            Kit.Sender sender = new Kit.Sender(producer, env.runId());
+            for (int step = 0; step < protocols.size(); step++) {
+                Member older = members.get(step), newer = new Member(env, Map.of("group.protocol", protocols.get(step)));
+                members.add(newer);
+                Kit.until("2 partitions each in step " + step, () -> shared(older, newer));
+                int total = 40 * (step + 1);
+                sender.numbers(total - 40, total, 4);
+                sender.flush();
+                Kit.until(total + " records", () -> members.stream().mapToInt(member -> member.values.size()).sum() >= total);
+                Kit.equal(admin.describeConsumerGroups(List.of(group)).all().get().get(group).type().name(), types.get(step), "type");
+                older.leave();
+            }
+        }
+        members.get(protocols.size()).leave();
+        List<Integer> numbers = members.stream().flatMap(member -> member.values.stream()).map(Integer::valueOf).sorted().toList();
+        Kit.equal(numbers, IntStream.range(0, 200).boxed().toList(), "records read");
+        Kit.equal(committed(env, group), List.of(50L, 50L, 50L, 50L), "committed offsets");
         return "";
     }
 

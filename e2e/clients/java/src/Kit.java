@@ -55,11 +55,17 @@ final class Kit {
     /** TLS and SASL, when the runner asks for them. */
     static Map<String, Object> security() {
         Map<String, Object> settings = new TreeMap<>();
-        String user = System.getenv("E2E_USER");
-        if (user != null) {
-            settings.put("security.protocol", "SASL_SSL");
+        String ca = System.getenv("E2E_CA"), keystore = System.getenv("E2E_KEYSTORE"), user = System.getenv("E2E_USER");
+        if (ca != null) {
             settings.put("ssl.truststore.type", "PEM");
-            settings.put("ssl.truststore.location", System.getenv("E2E_CA"));
+            settings.put("ssl.truststore.location", ca);
+        }
+        if (keystore != null) {
+            settings.put("security.protocol", "SSL");
+            settings.put("ssl.keystore.type", "PEM");
+            settings.put("ssl.keystore.location", keystore);
+        } else if (user != null) {
+            settings.put("security.protocol", "SASL_SSL");
             settings.put("sasl.mechanism", "SCRAM-SHA-512");
             settings.put("sasl.jaas.config", "org.apache.kafka.common.security.scram.ScramLoginModule required username=\""
                 + user + "\" password=\"" + System.getenv("E2E_PASSWORD") + "\";");
@@ -97,7 +103,16 @@ final class Kit {
             "heartbeat.interval.ms", 500, "session.timeout.ms", 10000, "fetch.max.wait.ms", 100));
         settings.putAll(security());
         settings.putAll(more);
+        if ("consumer".equals(more.get("group.protocol"))) {
+            useConsumerProtocol(settings);
+        }
         return new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+    }
+
+    /** With KIP-848 the broker chooses the times and the assignor. */
+    static void useConsumerProtocol(Map<String, Object> settings) {
+        settings.put("group.protocol", "consumer");
+        settings.keySet().removeAll(List.of("heartbeat.interval.ms", "session.timeout.ms", "partition.assignment.strategy"));
     }
 
     static byte[] bytes(String text) {

@@ -27,6 +27,8 @@ public final class Main {
         Map.entry("admin", AdminCalls::run),
         Map.entry("group-rebalance", Groups::rebalance),
         Map.entry("static-member", Groups::staticMember),
+        Map.entry("group-migration", Groups::migration),
+        Map.entry("share-consume", Queues::run),
         Map.entry("txn-commit-abort", Transactions::commitAbort),
         Map.entry("ctp", Transactions::consumeTransformProduce),
         Map.entry("zombie-fenced", Transactions::zombieFenced),

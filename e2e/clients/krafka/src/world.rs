@@ -25,9 +25,11 @@ pub struct World {
 /// TLS and SASL, when the runner asks for them.
 fn security() -> Option<AuthConfig> {
     let given = |name: &str| std::env::var(name).unwrap_or_default();
-    let user = std::env::var("E2E_USER").ok()?;
-    let tls = TlsConfig::new().with_ca_cert(given("E2E_CA"));
-    Some(AuthConfig::sasl_scram_sha512(user, given("E2E_PASSWORD")).with_tls(tls))
+    let tls = TlsConfig::new().with_ca_cert(std::env::var("E2E_CA").ok()?);
+    Some(match std::env::var("E2E_KEYSTORE") {
+        Ok(keystore) => AuthConfig::ssl(tls.with_client_cert(&keystore, &keystore)),
+        Err(_) => AuthConfig::sasl_scram_sha512(given("E2E_USER"), given("E2E_PASSWORD")).with_tls(tls),
+    })
 }
 
 async fn connect(bootstrap: &str) -> Res<Kafka> {

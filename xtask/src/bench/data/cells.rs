@@ -28,6 +28,9 @@ pub(super) enum Shape {
     Clients,
     /// A steady rate while retention deletes.
     P9,
+    /// The cost of TLS and of SASL with ACLs. `--tls` selects it, and it is not in [`Shape::ALL`].
+    #[value(skip)]
+    Security,
 }
 
 impl Shape {
@@ -58,6 +61,7 @@ impl Shape {
             Shape::Fetch => "Fetch",
             Shape::Clients => "Kafka's tools and librdkafka",
             Shape::P9 => "P9: a steady rate while retention deletes",
+            Shape::Security => "TLS, SASL and ACLs",
         }
     }
 
@@ -95,6 +99,7 @@ impl Shape {
             Shape::P7 => vec![one("end to end", Work::Single, &PAIRS)],
             Shape::Fetch => fetch(),
             Shape::Clients => clients(),
+            Shape::Security => security(),
             Shape::P9 => vec![one(RETENTION, Work::Retention, &[Side::OttlaDisk, Side::KafkaCache])],
         }
     }
@@ -206,6 +211,17 @@ fn fetch() -> Vec<Cell> {
         Cell::new(TAIL, work(8, false), &brokers(Side::Sink)),
         Cell::new(WARM, work(256, false), &brokers(Side::SinkFile)),
         Cell::new(COLD, work(512, true), &brokers(Side::SinkCold)),
+    ]
+}
+
+fn security() -> Vec<Cell> {
+    // Sides that are compared are measured directly after each other.
+    let sides = [Side::OttlaSasl, Side::OttlaOs, Side::OttlaTls, Side::KafkaTls];
+    vec![
+        Cell::new(BATCHES, Work::Produce(Load::ONE), &sides),
+        Cell::new(LARGE_BATCHES, Work::Produce(LARGE), &sides),
+        Cell::new(SINGLES, Work::Produce(Load { in_flight: 64, ..REQUEST }), &sides),
+        Cell::new(WARM, Work::Fetch { preload: 256 << 20, cold: false }, &sides),
     ]
 }
 

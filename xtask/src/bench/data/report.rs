@@ -156,7 +156,7 @@ fn ratios(figures: &Figures, cells: &[Cell]) -> String {
 }
 
 /// What each side did.
-fn values(figures: &Figures, cells: &[Cell]) -> String {
+pub(super) fn values(figures: &Figures, cells: &[Cell]) -> String {
     let mut text = "| | broker | MB/s | records/s | requests/s | p50, ms | p99, ms | broker CPU, s/GB | us/request | client CPU, s/GB |\n\
                     | --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n"
         .to_owned();

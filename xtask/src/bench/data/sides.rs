@@ -1,5 +1,6 @@
 //! The brokers that a shape is measured on, side by side.
 
+use super::secured::{self, Listener};
 use crate::bench::peers::{self, Alive, raw_binary};
 use crate::kafka;
 use crate::process::{self, Guard};
@@ -19,6 +20,12 @@ pub(super) enum Side {
     OttlaOs,
     /// Apache Kafka with its defaults: acknowledged from the page cache.
     KafkaCache,
+    /// Ottla from the page cache, over TLS.
+    OttlaTls,
+    /// Apache Kafka from the page cache, over TLS.
+    KafkaTls,
+    /// Ottla from the page cache, with SASL and ACLs and without encryption.
+    OttlaSasl,
     /// Ottla, synced, with a tail so short that everything is rewritten at once.
     OttlaRewrites,
     /// Ottla, synced, with 10,000 partitions and a snapshot after every 4 MiB of log.
@@ -44,6 +51,9 @@ impl Side {
             Side::KafkaFlush => "Kafka, flushed",
             Side::OttlaOs => "Ottla, page cache",
             Side::KafkaCache => "Kafka, page cache",
+            Side::OttlaTls => "Ottla, page cache, TLS",
+            Side::KafkaTls => "Kafka, page cache, TLS",
+            Side::OttlaSasl => "Ottla, page cache, SASL and ACLs",
             Side::OttlaRewrites => "Ottla, synced, short tail",
             Side::OttlaSnapshots => "Ottla, synced, a snapshot each 4 MiB",
             Side::OtherDisk => "the other Ottla, synced",
@@ -60,7 +70,7 @@ impl Side {
     }
 
     pub(super) fn is_kafka(self) -> bool {
-        matches!(self, Side::KafkaFlush | Side::KafkaCache)
+        matches!(self, Side::KafkaFlush | Side::KafkaCache | Side::KafkaTls)
     }
 
     pub(super) fn is_other(self) -> bool {
@@ -78,7 +88,15 @@ impl Side {
 
     /// Whether it leaves pages for the system to write later.
     pub(super) fn leaves_dirty_pages(self) -> bool {
-        matches!(self, Side::OttlaOs | Side::OtherOs | Side::KafkaCache)
+        matches!(
+            self,
+            Side::OttlaOs
+                | Side::OtherOs
+                | Side::KafkaCache
+                | Side::OttlaTls
+                | Side::KafkaTls
+                | Side::OttlaSasl
+        )
     }
 }
 
@@ -97,19 +115,33 @@ impl Running {
     pub(super) fn start(side: Side, other: Option<&Path>) -> Result<Running, String> {
         let port = process::free_port()?;
         let name = format!("data-{side:?}").to_lowercase();
+        let folder = match side.is_kafka() {
+            true => kafka::fresh_folder(&format!("node-bench-{name}"))?,
+            false => peers::fresh(&name)?,
+        };
+        let listener = match side {
+            Side::OttlaTls | Side::KafkaTls => Some(Listener::tls(&folder.with_extension("tls"))?),
+            Side::OttlaSasl => Some(Listener::sasl()?),
+            _ => None,
+        };
+        let address = match &listener {
+            Some(listener) => listener.address.clone(),
+            None if side.is_sink() => format!("null@127.0.0.1:{port}"),
+            None => format!("127.0.0.1:{port}"),
+        };
         if side.is_kafka() {
-            let folder = kafka::fresh_folder(&format!("node-bench-{name}"))?;
-            let node = start_kafka(side, port, &folder)?;
-            let address = format!("127.0.0.1:{port}");
+            let node = start_kafka(side, port, &folder, listener)?;
             return Ok(Running { side, address, process: node.id(), folder, _alive: Alive::Kafka(node) });
         }
-        let folder = peers::fresh(&name)?;
         fs::create_dir_all(&folder).map_err(|e| format!("cannot make {}: {e}", folder.display()))?;
-        let guard = Guard::start(&mut command(side, port, &folder, other)?)?;
-        let address =
-            if side.is_sink() { format!("null@127.0.0.1:{port}") } else { format!("127.0.0.1:{port}") };
+        let mut command = command(side, port, &folder, other)?;
+        command.args(listener.iter().flat_map(|listener| listener.ottla_arguments(port)));
+        let guard = Guard::start(&mut command)?;
         let running = Running { side, address, process: guard.id(), folder, _alive: Alive::Child(guard) };
         peers::await_answer(port, side.is_sink(), side.title())?;
+        if side == Side::OttlaSasl {
+            secured::create_acls(port)?;
+        }
         if side == Side::OttlaSnapshots {
             running.create("many", 10_000, "")?;
         }
@@ -173,18 +205,28 @@ fn each_file(folder: &Path, work: &mut impl FnMut(&Path)) {
     }
 }
 
-fn start_kafka(side: Side, port: u16, folder: &Path) -> Result<kafka::Node, String> {
+fn start_kafka(
+    side: Side,
+    port: u16,
+    folder: &Path,
+    listener: Option<Listener>,
+) -> Result<kafka::Node, String> {
     // Deleted topics give their space back at once, and retention is looked at as often as Ottla does.
     let mut settings =
         vec![("log.segment.delete.delay.ms", "200"), ("log.retention.check.interval.ms", "1000")];
     if side == Side::KafkaFlush {
         settings.push(("log.flush.interval.messages", "1"));
     }
+    let mut listeners = Vec::new();
+    if let Some(listener) = &listener {
+        listeners.push((listener.protocol, listener.port));
+        settings.extend(listener.settings.iter().map(|(name, value)| (*name, value.as_str())));
+    }
     let settings = settings.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
     kafka::start(&kafka::Options {
         port,
         advertised: port,
-        sasl: None,
+        listeners,
         folder: folder.to_path_buf(),
         settings,
     })
@@ -205,7 +247,7 @@ fn command(side: Side, port: u16, folder: &Path, other: Option<&Path>) -> Result
 }
 
 fn ottla(side: Side, port: u16, data: &str, other: Option<&Path>) -> Result<Command, String> {
-    let durability = if matches!(side, Side::OttlaOs | Side::OtherOs) { "os" } else { "disk" };
+    let durability = if side.leaves_dirty_pages() { "os" } else { "disk" };
     let mut more = vec!["--http", "off", "--durability", durability, "--data", data];
     match side {
         // Half of it is rewritten, a quarter at once.

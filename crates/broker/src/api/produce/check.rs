@@ -1,9 +1,10 @@
 //! The checks on the bytes of a batch, before it is submitted to the core.
 
 use crate::host::BatchRule;
+use crate::stored::summary;
 use bytes::Bytes;
-use ottla_types::{BatchSummary, Millis, ProducerEpoch, ProducerId, TimestampType};
-use ottla_wire::batch::{Batch, BatchError, BatchHeader, set_create_time};
+use ottla_types::{BatchSummary, Millis};
+use ottla_wire::batch::{Batch, BatchError, set_create_time};
 use ottla_wire::codec::{CodecError, Compression};
 use ottla_wire::{ErrorCode, Records};
 use std::fmt::{self, Display};
@@ -367,20 +368,4 @@ fn walk(batch: &Batch, rule: &BatchRule) -> Result<RecordSummary, BatchError> {
         true
     })?;
     misplaced.map_or(Ok(walked), Err)
-}
-
-fn summary(header: &BatchHeader) -> BatchSummary {
-    BatchSummary {
-        size: u32::try_from(header.size()).unwrap_or(u32::MAX),
-        last_offset_delta: header.last_offset_delta,
-        record_count: header.record_count,
-        base_timestamp: Millis(header.base_timestamp),
-        max_timestamp: Millis(header.max_timestamp),
-        timestamp_type: TimestampType::CreateTime,
-        producer_id: ProducerId(header.producer_id),
-        producer_epoch: ProducerEpoch(header.producer_epoch),
-        base_sequence: header.base_sequence,
-        transactional: header.is_transactional(),
-        control: header.is_control(),
-    }
 }

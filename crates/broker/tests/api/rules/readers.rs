@@ -153,7 +153,7 @@ async fn b_53_t_208_a_waiting_reader_learns_what_was_aborted_meanwhile() {
         let row = only(reader.hear::<FetchRequest>(12).await);
         // The response may be from between the batch and its marker, or from behind both. It never has a record to
         // deliver.
-        assert_eq!(delivered(&row), []);
+        assert!(delivered(&row).is_empty());
         from += 3;
         if batches(&row).is_empty() {
             assert!(row.last_stable_offset < from);

@@ -38,16 +38,7 @@ impl Member {
     /// A member that has just sent its first JoinGroup.
     pub(super) fn new(member_id: String, ask: &JoinGroup, ticket: Ticket<JoinGroupReply>) -> Member {
         Member {
-            facts: ClassicMember {
-                member_id,
-                instance_id: ask.instance_id.clone(),
-                client_id: ask.client_id.clone(),
-                client_host: ask.client_host.clone(),
-                rebalance_timeout: ask.rebalance_timeout,
-                session_timeout: ask.session_timeout,
-                protocols: ask.protocols.clone(),
-                assignment: Bytes::new(),
-            },
+            facts: ask.to_member(member_id),
             joining: Some(ticket),
             syncing: None,
             is_new: true,

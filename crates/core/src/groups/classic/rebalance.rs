@@ -1,8 +1,8 @@
 //! The way from one generation to the next: the join phase and its end.
 
-use super::subscription;
 use super::{ClassicGroup, Initial, JoinPhase, State, SyncPhase, Turn};
 use crate::groups::command::{JoinedMember, Membership, SyncError};
+use crate::groups::consumer_protocol;
 use bytes::Bytes;
 use ottla_types::Millis;
 use ottla_types::record::ClassicGroupUpdated;
@@ -43,7 +43,7 @@ impl ClassicGroup {
         }
     }
 
-    fn await_joins(&mut self, now: Millis, initial: Option<Initial>) {
+    pub(super) fn await_joins(&mut self, now: Millis, initial: Option<Initial>) {
         let until = now.after(self.rebalance_timeout());
         self.state = State::Preparing(JoinPhase { initial, until });
         self.arm(until);
@@ -197,7 +197,7 @@ impl ClassicGroup {
         }
         let mut topics = BTreeSet::new();
         for member in self.members.values() {
-            topics.extend(subscription::topics(&member.metadata(self.protocol.as_deref()?))?);
+            topics.extend(consumer_protocol::topics(&member.metadata(self.protocol.as_deref()?))?);
         }
         Some(topics)
     }

@@ -1,14 +1,14 @@
 //! The stored state of a group: the record that proposes it, and what applying that record changes.
 
 use super::member::Member;
-use super::{ClassicGroup, State, SyncPhase, Turn};
+use super::{ClassicGroup, JoinPhase, State, SyncPhase, Turn};
 use ottla_types::Millis;
 use ottla_types::record::ClassicGroupUpdated;
 use std::collections::BTreeMap;
 
 impl ClassicGroup {
     /// The live generation as a record.
-    pub(super) fn to_record(&self, wall: Millis) -> ClassicGroupUpdated {
+    pub(in crate::groups) fn to_record(&self, wall: Millis) -> ClassicGroupUpdated {
         ClassicGroupUpdated {
             group_id: self.id.clone(),
             generation: self.generation,
@@ -47,6 +47,10 @@ impl ClassicGroup {
         self.subscribed = self.subscribed_topics();
         self.state = match std::mem::replace(&mut self.state, State::Empty) {
             _ if self.members.is_empty() => State::Empty,
+            // G-75. The phase gets its deadline when the sessions start.
+            _ if self.leader.is_none() => {
+                State::Preparing(JoinPhase { initial: None, until: Millis(i64::MAX) })
+            }
             State::Completing(syncing) | State::Stable(syncing) => State::Stable(syncing),
             State::Empty | State::Preparing(_) => State::Stable(SyncPhase::default()),
         };
@@ -71,5 +75,8 @@ impl ClassicGroup {
     pub(in crate::groups) fn start_sessions(&mut self, now: Millis) {
         let ids: Vec<String> = self.members.keys().cloned().collect();
         ids.iter().for_each(|member_id| self.touch(member_id, now));
+        if let State::Preparing(_) = self.state {
+            self.await_joins(now, None);
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! What DescribeGroups and ListGroups show of a classic group.
 
 use super::{ClassicGroup, State};
-use crate::groups::view::{GroupListing, GroupState, GroupView, MemberView};
+use crate::groups::view::{GroupListing, GroupState, GroupType, GroupView, MemberView};
 
 impl ClassicGroup {
     pub(super) fn state_view(&self) -> GroupState {
@@ -16,6 +16,7 @@ impl ClassicGroup {
     pub(in crate::groups) fn listing(&self) -> GroupListing<'_> {
         GroupListing {
             group_id: &self.id,
+            group_type: GroupType::Classic,
             protocol_type: self.protocol_type.as_deref().unwrap_or_default(),
             state: self.state_view(),
             members: self.members.len(),

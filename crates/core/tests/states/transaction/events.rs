@@ -327,5 +327,10 @@ pub(crate) fn send(pair: Pair, version: Version, partition: i32, first: i32) -> 
         summary,
         payload: Bytes::new(),
     };
-    input(Produce { transactional_id: Some(ID.to_owned()), check: version.check(), batches: vec![batch] })
+    input(Produce {
+        is_internal: false,
+        transactional_id: Some(ID.to_owned()),
+        check: version.check(),
+        batches: vec![batch],
+    })
 }

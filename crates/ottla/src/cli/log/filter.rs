@@ -1,5 +1,6 @@
 //! Which entries are shown.
 
+use crate::cli::failure::Failure;
 use clap::Args;
 use ottla_layout::explain::{FieldSpan, FieldValue};
 use ottla_layout::record::KINDS;
@@ -28,7 +29,10 @@ fn kind(text: &str) -> Result<&'static str, String> {
     let found = KINDS.iter().find(|(_, name)| name.eq_ignore_ascii_case(text));
     found.map(|(_, name)| *name).ok_or_else(|| {
         let names: Vec<&str> = KINDS.iter().map(|(_, name)| *name).collect();
-        format!("there are {}", names.join(", "))
+        Failure::new("unknown kind")
+            .remedy(format!("There are {}.", names.join(", ")))
+            .suggest(text, names)
+            .to_string()
     })
 }
 

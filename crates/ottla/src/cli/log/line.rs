@@ -1,5 +1,6 @@
 //! An entry in one line.
 
+use crate::cli::out::counted;
 use bytes::Bytes;
 use ottla_layout::explain::{FieldSpan, FieldValue};
 use ottla_salvage::TopicNames;
@@ -104,10 +105,6 @@ pub(super) fn said(piece: &FieldSpan, bytes: &[u8], names: &TopicNames) -> Strin
         FieldValue::Elements(count) => counted(*count as usize, "element"),
         FieldValue::Topic(id) => names.topic(*id),
     }
-}
-
-pub(super) fn counted(count: usize, what: &str) -> String {
-    format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }
 
 /// A batch: partition, offsets, sizes, producer.

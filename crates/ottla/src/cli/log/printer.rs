@@ -4,7 +4,7 @@ use super::filter::Filter;
 use super::tree::{FileRange, Tree, hex};
 use super::{damage_text, json as as_json, line};
 use crate::cli::failure::Failure;
-use crate::cli::out::Out;
+use crate::cli::out::{Out, OutputFlags, counted};
 use clap::Args;
 use ottla_layout::GroupHeader;
 use ottla_layout::explain::{FieldSpan, FieldValue};
@@ -14,7 +14,7 @@ use serde_json::{Map, Value, json};
 
 /// How an entry is shown.
 #[derive(Args)]
-#[group(multiple = false)]
+#[group(multiple = false, args = ["json", "output", "tree", "hex", "records"])]
 pub(super) struct Show {
     /// Show a tree for each: every byte in a named field with its offset in the file.
     #[arg(long)]
@@ -25,9 +25,8 @@ pub(super) struct Show {
     /// Show the records of each batch below its line.
     #[arg(long)]
     pub(super) records: bool,
-    /// Print one JSON object per line.
-    #[arg(long)]
-    pub(super) json: bool,
+    #[command(flatten)]
+    pub(super) output: OutputFlags,
 }
 
 pub(super) struct Printer<'o> {
@@ -60,7 +59,7 @@ impl Printer<'_> {
             return Ok(());
         }
         let (word, text) = describe(&header.kind);
-        if self.show.json {
+        if self.show.output.is_json() {
             let mut shown = object(word, &header.location);
             let fields =
                 header.fields.iter().filter(|piece| !matches!(piece.name, "padding" | "reserved" | "magic"));
@@ -87,7 +86,7 @@ impl Printer<'_> {
     pub(super) fn damage(&mut self, damage: &Damage) -> Result<(), Failure> {
         self.damaged += 1;
         let text = damage_text(damage);
-        if self.show.json {
+        if self.show.output.is_json() {
             let mut shown = object("damage", &damage.location);
             shown.insert("reason".to_owned(), text.into());
             return Ok(self.out.json_line(&shown.into())?);
@@ -122,7 +121,7 @@ impl Printer<'_> {
         if !self.filter.fits(&decoded.record, fields, &self.names) {
             return Ok(());
         }
-        if self.show.json {
+        if self.show.output.is_json() {
             let mut shown = object(entry_word(entry), location);
             shown.insert("kind".to_owned(), kind(fields).into());
             shown.insert("version".to_owned(), bytes.get(1).copied().into());
@@ -167,7 +166,7 @@ impl Printer<'_> {
         if self.filter.is_set() {
             return Ok(());
         }
-        if self.show.json {
+        if self.show.output.is_json() {
             let mut shown = object("end", &end.location);
             shown.insert("position".to_owned(), end.position.into());
             shown.insert("torn".to_owned(), end.torn.as_deref().into());
@@ -198,7 +197,7 @@ fn describe(kind: &HeaderKind) -> (&'static str, String) {
         }
         HeaderKind::Snapshot { position } => ("snapshot", format!("of position {position}")),
         HeaderKind::Chunk { position, rows, size } => {
-            let rows = line::counted(*rows, "row");
+            let rows = counted(*rows, "row");
             ("chunk", format!("of position {position}, {rows}, {size} bytes"))
         }
         HeaderKind::SnapshotEnd => ("end", "of the snapshot".to_owned()),
@@ -220,8 +219,8 @@ fn describe_group(header: &GroupHeader) -> String {
         "{}, epoch {}, {durable}, {}, {}",
         header.sequence,
         header.epoch,
-        line::counted(header.entries as usize, "entry").replace("entrys", "entries"),
-        line::counted(header.len() as usize, "byte"),
+        counted(header.entries as usize, "entry").replace("entrys", "entries"),
+        counted(header.len() as usize, "byte"),
     )
 }
 

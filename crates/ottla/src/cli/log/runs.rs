@@ -1,9 +1,10 @@
 //! `ottla log dump`: the runs, part by part and batch by batch.
 
-use super::line::{counted, records};
+use super::line::records;
 use super::location;
 use super::printer::Printer;
 use crate::cli::failure::Failure;
+use crate::cli::out::counted;
 use ottla_salvage::{Folder, Part, PartBatch, PartItem, batches, runs};
 use ottla_wire::batch::BatchHeader;
 use serde_json::{Value, json};
@@ -33,7 +34,7 @@ pub(super) fn print_runs(printer: &mut Printer<'_>, folder: &Folder) -> Result<(
 
 impl Printer<'_> {
     fn show(&mut self, file: &str, offset: u64, text: &str, object: Value) -> Result<(), Failure> {
-        if self.show.json {
+        if self.show.output.is_json() {
             return Ok(self.out.json_line(&object)?);
         }
         Ok(self.out.line(format!("{}  {text}", location(file, offset)))?)
@@ -78,7 +79,7 @@ impl Printer<'_> {
     fn run_batch(&mut self, file: &str, batch: &PartBatch) -> Result<(), Failure> {
         let count = BatchHeader::parse(&batch.bytes).map_or(0, |header| header.record_count);
         let (base, last, size) = (batch.base_offset.0, batch.last_offset.0, batch.bytes.len());
-        if self.show.json {
+        if self.show.output.is_json() {
             return Ok(self.out.json_line(&json!({
                 "what": "batch", "file": file, "base_offset": base, "last_offset": last,
                 "records": count, "bytes": size,

@@ -1,9 +1,8 @@
 //! `ottla log salvage`: copies what can be read of a damaged folder into a new one.
 
 use super::FolderArgument;
-use super::line::counted;
 use crate::cli::failure::Failure;
-use crate::cli::out::Out;
+use crate::cli::out::{Out, OutputFlags, counted};
 use clap::Args;
 use ottla_salvage::{Folder, OffsetRange, OrphanTransaction, Remaining, write_folder};
 use ottla_types::TopicPartition;
@@ -24,21 +23,21 @@ pub(super) struct Salvage {
     /// Write the new folder without the damaged data; by default nothing is written if anything is lost.
     #[arg(long)]
     skip_damaged: bool,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 impl Salvage {
     pub(super) fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let folder = self.folder.open()?;
+        let (folder, progress) = self.folder.open_with_progress("salvaging")?;
         let remaining = Remaining::of(&folder)?;
         let refused = remaining.is_damaged() && !self.skip_damaged;
         let to = self.to.as_deref().filter(|_| !refused);
         if let Some(to) = to {
             write_folder(&folder, &remaining, to)?;
         }
-        if self.json {
+        drop(progress);
+        if self.output.is_json() {
             out.json(&as_json(&remaining, to.is_some()))?;
         } else {
             report(&folder, &remaining, out)?;
@@ -46,7 +45,7 @@ impl Salvage {
         let lost = remaining.lost.values().flatten().map(|(from, to)| to - from + 1).sum::<i64>();
         let lost = counted(usize::try_from(lost).unwrap_or(usize::MAX), "offset");
         match (remaining.is_damaged(), to) {
-            (false, _) if self.json => Ok(()),
+            (false, _) if self.output.is_json() => Ok(()),
             (false, None) => Ok(out.line("nothing is lost; give --to to write a new folder")?),
             (false, Some(to)) => Ok(out.line(format!("nothing is lost; {} can be served", to.display()))?),
             (true, Some(to)) => Err(Failure::damaged(format!(

@@ -2,6 +2,7 @@
 //! location.
 
 use super::line::said;
+use crate::cli::out::counted;
 use bytes::Bytes;
 use ottla_layout::explain::FieldSpan;
 use ottla_salvage::TopicNames;
@@ -56,7 +57,7 @@ impl Tree {
             let at = FileRange { at: base + piece.at as u64, size: piece.size as u64 };
             let depth = depth + piece.depth;
             if piece.word == "record batch" {
-                self.row(depth, [&label, piece.word, &super::line::counted(piece.size, "byte")], at, "");
+                self.row(depth, [&label, piece.word, &counted(piece.size, "byte")], at, "");
                 self.batches(depth + 1, base + piece.at as u64, &own);
                 continue;
             }

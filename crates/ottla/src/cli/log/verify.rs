@@ -1,9 +1,8 @@
 //! `ottla log verify`: every checksum of a data folder, and what a start of the broker would do.
 
-use super::line::counted;
 use super::{FolderArgument, damage_text, location};
 use crate::cli::failure::Failure;
-use crate::cli::out::Out;
+use crate::cli::out::{Out, OutputFlags, counted};
 use clap::Args;
 use ottla_salvage::{CheckedCounts, Folder, OpenError, RecoveryReport, Report, verify};
 use serde_json::json;
@@ -16,15 +15,16 @@ use serde_json::json;
 pub(super) struct Verify {
     #[command(flatten)]
     folder: FolderArgument,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 impl Verify {
     pub(super) fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let report = verify(&self.folder.open()?)?;
-        if self.json {
+        let (folder, progress) = self.folder.open_with_progress("verifying")?;
+        let report = verify(&folder)?;
+        drop(progress);
+        if self.output.is_json() {
             print_json(&report, out)?;
         } else {
             print(&report, out)?;

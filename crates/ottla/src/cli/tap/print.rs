@@ -1,12 +1,13 @@
 //! Prints a frame as a line, as a line with a tree below it, or as a JSON object.
 
 use super::inspect::Inspection;
-use crate::cli::out::Out;
+use crate::cli::out::{Out, hex};
+use jiff::Timestamp;
 use ottla::tap::RelayedFrame;
 use ottla_wire::ErrorCode;
 use serde_json::{Value, json};
 use std::io;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 
 /// How frames are shown.
 pub(in crate::cli) struct FramePrinter {
@@ -53,11 +54,6 @@ impl FramePrinter {
             None => Ok(()),
         }
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    let digit = |four: u8| char::from_digit(u32::from(four), 16).unwrap_or_default();
-    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
 }
 
 fn line(frame: &RelayedFrame, inspection: &Inspection) -> String {
@@ -133,42 +129,13 @@ fn object(frame: &RelayedFrame, inspection: &Inspection) -> Value {
 
 /// A time in UTC as in RFC 3339, with microseconds.
 pub(in crate::cli) fn utc(at: SystemTime) -> String {
-    let since = at.duration_since(UNIX_EPOCH).unwrap_or_default();
-    let (days, seconds) = (since.as_secs() / 86_400, since.as_secs() % 86_400);
-    let (year, month, day) = date(days);
-    let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-    let micros = since.subsec_micros();
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{micros:06}Z")
-}
-
-/// Year, month and day, given the days since 1970-01-01.
-fn date(days: u64) -> (u64, u64, u64) {
-    let is_leap =
-        |year: u64| year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-    let (mut year, mut left) = (1970, days);
-    loop {
-        let length = 365 + u64::from(is_leap(year));
-        if left < length {
-            break;
-        }
-        left -= length;
-        year += 1;
-    }
-    let lengths = [31, 28 + u64::from(is_leap(year)), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
-    let mut month = 1;
-    for length in lengths {
-        if left < length {
-            break;
-        }
-        left -= length;
-        month += 1;
-    }
-    (year, month, left + 1)
+    format!("{:.6}", Timestamp::try_from(at).unwrap_or(Timestamp::MAX))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::UNIX_EPOCH;
 
     #[test]
     fn times_are_written_in_utc() {

@@ -1,0 +1,19 @@
+# Other containers connect to ottla:19092, programs on this machine to localhost:9092.
+services:
+  ottla:
+    build: .
+    image: ottla
+    pull_policy: build
+    ports:
+      - 127.0.0.1:9092:9092
+      - 127.0.0.1:9080:9080
+    environment:
+      KAFKA_LISTENERS: HOST://:9092,INTERNAL://:19092
+      KAFKA_ADVERTISED_LISTENERS: HOST://localhost:9092,INTERNAL://ottla:19092
+      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,INTERNAL:PLAINTEXT
+      OTTLA_HTTP: 0.0.0.0:9080
+    volumes:
+      - data:/var/lib/ottla
+
+volumes:
+  data:

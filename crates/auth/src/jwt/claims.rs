@@ -1,0 +1,132 @@
+//! The claims of a token (S-160).
+
+use super::JwtError;
+use super::json::Json;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The end of the year 9999. A later `exp` is reduced to it, so that a caller can add the lifetime to any clock.
+const LATEST_EXPIRY_SECONDS: f64 = 253_402_300_799.0;
+
+/// What the claims of a token must say.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TokenRules {
+    /// The issuer; any without one.
+    pub issuer: Option<String>,
+    /// The token must name one of these as its audience; any audience if there are none.
+    pub audience: Vec<String>,
+    /// By how many seconds the clocks may differ.
+    pub skew: f64,
+    /// The claim with the name of the user.
+    pub subject_claim: String,
+    /// The claim with the scopes.
+    pub scope_claim: String,
+}
+
+impl Default for TokenRules {
+    fn default() -> TokenRules {
+        TokenRules {
+            issuer: None,
+            audience: Vec::new(),
+            skew: 30.0,
+            subject_claim: "sub".to_owned(),
+            scope_claim: "scope".to_owned(),
+        }
+    }
+}
+
+/// A token that was accepted.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Accepted {
+    /// The name of the user.
+    pub subject: String,
+    /// When the token ends, in seconds since the Unix epoch.
+    pub expires: f64,
+}
+
+type Claims = BTreeMap<String, Json>;
+
+pub(super) fn judge(claims: &Claims, rules: &TokenRules, now: f64) -> Result<Accepted, JwtError> {
+    let expires = time(claims, "exp")?.ok_or_else(|| wrong("exp", "is missing"))?;
+    if now >= expires + rules.skew {
+        return Err(wrong("exp", "is over"));
+    }
+    if time(claims, "nbf")?.is_some_and(|begins| begins > now + rules.skew) {
+        return Err(wrong("nbf", "is in the future"));
+    }
+    let issued = time(claims, "iat")?.ok_or_else(|| wrong("iat", "is missing"))?;
+    if issued > expires {
+        return Err(wrong("iat", "is after exp"));
+    }
+    if issued > now + rules.skew {
+        return Err(wrong("iat", "is in the future"));
+    }
+    if let Some(issuer) = &rules.issuer
+        && claims.get("iss").and_then(Json::text) != Some(issuer)
+    {
+        return Err(wrong("iss", "is not sasl.oauthbearer.expected.issuer"));
+    }
+    if !rules.audience.is_empty()
+        && !audience(claims).iter().any(|one| rules.audience.iter().any(|of| of == one))
+    {
+        return Err(wrong("aud", "has none of sasl.oauthbearer.expected.audience"));
+    }
+    check_scope(claims, &rules.scope_claim)?;
+    Ok(Accepted { subject: subject(claims, rules)?, expires: expires.min(LATEST_EXPIRY_SECONDS) })
+}
+
+/// The rules of tokens without a signature: no skew, and neither issuer nor audience (S-152).
+pub(super) fn judge_unsecured(claims: &Claims, rules: &TokenRules, now: f64) -> Result<Accepted, JwtError> {
+    let expires = time(claims, "exp")?.ok_or_else(|| wrong("exp", "is missing"))?;
+    if now >= expires {
+        return Err(wrong("exp", "is over"));
+    }
+    if time(claims, "iat")?.is_some_and(|issued| issued > now || issued >= expires) {
+        return Err(wrong("iat", "is in the future, or not before exp"));
+    }
+    check_scope(claims, &rules.scope_claim)?;
+    Ok(Accepted { subject: subject(claims, rules)?, expires: expires.min(LATEST_EXPIRY_SECONDS) })
+}
+
+fn subject(claims: &Claims, rules: &TokenRules) -> Result<String, JwtError> {
+    let name = claims.get(&rules.subject_claim).and_then(Json::text).unwrap_or_default();
+    if name.trim().is_empty() {
+        return Err(wrong(&rules.subject_claim, "is not a text with the name of a user"));
+    }
+    // Kafka trims only ASCII. "admin" followed by a no-break space is another account and must not become "admin".
+    Ok(name.trim_ascii().to_owned())
+}
+
+fn audience(claims: &Claims) -> Vec<&str> {
+    match claims.get("aud") {
+        Some(Json::Text(one)) => vec![one],
+        Some(list) => list.texts().unwrap_or_default(),
+        None => Vec::new(),
+    }
+}
+
+/// Scopes are optional: a text that is not blank, or a list of such texts, each once.
+fn check_scope(claims: &Claims, name: &str) -> Result<(), JwtError> {
+    let scopes = match claims.get(name) {
+        None => return Ok(()),
+        Some(Json::Text(one)) => vec![one.as_str()],
+        Some(list) => list.texts().ok_or_else(|| wrong(name, "is neither a text nor a list of texts"))?,
+    };
+    let mut seen = BTreeSet::new();
+    if scopes.iter().any(|scope| scope.trim().is_empty() || !seen.insert(scope.trim())) {
+        return Err(wrong(name, "has a scope that is blank or there twice"));
+    }
+    Ok(())
+}
+
+/// A time in seconds since the Unix epoch; none if the claim is missing.
+fn time(claims: &Claims, name: &str) -> Result<Option<f64>, JwtError> {
+    match claims.get(name) {
+        None => Ok(None),
+        Some(Json::Number(seconds)) if seconds.is_finite() && *seconds >= 0.0 => Ok(Some(*seconds)),
+        Some(_) => Err(wrong(name, "is not a number of seconds")),
+    }
+}
+
+fn wrong(claim: &str, what: &'static str) -> JwtError {
+    JwtError::Claim(claim.to_owned(), what)
+}

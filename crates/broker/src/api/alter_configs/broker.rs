@@ -1,0 +1,111 @@
+//! Changes of the broker's own configuration. A new keystore or truststore is loaded before the change is written to
+//! the log, and is in force before the response is sent (S-01, S-40).
+
+use super::{Rejection, invalid_request, rejection};
+use crate::api::config_rows::BROKER;
+use crate::context::Context;
+use crate::host::HostGone;
+use crate::password_encoder;
+use crate::tls::{Tls, TlsStores};
+use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp};
+use ottla_core::config::{Settings, listener_of_store_key};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Checks and applies a change.
+pub(super) async fn alter(
+    ctx: &Context,
+    change: ConfigChange,
+    validate_only: bool,
+) -> Result<Result<(), Rejection>, HostGone> {
+    let listeners = match affected_listeners(ctx, &change) {
+        Ok(listeners) if listeners.is_empty() => return submit(ctx, change, validate_only).await,
+        Ok(listeners) => listeners,
+        Err(rejection) => return Ok(Err(rejection)),
+    };
+    // A task of its own finishes the change if the client disconnects between the record and the new certificates.
+    let task = tokio::spawn(alter_stores(ctx.clone(), listeners, change, validate_only));
+    task.await.map_err(|_| HostGone)?
+}
+
+/// The listeners with TLS whose stores the change names, or may reset.
+fn affected_listeners(ctx: &Context, change: &ConfigChange) -> Result<Vec<Arc<Tls>>, Rejection> {
+    let mut listeners: Vec<Arc<Tls>> = ctx.listeners.iter().filter_map(|served| served.tls.clone()).collect();
+    // The keys of a listener that no longer exists can still be deleted.
+    for (key, _) in change.ops.iter().filter(|(_, op)| *op != ConfigOp::Delete) {
+        if let Some(name) = listener_of_store_key(key)
+            && !listeners.iter().any(|tls| tls.has_store_key(key))
+        {
+            return Err(invalid_request(format!(
+                "'{key}': no listener with TLS has the lower-case name '{name}'"
+            )));
+        }
+    }
+    listeners.retain(|tls| change.replace || change.ops.iter().any(|(key, _)| tls.has_store_key(key)));
+    Ok(listeners)
+}
+
+async fn alter_stores(
+    ctx: Context,
+    listeners: Vec<Arc<Tls>>,
+    mut change: ConfigChange,
+    validate_only: bool,
+) -> Result<Result<(), Rejection>, HostGone> {
+    let _one_at_a_time = ctx.store_changes.lock().await;
+    if let Err(why) = encrypt_passwords(&ctx, &mut change) {
+        return Ok(Err(invalid_request(why)));
+    }
+    let planned = change.clone();
+    let dynamic = match ctx
+        .shards
+        .catalog()
+        .read(move |shard, _| shard.catalog().broker_configs_after(&planned))
+        .await?
+    {
+        Ok(dynamic) => dynamic,
+        Err(error) => return Ok(Err(rejection(BROKER, error))),
+    };
+    let given = Arc::clone(&ctx.given_settings);
+    let loading = tokio::task::spawn_blocking(move || load(listeners, &given, &dynamic));
+    let loaded = match loading.await.map_err(|_| HostGone)? {
+        Ok(loaded) => loaded,
+        Err(rejection) => return Ok(Err(rejection)),
+    };
+    let result = submit(&ctx, change, validate_only).await?;
+    if result.is_ok() && !validate_only {
+        loaded.into_iter().for_each(|(tls, stores)| tls.install(stores));
+    }
+    Ok(result)
+}
+
+fn encrypt_passwords(ctx: &Context, change: &mut ConfigChange) -> Result<(), String> {
+    for (key, op) in &mut change.ops {
+        if let ConfigOp::Set(value) = op
+            && listener_of_store_key(key).is_some()
+        {
+            *value = password_encoder::encode(&ctx.given_settings, key, value)?;
+        }
+    }
+    Ok(())
+}
+
+fn load(
+    listeners: Vec<Arc<Tls>>,
+    given: &Settings,
+    dynamic: &BTreeMap<String, String>,
+) -> Result<Vec<(Arc<Tls>, TlsStores)>, Rejection> {
+    let load = |tls: Arc<Tls>| {
+        let stores = tls.prepare(given, dynamic).map_err(|error| invalid_request(error.to_string()))?;
+        Ok((tls, stores))
+    };
+    listeners.into_iter().map(load).collect()
+}
+
+async fn submit(
+    ctx: &Context,
+    change: ConfigChange,
+    validate_only: bool,
+) -> Result<Result<(), Rejection>, HostGone> {
+    let results = ctx.shards.catalog().submit(AlterConfigs { changes: vec![change], validate_only }).await?;
+    Ok(results.into_iter().collect::<Result<(), _>>().map_err(|error| rejection(BROKER, error)))
+}

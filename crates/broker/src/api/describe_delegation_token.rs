@@ -1,0 +1,80 @@
+//! DescribeDelegationToken 1-3: the tokens that the client may see, with what proves them (KIP-48).
+
+use super::token_caller;
+use crate::authorizer::{Resource, Rights};
+use crate::context::Context;
+use crate::host::HostGone;
+use crate::session::Session;
+use bytes::Bytes;
+use ottla_types::acl::Operation;
+use ottla_types::record::DelegationToken;
+use ottla_wire::messages::describe_delegation_token_response::{
+    DescribedDelegationToken, DescribedDelegationTokenRenewer,
+};
+use ottla_wire::messages::{DescribeDelegationTokenRequest, DescribeDelegationTokenResponse};
+
+pub(crate) async fn answer(
+    ctx: &Context,
+    session: &Session,
+    request: DescribeDelegationTokenRequest,
+    version: i16,
+) -> Result<DescribeDelegationTokenResponse, HostGone> {
+    let checked = token_caller::check_connection(session).and_then(|()| token_caller::check_on(ctx));
+    if let Err(code) = checked {
+        return Ok(DescribeDelegationTokenResponse { error_code: code.0, ..Default::default() });
+    }
+    let owners = request.owners.map(|owners| {
+        let named = owners.into_iter().map(|one| format!("{}:{}", one.principal_type, one.principal_name));
+        named.collect::<Vec<_>>()
+    });
+    let rights = ctx.rights(session);
+    let tokens = ctx.shards.settings().access().tokens();
+    let wanted = |token: &DelegationToken| match &owners {
+        None => true,
+        Some(owners) => owners.iter().any(|owner| concerns(token, owner)),
+    };
+    let found = tokens.all().into_iter().filter(|token| wanted(token) && is_visible(token, session, &rights));
+    let row = |token: DelegationToken| {
+        let hmac = tokens.hmac(&token.id);
+        row(&token, version, hmac.map_or_else(Bytes::new, |hmac| Bytes::copy_from_slice(hmac.bytes())))
+    };
+    Ok(DescribeDelegationTokenResponse { tokens: found.map(row).collect(), ..Default::default() })
+}
+
+/// Whether a principal owns the token, asked for it, or may renew it.
+fn concerns(token: &DelegationToken, principal: &str) -> bool {
+    token.owner == principal
+        || token.requester == principal
+        || token.renewers.iter().any(|renewer| renewer == principal)
+}
+
+/// Whether the client may see the token (S-169).
+fn is_visible(token: &DelegationToken, session: &Session, rights: &Rights<'_>) -> bool {
+    concerns(token, session.principal())
+        || rights.probes(Operation::Describe, Resource::DelegationToken(&token.id))
+        || rights.probes(Operation::DescribeTokens, Resource::User(&token.owner))
+}
+
+fn row(token: &DelegationToken, version: i16, hmac: Bytes) -> DescribedDelegationToken {
+    let (principal_type, principal_name) = token_caller::parts(&token.owner);
+    // Versions before 3 have no requester.
+    let (token_requester_principal_type, token_requester_principal_name) =
+        if version >= 3 { token_caller::parts(&token.requester) } else { Default::default() };
+    let renewer = |principal: &String| {
+        let (principal_type, principal_name) = token_caller::parts(principal);
+        DescribedDelegationTokenRenewer { principal_type, principal_name, ..Default::default() }
+    };
+    DescribedDelegationToken {
+        principal_type,
+        principal_name,
+        token_requester_principal_type,
+        token_requester_principal_name,
+        issue_timestamp: token.issued.0,
+        expiry_timestamp: token.expires.0,
+        max_timestamp: token.latest.0,
+        token_id: token.id.as_str().into(),
+        hmac,
+        renewers: token.renewers.iter().map(renewer).collect(),
+        ..Default::default()
+    }
+}

@@ -1,0 +1,59 @@
+//! Requests from inside the process, such as those of the web console. They take the path of a client's request without
+//! a connection: the same checks, the same authorizer, and a response only when its effects are durable.
+
+use super::{ApiRow, Call, PREFIX};
+use crate::context::Context;
+use crate::net::Reply;
+use crate::session::Session;
+use bytes::Bytes;
+use ottla_wire::{DecodeError, EncodeError, Message, Request, frame};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Instant;
+
+/// Why a request from inside the process has no response.
+#[derive(Debug, thiserror::Error)]
+pub enum LocalRequestError {
+    /// A value does not fit into the request.
+    #[error(transparent)]
+    Encode(#[from] EncodeError),
+    /// The request or its response cannot be decoded.
+    #[error(transparent)]
+    Decode(#[from] DecodeError),
+    /// The broker sends no response, for this reason.
+    #[error("{0}")]
+    NoResponse(String),
+}
+
+/// Answers a request as one of `User:ANONYMOUS` on loopback. The caller decides whether anonymous requests are
+/// acceptable: see [`Context::is_secured`].
+///
+/// # Errors
+/// The request is not valid at the version, or the broker would have closed a client's connection.
+pub async fn answer_locally<R: Request>(
+    ctx: &Arc<Context>,
+    request: R,
+    version: i16,
+) -> Result<R::Response, LocalRequestError> {
+    let no_response = |why: &str| LocalRequestError::NoResponse(why.to_owned());
+    let row = ApiRow::find(R::KEY).ok_or_else(|| no_response("the API is not served"))?;
+    let bytes = frame::request(0, None, &request, version)?.to_bytes();
+    if let Some(metrics) = ctx.metrics().api(R::KEY) {
+        metrics.bytes_in.add(bytes.len() as u64);
+    }
+    let (_, body) = frame::read_request_header(&bytes.slice(PREFIX as usize..))?;
+    let session =
+        Arc::new(Session::new(Arc::clone(&ctx.listener), SocketAddr::from((Ipv4Addr::LOCALHOST, 0))));
+    let call = Call { begun: Instant::now(), ctx: Arc::clone(ctx), session, version, correlation_id: 0 };
+    let mut reply = (row.begin)(call, body)?.await;
+    let response = loop {
+        match reply {
+            Reply::Send(chunks, _) | Reply::SendAndClose(chunks, _) => break Bytes::from(chunks.concat()),
+            Reply::Muted(inner, _) => reply = *inner,
+            Reply::Close(why) => return Err(no_response(&why)),
+            Reply::Nothing => return Err(no_response("the request asks for no response")),
+        }
+    };
+    let (_, mut body) = frame::read_response_header(&response.slice(PREFIX as usize..), R::KEY, version)?;
+    Ok(R::Response::decode(&mut body, version)?)
+}

@@ -1,0 +1,39 @@
+//! ExpireDelegationToken 1-2: ends a delegation token, now or after a time (KIP-48).
+
+use super::token_caller;
+use crate::audit;
+use crate::context::Context;
+use crate::host::HostGone;
+use crate::session::Session;
+use ottla_core::delegation_tokens::ExpireToken;
+use ottla_types::Millis;
+use ottla_wire::ErrorCode;
+use ottla_wire::messages::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse};
+
+pub(crate) async fn answer(
+    ctx: &Context,
+    session: &Session,
+    request: ExpireDelegationTokenRequest,
+    _version: i16,
+) -> Result<ExpireDelegationTokenResponse, HostGone> {
+    let (error_code, expiry_timestamp_ms) = token_caller::outcome(expire(ctx, session, &request).await?);
+    Ok(ExpireDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() })
+}
+
+async fn expire(
+    ctx: &Context,
+    session: &Session,
+    request: &ExpireDelegationTokenRequest,
+) -> Result<Result<Millis, ErrorCode>, HostGone> {
+    let id = match token_caller::find(ctx, session, &request.hmac) {
+        Ok(id) => id,
+        Err(code) => return Ok(Err(code)),
+    };
+    let caller = session.principal().to_owned();
+    let period = Millis(request.expiry_time_period_ms);
+    let result = ctx.shards.catalog().submit(ExpireToken { id: id.clone(), caller, period }).await?;
+    if result.is_ok() {
+        audit::change(session, "delegation token expired", &id);
+    }
+    Ok(result.map_err(token_caller::code))
+}

@@ -1,0 +1,39 @@
+//! RenewDelegationToken 1-2: moves the end of a delegation token (KIP-48).
+
+use super::token_caller;
+use crate::audit;
+use crate::context::Context;
+use crate::host::HostGone;
+use crate::session::Session;
+use ottla_core::delegation_tokens::RenewToken;
+use ottla_types::Millis;
+use ottla_wire::ErrorCode;
+use ottla_wire::messages::{RenewDelegationTokenRequest, RenewDelegationTokenResponse};
+
+pub(crate) async fn answer(
+    ctx: &Context,
+    session: &Session,
+    request: RenewDelegationTokenRequest,
+    _version: i16,
+) -> Result<RenewDelegationTokenResponse, HostGone> {
+    let (error_code, expiry_timestamp_ms) = token_caller::outcome(renew(ctx, session, &request).await?);
+    Ok(RenewDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() })
+}
+
+async fn renew(
+    ctx: &Context,
+    session: &Session,
+    request: &RenewDelegationTokenRequest,
+) -> Result<Result<Millis, ErrorCode>, HostGone> {
+    let id = match token_caller::find(ctx, session, &request.hmac) {
+        Ok(id) => id,
+        Err(code) => return Ok(Err(code)),
+    };
+    let caller = session.principal().to_owned();
+    let period = Millis(request.renew_period_ms);
+    let result = ctx.shards.catalog().submit(RenewToken { id: id.clone(), caller, period }).await?;
+    if result.is_ok() {
+        audit::change(session, "delegation token renewed", &id);
+    }
+    Ok(result.map_err(token_caller::code))
+}

@@ -1,0 +1,38 @@
+//! StreamsGroupTopologyDescriptionUpdate 0: always UNSUPPORTED_VERSION, as in Kafka without a plug-in (G-162).
+//! Left out: storing descriptions of processors. No heartbeat asks a client for one.
+
+use super::authorization::Verdict;
+use super::group_heartbeat;
+use crate::authorizer::Rights;
+use crate::context::Context;
+use crate::session::Session;
+use ottla_wire::ErrorCode;
+use ottla_wire::messages::{
+    StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
+};
+
+/// S-367: READ on the group.
+pub(crate) fn authorize(
+    request: &mut StreamsGroupTopologyDescriptionUpdateRequest,
+    rights: &Rights<'_>,
+    _version: i16,
+) -> Verdict<StreamsGroupTopologyDescriptionUpdateResponse> {
+    group_heartbeat::authorize(rights, &request.group_id, [], refused)
+}
+
+pub(crate) async fn answer(
+    _ctx: &Context,
+    _session: &Session,
+    _request: StreamsGroupTopologyDescriptionUpdateRequest,
+    _version: i16,
+) -> StreamsGroupTopologyDescriptionUpdateResponse {
+    refused(ErrorCode::UNSUPPORTED_VERSION, "this broker does not store descriptions of topologies")
+}
+
+fn refused(code: ErrorCode, why: &str) -> StreamsGroupTopologyDescriptionUpdateResponse {
+    StreamsGroupTopologyDescriptionUpdateResponse {
+        error_code: code.0,
+        error_message: Some(why.into()),
+        ..Default::default()
+    }
+}

@@ -1,0 +1,161 @@
+//! Keeps `__consumer_offsets` equal to the committed offsets and the classic groups, while that topic exists.
+//!
+//! The topic is a copy for monitoring tools (docs/decisions/0015). The writer reads what the topic has, and then
+//! appends the differences to the state twice a second.
+
+use super::offset_records;
+use super::topic_io::{self, Appender, Interruption, MAX_DECOMPRESSED};
+use crate::context::Context;
+use bytes::Bytes;
+use ottla_core::catalog::OFFSETS_TOPIC;
+use ottla_core::{Shard, offsets_partition};
+use ottla_types::{Millis, Offset, TopicId, TopicPartition};
+use ottla_wire::batch::NewRecord;
+use siphasher::sip::SipHasher13;
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::time::Duration;
+
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// It changes with the offsets of a group, and with its generation.
+type GroupVersion = ((usize, u64), Option<(i32, Millis)>);
+/// Keys with their new value, or without one for a tombstone.
+type Changes = Vec<(Bytes, Option<Bytes>)>;
+
+/// What the topic has of a group.
+#[derive(Default)]
+struct GroupCopy {
+    /// None until the group has been compared.
+    version: Option<GroupVersion>,
+    /// The hash of the last value of each key.
+    hashes: BTreeMap<Bytes, u64>,
+}
+
+/// What the topic has.
+struct TopicCopy {
+    id: TopicId,
+    partitions: i32,
+    groups: BTreeMap<String, GroupCopy>,
+}
+
+pub(super) async fn run(ctx: &Context) -> Result<Infallible, Interruption> {
+    let find = || {
+        ctx.shards.catalog().read(|shard, _| {
+            shard.catalog().topic_named(OFFSETS_TOPIC).map(|topic| (topic.id, topic.partitions))
+        })
+    };
+    loop {
+        let Some((id, partitions)) = find().await? else {
+            ctx.shards.settings().offsets_topic_created.notified().await;
+            continue;
+        };
+        let mut copy = TopicCopy { id, partitions, groups: BTreeMap::new() };
+        for partition in 0..partitions {
+            copy.load(ctx, partition).await?;
+        }
+        while find().await?.is_some_and(|(current, _)| current == id) {
+            copy.update(ctx).await?;
+            tokio::time::sleep(INTERVAL).await;
+        }
+    }
+}
+
+impl TopicCopy {
+    async fn load(&mut self, ctx: &Context, partition: i32) -> Result<(), Interruption> {
+        let mut from = Offset(0);
+        loop {
+            let batches = topic_io::read(ctx, TopicPartition { topic: self.id, partition }, from).await?;
+            let Some(last) = batches.last() else { return Ok(()) };
+            from = Offset(last.header().last_offset()).plus(1);
+            for batch in batches {
+                batch
+                    .records(MAX_DECOMPRESSED)?
+                    .iter()
+                    .flatten()
+                    .for_each(|record| self.note(record.key, record.value));
+            }
+        }
+    }
+
+    fn note(&mut self, key: Option<&[u8]>, value: Option<&[u8]>) {
+        let key = Bytes::copy_from_slice(key.unwrap_or_default());
+        let Some(group_id) = offset_records::group_of(&key) else { return };
+        let hashes = &mut self.groups.entry(group_id).or_default().hashes;
+        match value {
+            Some(value) => hashes.insert(key, hash(value)),
+            None => hashes.remove(&key),
+        };
+    }
+
+    async fn update(&mut self, ctx: &Context) -> Result<(), Interruption> {
+        let versions = ctx.shards.groups().peek(|shard, _, _| versions(shard)).await?;
+        let mut changes: BTreeMap<i32, Changes> = BTreeMap::new();
+        for (group_id, mut deleted) in
+            self.groups.extract_if(.., |group_id, _| !versions.contains_key(group_id))
+        {
+            changes
+                .entry(offsets_partition(&group_id, self.partitions))
+                .or_default()
+                .extend(deleted.replace(BTreeMap::new()));
+        }
+        for (group_id, version) in versions {
+            let copy = self.groups.entry(group_id.clone()).or_default();
+            if copy.version.replace(version) != Some(version) {
+                let changes = changes.entry(offsets_partition(&group_id, self.partitions)).or_default();
+                let records = ctx
+                    .shards
+                    .of_group(&group_id)
+                    .peek(move |shard, _, _| offset_records::of_group(shard, &group_id));
+                changes.extend(copy.replace(records.await?));
+            }
+        }
+        let timestamp = ctx.shards.settings().now().0;
+        for (partition, changes) in changes {
+            let records: Vec<_> = changes
+                .iter()
+                .map(|(key, value)| NewRecord {
+                    timestamp,
+                    key: Some(key),
+                    value: value.as_deref(),
+                    headers: &[],
+                })
+                .collect();
+            if let Some(why) =
+                Appender::new(ctx, TopicPartition { topic: self.id, partition }).append(&records).await?
+            {
+                tracing::warn!(partition, "{OFFSETS_TOPIC} misses a change of a group: {why}");
+            }
+        }
+        Ok(())
+    }
+}
+
+impl GroupCopy {
+    /// Takes the current records of the group, and returns the differences.
+    fn replace(&mut self, records: BTreeMap<Bytes, Bytes>) -> Changes {
+        let mut changes: Changes = self
+            .hashes
+            .extract_if(.., |key, _| !records.contains_key(key))
+            .map(|(key, _)| (key, None))
+            .collect();
+        let changed = records
+            .into_iter()
+            .filter(|(key, value)| self.hashes.insert(key.clone(), hash(value)) != Some(hash(value)));
+        changes.extend(changed.map(|(key, value)| (key, Some(value))));
+        changes
+    }
+}
+
+fn versions(shard: &Shard) -> BTreeMap<String, GroupVersion> {
+    let versions = shard.groups().ids().map(|group_id| {
+        let generation =
+            shard.groups().stored_generation(group_id).map(|stored| (stored.generation, stored.at));
+        (group_id.to_owned(), (shard.offsets().version(group_id), generation))
+    });
+    versions.collect()
+}
+
+fn hash(value: &[u8]) -> u64 {
+    SipHasher13::new().hash(value)
+}

@@ -1,0 +1,99 @@
+//! The lines of the broker's log that say what happened to topics, groups and transactions.
+
+use crate::log_limit::LogLimit;
+use ottla_core::Shard;
+use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, TransactionRecord};
+use std::time::Instant;
+use tracing::{info, warn};
+
+const TARGET: &str = "ottla::events";
+
+/// Events that clients can cause at a high rate are limited, each type by itself.
+#[derive(Debug, Default)]
+pub(super) struct EventLog {
+    /// Whether a timer causes the current records, and not a request.
+    pub(super) is_timer: bool,
+    aborts: LogLimit,
+    timeouts: LogLimit,
+    rebalances: LogLimit,
+}
+
+impl EventLog {
+    /// Logs a record before it is applied to the shard.
+    pub(super) fn log(&self, shard: &Shard, record: &LogRecord) {
+        match record {
+            LogRecord::Catalog(record) => log_catalog(shard, record),
+            LogRecord::Groups(record) => self.log_group(record),
+            LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) if !ended.marker.commit => {
+                let (transactional_id, partitions) = (&ended.state.transactional_id, ended.partitions.len());
+                let timeout_ms = ended.state.timeout.0;
+                if self.is_timer {
+                    limited(&self.timeouts, |suppressed| {
+                        warn!(target: TARGET, transactional_id, partitions, timeout_ms, suppressed, "transaction timed out and was aborted");
+                    });
+                } else {
+                    limited(&self.aborts, |suppressed| {
+                        info!(target: TARGET, transactional_id, partitions, suppressed, "transaction aborted");
+                    });
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn log_group(&self, record: &GroupRecord) {
+        let group = record.group_id();
+        let removed = match record {
+            GroupRecord::Deleted(_) if self.is_timer => return info!(target: TARGET, group, "group expired"),
+            GroupRecord::Deleted(_) => return info!(target: TARGET, group, "group deleted"),
+            GroupRecord::ClassicUpdated(updated) => {
+                let (generation, members) = (updated.generation, updated.members.len());
+                return limited(&self.rebalances, |suppressed| {
+                    info!(target: TARGET, group, generation, members, suppressed, "group rebalanced");
+                });
+            }
+            GroupRecord::DeliveriesUpdated(_) => return,
+            GroupRecord::ConsumerUpdated(updated) => &updated.removed,
+            GroupRecord::ShareUpdated(updated) => &updated.removed,
+            GroupRecord::StreamsUpdated(updated) => &updated.removed,
+        };
+        for member in removed.iter().filter(|_| self.is_timer) {
+            limited(
+                &self.rebalances,
+                |suppressed| info!(target: TARGET, group, member, suppressed, "member timed out"),
+            );
+        }
+    }
+}
+
+/// Writes a line if the limit allows it. The line gets the number of those that were left out before it, if any.
+fn limited(limit: &LogLimit, write: impl FnOnce(Option<u64>)) {
+    if let Some(suppressed) = limit.admit(Instant::now()) {
+        write((suppressed > 0).then_some(suppressed));
+    }
+}
+
+fn log_catalog(shard: &Shard, record: &CatalogRecord) {
+    let name = |id| shard.catalog().topic(id).map(|topic| topic.name.as_str());
+    match record {
+        CatalogRecord::TopicCreated(new) => {
+            info!(target: TARGET, topic = new.name, partitions = new.partitions, "topic created");
+        }
+        CatalogRecord::TopicDeleted(old) => info!(target: TARGET, topic = name(old.id), "topic deleted"),
+        CatalogRecord::PartitionsAdded(new) => {
+            info!(target: TARGET, topic = name(new.id), partitions = new.partitions, "partitions added");
+        }
+        CatalogRecord::TopicConfigured(new) => {
+            info!(target: TARGET, topic = name(new.id), configs = ?new.configs, "topic configured");
+        }
+        CatalogRecord::GroupConfigured(new) => {
+            info!(target: TARGET, group = new.group_id, configs = ?new.configs, "group configured");
+        }
+        CatalogRecord::BrokerConfigured(new) => {
+            // The values may be secrets.
+            let keys: Vec<_> = new.configs.iter().map(|(key, _)| key).collect();
+            info!(target: TARGET, ?keys, "broker configured");
+        }
+        CatalogRecord::ClusterCreated(_) | CatalogRecord::ClientMetricsConfigured(_) => {}
+    }
+}

@@ -1,0 +1,54 @@
+//! Limits the log lines that clients can cause. A client that is refused usually retries at once, so one line for each
+//! refusal could fill the disk.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// Lines of one kind that are written in each [`WINDOW`].
+const MOST: u32 = 10;
+const WINDOW: Duration = Duration::from_secs(10);
+
+/// The limit of one kind of line.
+#[derive(Debug, Default)]
+pub(crate) struct LogLimit {
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    window_start: Option<Instant>,
+    written_in_window: u32,
+    /// Lines suppressed since the last one that was written.
+    suppressed: u64,
+}
+
+impl LogLimit {
+    /// Whether a line may be written now; if so, how many were suppressed since the last one that was written.
+    pub(crate) fn admit(&self, now: Instant) -> Option<u64> {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        if state.window_start.is_none_or(|start| now.saturating_duration_since(start) >= WINDOW) {
+            state.window_start = Some(now);
+            state.written_in_window = 0;
+        }
+        if state.written_in_window == MOST {
+            state.suppressed += 1;
+            return None;
+        }
+        state.written_in_window += 1;
+        Some(std::mem::take(&mut state.suppressed))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_is_ten_lines_and_a_number() {
+        let (limit, start) = (LogLimit::default(), Instant::now());
+        let written = (0..1000).filter(|_| limit.admit(start) == Some(0)).count();
+        assert_eq!(written, 10);
+        assert_eq!(limit.admit(start + WINDOW), Some(990));
+        assert_eq!(limit.admit(start + WINDOW), Some(0));
+    }
+}

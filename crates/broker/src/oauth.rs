@@ -1,0 +1,150 @@
+//! How a listener judges the tokens of OAUTHBEARER (S-152 to S-161): the rules of its settings, and the keys of those
+//! who sign tokens.
+
+mod key_source;
+
+use key_source::KeySource;
+use ottla_auth::jwt::{self, Accepted, JwtError, TokenRules};
+use ottla_core::config::Settings;
+
+/// How tokens are judged.
+#[derive(Debug)]
+pub(crate) struct TokenJudge {
+    rules: TokenRules,
+    /// None where tokens without a signature are accepted.
+    keys: Option<KeySource>,
+}
+
+impl TokenJudge {
+    /// Reads the settings of a listener, and its keys. `is_loopback` tells whether only this machine reaches the
+    /// listener.
+    ///
+    /// # Errors
+    /// The settings are not legal, or the file of the keys cannot be used.
+    pub(crate) fn of(settings: &Settings, listener: &str, is_loopback: bool) -> Result<TokenJudge, String> {
+        let value = |key: &str| {
+            let value = settings.value_for(listener, Some("oauthbearer"), key).unwrap_or_default();
+            value.trim().to_owned()
+        };
+        let text = |key: &str| Some(value(key)).filter(|text| !text.is_empty());
+        let audience = value("sasl.oauthbearer.expected.audience");
+        let rules = TokenRules {
+            issuer: text("sasl.oauthbearer.expected.issuer"),
+            audience: audience
+                .split(',')
+                .map(str::trim)
+                .filter(|one| !one.is_empty())
+                .map(str::to_owned)
+                .collect(),
+            skew: value("sasl.oauthbearer.clock.skew.seconds").parse().unwrap_or_default(),
+            subject_claim: value("sasl.oauthbearer.sub.claim.name"),
+            scope_claim: value("sasl.oauthbearer.scope.claim.name"),
+        };
+        let Some(url) = text("sasl.oauthbearer.jwks.endpoint.url") else {
+            return unsecured(settings, is_loopback).map(|()| TokenJudge { rules, keys: None });
+        };
+        let is_open = |key: &str| value(key).eq_ignore_ascii_case("true");
+        if rules.issuer.is_none() && !is_open("sasl.oauthbearer.allow.unverified.issuer") {
+            return Err("OAUTHBEARER needs sasl.oauthbearer.expected.issuer, or \
+                        sasl.oauthbearer.allow.unverified.issuer=true to accept tokens of any issuer"
+                .to_owned());
+        }
+        if rules.audience.is_empty() && !is_open("sasl.oauthbearer.allow.unverified.audience") {
+            return Err("OAUTHBEARER needs sasl.oauthbearer.expected.audience, or \
+                        sasl.oauthbearer.allow.unverified.audience=true to accept tokens for anyone"
+                .to_owned());
+        }
+        let keys = KeySource::start(&url, &value)?;
+        Ok(TokenJudge { rules, keys: Some(keys) })
+    }
+
+    /// Judges a token at this time, in seconds since the Unix epoch. A key that is not known is looked for, so that a
+    /// later attempt may succeed (S-159).
+    ///
+    /// # Errors
+    /// Why the token is refused, for the log.
+    pub(crate) fn judge(&self, token: &str, now: f64) -> Result<Accepted, JwtError> {
+        let Some(keys) = &self.keys else { return jwt::verify_unsecured(token, &self.rules, now) };
+        let judged = jwt::verify(token, &keys.current(), &self.rules, now);
+        if let Err(JwtError::UnknownKey(_)) = judged {
+            keys.look_for_newer();
+        }
+        judged
+    }
+}
+
+/// Tokens without a signature prove nothing: they are served only where that is asked for, and to this machine only
+/// (S-152).
+fn unsecured(settings: &Settings, is_loopback: bool) -> Result<(), String> {
+    let asked = settings.value("ottla.sasl.oauthbearer.unsecured").unwrap_or_default();
+    if !asked.trim().eq_ignore_ascii_case("true") {
+        return Err("OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url, an https address or a file of the keys that sign \
+                    tokens"
+            .to_owned());
+    }
+    if !is_loopback {
+        return Err("ottla.sasl.oauthbearer.unsecured accepts any name that a client gives itself, so it is for listeners on loopback \
+                    only"
+            .to_owned());
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeMap;
+
+    fn judge(given: &[(&str, &str)], is_loopback: bool) -> Result<TokenJudge, String> {
+        let given: BTreeMap<_, _> =
+            given.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+        TokenJudge::of(&Settings::from_configs(&given).unwrap(), "OUT", is_loopback)
+    }
+
+    #[test]
+    fn s_152_tokens_without_a_signature_need_a_switch_and_loopback() {
+        assert!(judge(&[], true).unwrap_err().contains("jwks.endpoint.url"));
+        let switch = [("ottla.sasl.oauthbearer.unsecured", "true")];
+        assert!(judge(&switch, false).unwrap_err().contains("loopback"));
+        assert!(judge(&switch, true).is_ok());
+    }
+
+    #[test]
+    fn s_155_issuer_and_audience_are_given_or_given_up() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("keys.json");
+        std::fs::write(
+            &path,
+            r#"{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#,
+        )
+        .unwrap();
+        let url = format!("file://{}", path.display());
+        let keys = ("listener.name.out.oauthbearer.sasl.oauthbearer.jwks.endpoint.url", url.as_str());
+        let issuer = ("sasl.oauthbearer.expected.issuer", "https://issuer.example");
+        let audience = ("sasl.oauthbearer.expected.audience", "kafka, other");
+        assert!(judge(&[keys, audience], false).unwrap_err().contains("expected.issuer"));
+        assert!(judge(&[keys, issuer], false).unwrap_err().contains("expected.audience"));
+        assert_eq!(judge(&[keys, issuer, audience], false).unwrap().rules.audience, ["kafka", "other"]);
+        let open = [
+            keys,
+            ("sasl.oauthbearer.allow.unverified.issuer", "true"),
+            ("sasl.oauthbearer.allow.unverified.audience", "true"),
+        ];
+        assert!(judge(&open, false).is_ok());
+    }
+
+    #[test]
+    fn s_156_keys_come_from_a_file_or_by_https() {
+        let with = |url: &str| {
+            let open = [
+                ("sasl.oauthbearer.jwks.endpoint.url", url),
+                ("sasl.oauthbearer.allow.unverified.issuer", "true"),
+                ("sasl.oauthbearer.allow.unverified.audience", "true"),
+            ];
+            judge(&open, true).unwrap_err()
+        };
+        assert!(with("http://localhost/keys").contains("https"));
+        assert!(with("ftp://localhost/keys").contains("https"));
+        assert!(with("file:///no/such/file").contains("/no/such/file"));
+    }
+}

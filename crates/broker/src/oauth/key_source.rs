@@ -1,0 +1,288 @@
+//! The key set of a listener: read from a file or by https at start, and again from time to time, when a file changes,
+//! and when a token names a key that is not known (S-155, S-156, S-159, S-161). A set that cannot be read leaves the
+//! one before in force.
+
+use ottla_auth::jwt::{KeySet, KeySetError};
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, RwLock};
+use std::thread;
+use std::time::{Duration, Instant, SystemTime};
+use ureq::Agent;
+use ureq::tls::{PemItem, RootCerts, TlsConfig, parse_pem};
+
+/// The longest key set, in bytes.
+const MOST_BYTES: u64 = 1 << 20;
+/// How long a request for the key set may take.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// How often a file is looked at.
+const FILE_INTERVAL: Duration = Duration::from_secs(10);
+/// Unknown keys lead to one request in this time, also if several clients name them (S-159).
+const DEMAND_PAUSE: Duration = Duration::from_secs(60);
+
+/// The keys of those who sign tokens, which a thread keeps up to date until this is dropped.
+#[derive(Debug)]
+pub(super) struct KeySource {
+    shared: Arc<KeyState>,
+}
+
+#[derive(Debug)]
+struct KeyState {
+    place: Place,
+    refresh: Duration,
+    retry: Duration,
+    retry_most: Duration,
+    keys: RwLock<Arc<KeySet>>,
+    wanted: Mutex<Requests>,
+    woken: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct Requests {
+    stop: bool,
+    refresh: bool,
+    demanded: Option<Instant>,
+}
+
+/// Where the keys are.
+#[derive(Debug)]
+enum Place {
+    File(PathBuf),
+    Url(String, Agent),
+}
+
+/// What tells whether a file has changed.
+type Stamp = Option<(Option<SystemTime>, u64, u64)>;
+
+impl KeySource {
+    /// Reads the key set and starts the thread. An address that does not answer now may answer later.
+    ///
+    /// # Errors
+    /// The place is neither a file nor an https address, the file cannot be used, or the settings are not legal.
+    pub(super) fn start(url: &str, value: &dyn Fn(&str) -> String) -> Result<KeySource, String> {
+        let millis = |key: &str| Duration::from_millis(value(key).parse().unwrap_or(1000).max(1));
+        let place = Place::of(url, value)?;
+        let shared = Arc::new(KeyState {
+            refresh: millis("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
+            retry: millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
+            retry_most: millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
+            keys: RwLock::default(),
+            wanted: Mutex::default(),
+            woken: Condvar::new(),
+            place,
+        });
+        // Taken before the read, so that a change during the read is noticed.
+        let stamp = shared.place.stamp();
+        let read = shared.read();
+        if let (Err(why), Place::File(_)) = (&read, &shared.place) {
+            return Err(why.clone());
+        }
+        let is_read = read.is_ok();
+        let of_thread = Arc::clone(&shared);
+        let thread = thread::Builder::new().name("ottla-jwks".to_owned());
+        let started = thread.spawn(move || of_thread.keep_up_to_date(is_read, stamp));
+        started.map_err(|error| format!("no thread for the keys of tokens: {error}"))?;
+        Ok(KeySource { shared })
+    }
+
+    /// The keys as they were read last.
+    pub(super) fn current(&self) -> Arc<KeySet> {
+        Arc::clone(&self.shared.keys.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Has the keys read again soon, unless that was asked for a short time ago.
+    pub(super) fn look_for_newer(&self) {
+        let mut wanted = self.shared.wanted();
+        if wanted.demanded.is_none_or(|demanded| demanded.elapsed() >= DEMAND_PAUSE) {
+            wanted.demanded = Some(Instant::now());
+            wanted.refresh = true;
+            self.shared.woken.notify_all();
+        }
+    }
+}
+
+impl Drop for KeySource {
+    fn drop(&mut self) {
+        self.shared.wanted().stop = true;
+        self.shared.woken.notify_all();
+    }
+}
+
+impl KeyState {
+    fn wanted(&self) -> MutexGuard<'_, Requests> {
+        self.wanted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn keep_up_to_date(&self, mut is_read: bool, mut stamp: Stamp) {
+        let mut retry = self.retry;
+        let mut read_at = Instant::now();
+        loop {
+            let pause = match &self.place {
+                Place::File(_) => FILE_INTERVAL.min(self.refresh),
+                Place::Url(..) if is_read => self.refresh.saturating_sub(read_at.elapsed()),
+                Place::Url(..) => retry,
+            };
+            let Some(is_demanded) = self.wait(pause) else { return };
+            let now = self.place.stamp();
+            let is_unchanged = matches!(self.place, Place::File(_)) && now == stamp;
+            let is_due = is_demanded || !is_read || read_at.elapsed() >= self.refresh;
+            if is_unchanged && !is_due {
+                continue;
+            }
+            stamp = now;
+            is_read = self.read().is_ok();
+            retry = if is_read { self.retry } else { (retry * 2).min(self.retry_most) };
+            read_at = Instant::now();
+        }
+    }
+
+    /// Waits for this long, or until keys are demanded, which is returned. None at the end.
+    fn wait(&self, pause: Duration) -> Option<bool> {
+        let idle = |wanted: &mut Requests| !wanted.stop && !wanted.refresh;
+        let waited = self.woken.wait_timeout_while(self.wanted(), pause, idle);
+        let (mut wanted, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        if wanted.stop { None } else { Some(std::mem::take(&mut wanted.refresh)) }
+    }
+
+    /// Reads the keys. If there is no key set, the previous keys stay in force. A key set without usable keys
+    /// revokes them (S-161).
+    fn read(&self) -> Result<(), String> {
+        let parsed = self.place.read().map(|text| KeySet::parse(&text));
+        let mut consequence = "the previous keys stay in force";
+        if let Ok(Err(KeySetError::NoKey(_))) = parsed {
+            *self.keys.write().unwrap_or_else(PoisonError::into_inner) = Arc::default();
+            consequence = "all tokens are refused";
+        }
+        match parsed.and_then(|keys| keys.map_err(|error| error.to_string())) {
+            Ok(keys) => {
+                tracing::info!(
+                    from = self.place.name(),
+                    keys = keys.len(),
+                    "the keys that sign tokens are read"
+                );
+                *self.keys.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(keys);
+                Ok(())
+            }
+            Err(why) => {
+                let why =
+                    format!("the keys that sign tokens cannot be read from {}: {why}", self.place.name());
+                tracing::error!("{why}; {consequence}");
+                Err(why)
+            }
+        }
+    }
+}
+
+impl Place {
+    fn of(url: &str, value: &dyn Fn(&str) -> String) -> Result<Place, String> {
+        if let Some(path) = url.strip_prefix("file://") {
+            return Ok(Place::File(PathBuf::from(path)));
+        }
+        if !url.starts_with("https://") {
+            return Err("sasl.oauthbearer.jwks.endpoint.url must begin with https:// or file://".to_owned());
+        }
+        let roots = match value("ottla.sasl.oauthbearer.jwks.ca.location") {
+            path if path.is_empty() => RootCerts::WebPki,
+            path => RootCerts::from(certificates(&path)?),
+        };
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let tls = TlsConfig::builder().root_certs(roots).unversioned_rustls_crypto_provider(provider).build();
+        let config = Agent::config_builder()
+            .tls_config(tls)
+            .https_only(true)
+            .max_redirects(0)
+            .proxy(None)
+            .timeout_global(Some(PATIENCE))
+            .build();
+        Ok(Place::Url(url.to_owned(), config.new_agent()))
+    }
+
+    fn name(&self) -> String {
+        match self {
+            Place::File(path) => path.display().to_string(),
+            Place::Url(url, _) => without_credentials(url),
+        }
+    }
+
+    fn stamp(&self) -> Stamp {
+        let Place::File(path) = self else { return None };
+        let metadata = fs::metadata(path).ok()?;
+        Some((metadata.modified().ok(), metadata.len(), metadata.ino()))
+    }
+
+    fn read(&self) -> Result<Vec<u8>, String> {
+        match self {
+            Place::File(path) => fs::read(path).map_err(|error| error.to_string()),
+            Place::Url(url, agent) => {
+                let mut response = agent.get(url).call().map_err(|error| error.to_string())?;
+                if response.status().as_u16() != 200 {
+                    return Err(format!("the answer has the status {}", response.status()));
+                }
+                let body = response.body_mut().with_config().limit(MOST_BYTES).read_to_vec();
+                body.map_err(|error| error.to_string())
+            }
+        }
+    }
+}
+
+/// An https address for the log: without user, password and query.
+fn without_credentials(url: &str) -> String {
+    let rest = url.trim_start_matches("https://").split('?').next().unwrap_or_default();
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    format!("https://{}{path}", authority.rsplit('@').next().unwrap_or_default())
+}
+
+/// The certificates of a PEM file.
+fn certificates(path: &str) -> Result<Vec<ureq::tls::Certificate<'static>>, String> {
+    let wrong = |why: String| format!("ottla.sasl.oauthbearer.jwks.ca.location: {path}: {why}");
+    let pem = fs::read(path).map_err(|error| wrong(error.to_string()))?;
+    let mut found = Vec::new();
+    for item in parse_pem(&pem) {
+        if let PemItem::Certificate(certificate) = item.map_err(|error| wrong(error.to_string()))? {
+            found.push(certificate);
+        }
+    }
+    if found.is_empty() { Err(wrong("there is no certificate".to_owned())) } else { Ok(found) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const KEY: &str = r#"{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}"#;
+
+    #[test]
+    fn the_log_shows_no_credentials_of_an_address() {
+        let place = Place::of("https://user:secret@idp.example:8443/a@b/keys?key=secret", &|_| String::new());
+        assert_eq!(place.unwrap().name(), "https://idp.example:8443/a@b/keys");
+    }
+
+    #[test]
+    fn s_161_a_set_that_cannot_be_read_leaves_the_one_before() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("keys.json");
+        let write = |keys: &str| fs::write(&path, format!(r#"{{"keys":[{keys}]}}"#)).unwrap();
+        write(KEY);
+        let source =
+            KeySource::start(&format!("file://{}", path.display()), &|_| "3600000".to_owned()).unwrap();
+        assert_eq!(source.current().len(), 1);
+        write("not JSON");
+        assert!(source.shared.read().is_err());
+        assert_eq!(source.current().len(), 1);
+        write("");
+        assert!(source.shared.read().is_err());
+        assert!(source.current().is_empty(), "the last key was revoked");
+        write(&format!("{KEY},{KEY}"));
+        // A token with an unknown key has the file read at once, and then not again for a while.
+        source.look_for_newer();
+        let begun = Instant::now();
+        while source.current().len() != 2 {
+            assert!(begun.elapsed() < Duration::from_secs(30), "the new keys are not read");
+            thread::sleep(Duration::from_millis(5));
+        }
+        write(KEY);
+        source.look_for_newer();
+        assert!(!source.shared.wanted().refresh);
+    }
+}

@@ -1,0 +1,205 @@
+//! A consumer group (KIP-848): the broker computes a target assignment, and each member moves to its part of it with
+//! its own heartbeats. No request waits for another member.
+//!
+//! ```text
+//!             join           a heartbeat computes the target         all members have their target
+//!   Empty ──────────▶ Assigning ─────────────────────────▶ Reconciling ───────────────────────────▶ Stable
+//!     ▲                │     ▲                                  │                                     │
+//!     └────────────────┘     └──────────────────────────────────┴─────────────────────────────────────┘
+//!     the last member leaves      members, subscriptions or topics change: the group epoch increases
+//! ```
+//!
+//! A step collects its changes in a [`change::Change`], which becomes one record. [`ConsumerGroup::apply`] is the only
+//! function that changes durable state. Deadlines and the notes of what was checked are volatile.
+
+mod assignor;
+mod change;
+mod classic_members;
+mod heartbeat;
+mod member;
+mod migration;
+mod subscriptions;
+mod timers;
+
+pub(super) use migration::upgrade;
+
+use super::command::MemberError;
+use super::consumer_protocol::PROTOCOL_TYPE;
+use super::fencing::OffsetFence;
+use super::member_timers::MemberTimers;
+use super::view::{ConsumerGroupView, GroupListing, GroupState, GroupType};
+use super::{epochs, reconcile};
+use crate::catalog::Catalog;
+use member::Consumer;
+use ottla_types::TopicPartition;
+use ottla_types::record::{ConsumerGroupUpdated, ConsumerMember, GroupEpochs};
+use std::collections::{BTreeMap, BTreeSet};
+use subscriptions::Subscriptions;
+
+/// The state of one consumer group.
+#[derive(Debug, Default)]
+pub(crate) struct ConsumerGroup {
+    id: String,
+    epochs: GroupEpochs,
+    members: BTreeMap<String, Consumer>,
+    /// Member ids by instance id.
+    static_members: BTreeMap<String, String>,
+    subscriptions: Subscriptions,
+    /// The partitions that a member has assigned or is revoking (G-48).
+    owned: BTreeSet<TopicPartition>,
+    pub(super) timers: MemberTimers,
+    /// The catalog's count of topic changes when the hash of the subscribed topics was last checked.
+    topics_checked: Option<u64>,
+    /// The `topics_version` at which each regular expression was last resolved.
+    regex_versions: BTreeMap<String, u64>,
+}
+
+impl ConsumerGroup {
+    /// G-40.
+    pub(super) fn new(id: &str) -> ConsumerGroup {
+        ConsumerGroup { id: id.to_owned(), epochs: epochs::INITIAL, ..ConsumerGroup::default() }
+    }
+
+    pub(super) fn apply(&mut self, record: &ConsumerGroupUpdated) {
+        self.epochs = record.epochs;
+        record.removed.iter().for_each(|member_id| self.apply_removal(member_id));
+        record.members.iter().for_each(|metadata| self.apply_metadata(metadata));
+        for (member_id, assignment) in &record.assignments {
+            let Some(member) = self.members.get_mut(member_id) else { continue };
+            for partition in member.owned() {
+                self.owned.remove(&partition);
+            }
+            if !member.is_classic() && !reconcile::is_still_revoking(&member.assignment, assignment) {
+                self.timers.stop_rebalance(member_id);
+            }
+            member.assignment.clone_from(assignment);
+            self.owned.extend(member.owned());
+            if !assignment.revoking.is_empty() {
+                self.timers.arm_later(member_id);
+            }
+        }
+        for (member_id, target) in &record.targets {
+            if let Some(member) = self.members.get_mut(member_id) {
+                member.target.clone_from(target);
+            }
+        }
+        self.subscriptions.update_resolutions(&record.regexes);
+        self.regex_versions.retain(|regex, _| self.subscriptions.resolution(regex).is_some());
+    }
+
+    fn apply_removal(&mut self, member_id: &str) {
+        let Some(member) = self.members.remove(member_id) else { return };
+        for partition in member.owned() {
+            self.owned.remove(&partition);
+        }
+        if let Some(instance_id) = &member.metadata.instance_id {
+            self.static_members.remove(instance_id);
+        }
+        self.subscriptions.remove(&member.metadata);
+        self.timers.remove(member_id);
+    }
+
+    fn apply_metadata(&mut self, metadata: &ConsumerMember) {
+        let member = self.members.entry(metadata.member_id.clone()).or_default();
+        self.subscriptions.remove(&member.metadata);
+        self.subscriptions.add(metadata);
+        member.metadata.clone_from(metadata);
+        self.timers.set_session(&metadata.member_id, None);
+        self.timers.arm_later(&metadata.member_id);
+        if let Some(instance_id) = &metadata.instance_id {
+            self.static_members.insert(instance_id.clone(), metadata.member_id.clone());
+        }
+    }
+
+    /// The durable state as one record (G-52).
+    pub(super) fn snapshot(&self) -> ConsumerGroupUpdated {
+        ConsumerGroupUpdated {
+            group_id: self.id.clone(),
+            epochs: self.epochs,
+            removed: Vec::new(),
+            members: self.members.values().map(|member| member.metadata.clone()).collect(),
+            assignments: self
+                .members
+                .iter()
+                .map(|(id, member)| (id.clone(), member.assignment.clone()))
+                .collect(),
+            targets: self.members.iter().map(|(id, member)| (id.clone(), member.target.clone())).collect(),
+            regexes: self.subscriptions.resolutions(),
+        }
+    }
+
+    /// The log refused a record, so what the last step has checked may not be stored.
+    pub(super) fn forget_checks(&mut self) {
+        self.topics_checked = None;
+        self.regex_versions.clear();
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.members.is_empty()
+    }
+
+    pub(super) fn is_subscribed(&self, topic: &str) -> bool {
+        self.subscriptions.has_topic(topic)
+    }
+
+    /// The memory of what the members have sent, in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        self.members.values().map(|member| member::bytes(&member.metadata)).sum()
+    }
+
+    pub(super) fn offset_fence(&self, member_id: &str) -> OffsetFence<'_, TopicPartition> {
+        let member = self.members.get(member_id);
+        OffsetFence {
+            is_group_empty: self.is_empty(),
+            assignment: member.map(|member| &member.assignment),
+            is_classic_member: member.is_some_and(Consumer::is_classic),
+        }
+    }
+
+    fn static_member(&self, instance_id: Option<&str>) -> Option<&Consumer> {
+        self.members.get(self.static_members.get(instance_id?)?)
+    }
+
+    /// The member that a request names. The instance id decides, if there is one.
+    fn member(&self, member_id: &str, instance_id: Option<&str>) -> Result<&Consumer, MemberError> {
+        let member =
+            if instance_id.is_some() { self.static_member(instance_id) } else { self.members.get(member_id) };
+        let member = member.ok_or(MemberError::Unknown)?;
+        if member.metadata.member_id == member_id { Ok(member) } else { Err(MemberError::Fenced) }
+    }
+
+    /// G-23.
+    fn has_room_for(&self, member_id: &str, instance_id: Option<&str>, catalog: &Catalog) -> bool {
+        self.members.len() < catalog.settings().groups.consumer_max_size
+            || self.members.contains_key(member_id)
+            || self.static_member(instance_id).is_some()
+    }
+
+    /// G-51.
+    fn state(&self) -> GroupState {
+        reconcile::group_state(
+            self.epochs,
+            self.members.values().map(|member| (&member.assignment, &member.target[..])),
+        )
+    }
+
+    pub(super) fn listing(&self) -> GroupListing<'_> {
+        GroupListing {
+            group_id: &self.id,
+            group_type: GroupType::Consumer,
+            protocol_type: PROTOCOL_TYPE,
+            state: self.state(),
+            members: self.members.len(),
+        }
+    }
+
+    pub(super) fn describe<'a>(&'a self, catalog: &'a Catalog) -> ConsumerGroupView<'a> {
+        ConsumerGroupView {
+            state: self.state(),
+            group_epoch: self.epochs.group_epoch,
+            assignment_epoch: self.epochs.assignment_epoch,
+            assignor: self.subscriptions.assignor(catalog),
+            members: self.members.values().map(Consumer::view).collect(),
+        }
+    }
+}

@@ -1,0 +1,226 @@
+//! A share group (KIP-932): a queue over topics. Members acquire records for a limited time, and acknowledge each.
+//!
+//! Membership only tells each member which partitions to fetch from. It needs no revocation, because the locks of a
+//! [`SharePartition`] keep members apart. So a group is either Empty or Stable.
+
+mod acknowledge;
+mod acquire;
+mod assignor;
+mod command;
+mod heartbeat;
+mod partition;
+
+pub use command::{
+    Acknowledge, AcknowledgeError, AcknowledgeReply, AcknowledgeType, Acknowledgement, Acquire,
+    AcquireLimits, AcquireReply, ArchiveDeadLetters, ArchiveDeadLettersReply, DeleteShareOffsets,
+    DeleteShareOffsetsReply, LogBatch, PartitionBatches, SetStartOffsets, SetStartOffsetsReply, ShareCommand,
+    ShareHeartbeat, ShareHeartbeatReply, ShareOffsetsError,
+};
+pub use partition::SharePartition;
+
+use super::epochs;
+use super::member_timers::{MemberTimers, next_look};
+use super::turn::{Proposal, Turn, text_bytes};
+use super::view::{GroupListing, GroupState, GroupType};
+use crate::catalog::Catalog;
+use ottla_types::record::{
+    DeliveriesUpdated, DeliveryRange, GroupEpochs, LogRecord, PartitionDeliveries, RecordState,
+    ShareGroupUpdated, ShareMember,
+};
+use ottla_types::{Millis, Offset, TopicId, TopicPartition};
+use std::collections::BTreeMap;
+
+/// The approximate memory of a partition without records in flight, in bytes.
+const PARTITION_BYTES: usize = 160;
+
+/// New states of records, by partition.
+type StateChanges = Vec<(TopicPartition, Vec<DeliveryRange>)>;
+
+/// The state of one share group.
+#[derive(Debug, Default)]
+pub struct ShareGroup {
+    id: String,
+    epochs: GroupEpochs,
+    members: BTreeMap<String, ShareMember>,
+    /// The target assignment, by member id.
+    targets: BTreeMap<String, Vec<TopicPartition>>,
+    partitions: BTreeMap<TopicPartition, SharePartition>,
+    pub(super) timers: MemberTimers,
+    /// No lock expires before this.
+    next_lock_expiry: Option<Millis>,
+    /// The catalog's count of topic changes when the subscribed topics were last checked.
+    topics_checked: Option<u64>,
+}
+
+impl ShareGroup {
+    pub(super) fn new(id: &str) -> ShareGroup {
+        ShareGroup { id: id.to_owned(), epochs: epochs::INITIAL, ..ShareGroup::default() }
+    }
+
+    /// Its id, state and size.
+    pub fn listing(&self) -> GroupListing<'_> {
+        GroupListing {
+            group_id: &self.id,
+            group_type: GroupType::Share,
+            protocol_type: GroupType::Share.name(),
+            state: if self.is_empty() { GroupState::Empty } else { GroupState::Stable },
+            members: self.members.len(),
+        }
+    }
+
+    /// The group epoch and the assignment epoch.
+    pub fn epochs(&self) -> GroupEpochs {
+        self.epochs
+    }
+
+    /// The members, by id. Their assignments may have partitions of deleted topics.
+    pub fn members(&self) -> impl Iterator<Item = &ShareMember> {
+        self.members.values()
+    }
+
+    /// The partitions that a member has subscribed to, or that were given a start offset.
+    pub fn partitions(&self) -> &BTreeMap<TopicPartition, SharePartition> {
+        &self.partitions
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.members.is_empty()
+    }
+
+    pub(super) fn has_topic(&self, topic: TopicId) -> bool {
+        let first = self.partitions.range(TopicPartition { topic, partition: 0 }..).next();
+        first.is_some_and(|(at, _)| at.topic == topic)
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.members().map(member_bytes).sum::<usize>() + self.partitions.len() * PARTITION_BYTES
+    }
+
+    pub(super) fn apply(&mut self, record: &ShareGroupUpdated) {
+        self.epochs = record.epochs;
+        for member_id in &record.removed {
+            self.members.remove(member_id);
+            self.targets.remove(member_id);
+            self.timers.remove(member_id);
+        }
+        for member in &record.members {
+            self.members.insert(member.member_id.clone(), member.clone());
+            self.timers.arm_later(&member.member_id);
+        }
+        self.targets.extend(record.targets.iter().cloned());
+        self.partitions
+            .extend(record.initialized.iter().map(|&(at, start)| (at, SharePartition::new(start))));
+        record.deleted.iter().for_each(|topic| self.apply_deletion(*topic));
+    }
+
+    pub(super) fn apply_deliveries(&mut self, record: &DeliveriesUpdated) {
+        for update in &record.partitions {
+            let Some(partition) = self.partitions.get_mut(&update.partition) else { continue };
+            partition.apply(update);
+            // Replay finds acquired records without locks. The first tick releases them (G-131).
+            let is_unlocked = |range: &DeliveryRange| {
+                range.delivery.state == RecordState::Acquired && partition.lock_of(range.first).is_none()
+            };
+            if update.ranges.iter().any(is_unlocked) {
+                self.next_lock_expiry = Some(Millis(0));
+            }
+        }
+    }
+
+    pub(super) fn apply_deletion(&mut self, topic: TopicId) {
+        if self.has_topic(topic) {
+            self.partitions.retain(|at, _| at.topic != topic);
+        }
+    }
+
+    pub(super) fn snapshot(&self, rows: &mut Vec<LogRecord>) {
+        rows.push(LogRecord::from(ShareGroupUpdated {
+            members: self.members().cloned().collect(),
+            targets: self.targets.clone().into_iter().collect(),
+            initialized: self.partitions.iter().map(|(at, partition)| (*at, partition.start())).collect(),
+            ..self.unchanged()
+        }));
+        for (at, partition) in &self.partitions {
+            rows.extend(self.deliveries_record(vec![(*at, partition.in_flight().collect())]));
+        }
+    }
+
+    /// The record that changes nothing.
+    pub(super) fn unchanged(&self) -> ShareGroupUpdated {
+        ShareGroupUpdated { group_id: self.id.clone(), epochs: self.epochs, ..ShareGroupUpdated::default() }
+    }
+
+    /// Lets partitions start at these offsets.
+    pub(super) fn initialize(&self, initialized: Vec<(TopicPartition, Offset)>) -> Proposal<()> {
+        let new = initialized.iter().filter(|(at, _)| !self.partitions.contains_key(at)).count();
+        let record = ShareGroupUpdated { initialized, ..self.unchanged() };
+        Proposal { reply: (), record: Some(record.into()), added_bytes: new * PARTITION_BYTES }
+    }
+
+    /// None if nothing changes.
+    fn deliveries_record(&self, changes: StateChanges) -> Option<LogRecord> {
+        let changed = changes.into_iter().filter(|(_, ranges)| !ranges.is_empty());
+        let partitions: Vec<_> = changed
+            .map(|(partition, ranges)| PartitionDeliveries { partition, start: Offset::NONE, ranges })
+            .collect();
+        (!partitions.is_empty()).then(|| DeliveriesUpdated { group_id: self.id.clone(), partitions }.into())
+    }
+
+    /// Appends the ends of deliveries, and wakes the fetches that may acquire more because of them (G-114).
+    fn end_deliveries(&self, changes: StateChanges, turn: &mut Turn) {
+        let window = turn.catalog.group_config(&self.id).share().window;
+        let unblocks = |(at, ranges): &&(TopicPartition, Vec<DeliveryRange>)| {
+            let was_full = self.partitions.get(at).is_some_and(|partition| partition.is_window_full(window));
+            ranges.iter().any(|range| was_full || range.delivery.state == RecordState::Available)
+        };
+        let unblocked: Vec<TopicPartition> = changes.iter().filter(unblocks).map(|(at, _)| *at).collect();
+        if let Some(record) = self.deliveries_record(changes) {
+            turn.out.append(record);
+        }
+        unblocked.into_iter().for_each(|at| turn.out.advanced(at));
+    }
+
+    /// The log refused a record, so what the last step has checked may not be stored.
+    pub(super) fn forget_checks(&mut self) {
+        self.topics_checked = None;
+    }
+
+    pub(super) fn next_timer(&self) -> Option<Millis> {
+        self.timers.next().into_iter().chain(self.next_lock_expiry).min()
+    }
+
+    pub(super) fn start_timers(&mut self, now: Millis, catalog: &Catalog) {
+        let timeout = catalog.group_config(&self.id).share_times().session_timeout;
+        self.timers.arm(now, |_| Some((timeout, None)));
+    }
+
+    /// The deadline of a lock that begins now.
+    fn lock_deadline(&mut self, turn: &Turn) -> Millis {
+        let deadline = turn.now.after(turn.catalog.group_config(&self.id).share().lock_duration);
+        self.next_lock_expiry = self.next_lock_expiry.into_iter().chain([deadline]).min();
+        deadline
+    }
+
+    /// Removes silent members (G-104), and releases records whose lock has expired (G-124).
+    pub(super) fn expire(&mut self, turn: &mut Turn) {
+        let now = turn.now;
+        let expired = self.timers.expired(now);
+        if !expired.is_empty() {
+            turn.out.append(self.removal(expired, turn.catalog));
+        }
+        let config = turn.catalog.group_config(&self.id).share();
+        let released = self
+            .partitions
+            .iter()
+            .map(|(at, partition)| (*at, partition.release(&config, |lock| lock.deadline <= now)));
+        self.end_deliveries(released.collect(), turn);
+        self.next_lock_expiry =
+            next_look(self.partitions.values().flat_map(SharePartition::lock_deadlines), now);
+    }
+}
+
+fn member_bytes(member: &ShareMember) -> usize {
+    let texts =
+        [&member.member_id, &member.client_id].into_iter().chain(&member.rack_id).chain(&member.topics);
+    size_of::<ShareMember>() + text_bytes(texts)
+}

@@ -1,0 +1,50 @@
+//! Finds or creates the streams group that a heartbeat names (G-151).
+
+use super::Groups;
+use super::group::Group;
+use super::membership::MembershipError;
+use super::streams::{StreamsGroup, check_topology};
+use super::streams_heartbeat::{StreamsHeartbeatReply, StreamsRequest};
+use super::turn::Turn;
+
+impl Groups {
+    /// The streams group with this id.
+    pub fn streams(&self, group_id: &str) -> Option<&StreamsGroup> {
+        let Group::Streams(group) = self.groups.get(group_id)? else { return None };
+        Some(group)
+    }
+
+    pub(super) fn streams_heartbeat(
+        &mut self,
+        request: StreamsRequest,
+        turn: &mut Turn,
+    ) -> StreamsHeartbeatReply {
+        let proposal = match self.groups.get_mut(&request.group_id) {
+            Some(Group::Streams(group)) => group.heartbeat(&request, turn)?,
+            Some(Group::Classic(classic)) if classic.is_empty() => {
+                return self.create_streams_group(request, turn);
+            }
+            None => return self.create_streams_group(request, turn),
+            Some(_) => return Err(MembershipError::UnknownGroup.by("G-05")),
+        };
+        let response = self.adopt(proposal, MembershipError::NoMemory, turn.out)?;
+        self.with(&request.group_id.clone(), |group| {
+            if let Group::Streams(group) = group {
+                group.heartbeat_accepted(request, turn);
+            }
+        });
+        Ok(response)
+    }
+
+    fn create_streams_group(&mut self, request: StreamsRequest, turn: &mut Turn) -> StreamsHeartbeatReply {
+        let topology = request.topology.as_ref().ok_or(MembershipError::UnknownGroup.by("G-151"))?;
+        check_topology(topology).map_err(|why| MembershipError::InvalidTopology(why).by("G-157"))?;
+        let mut group = StreamsGroup::new(&request.group_id, topology);
+        let mut proposal = group.heartbeat(&request, turn)?;
+        proposal.added_bytes += group.bytes();
+        let response = self.adopt(proposal, MembershipError::NoMemory, turn.out)?;
+        group.heartbeat_accepted(request, turn);
+        self.successor = Some(Group::Streams(group));
+        Ok(response)
+    }
+}

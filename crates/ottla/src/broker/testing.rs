@@ -1,0 +1,158 @@
+//! What a test of an application does with its broker: prepare topics, look at results, and make things go wrong.
+
+use super::Broker;
+use crate::error::{StartError, TestError};
+use crate::node::Node;
+use ottla_broker::{Context, Faults, Record};
+use ottla_core::Shard;
+use ottla_core::groups::GroupState;
+use ottla_core::offsets::OffsetLookup;
+use ottla_core::partitions::Isolation;
+use ottla_types::Millis;
+use std::time::{Duration, Instant};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// # Methods for tests
+///
+/// They block the calling thread, need no client, and work in async tests too. Those with a [`TestError`] fail between
+/// [`Broker::kill`] and [`Broker::restart`].
+impl Broker {
+    /// Creates a topic with the default configuration.
+    ///
+    /// # Errors
+    /// The topic exists, or an argument is not legal.
+    pub fn create_topic(&self, name: &str, partitions: i32) -> Result<(), TestError> {
+        self.create_topic_with(name, partitions, &[])
+    }
+
+    /// Creates a topic with configuration under Kafka's names, such as `("cleanup.policy", "compact")`.
+    ///
+    /// # Errors
+    /// The topic exists, or an argument is not legal.
+    pub fn create_topic_with(
+        &self,
+        name: &str,
+        partitions: i32,
+        configs: &[(&str, &str)],
+    ) -> Result<(), TestError> {
+        self.node.block_on(self.context()?.create_topic(name, partitions, configs)).map_err(error)
+    }
+
+    /// The records that a `read_committed` consumer can read now, by partition and offset.
+    ///
+    /// # Errors
+    /// The topic does not exist.
+    pub fn records(&self, topic: &str) -> Result<Vec<Record>, TestError> {
+        self.node.block_on(self.context()?.records(topic, Isolation::Committed)).map_err(error)
+    }
+
+    /// As [`Broker::records`], with those of open and aborted transactions.
+    ///
+    /// # Errors
+    /// The topic does not exist.
+    pub fn uncommitted_records(&self, topic: &str) -> Result<Vec<Record>, TestError> {
+        self.node.block_on(self.context()?.records(topic, Isolation::Uncommitted)).map_err(error)
+    }
+
+    /// The offset that a group has committed for a partition, if any. Offsets of open transactions do not count.
+    pub fn committed_offset(
+        &self,
+        group: &str,
+        topic: &str,
+        partition: i32,
+    ) -> Result<Option<i64>, TestError> {
+        let (group, topic) = (group.to_owned(), topic.to_owned());
+        self.read(move |shard, _| {
+            match shard.offsets().fetch(&group, shard.catalog().partition_named(&topic, partition)?, false) {
+                OffsetLookup::Offset(committed) => Some(committed.offset.0),
+                OffsetLookup::None | OffsetLookup::Unstable => None,
+            }
+        })
+    }
+
+    /// The transactional ids that have an open transaction.
+    pub fn open_transactions(&self) -> Result<Vec<String>, TestError> {
+        self.read(|shard, _| {
+            shard.transactions().open().map(|open| open.state().transactional_id.clone()).collect()
+        })
+    }
+
+    /// Waits until a group of any type has this number of members and has finished its rebalance. The consumers must
+    /// poll on other threads meanwhile.
+    ///
+    /// # Errors
+    /// The timeout has passed. The text has the state of the group.
+    pub fn wait_for_group(&self, group: &str, members: usize, timeout: Duration) -> Result<(), TestError> {
+        let begun = Instant::now();
+        loop {
+            let id = group.to_owned();
+            let found = self.read(move |shard, _| {
+                shard.groups().list().find(|one| one.group_id == id).map(|one| (one.state, one.members))
+            })?;
+            let state = match found {
+                Some((GroupState::Stable | GroupState::Empty, count)) if count == members => return Ok(()),
+                Some((state, count)) => format!("is {state} with {count} of {members} members"),
+                None => "does not exist".to_owned(),
+            };
+            if begun.elapsed() >= timeout {
+                return Err(error(format!("after {timeout:?} the group '{group}' {state}")));
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    /// The faults that the broker injects into requests. They survive a restart.
+    pub fn faults(&self) -> &Faults {
+        &self.faults
+    }
+
+    /// Moves the broker's clock forward, and returns when the timers that became due have fired: transactions and
+    /// sessions time out, locks and offsets expire. The wait of a Fetch, quotas and logins keep the real time.
+    pub fn advance_clock(&self, span: Duration) -> Result<(), TestError> {
+        // A run of the state machine reads the clock when it begins, so a read may still see the old time.
+        let before = self.read(|_, now| now)?;
+        let target = before.after(self.environment.skipped_time.add(span));
+        self.node.wake_timers();
+        while self
+            .read(move |shard, now| now < target || shard.deadline().is_some_and(|due| due <= target))?
+        {
+        }
+        Ok(())
+    }
+
+    /// Ends the broker as a crash does: connections are cut, and requests in progress get no response although they may
+    /// take effect. The data stays, also that of a broker in memory.
+    ///
+    /// The ports stay bound, so that no other test can take them. New connections wait for [`Broker::restart`].
+    pub fn kill(&mut self) {
+        self.node.kill();
+    }
+
+    /// Recovers the broker from its log, at the same addresses. A broker that runs is killed first.
+    ///
+    /// # Errors
+    /// The data cannot be opened.
+    pub fn restart(&mut self) -> Result<(), StartError> {
+        self.kill();
+        self.node = Node::start(&self.config, &self.sockets, &self.environment, &self.faults)?;
+        Ok(())
+    }
+
+    fn context(&self) -> Result<&Context, TestError> {
+        let server =
+            self.node.server.as_ref().ok_or_else(|| error("the broker was killed: call restart()"))?;
+        Ok(server.context())
+    }
+
+    fn read<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Shard, Millis) -> T + Send + 'static,
+    ) -> Result<T, TestError> {
+        self.node.block_on(self.context()?.shards().catalog().read(look)).map_err(error)
+    }
+}
+
+fn error(why: impl ToString) -> TestError {
+    TestError(why.to_string())
+}

@@ -1,0 +1,75 @@
+//! `ottla backup`: a consistent and verified copy of a data folder, whether its broker runs or not.
+
+use super::failure::Failure;
+use super::out::{Out, OutputFlags};
+use super::progress::Progress;
+use bytesize::ByteSize;
+use ottla_store::{DiskMedium, Medium};
+use serde_json::json;
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// Copy the data folder of a running or stopped broker, and verify the copy.
+///
+/// The copy has everything that was acknowledged before the command began. To restore it, start a broker on it with
+/// --data. The broker continues to serve, but frees no disk space while the files are copied.
+#[derive(clap::Args)]
+pub(crate) struct Backup {
+    /// A new or empty folder for the copy.
+    #[arg(value_name = "TARGET")]
+    target: PathBuf,
+    /// The data folder of the broker.
+    #[arg(long, value_name = "FOLDER", env = "OTTLA_DATA", default_value = "ottla-data")]
+    data: PathBuf,
+    #[command(flatten)]
+    output: OutputFlags,
+}
+
+impl Backup {
+    pub(super) fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let (bytes, target) = (self.copy()?, self.target.display().to_string());
+        let progress = Progress::bytes("verifying", None);
+        let report = ottla_salvage::verify(&ottla_salvage::open_counting(&self.target, progress.counter())?)?;
+        drop(progress);
+        if let Some(damage) = report.faults.first() {
+            return Err(Failure::damaged(format!(
+                "the copy is damaged at {}: {}. The original may be damaged too: `ottla log verify {target}` lists all damage",
+                damage.location, damage.reason
+            )));
+        }
+        if self.output.is_json() {
+            return Ok(out.json(&json!({ "folder": target, "bytes": bytes }))?);
+        }
+        Ok(out.line(format!(
+            "copied and verified {}; restore with: ottla serve --data {target}",
+            ByteSize(bytes)
+        ))?)
+    }
+
+    /// Returns the number of bytes.
+    fn copy(&self) -> Result<u64, Failure> {
+        let source = DiskMedium::open_for_backup(&self.data);
+        let source: Arc<dyn Medium> = Arc::new(
+            source
+                .map_err(|error| Failure::new(format!("{error}; --data names the broker's data folder")))?,
+        );
+        let refused = |why: &dyn std::fmt::Display| Failure::new(format!("{}: {why}", self.target.display()));
+        // The log holds the credentials of users.
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&self.target)
+            .map_err(|error| refused(&error))?;
+        if self.target.read_dir().map_err(|error| refused(&error))?.next().is_some() {
+            return Err(refused(&"the folder is not empty; each backup needs a folder of its own"));
+        }
+        let (progress, mut bytes) = (Progress::bytes("copying", None), 0);
+        ottla_store::back_up(&source, &DiskMedium::open(&self.target)?, &mut |chunk| {
+            bytes += chunk;
+            progress.advance(chunk);
+        })?;
+        Ok(bytes)
+    }
+}

@@ -1,0 +1,199 @@
+//! `ottla cluster`: brokers, their configuration and their disks.
+
+use super::configs::{self, Resource};
+use super::failure::{Failure, refused};
+use super::out::{Out, counted, numbers};
+use super::{Connect, config_entry, lookup};
+use clap::{Args, Subcommand};
+use indicatif::HumanBytes;
+use ottla_client::{Client, Node};
+use ottla_wire::messages::describe_log_dirs_response::DescribeLogDirsResult;
+use ottla_wire::messages::{DescribeClusterRequest, DescribeLogDirsRequest};
+use serde_json::{Value, json};
+
+/// Show the brokers and their disks; show and change their configuration.
+#[derive(Args)]
+pub(crate) struct Cluster {
+    #[command(flatten)]
+    connect: Connect,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Show the cluster id, the brokers, and how many partitions lack a leader or replicas.
+    #[command(visible_alias = "info")]
+    Describe,
+    Config(Config),
+    /// Show the data folders of the brokers, their free space, and the size of each partition.
+    LogDirs {
+        /// Only the partitions of these topics.
+        #[arg(value_name = "TOPIC")]
+        topics: Vec<String>,
+    },
+}
+
+/// Show or change the configuration of running brokers.
+///
+/// Without flags it shows the keys that are set. `ottla config` explains all keys.
+#[derive(Args)]
+struct Config {
+    /// Show these keys.
+    #[arg(value_name = "NAME", conflicts_with_all = ["set", "delete", "all"])]
+    names: Vec<String>,
+    /// Show the keys that have their default too.
+    #[arg(short, long, conflicts_with_all = ["set", "delete"])]
+    all: bool,
+    /// Set a key; may be repeated. The value survives restarts.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = config_entry)]
+    set: Vec<(String, String)>,
+    /// Remove a value that was set with --set; may be repeated.
+    #[arg(long, value_name = "NAME")]
+    delete: Vec<String>,
+    /// The id of one broker [default: show the first broker, change all]
+    #[arg(long, value_name = "ID", allow_negative_numbers = true)]
+    broker: Option<i32>,
+}
+
+impl Cluster {
+    pub(super) async fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let client = self.connect.client().await?;
+        let json = self.connect.is_json();
+        match self.command {
+            Command::Describe => describe(&client, json, out).await,
+            Command::Config(config) => config.run(&client, json, out).await,
+            Command::LogDirs { topics } => log_dirs(&client, &topics, json, out).await,
+        }
+    }
+}
+
+async fn describe(client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
+    let cluster = client.call(Node::Any, DescribeClusterRequest::default()).await?;
+    refused(
+        cluster.error_code,
+        "DescribeCluster",
+        || "the cluster".to_owned(),
+        cluster.error_message.as_deref(),
+    )?;
+    let topics = client.topics().await?;
+    let partitions = || topics.iter().flat_map(|topic| topic.partitions.values());
+    let offline = partitions().filter(|partition| partition.leader < 0).count();
+    let under_replicated =
+        partitions().filter(|partition| partition.in_sync.len() < partition.replicas.len()).count();
+    let brokers = cluster.brokers.iter().map(|broker| {
+        json!({
+            "broker": broker.broker_id,
+            "host": &*broker.host,
+            "port": broker.port,
+            "rack": broker.rack.as_deref(),
+            "leads": partitions().filter(|partition| partition.leader == broker.broker_id).count(),
+        })
+    });
+    let brokers: Vec<Value> = brokers.collect();
+    if json {
+        return Ok(out.json(&json!({
+            "cluster_id": &*cluster.cluster_id,
+            "controller": cluster.controller_id,
+            "brokers": brokers,
+            "topics": topics.len(),
+            "partitions": partitions().count(),
+            "offline_partitions": offline,
+            "under_replicated_partitions": under_replicated,
+        }))?);
+    }
+    out.line(format!("cluster {}, controller {}", cluster.cluster_id, cluster.controller_id))?;
+    out.line(format!(
+        "{}, {}, {offline} without a leader, {under_replicated} under-replicated",
+        counted(topics.len(), "topic"),
+        counted(partitions().count(), "partition")
+    ))?;
+    Ok(out.objects(false, &["broker", "host", "port", "rack", "leads"], &brokers)?)
+}
+
+async fn broker_ids(client: &Client) -> Result<Vec<i32>, Failure> {
+    let id = |node| if let Node::Id(id) = node { Some(id) } else { None };
+    let mut ids: Vec<i32> = client.brokers().await?.into_iter().filter_map(id).collect();
+    ids.sort_unstable();
+    Ok(ids)
+}
+
+impl Config {
+    async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
+        let ids = broker_ids(client).await?;
+        let id = self.broker.or(ids.first().copied()).unwrap_or_default();
+        if !ids.contains(&id) {
+            return Err(Failure::new(format!("broker {id} does not exist"))
+                .remedy(format!("The ids of the brokers are: {}.", numbers(&ids))));
+        }
+        if !self.set.is_empty() || !self.delete.is_empty() {
+            Resource::Broker(id).check_deletions(client, &self.delete).await?;
+            let resource = self.broker.map_or(Resource::Cluster, Resource::Broker);
+            resource.alter(client, &self.set, &self.delete).await?;
+            return match json {
+                true => Ok(out.json(&json!({ "broker": self.broker, "altered": true }))?),
+                false => Ok(out.line(format!("configuration of {resource} altered"))?),
+            };
+        }
+        let mut settings = Resource::Broker(id).describe_with(client, &self.names).await?;
+        settings.retain(|setting| match self.names.is_empty() {
+            true => self.all || setting.source != "default",
+            false => self.names.contains(&setting.name),
+        });
+        configs::print(&settings, json, out)
+    }
+}
+
+async fn log_dirs(client: &Client, topics: &[String], json: bool, out: &mut Out) -> Result<(), Failure> {
+    for name in topics {
+        lookup::topic(client, name).await?;
+    }
+    let mut objects = Vec::new();
+    for id in broker_ids(client).await? {
+        let answer =
+            client.call(Node::Id(id), DescribeLogDirsRequest { topics: None, ..Default::default() }).await?;
+        refused(answer.error_code, "DescribeLogDirs", || format!("broker {id}"), None)?;
+        for folder in &answer.results {
+            let name = format!("broker {id}, folder {}", folder.log_dir);
+            refused(folder.error_code, "DescribeLogDirs", || name.clone(), None)?;
+            let [free, total] =
+                [folder.usable_bytes, folder.total_bytes].map(|bytes| u64::try_from(bytes).ok());
+            let partitions = partition_sizes(folder, topics);
+            if json {
+                objects.push(json!({
+                    "broker": id,
+                    "folder": &*folder.log_dir,
+                    "free_bytes": free,
+                    "total_bytes": total,
+                    "partitions": partitions,
+                }));
+                continue;
+            }
+            match free.zip(total) {
+                Some((free, total)) => {
+                    out.line(format!("{name}: {} of {} free", HumanBytes(free), HumanBytes(total)))?
+                }
+                None => out.line(name)?,
+            }
+            out.objects(false, &["topic", "partition", "bytes"], &partitions)?;
+        }
+    }
+    if json {
+        out.json(&objects.into())?;
+    }
+    Ok(())
+}
+
+fn partition_sizes(folder: &DescribeLogDirsResult, topics: &[String]) -> Vec<Value> {
+    let mut sizes = Vec::new();
+    for topic in &folder.topics {
+        if topics.is_empty() || topics.iter().any(|name| *name == *topic.name) {
+            sizes.extend(
+                topic.partitions.iter().map(|one| (&*topic.name, one.partition_index, one.partition_size)),
+            );
+        }
+    }
+    sizes.sort_unstable();
+    let object = |(topic, number, bytes)| json!({ "topic": topic, "partition": number, "bytes": bytes });
+    sizes.into_iter().map(object).collect()
+}

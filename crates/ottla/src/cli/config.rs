@@ -1,0 +1,183 @@
+//! `ottla config`: the configuration keys, with the values that `ottla serve` would use. It also writes the tables of
+//! docs/guide/configuration.md.
+
+use super::failure::Failure;
+use super::out::Out;
+use crate::serve::{self, ServeArgs};
+use clap::{Args, ValueEnum};
+use ottla::Config;
+use ottla_core::config::{BrokerKey, Kind, Settings, TOPIC_KEYS, broker_key, broker_keys, group_keys};
+use serde_json::{Value, json};
+
+/// List the configuration keys: meaning, legal values, default, and the value that `ottla serve` would use.
+///
+/// It reads the same file, environment and flags as `ottla serve`, and needs no broker. `ottla cluster config` shows
+/// the values of a running one.
+#[derive(Args)]
+pub(crate) struct ShowConfig {
+    /// Only the keys whose name contains this text.
+    #[arg(default_value = "", hide_default_value = true)]
+    name: String,
+    /// The keys of topics instead of the broker's.
+    #[arg(long, conflicts_with = "group")]
+    topic: bool,
+    /// The keys of groups instead of the broker's.
+    #[arg(long)]
+    group: bool,
+    /// Only the keys that are set.
+    #[arg(long)]
+    changed: bool,
+    /// Form of the output.
+    #[arg(short, long, value_enum, default_value = "text", default_value_if("json", "true", "json"))]
+    output: KeyFormat,
+    /// The same as --output json.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten, next_help_heading = "As for ottla serve")]
+    serve: ServeArgs,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum KeyFormat {
+    Text,
+    Json,
+    Markdown,
+}
+
+struct KeyRow {
+    /// With the prefix of a listener, if it was given with one.
+    name: String,
+    key: BrokerKey,
+    /// The broker's key that gives a topic or group its default.
+    inherits: Option<String>,
+    value: String,
+    /// None for the default.
+    source: Option<String>,
+}
+
+impl ShowConfig {
+    pub(super) fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let refused = |error: ottla::BadConfig| Failure::new(error.to_string());
+        let (config, _) = serve::config(&self.serve).map_err(refused)?;
+        let all = self.rows(&config, &config.settings().map_err(refused)?);
+        let mut rows: Vec<&KeyRow> = all.iter().filter(|row| row.name.contains(&self.name)).collect();
+        if rows.is_empty()
+            && let Some(nearest) = all.iter().min_by_key(|row| strsim::levenshtein(&row.name, &self.name))
+        {
+            return Err(Failure::new(format!(
+                "no key contains '{}'; did you mean '{}'?",
+                self.name, nearest.name
+            )));
+        }
+        rows.retain(|row| !self.changed || row.source.is_some());
+        match self.output {
+            KeyFormat::Text => rows.iter().try_for_each(|row| row.print(out))?,
+            KeyFormat::Json => out.json(&rows.iter().map(|row| row.json()).collect())?,
+            KeyFormat::Markdown => {
+                out.text("| name | default | values | meaning |\n| --- | --- | --- | --- |\n")?;
+                rows.iter().try_for_each(|row| out.line(row.markdown()))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn rows(&self, config: &Config, settings: &Settings) -> Vec<KeyRow> {
+        let row = |name: &str, key: BrokerKey, inherits: Option<String>| {
+            let of_broker = inherits.as_deref().unwrap_or(name);
+            let value = match settings.value(of_broker) {
+                Some(_) if key.kind == Kind::Password => "[hidden]".to_owned(),
+                value => value.unwrap_or_else(|| key.default.to_owned()),
+            };
+            KeyRow { name: name.to_owned(), key, value, source: source(config, of_broker), inherits }
+        };
+        let mut rows: Vec<KeyRow> = if self.topic {
+            let rows = TOPIC_KEYS.iter().map(|key| {
+                let ottla_core::config::TopicKey { name, kind, default, has_effect, doc, broker_key } = *key;
+                row(
+                    name,
+                    BrokerKey { name, kind, default, has_effect, doc, dynamic: true },
+                    broker_key.map(str::to_owned),
+                )
+            });
+            rows.collect()
+        } else if self.group {
+            let inherited = |name| Some(format!("group.{name}")).filter(|name| broker_key(name).is_some());
+            group_keys()
+                .map(|key| row(key.name, BrokerKey { dynamic: true, ..key }, inherited(key.name)))
+                .collect()
+        } else {
+            let of_listeners = config.broker.keys().filter(|name| name.starts_with("listener.name."));
+            let of_listeners = of_listeners.filter_map(|name| Some(row(name, broker_key(name)?, None)));
+            broker_keys().into_iter().map(|key| row(key.name, key, None)).chain(of_listeners).collect()
+        };
+        rows.sort_by(|a, b| (!a.key.has_effect, &a.name).cmp(&(!b.key.has_effect, &b.name)));
+        rows
+    }
+}
+
+/// Where a key was set, or the same key in a coarser unit.
+fn source(config: &Config, name: &str) -> Option<String> {
+    let coarser = |unit| {
+        let other = format!("{}.{unit}", name.strip_suffix(".ms")?);
+        Some(format!("{other} of {}", config.sources.get(&other)?))
+    };
+    config.sources.get(name).cloned().or_else(|| ["minutes", "hours"].into_iter().find_map(coarser))
+}
+
+impl KeyRow {
+    fn meaning(&self) -> String {
+        let inherits = self.inherits.as_ref().map(|name| format!(" (the broker's key is `{name}`)"));
+        format!("{}{}", self.key.doc, inherits.unwrap_or_default())
+    }
+
+    /// The legal values, without the bounds that only the width of a number sets.
+    fn values(&self) -> String {
+        match self.key.kind {
+            Kind::Long(i64::MIN, _) | Kind::Int(i32::MIN, _) | Kind::Double(f64::NEG_INFINITY, _) => {
+                "a number".to_owned()
+            }
+            Kind::Long(low, i64::MAX) => format!("{low} or more"),
+            Kind::Int(low, i32::MAX) => format!("{low} or more"),
+            Kind::List([]) => "a list".to_owned(),
+            Kind::OneOf(["", only]) => format!("empty, or {only}"),
+            kind => kind.expectation(),
+        }
+    }
+
+    fn print(&self, out: &mut Out) -> std::io::Result<()> {
+        let default = if self.key.default.is_empty() { "none" } else { self.key.default };
+        let when = if self.key.dynamic { "can change while the broker runs" } else { "set at start" };
+        out.line(format!(
+            "{} = {}  ({})",
+            self.name,
+            self.value,
+            self.source.as_deref().unwrap_or("default")
+        ))?;
+        out.line(format!("    {}", self.meaning()))?;
+        out.line(format!("    values: {}; default: {default}; {when}", self.values()))
+    }
+
+    fn json(&self) -> Value {
+        json!({
+            "name": self.name,
+            "value": self.value,
+            "source": self.source.as_deref().unwrap_or("default"),
+            "default": self.key.default,
+            "values": self.values(),
+            "dynamic": self.key.dynamic,
+            "has_effect": self.key.has_effect,
+            "meaning": self.meaning(),
+        })
+    }
+
+    fn markdown(&self) -> String {
+        let star = if self.key.dynamic { " *" } else { "" };
+        format!(
+            "| `{}`{star} | {} | {} | {} |",
+            self.name,
+            self.key.default,
+            self.values(),
+            self.meaning().replace('<', "&lt;")
+        )
+    }
+}

@@ -1,0 +1,129 @@
+//! Reads and changes SCRAM credentials, in a data folder or by the APIs of KIP-554.
+
+use crate::cli::failure::{Failure, refused};
+use bytes::Bytes;
+use ottla::{NewUser, StartError, UserFolder, UserView};
+use ottla_auth::scram::{Mechanism, SALT_LENGTH, salt};
+use ottla_client::{Client, Node};
+use ottla_wire::ErrorCode;
+use ottla_wire::messages::alter_user_scram_credentials_request::{
+    ScramCredentialDeletion, ScramCredentialUpsertion,
+};
+use ottla_wire::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
+use std::path::Path;
+
+const MECHANISMS: [Mechanism; 2] = [Mechanism::Sha256, Mechanism::Sha512];
+
+/// Where the credentials are.
+pub(super) enum UserStore {
+    Folder(Box<UserFolder>),
+    Cluster(Client),
+}
+
+impl UserStore {
+    pub(super) fn open_folder(path: &Path) -> Result<UserStore, Failure> {
+        let remedy = "If a broker runs on this folder, use --bootstrap-server instead of --data.";
+        let folder = UserFolder::open(path).map_err(|error| folder_failure(error).remedy(remedy))?;
+        Ok(UserStore::Folder(Box::new(folder)))
+    }
+
+    pub(super) async fn store(&self, user: &NewUser) -> Result<(), Failure> {
+        match self {
+            UserStore::Folder(folder) => folder.store(user).await.map_err(folder_failure),
+            UserStore::Cluster(client) => upsert(client, user).await,
+        }
+    }
+
+    /// Removes all credentials of a user. False if it has none.
+    pub(super) async fn remove(&self, name: &str) -> Result<bool, Failure> {
+        match self {
+            UserStore::Folder(folder) => folder.remove(name).await.map_err(folder_failure),
+            UserStore::Cluster(client) => delete(client, name).await,
+        }
+    }
+
+    /// The users, sorted by name.
+    pub(super) async fn users(&self) -> Result<Vec<UserView>, Failure> {
+        match self {
+            UserStore::Folder(folder) => folder.users().await.map_err(folder_failure),
+            UserStore::Cluster(client) => describe(client).await,
+        }
+    }
+}
+
+fn folder_failure(error: StartError) -> Failure {
+    Failure::new(error.to_string())
+}
+
+fn wire_number(mechanism: Mechanism) -> i8 {
+    match mechanism {
+        Mechanism::Sha256 => 1,
+        Mechanism::Sha512 => 2,
+    }
+}
+
+async fn upsert(client: &Client, user: &NewUser) -> Result<(), Failure> {
+    let mut random = [0; SALT_LENGTH];
+    getrandom::fill(&mut random).map_err(|error| Failure::new(format!("no random bytes: {error}")))?;
+    let salt = salt(random);
+    let salted = user.mechanism.salted_password(&user.password, &salt, user.iterations);
+    let upsertions = vec![ScramCredentialUpsertion {
+        name: user.name.as_str().into(),
+        mechanism: wire_number(user.mechanism),
+        iterations: i32::try_from(user.iterations).unwrap_or(i32::MAX),
+        salt: salt.into(),
+        salted_password: Bytes::from_owner(salted),
+        ..Default::default()
+    }];
+    alter(client, AlterUserScramCredentialsRequest { upsertions, ..Default::default() }).await.map(drop)
+}
+
+async fn delete(client: &Client, name: &str) -> Result<bool, Failure> {
+    let mut existed = false;
+    // A request may name a user only once (S-141).
+    for mechanism in MECHANISMS.map(wire_number) {
+        let deletions = vec![ScramCredentialDeletion { name: name.into(), mechanism, ..Default::default() }];
+        existed |=
+            alter(client, AlterUserScramCredentialsRequest { deletions, ..Default::default() }).await?;
+    }
+    Ok(existed)
+}
+
+/// Sends one change. False if it deletes a credential that does not exist.
+async fn alter(client: &Client, request: AlterUserScramCredentialsRequest) -> Result<bool, Failure> {
+    let answer = client.call(Node::Any, request).await?;
+    let result =
+        answer.results.first().ok_or_else(|| Failure::new("the broker sent no result for the user"))?;
+    if ErrorCode(result.error_code) == ErrorCode::RESOURCE_NOT_FOUND {
+        return Ok(false);
+    }
+    let about = || format!("user {:?}", &*result.user);
+    refused(result.error_code, "AlterUserScramCredentials", about, result.error_message.as_deref())?;
+    Ok(true)
+}
+
+async fn describe(client: &Client) -> Result<Vec<UserView>, Failure> {
+    const API: &str = "DescribeUserScramCredentials";
+    // Null also means all users, but Kafka does not answer it if the client is not authorized (S-145).
+    let request = DescribeUserScramCredentialsRequest { users: Some(Vec::new()), ..Default::default() };
+    let answer = client.call(Node::Any, request).await?;
+    refused(answer.error_code, API, || "all users".to_owned(), answer.error_message.as_deref())?;
+    let name = |number| {
+        MECHANISMS.into_iter().find(|one| wire_number(*one) == number).map_or("UNKNOWN", Mechanism::name)
+    };
+    let mut users = Vec::new();
+    for result in answer.results {
+        refused(
+            result.error_code,
+            API,
+            || format!("user {:?}", &*result.user),
+            result.error_message.as_deref(),
+        )?;
+        let mut mechanisms: Vec<_> =
+            result.credential_infos.iter().map(|info| (name(info.mechanism), info.iterations)).collect();
+        mechanisms.sort_unstable();
+        users.push(UserView { name: result.user.to_string(), mechanisms });
+    }
+    users.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(users)
+}

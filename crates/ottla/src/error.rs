@@ -1,0 +1,59 @@
+//! The errors of a broker in this process.
+
+use crate::config::BadConfig;
+use std::io;
+
+/// Why a broker did not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The configuration is not legal.
+    #[error(transparent)]
+    Config(#[from] BadConfig),
+    /// The address cannot be listened on.
+    #[error("cannot listen on {address}: {source}{}", listen_advice(.source))]
+    Listen {
+        /// The address.
+        address: String,
+        /// The error of the system.
+        source: io::Error,
+    },
+    /// The data folder cannot be created or is in use; the message names it.
+    #[error(transparent)]
+    Folder(Box<dyn std::error::Error + Send + Sync>),
+    /// The data cannot be opened.
+    #[error("{place}: {source}")]
+    Data {
+        /// The folder, or "memory".
+        place: String,
+        /// The error.
+        source: Box<dyn std::error::Error + Send + Sync>,
+    },
+    /// The system refuses a thread, random bytes or a socket.
+    #[error("the system refuses {what}: {source}")]
+    System {
+        /// What was requested.
+        what: &'static str,
+        /// The error of the system.
+        source: io::Error,
+    },
+}
+
+/// The log of the broker failed: state in memory may not be on disk, so the broker stopped answering.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the log failed, nothing more is acknowledged: {0}")]
+pub struct BrokerFailure(pub(crate) String);
+
+/// Why a method for tests has failed. The text names the cause.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct TestError(pub(crate) String);
+
+fn listen_advice(error: &io::Error) -> &'static str {
+    match error.kind() {
+        io::ErrorKind::AddrInUse => {
+            "; another broker may be running (`ss -ltnp` names the process): stop it, or choose another port with \
+             --listen or --http"
+        }
+        _ => "; the form is HOST:PORT, with an address of this machine",
+    }
+}

@@ -1,0 +1,163 @@
+//! Binds the addresses of a configuration. The sockets outlive a restart, so that the broker keeps its ports.
+
+use crate::config::{BadConfig, Config, Http};
+use crate::error::StartError;
+use ottla_broker::{AdvertisedAddress, ListenerConfig, ListenerError, SecurityProtocol, ServedListener};
+use ottla_core::config::Settings;
+use std::net::{IpAddr, TcpListener};
+
+#[derive(Debug, Default)]
+pub(crate) struct Sockets {
+    pub(crate) kafka: Vec<(TcpListener, ServedListener)>,
+    /// With the host names in its configuration.
+    pub(crate) http: Option<(TcpListener, Vec<String>)>,
+}
+
+impl Sockets {
+    pub(crate) fn bind(config: &Config) -> Result<Sockets, StartError> {
+        let settings = config.settings()?;
+        let (kafka, http) = (bind_listeners(config, &settings)?, listen_http(&config.http)?);
+        check_http_is_local(&http, &settings, &kafka)?;
+        Ok(Sockets { kafka, http })
+    }
+}
+
+fn listen(address: &str) -> Result<TcpListener, StartError> {
+    let refused = |source| StartError::Listen { address: address.to_owned(), source };
+    let listener = TcpListener::bind(address).map_err(refused)?;
+    listener.set_nonblocking(true).map_err(refused)?;
+    Ok(listener)
+}
+
+/// The listener of HTTP, and the host name in its configuration.
+fn listen_http(http: &Http) -> Result<Option<(TcpListener, Vec<String>)>, StartError> {
+    match http {
+        Http::Off => Ok(None),
+        Http::IfFree if !cfg!(feature = "http") => Ok(None),
+        Http::At(_) if !cfg!(feature = "http") => {
+            Err(BadConfig::new("http", "the pages need the cargo feature `http`").into())
+        }
+        Http::At(address) => {
+            let name = address.rsplit_once(':').map_or(address.as_str(), |(name, _)| name);
+            Ok(Some((listen(address)?, vec![name.to_owned()])))
+        }
+        Http::IfFree => match listen(Http::DEFAULT) {
+            Ok(listener) => Ok(Some((listener, Vec::new()))),
+            Err(error) => {
+                tracing::warn!("{error}; no pages, metrics or health over HTTP; --http chooses an address");
+                Ok(None)
+            }
+        },
+    }
+}
+
+/// S-17: the pages know no users, so they are for this machine only while the broker is secured in any way.
+fn check_http_is_local(
+    http: &Option<(TcpListener, Vec<String>)>,
+    settings: &Settings,
+    listeners: &[(TcpListener, ServedListener)],
+) -> Result<(), StartError> {
+    let Some((listener, _)) = http else { return Ok(()) };
+    let has_authorizer = settings.given("authorizer.class.name").is_some_and(|name| !name.trim().is_empty());
+    let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
+    let is_secured = listeners.iter().any(|(_, served)| served.protocol() != SecurityProtocol::Plaintext);
+    if (has_authorizer || is_secured) && !is_local {
+        let why = "with TLS, SASL or an authorizer HTTP is served on loopback only, because its pages have no login";
+        return Err(BadConfig::new("http", why).into());
+    }
+    Ok(())
+}
+
+/// Binds the listeners of a configuration, and reads their keys and users.
+fn bind_listeners(
+    config: &Config,
+    settings: &Settings,
+) -> Result<Vec<(TcpListener, ServedListener)>, StartError> {
+    let refused = |error: ListenerError| BadConfig::new("broker configuration", error.to_string());
+    let mut configured = ListenerConfig::all(settings, &listen_address(&config.listen)?).map_err(refused)?;
+    if let Some(given) = &config.advertise {
+        let [only] = &mut configured[..] else {
+            return Err(BadConfig::new(
+                "--advertise",
+                "with several listeners, set advertised.listeners instead",
+            )
+            .into());
+        };
+        only.advertised = Some(advertise(given)?);
+    }
+    let mut listeners = Vec::with_capacity(configured.len());
+    for listener in configured {
+        let socket = listen(&listener.bind)?;
+        let bound = socket.local_addr();
+        let bound = bound.map_err(|source| StartError::System { what: "the local address", source })?;
+        let served = listener.serve(settings, bound).map_err(refused)?;
+        listeners.push((socket, served));
+    }
+    Ok(listeners)
+}
+
+/// Completes the short forms of `--listen`: a port on loopback, `:port` on all addresses, a host with port 9092.
+fn listen_address(given: &str) -> Result<String, BadConfig> {
+    let address = match given.rsplit_once(':') {
+        None if given.bytes().all(|byte| byte.is_ascii_digit()) => format!("127.0.0.1:{given}"),
+        None => format!("{given}:9092"),
+        Some(("", port)) => format!("0.0.0.0:{port}"),
+        Some(_) => given.to_owned(),
+    };
+    let why = format!("'{given}' is not HOST:PORT, PORT or :PORT; several listeners are set with listeners");
+    host_and_port(&address).is_some().then_some(address).ok_or_else(|| BadConfig::new("--listen", why))
+}
+
+fn advertise(given: &str) -> Result<AdvertisedAddress, BadConfig> {
+    let why = match host_and_port(given) {
+        None => "is not HOST:PORT, such as ottla:9092; several addresses are set with advertised.listeners",
+        Some((host, _)) if host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()) => {
+            "is no address that clients can connect to; give the HOST:PORT that they use"
+        }
+        Some((host, port)) => return Ok(AdvertisedAddress { host: host.to_owned(), port }),
+    };
+    Err(BadConfig::new("--advertise", format!("'{given}' {why}")))
+}
+
+fn host_and_port(address: &str) -> Option<(&str, u16)> {
+    let (host, port) = address.rsplit_once(':')?;
+    let is_name = !host.is_empty() && host.chars().all(|c| c.is_alphanumeric() || "-._".contains(c));
+    let host = if is_name { host } else { host.strip_prefix('[')?.strip_suffix(']')? };
+    Some((host, port.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn advertised_for(listen: &str, advertise: Option<&str>) -> (String, u16) {
+        let (listen, advertise) = (listen.to_owned(), advertise.map(str::to_owned));
+        let config = Config { listen, advertise, ..Config::default() };
+        let listeners = bind_listeners(&config, &config.settings().unwrap()).unwrap();
+        let (socket, served) = &listeners[0];
+        let port = socket.local_addr().unwrap().port();
+        let AdvertisedAddress { host, port: told } = served.advertised().clone();
+        (host, if told == port { 0 } else { told })
+    }
+
+    #[test]
+    fn addresses_are_completed_or_refused_with_the_right_form() {
+        let completed = ["9093", ":9093", "localhost", "[::1]:1"].map(|given| listen_address(given).unwrap());
+        assert_eq!(completed, ["127.0.0.1:9093", "0.0.0.0:9093", "localhost:9092", "[::1]:1"]);
+        assert!(["", "99999", "PLAINTEXT://h:1"].into_iter().all(|given| listen_address(given).is_err()));
+        for given in ["PLAINTEXT://h:9092", ":9092", "0.0.0.0:9092", "[::]:1", "a:1,b:2", "h", "h:99999"] {
+            assert!(advertise(given).unwrap_err().to_string().contains("HOST:PORT"), "{given}");
+        }
+    }
+
+    #[test]
+    fn clients_are_told_the_address_listened_on_unless_another_is_configured() {
+        assert_eq!(advertised_for("127.0.0.1:0", None), ("127.0.0.1".to_owned(), 0));
+        assert_eq!(advertised_for("0.0.0.0:0", None), ("localhost".to_owned(), 0));
+        assert_eq!(
+            advertised_for("127.0.0.1:0", Some("kafka.example:9094")),
+            ("kafka.example".to_owned(), 9094)
+        );
+        assert_eq!(advertised_for("127.0.0.1:0", Some("[::1]:9094")), ("::1".to_owned(), 9094));
+    }
+}

@@ -1,0 +1,233 @@
+//! The binary as an operator meets it: configuration, the log, health checks, backups.
+#![expect(
+    clippy::unwrap_used,
+    reason = "helpers of tests; clippy.toml lets tests unwrap, but not their helpers"
+)]
+
+use ottla::Broker;
+use ottla_client::{Client, Producer, ProducerOptions, Record};
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use std::io::{BufRead, BufReader, Lines};
+use std::os::unix::net::UnixDatagram;
+use std::path::Path;
+use std::process::{Child, ChildStderr, Command, Stdio};
+use std::time::Duration;
+
+/// A command line without quotes, which may begin with variables.
+fn ottla(folder: &Path, line: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    let words = line.split_whitespace();
+    command.env_clear().envs(words.clone().map_while(|word| word.split_once('=')));
+    command.args(words.skip_while(|word| word.contains('='))).current_dir(folder);
+    command
+}
+
+/// Standard output, or standard error if the command fails.
+fn run(folder: &Path, line: &str) -> Result<String, String> {
+    let output = ottla(folder, line).output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+}
+
+struct Process {
+    child: Child,
+    /// The line on standard output.
+    banner: String,
+    log: Lines<BufReader<ChildStderr>>,
+}
+
+impl Process {
+    fn serve(folder: &Path, variables: &str) -> Process {
+        let mut command = ottla(folder, &format!("{variables} serve --http 127.0.0.1:0 --log-format json"));
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let banner = BufReader::new(child.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        Process { banner, log: BufReader::new(child.stderr.take().unwrap()).lines(), child }
+    }
+
+    fn address_after(&self, words: &str) -> String {
+        self.banner.split_once(words).unwrap().1.split(',').next().unwrap().to_owned()
+    }
+
+    /// Reads the log up to the next line with this text in its message.
+    fn event(&mut self, message: &str) -> Value {
+        let mut events = self.log.by_ref().map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
+        events.find(|event| event["message"].as_str().unwrap().contains(message)).unwrap()
+    }
+
+    fn terminate(&mut self) {
+        kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
+        assert!(self.child.wait().unwrap().success());
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+async fn producer(address: &str, transaction_timeout: Duration) -> Producer {
+    let options = ProducerOptions {
+        transactional_id: Some("tx".to_owned()),
+        transaction_timeout,
+        ..Default::default()
+    };
+    Producer::start(Client::connect(address).await.unwrap(), options).await.unwrap()
+}
+
+#[test]
+fn the_variables_of_kafkas_image_start_a_broker() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut broker = Process::serve(
+        folder.path(),
+        "KAFKA_BROKER_ID=7 KAFKA_PROCESS_ROLES=broker,controller KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER
+         KAFKA_LISTENERS=PLAINTEXT://:0,CONTROLLER://:0,HOST://:0 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://127.0.0.1:0
+         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT
+         KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1 KAFKA_CFG_DEFAULT_REPLICATION_FACTOR=3 KAFKA_LOG_DIRS=logs
+         KAFKA_HEAP_OPTS=-Xmx1g KAFKA_NUM_PARTITION=2 OTTLA_LISTEM=x OTTLA_MEMORY=0",
+    );
+    assert!(broker.banner.contains("HOST on") && !broker.banner.contains("CONTROLLER"), "{}", broker.banner);
+    assert!(folder.path().join("logs/identity").exists());
+    run(folder.path(), &format!("topic create t -b {}", broker.address_after("serves on "))).unwrap();
+    broker.terminate();
+    assert_eq!(broker.event("unknown environment")["variables"], "KAFKA_NUM_PARTITION, OTTLA_LISTEM");
+    assert_eq!(
+        broker.event("no meaning")["keys"],
+        "controller.listener.names, offsets.topic.replication.factor, process.roles"
+    );
+    assert_eq!(broker.event("the only copy")["requested"], "3");
+    assert_eq!(broker.event("--advertise")["listener"], "HOST");
+}
+
+#[tokio::test]
+async fn the_log_systemd_and_the_health_check_follow_the_life_of_a_broker() {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, socket) = (folder.path(), folder.path().join("notify"));
+    let systemd = UnixDatagram::bind(&socket).unwrap();
+    let mut broker = Process::serve(
+        folder,
+        &format!("OTTLA_MEMORY=yes OTTLA_LISTEN=0 NOTIFY_SOCKET={}", socket.display()),
+    );
+    let (address, health) =
+        (broker.address_after("serves on "), format!("health --http {}", broker.address_after("http://")));
+    assert_eq!(run(folder, &health).unwrap(), "ready\n");
+    assert_eq!(broker.event("log recovered")["replayed_records"], 0);
+    assert_eq!(broker.event("started")["address"], *address);
+    run(folder, &format!("topic create t -b {address}")).unwrap();
+    assert_eq!(broker.event("topic created")["topic"], "t");
+    let mut producer = producer(&address, Duration::from_millis(1)).await;
+    producer.begin().await.unwrap();
+    producer.send("t", Some(0), vec![Record::default()]).await.unwrap();
+    assert_eq!(broker.event("timed out")["transactional_id"], "tx");
+    run(folder, &format!("topic delete t -b {address}")).unwrap();
+    broker.terminate();
+    assert_eq!(broker.event("topic deleted")["topic"], "t");
+    assert!(broker.event("stopped")["millis"].is_u64());
+    assert!(run(folder, "health --http 127.0.0.1:1").unwrap_err().contains("is not ready"));
+    systemd.set_nonblocking(true).unwrap();
+    for expected in ["READY=1", "STOPPING=1"] {
+        let mut message = [0; 64];
+        systemd.recv(&mut message).unwrap();
+        assert!(message.starts_with(expected.as_bytes()));
+    }
+}
+
+#[test]
+fn refusals_say_what_to_do() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("meta.properties"), "num.partition=1\nlog.dirs=a,b\n").unwrap();
+    Broker::on_folder(folder.path().join("damaged")).start().unwrap().stop().unwrap();
+    std::fs::remove_file(folder.path().join("damaged/identity")).unwrap();
+    std::fs::remove_file(folder.path().join("damaged/lock")).unwrap();
+    let other = Broker::in_memory().start().unwrap();
+    for (flags, advice) in [
+        ("--log verbose", "use error, warn, info"),
+        ("--log WARNING --data .", "MirrorMaker"),
+        ("--data damaged", "ottla log salvage"),
+        ("--config meta.properties", "did you mean 'num.partitions'"),
+        ("--config meta.properties", "one folder"),
+        (&format!("--listen {}", other.address()), "--listen"),
+    ] {
+        let error = run(folder.path(), &format!("OTTLA_LISTEN=0 serve --http off {flags}")).unwrap_err();
+        assert!(error.contains(advice), "{error}");
+    }
+}
+
+#[test]
+fn config_shows_effective_values_with_their_sources_and_no_secret() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = "log.retention.hours=2d\nnum.partitions=2\nlistener.name.a.ssl.key.password=hunter2\n";
+    std::fs::write(folder.path().join("a.properties"), file).unwrap();
+    let line = "KAFKA_NUM_PARTITIONS=4 config --changed --config a.properties --set message.max.bytes=2MiB";
+    let text = run(folder.path(), line).unwrap();
+    let expected = [
+        "listener.name.a.ssl.key.password = [hidden]  (config file a.properties)",
+        "log.retention.hours = 48  (config file a.properties)",
+        "log.retention.ms = 172800000  (log.retention.hours of config file a.properties)",
+        "message.max.bytes = 2097152  (--set)",
+        "num.partitions = 4  (environment variable KAFKA_NUM_PARTITIONS)",
+    ];
+    assert_eq!(text.lines().step_by(3).collect::<Vec<_>>(), expected);
+    assert!(
+        run(folder.path(), &format!("{line} --topic")).unwrap().starts_with("max.message.bytes = 2097152")
+    );
+    assert!(run(folder.path(), "config --topic retntion.ms").unwrap_err().contains("'retention.ms'?"));
+}
+
+/// `BLESS=1` writes the tables.
+#[test]
+fn the_page_of_settings_has_the_tables_of_the_code() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/guide/configuration.md");
+    let page = std::fs::read_to_string(path).unwrap();
+    let mut expected = page.split_once("\n## Keys of the broker").unwrap().0.to_owned();
+    for (title, flag) in [("the broker", ""), ("topics", "--topic"), ("groups", "--group")] {
+        expected += &format!(
+            "\n## Keys of {title}\n\n{}",
+            run(Path::new("."), &format!("config -o markdown {flag}")).unwrap()
+        );
+    }
+    match std::env::var_os("BLESS") {
+        Some(_) => std::fs::write(path, expected).unwrap(),
+        None => assert!(
+            page == expected,
+            "docs/guide/configuration.md is out of date: run this test with BLESS=1"
+        ),
+    }
+}
+
+#[tokio::test]
+async fn a_backup_under_load_restores_whole_transactions_and_all_that_were_acknowledged_before() {
+    let folder = tempfile::tempdir().unwrap();
+    let builder = Broker::on_folder(folder.path().join("ottla-data"));
+    let broker =
+        builder.set("ottla.snapshot.bytes", "1MiB").set("ottla.tail.max.batches", "40").start().unwrap();
+    broker.create_topic("t", 2).unwrap();
+    let mut producer = producer(&broker.bootstrap(), Duration::from_secs(600)).await;
+    let mut commit = async || {
+        producer.begin().await.unwrap();
+        for partition in 0..2 {
+            let record = Record { value: Some(vec![7; 10_000].into()), ..Default::default() };
+            producer.send("t", Some(partition), vec![record]).await.unwrap();
+        }
+        producer.commit().await.unwrap();
+    };
+    for _ in 0..100 {
+        commit().await;
+    }
+    let mut backup = ottla(folder.path(), "backup copy").stdout(Stdio::null()).spawn().unwrap();
+    while backup.try_wait().unwrap().is_none() {
+        commit().await;
+    }
+    assert!(backup.wait().unwrap().success());
+    assert!(run(folder.path(), "backup copy").unwrap_err().contains("not empty"));
+    let names = format!("{:?}", folder.path().join("copy").read_dir().unwrap().collect::<Vec<_>>());
+    assert!(names.contains("run-"), "{names}");
+    let restored = Broker::on_folder(folder.path().join("copy")).start().unwrap().records("t").unwrap();
+    let (original, transactions) = (broker.records("t").unwrap(), restored.len() / 2);
+    assert!(transactions >= 100);
+    assert!(
+        restored == [&original[..transactions], &original[original.len() / 2..][..transactions]].concat()
+    );
+}

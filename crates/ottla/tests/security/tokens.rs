@@ -1,0 +1,163 @@
+//! Delegation tokens: who may have them, and logins with them.
+
+use crate::world::{AUTHORIZER, Client, PLAIN_USERS};
+use ottla::{Broker, Builder};
+use ottla_auth::delegation_token;
+use ottla_auth::scram::Mechanism;
+use ottla_auth::secret::Secret;
+use ottla_wire::Text;
+use ottla_wire::messages::create_delegation_token_request::CreatableRenewers;
+use ottla_wire::messages::describe_delegation_token_request::DescribeDelegationTokenOwner;
+use ottla_wire::messages::{
+    CreateDelegationTokenRequest, CreateDelegationTokenResponse, DescribeDelegationTokenRequest,
+    ExpireDelegationTokenRequest, MetadataRequest, RenewDelegationTokenRequest,
+};
+use std::thread::sleep;
+use std::time::Duration;
+
+fn builder(builder: Builder) -> Builder {
+    builder
+        .set("listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0")
+        .set("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512")
+        .set("sasl.jaas.config", PLAIN_USERS)
+        .set("delegation.token.secret.key", "key of the tokens")
+}
+
+fn create(client: &mut Client) -> CreateDelegationTokenResponse {
+    client.call(&CreateDelegationTokenRequest { max_lifetime_ms: -1, ..Default::default() }, 3)
+}
+
+fn password(token: &CreateDelegationTokenResponse) -> String {
+    let password = delegation_token::password(&Secret::new(token.hmac.to_vec()));
+    String::from_utf8(password.bytes().to_vec()).unwrap()
+}
+
+fn described(client: &mut Client, owner: Option<&str>) -> Vec<String> {
+    let named = |name: &str| DescribeDelegationTokenOwner {
+        principal_type: Text::from_static("User"),
+        principal_name: Text::from(name),
+        ..Default::default()
+    };
+    let owners = owner.map(|name| vec![named(name)]);
+    let found = client.call(&DescribeDelegationTokenRequest { owners, ..Default::default() }, 3);
+    assert_eq!(found.error_code, 0);
+    found.tokens.iter().map(|token| token.token_id.to_string()).collect()
+}
+
+#[test]
+fn s_167_s_170_a_token_logs_in_as_its_owner_for_as_long_as_it_lasts() {
+    let broker = builder(Broker::in_memory()).start().unwrap();
+    let sasl = broker.addresses()[1].1;
+    let token = create(&mut Client::logged_in(sasl, "alice"));
+    assert_eq!((token.error_code, &*token.principal_name, token.hmac.len()), (0, "alice", 64));
+    for mechanism in [Mechanism::Sha256, Mechanism::Sha512] {
+        let mut client = Client::plain(sasl);
+        let last = client.log_in_token(mechanism, &token.token_id, &password(&token));
+        assert_eq!(last.error_code, 0);
+        assert!(
+            (86_300_000..=86_400_000).contains(&last.session_lifetime_ms),
+            "{}",
+            last.session_lifetime_ms
+        );
+        // S-166: who came with a token gets none.
+        assert_eq!(create(&mut client).error_code, 64);
+        // The id is no user, and the token no password of the owner.
+        let mut client = Client::plain(sasl);
+        assert_eq!(client.log_in_scram(mechanism, &token.token_id, &password(&token)).error_code, 58);
+    }
+    let wrong = Client::plain(sasl).log_in_token(Mechanism::Sha256, &token.token_id, "wrong");
+    let unknown = Client::plain(sasl).log_in_token(Mechanism::Sha256, "unknown", "wrong");
+    assert_eq!((wrong.error_code, wrong.error_message), (unknown.error_code, unknown.error_message));
+    // A removed token logs in no more.
+    let mut alice = Client::logged_in(sasl, "alice");
+    let hmac = token.hmac.clone();
+    let expire = ExpireDelegationTokenRequest { hmac, expiry_time_period_ms: -1, ..Default::default() };
+    assert_eq!(alice.call(&expire, 2).error_code, 0);
+    assert_eq!(alice.call(&expire, 2).error_code, 62);
+    let last = Client::plain(sasl).log_in_token(Mechanism::Sha512, &token.token_id, &password(&token));
+    assert_eq!(last.error_code, 58);
+}
+
+#[test]
+fn s_119_s_168_a_token_that_is_over_gives_no_login_and_ends_that_of_before() {
+    let broker = builder(Broker::in_memory()).start().unwrap();
+    let sasl = broker.addresses()[1].1;
+    let mut alice = Client::logged_in(sasl, "alice");
+    let token = create(&mut alice);
+    let hmac = token.hmac.clone();
+    let renew =
+        RenewDelegationTokenRequest { hmac: hmac.clone(), renew_period_ms: 700, ..Default::default() };
+    let renewed = alice.call(&renew, 2);
+    assert_eq!(renewed.error_code, 0);
+    assert!(renewed.expiry_timestamp_ms < token.expiry_timestamp_ms);
+    let mut client = Client::plain(sasl);
+    assert_eq!(client.log_in_token(Mechanism::Sha256, &token.token_id, &password(&token)).error_code, 0);
+    sleep(Duration::from_millis(800));
+    assert!(client.try_call(&MetadataRequest::default(), 12).is_err());
+    let last = Client::plain(sasl).log_in_token(Mechanism::Sha256, &token.token_id, &password(&token));
+    assert_eq!(last.error_code, 58);
+    assert_eq!(alice.call(&renew, 2).error_code, 66);
+}
+
+#[test]
+fn s_165_s_166_tokens_need_a_key_and_a_login() {
+    let broker = builder(Broker::in_memory()).start().unwrap();
+    let refused = create(&mut Client::plain(broker.address()));
+    assert_eq!((refused.error_code, refused.issue_timestamp_ms, &*refused.token_id), (64, -1, ""));
+    let broker = builder(Broker::in_memory()).set("delegation.token.secret.key", "").start().unwrap();
+    assert_eq!(create(&mut Client::logged_in(broker.addresses()[1].1, "alice")).error_code, 61);
+}
+
+#[test]
+fn s_166_s_169_owners_and_renewers_see_a_token_and_others_do_not() {
+    let broker = builder(Broker::in_memory());
+    let broker =
+        broker.set("authorizer.class.name", AUTHORIZER).set("super.users", "User:admin").start().unwrap();
+    let sasl = broker.addresses()[1].1;
+    let (mut admin, mut alice) = (Client::logged_in(sasl, "admin"), Client::logged_in(sasl, "alice"));
+    let own = create(&mut alice);
+    let of_admin = create(&mut admin);
+    assert_eq!(described(&mut alice, None), [own.token_id.to_string()]);
+    assert_eq!(described(&mut alice, Some("admin")), [""; 0]);
+    assert_eq!(described(&mut admin, Some("alice")), [own.token_id.to_string()]);
+    assert_eq!(described(&mut admin, None).len(), 2);
+    // Alice may not create one that logs in as another user, the super user may.
+    let for_other = |owner: &str, renewer: &str| CreateDelegationTokenRequest {
+        owner_principal_type: Some(Text::from_static("User")),
+        owner_principal_name: Some(Text::from(owner)),
+        renewers: vec![CreatableRenewers {
+            principal_type: Text::from(renewer),
+            principal_name: Text::from_static("alice"),
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+    assert_eq!(alice.call(&for_other("admin", "User"), 3).error_code, 65);
+    assert_eq!(admin.call(&for_other("bob", "Group"), 3).error_code, 67);
+    let for_bob = admin.call(&for_other("bob", "User"), 3);
+    assert_eq!((for_bob.error_code, &*for_bob.principal_name), (0, "bob"));
+    assert_eq!(described(&mut alice, None).len(), 2);
+    // S-168: super users have no say in the tokens of others, renewers do.
+    let renew = |hmac| RenewDelegationTokenRequest { hmac, renew_period_ms: 60_000, ..Default::default() };
+    assert_eq!(admin.call(&renew(for_bob.hmac.clone()), 2).error_code, 63);
+    assert_eq!(alice.call(&renew(for_bob.hmac.clone()), 2).error_code, 0);
+    assert_eq!(alice.call(&renew(of_admin.hmac.clone()), 2).error_code, 63);
+}
+
+#[test]
+fn s_171_tokens_survive_a_restart_and_end_with_the_key() {
+    let folder = tempfile::tempdir().unwrap();
+    let start = || builder(Broker::on_folder(folder.path()));
+    let broker = start().start().unwrap();
+    let token = create(&mut Client::logged_in(broker.addresses()[1].1, "alice"));
+    drop(broker);
+    let log_in = |broker: &Broker| {
+        let sasl = broker.addresses()[1].1;
+        Client::plain(sasl).log_in_token(Mechanism::Sha512, &token.token_id, &password(&token)).error_code
+    };
+    let broker = start().start().unwrap();
+    assert_eq!(log_in(&broker), 0);
+    drop(broker);
+    let broker = start().set("delegation.token.secret.key", "another").start().unwrap();
+    assert_eq!(log_in(&broker), 58);
+}

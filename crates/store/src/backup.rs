@@ -1,0 +1,99 @@
+//! Copies the folder of a broker that may be running. The copy is what a crash at one moment would have left.
+//!
+//! The broker frees nothing meanwhile ([`Medium::permit_freeing`]), and no byte before the end of the log ever changes.
+//! So the order of the steps makes the copy consistent:
+//!
+//! 1. The newest snapshot. The log has reached its last piece.
+//! 2. The segments, up to the end that the log has now.
+//! 3. The runs. A run is complete before a record refers to it.
+//! 4. The identity. No broker starts on an interrupted copy, because it lacks this file.
+
+use crate::blob::FileBlobs;
+use crate::buffer::Pool;
+use crate::error::OpenError;
+use crate::medium::{Medium, MediumFile};
+use crate::names::{IDENTITY, Listing, run_name, segment_name, snapshot_name};
+use crate::recovery::{current_end, list, read_identity};
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+
+const CHUNK_BYTES: usize = 1 << 20;
+
+/// Copies a log to an empty medium, with everything that was acknowledged before the call. `progress` receives the
+/// number of bytes of each chunk.
+///
+/// # Errors
+/// A medium fails, or the log is damaged after its newest snapshot.
+pub fn back_up(
+    source: &Arc<dyn Medium>,
+    target: &dyn Medium,
+    progress: &mut dyn FnMut(u64),
+) -> Result<(), OpenError> {
+    let identity = read_identity(source.as_ref(), 0)?;
+    let mut copier = Copier { source, target, progress };
+    let end = current_end(source, identity, copier.copy_snapshot()?)?;
+    let listing = copier.list()?;
+    for &number in listing.segments.range(..=identity.geometry.replay_segment(end)) {
+        copier.copy(&segment_name(number), end - identity.geometry.start_of(number))?;
+    }
+    for &number in &listing.runs {
+        copier.copy(&run_name(number), u64::MAX)?;
+    }
+    let sync_names = || target.sync_names().map_err(OpenError::medium(&target.describe(), "syncing"));
+    sync_names()?;
+    copier.copy(IDENTITY, u64::MAX)?;
+    sync_names()
+}
+
+struct Copier<'a> {
+    source: &'a Arc<dyn Medium>,
+    target: &'a dyn Medium,
+    progress: &'a mut dyn FnMut(u64),
+}
+
+impl Copier<'_> {
+    fn list(&self) -> Result<Listing, OpenError> {
+        list(self.source.as_ref(), &FileBlobs::new(Arc::clone(self.source)))
+    }
+
+    /// Returns the position of the snapshot, or 0 if there is none.
+    fn copy_snapshot(&mut self) -> Result<u64, OpenError> {
+        let mut missing = None;
+        while let Some(&position) = self.list()?.snapshots.last() {
+            match self.copy(&snapshot_name(position), u64::MAX) {
+                // Newer snapshots have replaced it since the listing.
+                Err(OpenError::Medium { source, .. })
+                    if source.kind() == ErrorKind::NotFound && missing != Some(position) =>
+                {
+                    missing = Some(position)
+                }
+                result => return result.map(|()| position),
+            }
+        }
+        Ok(0)
+    }
+
+    fn copy(&mut self, name: &str, max_bytes: u64) -> Result<(), OpenError> {
+        let from = self.source.open(name).map_err(OpenError::medium(name, "opening"))?;
+        let copied = self.target.create(name).and_then(|to| self.copy_bytes(&*from, &*to, max_bytes));
+        copied.map_err(OpenError::medium(name, "copying"))
+    }
+
+    fn copy_bytes(&mut self, from: &dyn MediumFile, to: &dyn MediumFile, max_bytes: u64) -> io::Result<()> {
+        let size = from.size()?.min(max_bytes);
+        let mut buffer = Pool::new(0).take(CHUNK_BYTES);
+        for offset in (0..size).step_by(CHUNK_BYTES) {
+            let length = (size - offset).min(CHUNK_BYTES as u64);
+            buffer.resize_for_read(length as usize);
+            if from.read_at(buffer.as_mut(), offset)? < buffer.len() {
+                return Err(ErrorKind::UnexpectedEof.into());
+            }
+            // The holes of runs stay holes. The last chunk gives the file its size.
+            if offset + length == size || buffer.as_ref().iter().any(|byte| *byte != 0) {
+                to.write_at(buffer.as_ref(), offset)?;
+            }
+            (self.progress)(length);
+        }
+        to.sync()
+    }
+}

@@ -1,0 +1,65 @@
+// Conveniences of the console: live refresh, stopping a search, local times and shortcuts. The pages work without this script.
+// It runs before the body is loaded, because the results of a search arrive while the page is loading.
+"use strict";
+(() => {
+  const REFRESH_MS = 2000;
+  const SHORTCUTS = { o: "Overview", t: "Topics", g: "Groups", x: "Transactions", c: "Configuration", f: "Frames", d: "Decode", a: "APIs" };
+
+  // The view is not replaced while the user types, selects text or reads an opened message.
+  const isInUse = (view) =>
+    view.querySelector(":focus-visible, details[open]:not(:only-of-type)") ||
+    [...view.querySelectorAll("input:not([type=checkbox])")].some((input) => input.value !== input.defaultValue) ||
+    !getSelection().isCollapsed;
+
+  async function refresh(box) {
+    const view = document.getElementById("view");
+    try {
+      if (box.checked && !document.hidden && !isInUse(view)) {
+        const text = await (await fetch(location.href)).text();
+        const fresh = new DOMParser().parseFromString(text, "text/html").getElementById("view");
+        if (fresh && !isInUse(view)) view.replaceWith(fresh);
+      }
+    } catch {
+      // The broker may be restarting: the next refresh tries again.
+    }
+    setTimeout(refresh, REFRESH_MS, box);
+  }
+
+  addEventListener("DOMContentLoaded", () => {
+    const box = document.getElementById("refresh");
+    if (!box) return;
+    box.parentElement.hidden = false;
+    box.checked = sessionStorage.getItem("ottla.refresh") === "on";
+    box.addEventListener("change", () => sessionStorage.setItem("ottla.refresh", box.checked ? "on" : "off"));
+    setTimeout(refresh, REFRESH_MS, box);
+  });
+
+  // Each report of progress replaces the Stop button, possibly between pressing and releasing it.
+  for (const type of ["pointerdown", "click"]) {
+    addEventListener(type, (event) => {
+      if (!event.target.matches("[data-stop]")) return;
+      event.preventDefault();
+      window.stop();
+      event.target.replaceWith("Stopped.");
+    });
+  }
+
+  addEventListener("mouseover", ({ target }) => {
+    if (target.localName !== "time") return;
+    const time = new Date(`${target.textContent.replace(" ", "T")}Z`);
+    if (!Number.isNaN(time.getTime())) target.title = time.toLocaleString(undefined, { timeZoneName: "short" });
+  });
+
+  let previousKey = "";
+  addEventListener("keydown", (event) => {
+    if (event.ctrlKey || event.metaKey || event.altKey || event.target.matches("input, textarea, select")) return;
+    const search = document.querySelector("[role=search] input, #filter");
+    if (event.key === "/" && search) {
+      event.preventDefault();
+      search.focus();
+    } else if (previousKey === "g") {
+      [...document.querySelectorAll("header a")].find((link) => link.textContent === SHORTCUTS[event.key])?.click();
+    }
+    previousKey = event.key;
+  });
+})();

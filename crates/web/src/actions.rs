@@ -1,0 +1,113 @@
+//! Changes through the pages. Each takes three steps:
+//!
+//! ```text
+//!   GET  /actions/NAME?topic=…   the form                                        forms
+//!   POST /actions/NAME?topic=…   the confirmation: exactly what would change     review
+//!   POST /actions/apply          the change, as a request of the Kafka protocol  change
+//! ```
+//!
+//! The confirmation carries the resolved change, so "all records" means the records that it showed. Every step is
+//! refused while the pages are read-only.
+
+mod change;
+mod forms;
+mod review;
+
+use crate::error::HttpError;
+use crate::format::sentence;
+use crate::guard::{Form, check_writable, see_other};
+use crate::layout::Layout;
+use crate::request::PageRequest;
+use crate::respond::html;
+use askama::Template;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use change::Change;
+use forms::{Action, Control, Field};
+use review::Proposal;
+
+#[derive(Template)]
+#[template(path = "action_form.html")]
+struct FormPage<'a> {
+    layout: Layout,
+    token: &'a str,
+    back: String,
+    fields: Vec<Field>,
+    error: Option<String>,
+}
+
+#[derive(Template)]
+#[template(path = "action_confirm.html")]
+struct ConfirmPage<'a> {
+    layout: Layout,
+    token: &'a str,
+    back: String,
+    action: Action,
+    proposal: Proposal,
+    /// The change as JSON.
+    change: String,
+}
+
+/// The form of an action, or its confirmation if it has no fields.
+pub(crate) async fn form(request: PageRequest) -> Result<Response, HttpError> {
+    check_writable(&request.app)?;
+    let action = Action::of(&request)?;
+    let fields = action.fields(&request).await?;
+    if fields.is_empty() {
+        return confirmation(&request, action, &Form::default()).await;
+    }
+    Ok(form_page(&request, action, fields, None))
+}
+
+/// The confirmation, or the form again with the input and what is wrong with it.
+pub(crate) async fn review(
+    request: PageRequest,
+    headers: HeaderMap,
+    body: String,
+) -> Result<Response, HttpError> {
+    let form = Form::read(&request.app, &headers, &body)?;
+    let action = Action::of(&request)?;
+    let refusal = match confirmation(&request, action, &form).await {
+        Ok(page) => return Ok(page),
+        Err(refusal) => refusal,
+    };
+    let mut fields = action.fields(&request).await?;
+    for field in &mut fields {
+        field.value = form.text(field.name).unwrap_or_default().to_owned();
+    }
+    Ok((refusal.status, form_page(&request, action, fields, Some(sentence(&refusal.error)))).into_response())
+}
+
+/// Applies a confirmed change, and redirects to the page that shows it once it is durable.
+pub(crate) async fn apply(
+    request: PageRequest,
+    headers: HeaderMap,
+    body: String,
+) -> Result<Response, HttpError> {
+    let form = Form::read(&request.app, &headers, &body)?;
+    let change: Change = serde_json::from_str(form.text("change")?)
+        .map_err(|error| HttpError::bad_request(format!("the form holds no valid change: {error}")))?;
+    let page = change.apply(&request.app.broker).await?;
+    let (action, subject) = change.summary();
+    tracing::info!(action, ?subject, "an administrator made a change on the pages");
+    Ok(see_other(&page))
+}
+
+fn form_page(request: &PageRequest, action: Action, fields: Vec<Field>, error: Option<String>) -> Response {
+    html(&FormPage {
+        layout: action.layout(request),
+        token: &request.app.token,
+        back: action.back(request),
+        fields,
+        error,
+    })
+}
+
+async fn confirmation(request: &PageRequest, action: Action, form: &Form) -> Result<Response, HttpError> {
+    let proposal = review::propose(request, action, form).await?;
+    proposal.change.validate(&request.app.broker).await?;
+    let change = serde_json::to_string(&proposal.change)
+        .map_err(|error| HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
+    let (layout, back) = (action.layout(request), action.back(request));
+    Ok(html(&ConfirmPage { layout, token: &request.app.token, back, action, proposal, change }))
+}

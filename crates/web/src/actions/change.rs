@@ -1,0 +1,328 @@
+//! A confirmed change, and the Kafka request that makes it. The broker checks that request like any client's.
+
+use crate::error::HttpError;
+use crate::format::url_encode;
+use crate::shard::topics;
+use axum::http::StatusCode;
+use jiff::Timestamp;
+use ottla_broker::{Context, LocalRequestError, answer_locally};
+use ottla_wire::batch::{BatchBuilder, Header, NewRecord};
+use ottla_wire::codec::Compression;
+use ottla_wire::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
+use ottla_wire::messages::create_partitions_request::CreatePartitionsTopic;
+use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use ottla_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use ottla_wire::messages::delete_topics_request::DeleteTopicState;
+use ottla_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use ottla_wire::messages::{
+    AlterShareGroupOffsetsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteGroupsRequest,
+    DeleteRecordsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest, ListOffsetsRequest,
+    OffsetCommitRequest, ProduceRequest,
+};
+use ottla_wire::{Request, Response, Text, Uuid};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+const TIMEOUT_MS: i32 = 30_000;
+/// The resource type of topics, and the operations, in IncrementalAlterConfigs.
+const TOPIC_RESOURCE: i8 = 2;
+const SET: i8 = 0;
+const DELETE: i8 = 1;
+
+/// Deletions carry the id of the topic, so that they spare a new topic of the same name.
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Change {
+    CreateTopic { topic: String, partitions: Option<i32>, configs: Vec<(String, String)> },
+    ConfigureTopic { topic: String, key: String, value: Option<String> },
+    AddPartitions { topic: String, total: i32 },
+    Publish(NewMessage),
+    DeleteRecords { topic: String, id: String, starts: Vec<(i32, i64)> },
+    DeleteTopic { topic: String, id: String },
+    ResetOffsets { group: String, is_share: bool, offsets: Vec<NewOffset> },
+    DeleteGroup { group: String },
+}
+
+#[derive(Deserialize, Serialize)]
+pub(super) struct NewMessage {
+    pub(super) topic: String,
+    pub(super) partition: i32,
+    pub(super) key: Option<String>,
+    pub(super) value: Option<String>,
+    pub(super) headers: Vec<(String, String)>,
+}
+
+#[derive(Deserialize, Serialize)]
+pub(super) struct NewOffset {
+    pub(super) topic: String,
+    pub(super) partition: i32,
+    pub(super) offset: i64,
+}
+
+impl Change {
+    /// The kind of change and its topic or group, for the log.
+    pub(super) fn summary(&self) -> (&'static str, &str) {
+        match self {
+            Change::CreateTopic { topic, .. } => ("create-topic", topic),
+            Change::ConfigureTopic { topic, .. } => ("configure-topic", topic),
+            Change::AddPartitions { topic, .. } => ("add-partitions", topic),
+            Change::Publish(message) => ("publish", &message.topic),
+            Change::DeleteRecords { topic, .. } => ("delete-records", topic),
+            Change::DeleteTopic { topic, .. } => ("delete-topic", topic),
+            Change::ResetOffsets { group, .. } => ("reset-offsets", group),
+            Change::DeleteGroup { group } => ("delete-group", group),
+        }
+    }
+
+    /// Asks the broker whether it would accept the change, if the request has such a mode.
+    pub(super) async fn validate(&self, broker: &Arc<Context>) -> Result<(), HttpError> {
+        match self {
+            Change::CreateTopic { topic, partitions, configs } => {
+                create_topic(broker, topic, *partitions, configs, true).await
+            }
+            Change::ConfigureTopic { topic, key, value } => {
+                configure(broker, topic, key, value.as_deref(), true).await
+            }
+            Change::AddPartitions { topic, total } => add_partitions(broker, topic, *total, true).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// Makes the change. Returns the address of the page that shows the result.
+    pub(super) async fn apply(&self, broker: &Arc<Context>) -> Result<String, HttpError> {
+        match self {
+            Change::CreateTopic { topic, partitions, configs } => {
+                create_topic(broker, topic, *partitions, configs, false).await
+            }
+            Change::ConfigureTopic { topic, key, value } => {
+                configure(broker, topic, key, value.as_deref(), false).await
+            }
+            Change::AddPartitions { topic, total } => add_partitions(broker, topic, *total, false).await,
+            Change::Publish(message) => publish(broker, message).await,
+            Change::DeleteRecords { topic, id, starts } => delete_records(broker, topic, id, starts).await,
+            Change::DeleteTopic { topic, id } => delete_topic(broker, topic, id).await,
+            Change::ResetOffsets { group, is_share: false, offsets } => commit(broker, group, offsets).await,
+            Change::ResetOffsets { group, is_share: true, offsets } => {
+                set_share_starts(broker, group, offsets).await
+            }
+            Change::DeleteGroup { group } => delete_group(broker, group).await,
+        }?;
+        let subject = url_encode(self.summary().1);
+        Ok(match self {
+            Change::ConfigureTopic { .. } => format!("/topics/{subject}/config"),
+            Change::Publish(_) => format!("/topics/{subject}/messages"),
+            Change::DeleteTopic { .. } => "/topics".to_owned(),
+            Change::ResetOffsets { .. } => format!("/group?id={subject}"),
+            Change::DeleteGroup { .. } => "/groups".to_owned(),
+            _ => format!("/topics/{subject}"),
+        })
+    }
+}
+
+/// Sends a request. The first error code of the response becomes an error, with the text that `message` finds.
+async fn send<R: Request>(
+    broker: &Arc<Context>,
+    request: R,
+    version: i16,
+    message: fn(&R::Response) -> Option<&Text>,
+) -> Result<R::Response, HttpError> {
+    let response = answer_locally(broker, request, version).await.map_err(|error| match error {
+        LocalRequestError::NoResponse(why) => HttpError::new(StatusCode::SERVICE_UNAVAILABLE, why),
+        invalid => HttpError::bad_request(invalid.to_string()),
+    })?;
+    let mut first = None;
+    response.error_codes(&mut |code| first = first.or((!code.is_none()).then_some(code)));
+    let Some(code) = first else { return Ok(response) };
+    let why = message(&response).map_or(code.meaning(), |text| text);
+    Err(HttpError::new(StatusCode::CONFLICT, format!("{} ({})", why.trim_end_matches('.'), code.name())))
+}
+
+async fn create_topic(
+    broker: &Arc<Context>,
+    name: &str,
+    partitions: Option<i32>,
+    configs: &[(String, String)],
+    validate_only: bool,
+) -> Result<(), HttpError> {
+    let configs = configs.iter().map(|(name, value)| CreatableTopicConfig {
+        name: name.as_str().into(),
+        value: Some(value.as_str().into()),
+        ..Default::default()
+    });
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions: partitions.unwrap_or(-1),
+        replication_factor: -1,
+        configs: configs.collect(),
+        ..Default::default()
+    };
+    let request = CreateTopicsRequest {
+        topics: vec![topic],
+        timeout_ms: TIMEOUT_MS,
+        validate_only,
+        ..Default::default()
+    };
+    send(broker, request, 7, |response| response.topics.first()?.error_message.as_ref()).await.map(drop)
+}
+
+async fn configure(
+    broker: &Arc<Context>,
+    topic: &str,
+    key: &str,
+    value: Option<&str>,
+    validate_only: bool,
+) -> Result<(), HttpError> {
+    let config = AlterableConfig {
+        name: key.into(),
+        config_operation: if value.is_some() { SET } else { DELETE },
+        value: value.map(Text::from),
+        ..Default::default()
+    };
+    let resources = vec![AlterConfigsResource {
+        resource_type: TOPIC_RESOURCE,
+        resource_name: topic.into(),
+        configs: vec![config],
+        ..Default::default()
+    }];
+    let request = IncrementalAlterConfigsRequest { resources, validate_only, ..Default::default() };
+    send(broker, request, 1, |response| response.responses.first()?.error_message.as_ref()).await.map(drop)
+}
+
+async fn add_partitions(
+    broker: &Arc<Context>,
+    topic: &str,
+    count: i32,
+    validate_only: bool,
+) -> Result<(), HttpError> {
+    let topics =
+        vec![CreatePartitionsTopic { name: topic.into(), count, assignments: None, ..Default::default() }];
+    let request =
+        CreatePartitionsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only, ..Default::default() };
+    send(broker, request, 3, |response| response.results.first()?.error_message.as_ref()).await.map(drop)
+}
+
+async fn publish(broker: &Arc<Context>, message: &NewMessage) -> Result<(), HttpError> {
+    let headers: Vec<_> = message
+        .headers
+        .iter()
+        .map(|(name, value)| Header { key: name.as_bytes(), value: Some(value.as_bytes()) })
+        .collect();
+    let mut batch = BatchBuilder::new(Compression::None);
+    batch.push(&NewRecord {
+        timestamp: Timestamp::now().as_millisecond(),
+        key: message.key.as_deref().map(str::as_bytes),
+        value: message.value.as_deref().map(str::as_bytes),
+        headers: &headers,
+    });
+    let records = Some(batch.build().map_err(|error| HttpError::bad_request(error.to_string()))?.into());
+    let partition_data =
+        vec![PartitionProduceData { index: message.partition, records, ..Default::default() }];
+    let topic_data =
+        vec![TopicProduceData { name: message.topic.as_str().into(), partition_data, ..Default::default() }];
+    let request = ProduceRequest { acks: -1, timeout_ms: TIMEOUT_MS, topic_data, ..Default::default() };
+    let sent = send(broker, request, 12, |response| {
+        response.responses.first()?.partition_responses.first()?.error_message.as_ref()
+    });
+    sent.await.map(drop)
+}
+
+/// The id of the topic, if it is still the one that the confirmation showed.
+async fn confirmed_id(broker: &Context, topic: &str, id: &str) -> Result<Uuid, HttpError> {
+    let same = topics::find(broker, topic.to_owned()).await?.filter(|detail| detail.id == id);
+    same.and_then(|_| id.parse().ok()).ok_or_else(|| {
+        let why = format!("topic {topic:?} was deleted after the confirmation was shown; nothing was done");
+        HttpError::new(StatusCode::CONFLICT, why)
+    })
+}
+
+async fn delete_records(
+    broker: &Arc<Context>,
+    topic: &str,
+    id: &str,
+    starts: &[(i32, i64)],
+) -> Result<(), HttpError> {
+    confirmed_id(broker, topic, id).await?;
+    let partitions = starts
+        .iter()
+        .map(|&(partition_index, offset)| DeleteRecordsPartition {
+            partition_index,
+            offset,
+            ..Default::default()
+        })
+        .collect();
+    let topics = vec![DeleteRecordsTopic { name: topic.into(), partitions, ..Default::default() }];
+    let request = DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS, ..Default::default() };
+    send(broker, request, 2, |_| None).await.map(drop)
+}
+
+async fn delete_topic(broker: &Arc<Context>, topic: &str, id: &str) -> Result<(), HttpError> {
+    let topic_id = confirmed_id(broker, topic, id).await?;
+    let topics = vec![DeleteTopicState { name: None, topic_id, ..Default::default() }];
+    let request = DeleteTopicsRequest { topics, timeout_ms: TIMEOUT_MS, ..Default::default() };
+    send(broker, request, 6, |response| response.responses.first()?.error_message.as_ref()).await.map(drop)
+}
+
+async fn commit(broker: &Arc<Context>, group: &str, offsets: &[NewOffset]) -> Result<(), HttpError> {
+    let partition = |one: &NewOffset| OffsetCommitRequestPartition {
+        partition_index: one.partition,
+        committed_offset: one.offset,
+        ..Default::default()
+    };
+    let topic = |same: &[NewOffset]| OffsetCommitRequestTopic {
+        name: same[0].topic.as_str().into(),
+        partitions: same.iter().map(partition).collect(),
+        ..Default::default()
+    };
+    let topics = offsets.chunk_by(|a, b| a.topic == b.topic).map(topic).collect();
+    let request = OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() };
+    send(broker, request, 9, |_| None).await.map(drop)
+}
+
+async fn set_share_starts(
+    broker: &Arc<Context>,
+    group: &str,
+    offsets: &[NewOffset],
+) -> Result<(), HttpError> {
+    let partition = |one: &NewOffset| AlterShareGroupOffsetsRequestPartition {
+        partition_index: one.partition,
+        start_offset: one.offset,
+        ..Default::default()
+    };
+    let topic = |same: &[NewOffset]| AlterShareGroupOffsetsRequestTopic {
+        topic_name: same[0].topic.as_str().into(),
+        partitions: same.iter().map(partition).collect(),
+        ..Default::default()
+    };
+    let topics = offsets.chunk_by(|a, b| a.topic == b.topic).map(topic).collect();
+    let request = AlterShareGroupOffsetsRequest { group_id: group.into(), topics, ..Default::default() };
+    send(broker, request, 0, |response| response.error_message.as_ref()).await.map(drop)
+}
+
+async fn delete_group(broker: &Arc<Context>, group: &str) -> Result<(), HttpError> {
+    let request = DeleteGroupsRequest { groups_names: vec![group.into()], ..Default::default() };
+    send(broker, request, 2, |_| None).await.map(drop)
+}
+
+/// The offset of the first record with this timestamp or a later one.
+pub(super) async fn offset_at_time(
+    broker: &Arc<Context>,
+    topic: &str,
+    partition_index: i32,
+    timestamp: i64,
+) -> Result<Option<i64>, HttpError> {
+    let partitions = vec![ListOffsetsPartition { partition_index, timestamp, ..Default::default() }];
+    let topics = vec![ListOffsetsTopic { name: topic.into(), partitions, ..Default::default() }];
+    let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
+    let response = send(broker, request, 7, |_| None).await?;
+    Ok(response
+        .topics
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .map(|one| one.offset)
+        .find(|offset| *offset >= 0))
+}

@@ -1,0 +1,203 @@
+//! Finds the records of a topic, newest first.
+//!
+//! Each partition is read backwards in windows. The search always continues with the partition that may have the
+//! newest record, so it merges the partitions by timestamp and keeps the order of offsets within each. The caller
+//! drives it step by step, and cancels it by dropping it.
+
+use crate::App;
+use crate::error::HttpError;
+use crate::record::{DEFAULT_SHOWN, MAX_DECOMPRESSED, RecordRow, http_error, offset_of, unreadable};
+use crate::shard::records::{self, RecordRange, SearchRange};
+use memchr::memmem;
+use ottla_wire::batch::{Batch, BatchError, BatchHeader, Record, split};
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// When all partitions together hold this many matches, each further window keeps only one.
+const MAX_BUFFERED_ROWS: usize = 1000;
+
+/// What a record must contain. An empty text matches every record.
+pub(crate) struct RecordFilter {
+    pub(crate) key: String,
+    pub(crate) value: String,
+    /// A part of `name=value`.
+    pub(crate) header: String,
+    /// Both times are included.
+    pub(crate) from_ms: Option<i64>,
+    pub(crate) until_ms: Option<i64>,
+}
+
+pub(crate) struct Search {
+    app: Arc<App>,
+    topic: String,
+    filter: Arc<RecordFilter>,
+    cursors: Vec<Cursor>,
+    remaining_rows: usize,
+    /// Offsets that the search covers.
+    pub(crate) total: i64,
+}
+
+/// The position of a search in a partition.
+struct Cursor {
+    unread: SearchRange,
+    /// Matches that were read and not returned yet, newest first.
+    rows: VecDeque<RecordRow>,
+}
+
+pub(crate) enum Step {
+    Match(Box<RecordRow>),
+    /// A window was read.
+    Progress,
+    End,
+}
+
+impl Search {
+    /// A search for at most `count` records in `ranges`, which has an entry for each partition.
+    pub(crate) fn new(
+        app: Arc<App>,
+        topic: String,
+        filter: RecordFilter,
+        ranges: Vec<SearchRange>,
+        count: usize,
+    ) -> Search {
+        let cursors: Vec<_> =
+            ranges.into_iter().map(|unread| Cursor { unread, rows: VecDeque::new() }).collect();
+        let total = cursors.iter().map(Cursor::unread_offsets).sum();
+        Search { app, topic, filter: Arc::new(filter), cursors, remaining_rows: count, total }
+    }
+
+    pub(crate) async fn step(&mut self) -> Result<Step, HttpError> {
+        let buffered: usize = self.cursors.iter().map(|cursor| cursor.rows.len()).sum();
+        let open = self.cursors.iter_mut().filter(|cursor| cursor.has_more());
+        let Some(cursor) = open.max_by_key(|cursor| cursor.priority()).filter(|_| self.remaining_rows > 0)
+        else {
+            return Ok(Step::End);
+        };
+        if let Some(row) = cursor.rows.pop_front() {
+            self.remaining_rows -= 1;
+            return Ok(Step::Match(Box::new(row)));
+        }
+        let slot = Arc::clone(&self.app.search_slots).acquire_owned().await.map_err(unreadable)?;
+        let (partition, offsets) = (cursor.unread.partition, cursor.unread.offsets.clone());
+        let window = records::read_last(&self.app.broker, &self.topic, partition, offsets.clone()).await;
+        let (from, pieces) = window.map_err(|error| http_error(error, &self.topic, partition))?;
+        let mut scan = WindowScan {
+            filter: Arc::clone(&self.filter),
+            offsets,
+            oldest_ms: cursor.unread.newest_ms,
+            rows: VecDeque::new(),
+            max_rows: self.remaining_rows.min(MAX_BUFFERED_ROWS.saturating_sub(buffered)).max(1),
+        };
+        let scanned = tokio::task::spawn_blocking(move || {
+            let _slot = slot;
+            scan.run(from, &pieces).map(|()| scan)
+        });
+        let WindowScan { offsets, oldest_ms, rows, .. } =
+            scanned.await.map_err(unreadable)?.map_err(unreadable)?;
+        *cursor = Cursor { unread: SearchRange { partition, offsets, newest_ms: oldest_ms }, rows };
+        Ok(Step::Progress)
+    }
+
+    /// The number of offsets that were looked at.
+    pub(crate) fn scanned(&self) -> i64 {
+        self.total - self.cursors.iter().map(Cursor::unread_offsets).sum::<i64>()
+    }
+
+    /// For each partition, the offset before which a later search continues; none if no record remains.
+    pub(crate) fn continuation(&self) -> Option<Vec<i64>> {
+        let end =
+            |cursor: &Cursor| cursor.rows.front().map_or(cursor.unread.offsets.end, |row| row.offset + 1);
+        self.cursors.iter().any(Cursor::has_more).then(|| self.cursors.iter().map(end).collect())
+    }
+}
+
+impl Cursor {
+    fn unread_offsets(&self) -> i64 {
+        (self.unread.offsets.end - self.unread.offsets.start).max(0)
+    }
+
+    fn has_more(&self) -> bool {
+        !self.rows.is_empty() || !self.unread.offsets.is_empty()
+    }
+
+    /// At equal times a match comes before a read.
+    fn priority(&self) -> (i64, bool) {
+        self.rows.front().map_or((self.unread.newest_ms, false), |row| (row.timestamp_ms, true))
+    }
+}
+
+/// Matches the batches of a window from the last to the first.
+struct WindowScan {
+    filter: Arc<RecordFilter>,
+    /// The offsets that were not looked at yet.
+    offsets: Range<i64>,
+    /// The timestamp at which the scan stands.
+    oldest_ms: i64,
+    rows: VecDeque<RecordRow>,
+    max_rows: usize,
+}
+
+impl WindowScan {
+    /// `pieces` hold all batches from the offset `from` on.
+    fn run(&mut self, from: i64, pieces: &[RecordRange]) -> Result<(), BatchError> {
+        let mut decompressed = 0;
+        for piece in pieces.iter().rev() {
+            self.offsets.start = self.offsets.start.max(piece.start);
+            let batches: Vec<Batch> = piece.chunks.iter().flat_map(split).collect::<Result<_, _>>()?;
+            for batch in batches.iter().rev() {
+                let header = batch.header();
+                if header.base_offset >= self.offsets.end {
+                    continue;
+                }
+                decompressed += self.add_matches(piece, batch).unwrap_or_else(|error| {
+                    let offset = header.base_offset;
+                    self.rows.push_back(RecordRow {
+                        offset,
+                        ..RecordRow::broken(piece, Some(header), error.to_string())
+                    });
+                    MAX_DECOMPRESSED
+                });
+                if let Some(last) = self.rows.get(self.max_rows - 1) {
+                    (self.offsets.end, self.oldest_ms) = (last.offset, last.timestamp_ms);
+                    return Ok(());
+                }
+                (self.offsets.end, self.oldest_ms) = (header.base_offset, header.max_timestamp);
+                if decompressed >= MAX_DECOMPRESSED {
+                    return Ok(());
+                }
+            }
+        }
+        self.offsets.end = self.offsets.end.min(from);
+        Ok(())
+    }
+
+    /// Adds the last matches of a batch, as many as fit. Returns the size of its records.
+    fn add_matches(&mut self, piece: &RecordRange, batch: &Batch) -> Result<usize, BatchError> {
+        let (header, set) = (batch.header(), batch.records(MAX_DECOMPRESSED)?);
+        let mut last = VecDeque::new();
+        for record in set.iter() {
+            let record = record?;
+            if self.offsets.contains(&offset_of(header, &record)) && self.filter.matches(header, &record) {
+                last.push_front(record);
+                last.truncate(self.max_rows - self.rows.len());
+            }
+        }
+        self.rows.extend(last.iter().map(|record| RecordRow::new(piece, header, record, DEFAULT_SHOWN)));
+        Ok(set.body().len())
+    }
+}
+
+impl RecordFilter {
+    fn matches(&self, batch: &BatchHeader, record: &Record<'_>) -> bool {
+        let contains = |bytes: &[u8], text: &str| memmem::find(bytes, text.as_bytes()).is_some();
+        let mut headers =
+            record.headers.clone().map(|one| [one.key, b"=", one.value.unwrap_or_default()].concat());
+        let times = self.from_ms.unwrap_or(i64::MIN)..=self.until_ms.unwrap_or(i64::MAX);
+        !batch.is_control()
+            && times.contains(&batch.timestamp(record.timestamp_delta))
+            && contains(record.key.unwrap_or_default(), &self.key)
+            && contains(record.value.unwrap_or_default(), &self.value)
+            && (self.header.is_empty() || headers.any(|header| contains(&header, &self.header)))
+    }
+}

@@ -1,0 +1,183 @@
+//! How far groups are behind. Pages, charts and metrics all take their lag from here.
+//!
+//! A group reads the topics in which it has an offset or an assignment. A partition of these topics without a committed
+//! offset counts from its start, because the broker does not know the consumers' `auto.offset.reset`.
+
+use super::topics::partitions;
+use ottla_broker::Context;
+use ottla_broker::host::HostGone;
+use ottla_core::Shard;
+use ottla_core::catalog::Topic;
+use ottla_core::offsets::OffsetLookup;
+use ottla_core::partitions::Partition;
+use ottla_types::TopicPartition;
+use ottla_wire::messages::{ConsumerProtocolAssignment, Message};
+use serde::Serialize;
+use std::collections::BTreeMap;
+
+/// Groups that are read while the shard is locked once. Clients are served in between.
+const GROUPS_PER_READ: usize = 32;
+
+/// The lag of a group in a partition.
+pub(super) struct PartitionLag<'a> {
+    pub(super) topic: &'a str,
+    pub(super) at: TopicPartition,
+    pub(super) log: &'a Partition,
+    /// The committed offset, or the start offset of a share group.
+    pub(super) offset: Option<i64>,
+    pub(super) lag: i64,
+}
+
+/// The lag of a group in a topic.
+#[derive(Debug, Serialize)]
+pub(crate) struct TopicLag {
+    pub(crate) topic: String,
+    pub(crate) lag: i64,
+    /// The part of the lag in partitions without a committed offset.
+    pub(crate) uncommitted: i64,
+    /// The part of the lag that a read_committed consumer cannot read yet.
+    pub(crate) held_back: i64,
+    #[serde(skip)]
+    pub(crate) offset_sum: i64,
+}
+
+/// A group with the topics that it reads.
+#[derive(Serialize)]
+pub(crate) struct GroupLag {
+    pub(crate) id: String,
+    pub(crate) state: &'static str,
+    pub(crate) members: usize,
+    pub(crate) topics: Vec<TopicLag>,
+}
+
+impl PartitionLag<'_> {
+    /// Offsets from the last stable offset on. A group that is beyond it does not wait for transactions.
+    pub(super) fn held_back(&self) -> i64 {
+        let stable = self.log.last_stable().0;
+        if self.offset > Some(stable) { 0 } else { self.lag.min(self.log.high_watermark().0 - stable) }
+    }
+}
+
+pub(crate) async fn of_all_groups(broker: &Context) -> Result<Vec<GroupLag>, HostGone> {
+    let host = broker.shards().groups();
+    let listed = host.read(|shard, _| {
+        let groups = shard.groups().list().map(|group| GroupLag {
+            id: group.group_id.to_owned(),
+            state: group.state.name(),
+            members: group.members,
+            topics: Vec::new(),
+        });
+        groups.collect::<Vec<_>>()
+    });
+    let (mut remaining, mut all) = (listed.await?.into_iter(), Vec::new());
+    while remaining.len() > 0 {
+        let mut groups: Vec<_> = remaining.by_ref().take(GROUPS_PER_READ).collect();
+        let read = host.read(move |shard, _| {
+            groups.iter_mut().for_each(|group| group.topics = by_topic(&of_group(shard, &group.id)));
+            groups
+        });
+        all.extend(read.await?);
+        tokio::task::yield_now().await;
+    }
+    Ok(all)
+}
+
+/// The partitions of the topics that a group reads, by topic name and number.
+pub(super) fn of_group<'a>(shard: &'a Shard, group_id: &str) -> Vec<PartitionLag<'a>> {
+    let share = shard.groups().share(group_id);
+    let position = |at: TopicPartition, log: &Partition| {
+        if let Some(group) = share {
+            let state = group.partitions().get(&at);
+            let position =
+                state.and_then(|state| Some((Some(state.start().0), state.lag(log.high_watermark())?)));
+            return position.unwrap_or((None, 0));
+        }
+        let offset = match shard.offsets().fetch(group_id, at, false) {
+            OffsetLookup::Offset(committed) => Some(committed.offset.0).filter(|offset| *offset >= 0),
+            _ => None,
+        };
+        (offset, (log.high_watermark().0 - offset.unwrap_or(0).max(log.log_start().0)).max(0))
+    };
+    let mut lags = Vec::new();
+    for topic in topics_of(shard, group_id).into_values() {
+        for (partition, log) in partitions(shard, topic) {
+            let at = TopicPartition { topic: topic.id, partition };
+            let (offset, lag) = position(at, log);
+            lags.push(PartitionLag { topic: &topic.name, at, log, offset, lag });
+        }
+    }
+    lags
+}
+
+/// Sums up the result of [`of_group`].
+pub(super) fn by_topic(lags: &[PartitionLag<'_>]) -> Vec<TopicLag> {
+    let sum = |lags: &[PartitionLag<'_>]| TopicLag {
+        topic: lags[0].topic.to_owned(),
+        lag: lags.iter().map(|one| one.lag).sum(),
+        uncommitted: lags.iter().filter(|one| one.offset.is_none()).map(|one| one.lag).sum(),
+        held_back: lags.iter().map(PartitionLag::held_back).sum(),
+        // Clients can commit any number.
+        offset_sum: lags.iter().filter_map(|one| one.offset).fold(0, i64::saturating_add),
+    };
+    lags.chunk_by(|a, b| a.at.topic == b.at.topic).map(sum).collect()
+}
+
+fn topics_of<'a>(shard: &'a Shard, group_id: &str) -> BTreeMap<&'a str, &'a Topic> {
+    let (groups, catalog) = (shard.groups(), shard.catalog());
+    let mut ids: Vec<_> = shard.offsets().fetch_all(group_id, false).map(|(at, _)| at.topic).collect();
+    let id_of = |name: &str| Some(catalog.topic_named(name)?.id);
+    if let Some(group) = groups.share(group_id) {
+        ids.extend(group.partitions().keys().map(|at| at.topic));
+    } else if let Some(group) = groups.streams(group_id) {
+        let inputs =
+            group.members().flat_map(|thread| group.input_partitions(&thread.target, false, catalog));
+        ids.extend(inputs.filter_map(|(name, _)| id_of(&name)));
+    } else if let Some(group) = groups.describe_consumer(group_id, catalog) {
+        ids.extend(group.members.iter().flat_map(|member| member.target).map(|at| at.topic));
+    } else if let Some(group) = groups.describe(group_id).filter(|group| group.protocol_type == "consumer") {
+        let assignments = group
+            .members
+            .iter()
+            .flat_map(|member| ConsumerProtocolAssignment::from_versioned_bytes(&member.assignment));
+        ids.extend(
+            assignments.flat_map(|(_, one)| one.assigned_partitions).filter_map(|one| id_of(&one.topic)),
+        );
+    }
+    ids.dedup();
+    ids.into_iter().filter_map(|id| catalog.topic(id)).map(|topic| (topic.name.as_str(), topic)).collect()
+}
+
+/// What a reset of a group's offsets starts from.
+pub(crate) struct GroupPositions {
+    pub(crate) members: usize,
+    pub(crate) is_share: bool,
+    pub(crate) partitions: Vec<Position>,
+}
+
+/// The offset of a group in a partition, and the bounds of the partition.
+pub(crate) struct Position {
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    pub(crate) offset: Option<i64>,
+    pub(crate) start: i64,
+    pub(crate) end: i64,
+}
+
+/// None if there is no group of that id.
+pub(crate) async fn positions(broker: &Context, id: String) -> Result<Option<GroupPositions>, HostGone> {
+    let position = |one: PartitionLag<'_>| Position {
+        topic: one.topic.to_owned(),
+        partition: one.at.partition,
+        offset: one.offset,
+        start: one.log.log_start().0,
+        end: one.log.high_watermark().0,
+    };
+    let read = broker.shards().groups().read(move |shard, _| {
+        Some(GroupPositions {
+            members: shard.groups().list().find(|group| group.group_id == id)?.members,
+            is_share: shard.groups().share(&id).is_some(),
+            partitions: of_group(shard, &id).into_iter().map(position).collect(),
+        })
+    });
+    read.await
+}

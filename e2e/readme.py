@@ -1,0 +1,65 @@
+"""Runs the blocks of README.md in their order and as printed, in an empty folder. It needs the ports 9092 and 9080.
+
+The output of a command must equal the printed one, in which `…` stands for any text. A client's block gets its imports,
+and the libraries that `cargo xtask e2e` has installed. The Rust block must be a part of a test in integrations/rust.
+"""
+
+import os
+import re
+import subprocess
+import tempfile
+import textwrap
+from contextlib import ExitStack
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+# By language: the file, the text around the block, and the command.
+PROGRAMS = {
+    "python": ("main.py", "from confluent_kafka import Producer\n%s", '"$ROOT/target/e2e/confluent-kafka/venv/bin/python" main.py'),
+    "java": (
+        "Main.java",
+        """import java.util.Map; import org.apache.kafka.clients.producer.*; import org.apache.kafka.common.serialization.*;
+        class Main { public static void main(String[] arguments) throws Exception { %s } }""",
+        'java -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp "$ROOT/target/e2e/java/jars/*" Main.java',
+    ),
+    "js": ("main.mjs", 'import { Kafka } from "kafkajs";\n%s', 'ln -s "$ROOT/e2e/clients/kafkajs/node_modules" . && node main.mjs'),
+    "go": (
+        "main.go",
+        'package main\nimport ("context"; "github.com/twmb/franz-go/pkg/kgo")\nfunc main() {\n%s}',
+        'cp "$ROOT"/e2e/clients/franz-go/go.* . && go run main.go',
+    ),
+}
+
+
+def run_command(command, expected, cleanup):
+    print("$", command, flush=True)
+    if command.endswith(" &"):
+        process = cleanup.enter_context(subprocess.Popen(command[:-2].split(), stdout=subprocess.PIPE, text=True))
+        cleanup.callback(process.terminate)
+        output = process.stdout.readline()
+    else:
+        output = subprocess.check_output(command, shell=True, text=True, cwd=ROOT if command.startswith("cargo") else None)
+    pattern = ".*".join(map(re.escape, expected.split("…")))
+    assert re.fullmatch(pattern, output, re.S), f"README.md has\n{expected}but the output is\n{output}"
+
+
+def run_block(language, block, cleanup):
+    if language == "console":
+        for step in re.split(r"^\$ ", block, flags=re.M)[1:]:
+            run_command(*step.split("\n", 1), cleanup)
+    elif language == "rust":
+        assert textwrap.indent(block, "    ") in (ROOT / "integrations/rust/tests/rdkafka.rs").read_text(), block
+    else:
+        file, frame, command = PROGRAMS[language]
+        Path(file).write_text(frame % block)
+        subprocess.run(command, shell=True, check=True, timeout=300)
+
+
+with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
+    os.chdir(folder)
+    os.environ.update(ROOT=str(ROOT), CARGO_INSTALL_ROOT=folder, PATH=f"{folder}/bin:{os.environ['PATH']}")
+    blocks = re.findall(r"^```(\w*)\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S)
+    assert blocks
+    for found in blocks:
+        run_block(*found, stack)
+    print(f"{len(blocks)} blocks of README.md work as printed")

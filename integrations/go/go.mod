@@ -1,0 +1,3 @@
+module ottlatest
+
+go 1.24

@@ -1,0 +1,75 @@
+package ottla;
+
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.extension.AfterAllCallback;
+import org.junit.jupiter.api.extension.AfterEachCallback;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
+import org.junit.jupiter.api.extension.BeforeEachCallback;
+import org.junit.jupiter.api.extension.ExtensionContext;
+
+/**
+ * A broker in memory on a free port, for {@code @RegisterExtension}. In an instance field each test has its own broker;
+ * in a static field the class shares one. The program is {@code OTTLA_BINARY}, or {@code ottla} on the PATH.
+ */
+public final class OttlaExtension implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback, AfterAllCallback {
+    private static final String READY = "Ottla serves on ";
+
+    private final List<String> command = new ArrayList<>(List.of(
+        System.getenv().getOrDefault("OTTLA_BINARY", "ottla"), "serve", "--memory", "--listen=127.0.0.1:0", "--http=off", "--log=warn"));
+    /** The test or class that started the broker, and that stops it. */
+    private ExtensionContext owner;
+    private Process process;
+    private String bootstrap;
+
+    /** Sets one of Kafka's broker keys. */
+    public OttlaExtension set(String key, Object value) {
+        command.add("--set=" + key + "=" + value);
+        return this;
+    }
+
+    /** The value of {@code bootstrap.servers}. */
+    public String bootstrap() {
+        if (owner == null) {
+            throw new IllegalStateException("the broker does not run: annotate the field with @RegisterExtension");
+        }
+        return bootstrap;
+    }
+
+    @Override
+    public void beforeEach(ExtensionContext context) throws IOException {
+        if (owner != null) {
+            return;
+        }
+        var builder = new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT);
+        // Such variables configure the application under test, or another broker.
+        builder.environment().keySet().removeIf(name -> name.startsWith("KAFKA_") || name.startsWith("OTTLA_"));
+        process = builder.start();
+        String line = process.inputReader().readLine();
+        if (line == null || !line.startsWith(READY)) {
+            process.destroyForcibly();
+            throw new IOException("the broker did not start; it wrote the reason to standard error");
+        }
+        bootstrap = line.substring(READY.length(), line.indexOf(','));
+        owner = context;
+    }
+
+    @Override
+    public void afterEach(ExtensionContext context) throws InterruptedException {
+        if (context == owner) {
+            owner = null;
+            process.destroyForcibly().waitFor();
+        }
+    }
+
+    @Override
+    public void beforeAll(ExtensionContext context) throws IOException {
+        beforeEach(context);
+    }
+
+    @Override
+    public void afterAll(ExtensionContext context) throws InterruptedException {
+        afterEach(context);
+    }
+}

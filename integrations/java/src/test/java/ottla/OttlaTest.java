@@ -1,0 +1,44 @@
+package ottla;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import java.util.Map;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.serialization.StringSerializer;
+import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.RepetitionInfo;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+class OttlaTest {
+    @RegisterExtension
+    static final OttlaExtension shared = new OttlaExtension();
+
+    @RegisterExtension
+    final OttlaExtension ottla = new OttlaExtension().set("num.partitions", 3);
+
+    @RepeatedTest(2)
+    void anInstanceFieldIsNewForEachTestAndAStaticOneIsShared(RepetitionInfo repetition) throws Exception {
+        assertEquals(0, produce(ottla.bootstrap(), 2));
+        assertEquals(repetition.getCurrentRepetition() - 1, produce(shared.bootstrap(), 0));
+    }
+
+    @Test
+    @EnabledIfEnvironmentVariable(named = "OTTLA_IMAGE", matches = ".+", disabledReason = "needs Docker and the image")
+    void aContainerServes() throws Exception {
+        try (var container = new OttlaContainer(System.getenv("OTTLA_IMAGE"))) {
+            container.start();
+            assertEquals(0, produce(container.bootstrap(), 0));
+        }
+    }
+
+    /** Returns the offset of the record. */
+    private static long produce(String bootstrap, int partition) throws Exception {
+        var text = new StringSerializer();
+        try (var producer = new KafkaProducer<>(Map.of("bootstrap.servers", bootstrap), text, text)) {
+            return producer.send(new ProducerRecord<>("orders", partition, null, "book")).get().offset();
+        }
+    }
+}

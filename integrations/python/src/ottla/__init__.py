@@ -1,0 +1,68 @@
+"""Starts the Kafka-compatible broker that this package carries."""
+
+import os
+import re
+import subprocess
+import tempfile
+from importlib import metadata
+
+__all__ = ["Broker", "binary"]
+
+
+def binary() -> str:
+    """The path of the `ottla` program: OTTLA_BINARY, or the one of this package."""
+    return os.environ.get("OTTLA_BINARY") or next(str(file.locate()) for file in metadata.files("ottla") if file.name == "ottla")
+
+
+class Broker:
+    """A broker on a free port of 127.0.0.1 and a temporary folder. It is ready when the constructor returns.
+
+    `settings` has Kafka's broker keys. `bootstrap` is the value of `bootstrap.servers`.
+    """
+
+    def __init__(self, settings=None):
+        self.bootstrap = "127.0.0.1:0"
+        self._settings = [f"--set={key}={value}" for key, value in (settings or {}).items()]
+        # Such variables configure the application under test, or another broker.
+        self._environment = {name: value for name, value in os.environ.items() if not name.startswith(("KAFKA_", "OTTLA_"))}
+        self._folder = tempfile.TemporaryDirectory(prefix="ottla-")
+        self._start()
+
+    def _start(self):
+        flags = [f"--listen={self.bootstrap}", f"--data={self._folder.name}", "--durability=os", "--http=off"]
+        command = [binary(), "serve", *flags, *self._settings]
+        self._process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=self._environment)
+        ready = re.match("Ottla serves on ([^,]+)", self._process.stdout.readline())
+        if not ready:
+            self.close()
+            raise RuntimeError("the broker did not start; it wrote the reason to standard error")
+        self.bootstrap = ready[1]
+
+    def run(self, *arguments, input="") -> str:
+        """Runs an `ottla` command against this broker, and returns its output."""
+        command = [binary(), *arguments, "--bootstrap-server", self.bootstrap]
+        return subprocess.check_output(command, input=input, text=True, env=self._environment)
+
+    def create_topic(self, name, partitions=1):
+        self.run("topic", "create", name, f"--partitions={partitions}")
+
+    def kill(self):
+        """Ends the process with SIGKILL. The data stays."""
+        with self._process:
+            self._process.kill()
+
+    def restart(self):
+        """Kills the broker if it runs, and starts it with the same address and data."""
+        self.kill()
+        self._start()
+
+    def close(self):
+        """Ends the broker and deletes its data."""
+        self.kill()
+        self._folder.cleanup()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
