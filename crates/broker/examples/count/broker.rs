@@ -59,12 +59,15 @@ pub(crate) fn run(name: &str, times: usize, most: usize) -> Result<(), String> {
             let (source, sink) = tokio::io::split(far);
             let serving = server.serve(SocketAddr::from((Ipv4Addr::LOCALHOST, 1)), source, sink);
             let mut client = Client { stream: near, correlation: 0 };
+            // Without `biased`, the order of polling is random, and so is the count.
             tokio::select! {
+                biased;
                 outcome = client.case(name, times, most) => outcome,
                 why = serving => Err(format!("the connection ended: {why}")),
             }
         };
         tokio::select! {
+            biased;
             outcome = client => outcome,
             () = turn(driven) => Err("the broker ended".to_owned()),
         }

@@ -20,7 +20,7 @@ const CASES: [(&str, usize); 15] = [
     ("fetch-100-partitions", 60),
     ("fetch-nothing", 300),
     ("transaction", 100),
-    ("consumer-heartbeat", 300),
+    ("consumer-heartbeat", 9000),
     ("consumer-rebalance", 3),
     ("wire-decode-produce", 300),
     ("wire-encode-fetch", 300),

@@ -29,7 +29,10 @@ impl Client {
         self.call(&AlterConfigsRequest { resources: vec![group], ..Default::default() }, 2).await?;
         self.heartbeats(&mut epochs, true).await?;
         if !rebalances {
-            return self.heartbeats(&mut epochs[..times], false).await;
+            for member in (0..MEMBERS).cycle().take(times) {
+                self.heartbeat(member, epochs[member], false).await?;
+            }
+            return Ok(());
         }
         for _ in 0..times {
             let epoch = self.heartbeat(epochs.len(), 0, true).await?;
