@@ -14,7 +14,7 @@ pub const fn align_up(len: u64) -> u64 {
 pub struct GeometryError(pub u64);
 
 /// The arithmetic of positions: position = segment number * segment size + offset in the segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Geometry {
     segment_size: u64,
 }

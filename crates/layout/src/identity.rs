@@ -11,7 +11,7 @@ const CHECKSUM: usize = 28;
 pub const IDENTITY_LEN: usize = 32;
 
 /// The properties of a data folder that never change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
     /// A random number that ties segments, groups and snapshots to this folder.
     pub log_id: u64,

@@ -14,6 +14,7 @@ pub mod record;
 pub mod recover;
 pub mod run;
 mod segment;
+pub mod slots;
 pub mod snapshot;
 mod span;
 

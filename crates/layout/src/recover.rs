@@ -16,7 +16,7 @@ use crate::group::{Group, GroupError, GroupHeader};
 use crate::identity::Identity;
 
 /// The last valid group of a chain.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LastGroup {
     /// Its epoch.
     pub epoch: u32,
@@ -63,7 +63,7 @@ impl ChainBreak {
 }
 
 /// Follows the chain of groups from the start of a segment.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Chain {
     identity: Identity,
     first: u64,

@@ -1,0 +1,71 @@
+//! The interface of an object store.
+
+use bytes::Bytes;
+use std::io;
+use std::ops::Range;
+use std::time::SystemTime;
+
+/// The objects below one prefix of a bucket. Keys are relative to the prefix.
+///
+/// An error means that the outcome is unknown: the request may have taken effect, or may do so later (C-03).
+pub trait Bucket: std::fmt::Debug + Send + Sync {
+    /// The bucket and the prefix, for messages.
+    fn url(&self) -> &str;
+    /// Creates an object unless the key has one (C-01).
+    fn create(&self, key: &str, bytes: &Bytes) -> io::Result<Creation>;
+    /// As [`Bucket::create`], but may duplicate a slow request. The object that exists may then be the caller's own.
+    fn create_hedged(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
+        self.create(key, bytes)
+    }
+    /// Begins a multipart upload to a key that no other writer uses.
+    fn upload(&self, key: &str) -> io::Result<Box<dyn Upload>>;
+    /// Reads an object, or a non-empty range inside it. None if the key has no object.
+    fn get(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>>;
+    /// The objects below `folder`, which ends with a slash, whose keys sort after `after`. The order is arbitrary.
+    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>>;
+    /// Deletes up to 1,000 objects. A key without an object is no error.
+    fn delete(&self, keys: &[String]) -> io::Result<()>;
+    /// What the responses so far have shown about the store.
+    fn properties(&self) -> Properties;
+}
+
+/// A multipart upload. Dropping it before it is complete aborts it.
+pub trait Upload: Send + Sync {
+    /// Uploads a part. Parts count from 0, and all but the last have at least 5 MiB.
+    fn put_part(&self, number: usize, bytes: &Bytes) -> io::Result<()>;
+    /// Makes the object visible.
+    fn complete(&self) -> io::Result<()>;
+}
+
+/// The known outcomes of [`Bucket::create`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Creation {
+    /// HTTP 200.
+    Created,
+    /// HTTP 304, 409 or 412. After 409 the key may still be free, so only a read decides (C-04).
+    Exists,
+}
+
+/// An entry of a listing.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Object {
+    /// Relative to the prefix.
+    pub key: String,
+    /// In bytes.
+    pub size: u64,
+}
+
+/// What is known about a store from the requests so far.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Properties {
+    /// The `Date` header of the last response.
+    pub date: Option<SystemTime>,
+    /// A lifecycle rule will delete an object that was written or read.
+    pub expires_objects: bool,
+    /// Object lock retains an object that was read.
+    pub locks_objects: bool,
+    /// Deleted objects remain as versions.
+    pub keeps_versions: bool,
+    /// The number of requests by the class in which S3 bills them: `put`, `get`, `list` and `delete`.
+    pub requests: std::collections::BTreeMap<&'static str, u64>,
+}

@@ -1,0 +1,110 @@
+//! Retries and parallel requests.
+
+use crate::bucket::{Bucket, Object};
+use crate::clock::{Clock, SystemClock};
+use bytes::Bytes;
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a request is repeated.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
+const FIRST_PAUSE: Duration = Duration::from_millis(20);
+/// Some stores accept one write a second to a key (C-05).
+const MAX_PAUSE: Duration = Duration::from_millis(1100);
+
+/// A bucket, with requests that are repeated for ten seconds.
+#[derive(Clone, Debug)]
+pub struct Client {
+    /// Makes single attempts.
+    pub bucket: Arc<dyn Bucket>,
+    /// Measures pauses and leases.
+    pub clock: Arc<dyn Clock>,
+    /// The number of threads of [`Client::in_parallel`]. With 1, requests have a fixed order.
+    pub parallelism: usize,
+}
+
+impl Client {
+    /// A client with the system's clock.
+    pub fn new(bucket: Arc<dyn Bucket>) -> Client {
+        Client { bucket, clock: Arc::new(SystemClock), parallelism: 32 }
+    }
+
+    /// The pauses between attempts that begin now.
+    pub fn backoff(&self) -> Backoff<'_> {
+        Backoff { clock: &*self.clock, deadline: self.clock.now() + RETRY_TIMEOUT, pause: FIRST_PAUSE }
+    }
+
+    /// Repeats an attempt until it succeeds. After the timeout, returns its last error.
+    pub fn retry<T>(&self, attempt: impl Fn(&dyn Bucket) -> io::Result<T>) -> io::Result<T> {
+        let mut backoff = self.backoff();
+        loop {
+            match attempt(&*self.bucket) {
+                Err(_) if !backoff.has_timed_out() => backoff.pause(),
+                result => return result,
+            }
+        }
+    }
+
+    /// Reads an object that must exist. A range that the store returns incompletely is read again.
+    pub fn read(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Bytes> {
+        let found = self.retry(|bucket| match (bucket.get(key, range.clone())?, &range) {
+            (Some(bytes), Some(range)) if bytes.len() as u64 != range.end - range.start => {
+                Err(io::Error::other(format!("{key}: {} bytes were returned for {range:?}", bytes.len())))
+            }
+            (found, _) => Ok(found),
+        });
+        found?.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("{key} is not in the bucket")))
+    }
+
+    /// As [`Bucket::list`], sorted by key (C-35).
+    pub fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
+        let mut objects = self.retry(|bucket| bucket.list(folder, after))?;
+        objects.sort();
+        Ok(objects)
+    }
+
+    /// Calls `request` for all items, and returns the results in their order, or the first error.
+    pub fn in_parallel<I: Sync, T: Send, E: Send + From<io::Error>>(
+        &self,
+        items: &[I],
+        request: impl Fn(&I) -> Result<T, E> + Sync,
+    ) -> Result<Vec<T>, E> {
+        let run = |share: &[I]| share.iter().map(&request).collect::<Result<Vec<T>, E>>();
+        if self.parallelism.min(items.len()) <= 1 {
+            return run(items);
+        }
+        std::thread::scope(|scope| {
+            let shares = items.chunks(items.len().div_ceil(self.parallelism));
+            let threads =
+                shares.map(|share| std::thread::Builder::new().spawn_scoped(scope, move || run(share)));
+            let mut results = Vec::with_capacity(items.len());
+            for thread in threads.collect::<io::Result<Vec<_>>>()? {
+                results.extend(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
+            }
+            Ok(results)
+        })
+    }
+}
+
+/// Pauses that double from 20 ms to 1.1 s.
+#[derive(Debug)]
+pub struct Backoff<'a> {
+    clock: &'a dyn Clock,
+    deadline: Duration,
+    pause: Duration,
+}
+
+impl Backoff<'_> {
+    /// Whether the first attempt began ten seconds ago, and at least one more was made.
+    pub fn has_timed_out(&self) -> bool {
+        self.pause > FIRST_PAUSE && self.clock.now() >= self.deadline
+    }
+
+    /// Sleeps until the next attempt.
+    pub fn pause(&mut self) {
+        self.clock.sleep(self.pause);
+        self.pause = (self.pause * 2).min(MAX_PAUSE);
+    }
+}

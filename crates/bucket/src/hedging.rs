@@ -1,0 +1,77 @@
+//! Hedged requests: a request that is slower than most is sent again, and the first success counts.
+
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use std::collections::VecDeque;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+
+const MIN_DELAY: Duration = Duration::from_millis(150);
+const MAX_DUPLICATES: usize = 2;
+const SAMPLES: usize = 100;
+
+/// The durations of recent requests.
+#[derive(Debug, Default)]
+pub(crate) struct Hedging(Mutex<VecDeque<Duration>>);
+
+impl Hedging {
+    /// Fails when all requests that were sent have failed.
+    pub(crate) async fn run<T, E>(&self, request: impl Fn() -> Request<T, E>) -> Result<T, E> {
+        let (begun, delay) = (Instant::now(), self.delay());
+        let mut requests = FuturesUnordered::from_iter([request()]);
+        let mut duplicates = std::iter::repeat_with(request).take(MAX_DUPLICATES);
+        loop {
+            match timeout(delay, requests.select_next_some()).await {
+                Ok(Err(_)) if !requests.is_empty() => {}
+                Ok(result) => return result.inspect(|_| self.record(begun.elapsed())),
+                Err(_) => requests.extend(duplicates.next()),
+            }
+        }
+    }
+
+    /// The 95th percentile.
+    fn delay(&self) -> Duration {
+        let mut sorted = Vec::from(self.0.lock().unwrap_or_else(PoisonError::into_inner).clone());
+        sorted.sort_unstable();
+        sorted.get(sorted.len() * 95 / 100).map_or(MIN_DELAY, |slow| MIN_DELAY.max(*slow))
+    }
+
+    fn record(&self, duration: Duration) {
+        let mut samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        samples.push_front(duration);
+        samples.truncate(SAMPLES);
+    }
+}
+
+pub(crate) type Request<T, E> = futures_util::future::BoxFuture<'static, Result<T, E>>;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+
+    /// Requests take these milliseconds and succeed or fail. Returns which one decided, and how many were sent.
+    async fn run(hedging: &Hedging, requests: &[(u64, bool)]) -> (Result<usize, usize>, usize) {
+        let sent = Cell::new(0);
+        let result = hedging.run(|| {
+            let number = sent.replace(sent.get() + 1);
+            let (millis, succeeds) = requests[number];
+            Box::pin(async move {
+                tokio::time::sleep(Duration::from_millis(millis)).await;
+                if succeeds { Ok(number) } else { Err(number) }
+            })
+        });
+        (result.await, sent.get())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn c_05_a_slow_request_is_duplicated_at_most_twice() {
+        let new = Hedging::default;
+        assert_eq!(run(&new(), &[(149, true)]).await, (Ok(0), 1));
+        assert_eq!(run(&new(), &[(10, false)]).await, (Err(0), 1));
+        assert_eq!(run(&new(), &[(900, true), (10, true)]).await, (Ok(1), 2));
+        let slow_store = new();
+        assert_eq!(run(&slow_store, &[(900, true), (10, false), (900, true)]).await, (Ok(0), 3));
+        assert_eq!(run(&slow_store, &[(800, true)]).await, (Ok(0), 1));
+    }
+}

@@ -1,0 +1,26 @@
+//! The requests that Ottla sends to an S3-compatible store, and the probe that a store has to pass.
+//! It must not know what the objects contain.
+//!
+//! A [`Bucket`] makes one attempt for each call, and blocks the calling thread. A [`Client`] repeats attempts and runs
+//! them in parallel. The rules (C-…) are listed in docs/evidence/rules.md.
+#![forbid(unsafe_code)]
+
+mod bucket;
+mod client;
+mod clock;
+#[cfg(feature = "s3")]
+mod hedging;
+mod memory;
+mod probe;
+#[cfg(feature = "s3")]
+mod s3;
+mod speed;
+
+pub use bucket::{Bucket, Creation, Object, Properties, Upload};
+pub use client::{Backoff, Client};
+pub use clock::{Clock, SystemClock};
+pub use memory::{Flaw, MemoryBucket};
+pub use probe::{Probe, ProbeError};
+#[cfg(feature = "s3")]
+pub use s3::S3Bucket;
+pub use speed::Speed;

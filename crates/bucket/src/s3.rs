@@ -1,0 +1,286 @@
+//! A bucket of S3 or a compatible store, through the library object_store, whose own retries are off (C-05).
+
+mod observer;
+
+use crate::bucket::{Bucket, Creation, Object, Properties, Upload};
+use crate::hedging::{Hedging, Request};
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, Checksum};
+use object_store::multipart::{MultipartStore, PartId};
+use object_store::path::Path;
+use object_store::{ClientConfigKey, Error, GetOptions, ObjectStore, PutMode, RetryConfig};
+use observer::Observer;
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::time::Duration;
+use tokio::runtime::{Handle, Runtime};
+
+/// A request may take this long, and a second more for each [`MIN_BYTES_PER_SECOND`] of its body.
+const TIMEOUT: Duration = Duration::from_secs(5);
+const MIN_BYTES_PER_SECOND: u64 = 512 << 10;
+
+/// The objects below `s3://BUCKET/PREFIX`.
+pub struct S3Bucket {
+    url: String,
+    prefix: Path,
+    executor: Executor,
+    observer: Observer,
+    hedging: Arc<Hedging>,
+    runtime: Option<Runtime>,
+}
+
+impl S3Bucket {
+    /// Sends no request. Region and credentials come from the `AWS_…` variables, web identity, the container or the
+    /// instance. `endpoint` overrides `AWS_ENDPOINT_URL_S3` and `AWS_ENDPOINT_URL`.
+    ///
+    /// # Errors
+    /// An address has the wrong form, or the system refuses threads.
+    pub fn new(url: &str, endpoint: Option<&str>) -> io::Result<S3Bucket> {
+        let (name, prefix) =
+            parse_url(url).ok_or_else(|| invalid(url, "s3://BUCKET or s3://BUCKET/PREFIX"))?;
+        // The program may have chosen a provider already.
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+        let observer = Observer::default();
+        let builder = builder(endpoint)?.with_bucket_name(name).with_http_connector(observer.clone());
+        let store = builder.build().map_err(explain)?;
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(2)
+            .thread_name("ottla-s3")
+            .enable_all()
+            .build()?;
+        let executor = Executor { store, handle: runtime.handle().clone() };
+        Ok(S3Bucket {
+            url: url.to_owned(),
+            prefix,
+            executor,
+            observer,
+            hedging: Arc::default(),
+            runtime: Some(runtime),
+        })
+    }
+
+    fn path(&self, key: &str) -> Path {
+        self.prefix.parts().chain(Path::from(key).parts()).collect()
+    }
+}
+
+fn parse_url(url: &str) -> Option<(&str, Path)> {
+    let rest = url.strip_prefix("s3://")?;
+    let (name, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+    let is_name = name.len() >= 3 && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
+    is_name.then_some((name, Path::parse(prefix).ok()?))
+}
+
+fn builder(endpoint: Option<&str>) -> io::Result<AmazonS3Builder> {
+    use AmazonS3ConfigKey::{Client, Endpoint, S3Endpoint};
+    let mut builder = AmazonS3Builder::from_env()
+        .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
+        .with_config(Client(ClientConfigKey::Timeout), "1h")
+        .with_unsigned_payload(true);
+    if builder.get_config_value(&AmazonS3ConfigKey::Checksum).is_none() {
+        builder = builder.with_checksum_algorithm(Checksum::CRC64NVME);
+    }
+    let configured = builder.get_config_value(&S3Endpoint).or(builder.get_config_value(&Endpoint));
+    let Some(endpoint) = endpoint.or(configured.as_deref()) else { return Ok(builder) };
+    let url = reqwest::Url::parse(endpoint).ok().filter(|url| ["http", "https"].contains(&url.scheme()));
+    let url = url.ok_or_else(|| invalid(endpoint, "an endpoint such as https://HOST or http://HOST:PORT"))?;
+    Ok(builder
+        .with_allow_http(url.scheme() == "http")
+        .with_config(S3Endpoint, url.as_str().trim_end_matches('/')))
+}
+
+fn invalid(given: &str, form: &str) -> io::Error {
+    io::Error::new(ErrorKind::InvalidInput, format!("'{given}' is not {form}"))
+}
+
+impl Bucket for S3Bucket {
+    fn url(&self) -> &str {
+        &self.url
+    }
+
+    fn create(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
+        self.executor.run(|store| create(store, self.path(key), bytes.clone()))
+    }
+
+    fn create_hedged(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
+        let (path, bytes, hedging) = (self.path(key), bytes.clone(), Arc::clone(&self.hedging));
+        self.executor.run(|store| async move {
+            hedging.run(|| create(store.clone(), path.clone(), bytes.clone())).await
+        })
+    }
+
+    fn upload(&self, key: &str) -> io::Result<Box<dyn Upload>> {
+        let path = self.path(key);
+        let target = self.executor.run(|store| async move {
+            let id = with_timeout(0, store.create_multipart(&path)).await?;
+            Ok((path, id))
+        })?;
+        Ok(Box::new(S3Upload {
+            executor: self.executor.clone(),
+            target,
+            parts: Mutex::default(),
+            is_complete: false.into(),
+        }))
+    }
+
+    fn get(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>> {
+        let (path, options) = (self.path(key), GetOptions::new().with_range(range));
+        self.executor.run(|store| async move {
+            match with_timeout(0, store.get_opts(&path, options)).await {
+                Ok(found) => with_timeout(found.range.end - found.range.start, found.bytes()).await.map(Some),
+                Err(Error::NotFound { .. }) => Ok(None),
+                Err(error) => Err(error),
+            }
+        })
+    }
+
+    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
+        let (store, folder) = (&self.executor.store, self.path(folder));
+        let mut listing = match after {
+            "" => store.list(Some(&folder)),
+            after => store.list_with_offset(Some(&folder), &self.path(after)),
+        };
+        let prefix = format!("{}/", self.prefix);
+        self.executor.run(|_| async move {
+            let mut objects = Vec::new();
+            while let Some(object) = with_timeout(4 << 20, listing.try_next()).await? {
+                let key = object.location.as_ref();
+                objects.push(Object {
+                    key: key.strip_prefix(&prefix).unwrap_or(key).to_owned(),
+                    size: object.size,
+                });
+            }
+            Ok(objects)
+        })
+    }
+
+    fn delete(&self, keys: &[String]) -> io::Result<()> {
+        let paths: Vec<_> = keys.iter().map(|key| Ok(self.path(key))).collect();
+        let deletions = self.executor.store.delete_stream(futures_util::stream::iter(paths).boxed());
+        self.executor.run(|_| with_timeout(16 << 20, deletions.map_ok(drop).try_collect()))
+    }
+
+    fn properties(&self) -> Properties {
+        self.observer.properties().clone()
+    }
+}
+
+fn create(store: AmazonS3, path: Path, bytes: Bytes) -> Request<Creation, Error> {
+    Box::pin(async move {
+        match with_timeout(bytes.len() as u64, store.put_opts(&path, bytes.into(), PutMode::Create.into()))
+            .await
+        {
+            Ok(_) => Ok(Creation::Created),
+            Err(Error::AlreadyExists { .. }) => Ok(Creation::Exists),
+            Err(error) => Err(error),
+        }
+    })
+}
+
+impl std::fmt::Debug for S3Bucket {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.url)
+    }
+}
+
+impl Drop for S3Bucket {
+    fn drop(&mut self) {
+        // The last owner may be a task of another runtime, which must not block.
+        self.runtime.take().into_iter().for_each(Runtime::shutdown_background);
+    }
+}
+
+struct S3Upload {
+    executor: Executor,
+    /// The key and the id of the upload.
+    target: (Path, String),
+    parts: Mutex<BTreeMap<usize, PartId>>,
+    is_complete: AtomicBool,
+}
+
+impl Upload for S3Upload {
+    fn put_part(&self, number: usize, bytes: &Bytes) -> io::Result<()> {
+        let ((path, id), bytes) = (self.target.clone(), bytes.clone());
+        let part = self.executor.run(|store| async move {
+            with_timeout(bytes.len() as u64, store.put_part(&path, &id, number, bytes.into())).await
+        })?;
+        self.parts.lock().unwrap_or_else(PoisonError::into_inner).insert(number, part);
+        Ok(())
+    }
+
+    fn complete(&self) -> io::Result<()> {
+        let (path, id) = self.target.clone();
+        let parts: Vec<_> =
+            self.parts.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
+        // Some stores copy the parts now.
+        let size = parts.len() as u64 * (2 << 20);
+        self.executor.run(|store| async move {
+            with_timeout(size, store.complete_multipart(&path, &id, parts)).await
+        })?;
+        self.is_complete.store(true, Relaxed);
+        Ok(())
+    }
+}
+
+impl Drop for S3Upload {
+    fn drop(&mut self) {
+        if !*self.is_complete.get_mut() {
+            let (path, id) = self.target.clone();
+            // After a failure, as after a crash, the bucket's rule for incomplete uploads removes the parts.
+            let _ = self
+                .executor
+                .run(|store| async move { with_timeout(0, store.abort_multipart(&path, &id)).await });
+        }
+    }
+}
+
+/// Runs requests on the bucket's own threads, so that any thread may wait for them.
+#[derive(Clone)]
+struct Executor {
+    store: AmazonS3,
+    handle: Handle,
+}
+
+impl Executor {
+    fn run<T: Send + 'static, F>(&self, request: impl FnOnce(AmazonS3) -> F) -> io::Result<T>
+    where
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+    {
+        let ((sender, result), request) = (mpsc::sync_channel(1), request(self.store.clone()));
+        self.handle.spawn(async move { drop(sender.send(request.await)) });
+        result.recv().map_err(|_| io::Error::other("the request was cancelled"))?.map_err(explain)
+    }
+}
+
+async fn with_timeout<T>(
+    body_bytes: u64,
+    request: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
+    let limit = TIMEOUT + Duration::from_secs(body_bytes / MIN_BYTES_PER_SECOND);
+    let timed_out =
+        |_| Error::Generic { store: "S3", source: format!("no response within {limit:?}").into() };
+    tokio::time::timeout(limit, request).await.map_err(timed_out)?
+}
+
+/// Keeps only code and message of a store's error document, because the rest may repeat the session token.
+fn explain(error: Error) -> io::Error {
+    let kind = match error {
+        Error::NotFound { .. } => ErrorKind::NotFound,
+        Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => ErrorKind::PermissionDenied,
+        _ => ErrorKind::Other,
+    };
+    let text = error.to_string();
+    let element = |start: &str| text.split_once(start)?.1.split('<').next();
+    if let Some(code) = element("<Code>") {
+        return io::Error::new(kind, format!("{code}: {}", element("<Message>").unwrap_or_default()));
+    }
+    let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |error| error.source());
+    match causes.last().map(ToString::to_string) {
+        Some(cause) if !text.contains(&cause) => io::Error::new(kind, format!("{text}: {cause}")),
+        _ => io::Error::new(kind, text),
+    }
+}
