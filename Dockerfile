@@ -9,6 +9,8 @@ RUN packaging/static && mkdir /image && cd /image && mkdir -p var/lib/ottla var/
 FROM scratch
 COPY --from=build --chown=1000:1000 /image /
 COPY --from=build /ottla-source/target/dist /opt/ottla
+# For a bucket behind TLS.
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 USER 1000:1000
 WORKDIR /var/lib/ottla
 VOLUME /var/lib/ottla

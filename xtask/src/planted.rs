@@ -7,6 +7,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -35,6 +36,9 @@ struct List {
 struct Bug {
     name: String,
     says: String,
+    /// The first seed to try, which selects the kind of simulation.
+    #[serde(default)]
+    from: u64,
     change: Vec<Change>,
 }
 
@@ -67,22 +71,27 @@ pub(crate) fn run(only: &[String], minutes: f64) -> Result<(), String> {
     let program = build(&root, &plant(&root, &list.bug)?)?;
     let mut table = "| planted bug | seeds | seconds | found as |\n| --- | --- | --- | --- |\n".to_owned();
     println!("{}", table.trim_end());
-    let (mut missed, mut most) = (Vec::new(), 0);
+    let (mut missed, mut most) = (Vec::new(), BTreeMap::new());
     for bug in list.bug.iter().filter(|bug| only.is_empty() || only.contains(&bug.name)) {
-        let outcome = look(&program, Some(&bug.name), None, minutes)?;
+        let outcome = look(&program, Some(&bug.name), bug.from..u64::MAX, minutes)?;
         let row = row(bug, &outcome);
         println!("{row}");
         let _ = writeln!(table, "{row}");
         match outcome.caught {
-            Some((seed, _)) => most = most.max(seed + 1),
+            Some((seed, _)) => {
+                let last = most.entry(bug.from).or_insert(seed);
+                *last = seed.max(*last);
+            }
             None => missed.push(bug.name.as_str()),
         }
     }
-    let none = look(&program, None, Some(most), minutes * 10.0)?;
-    if let Some((seed, found)) = none.caught {
-        return Err(format!("without any planted bug awake, seed {seed} fails: {found}"));
+    for (first, last) in most {
+        let none = look(&program, None, first..last + 1, minutes * 10.0)?;
+        if let Some((seed, found)) = none.caught {
+            return Err(format!("without any planted bug awake, seed {seed} fails: {found}"));
+        }
+        println!("without a bug: seeds {first} to {last}, nothing found, {:.0} s", none.seconds);
     }
-    println!("without a bug: {most} seeds, nothing found, {:.0} s", none.seconds);
     let file = root.join("target/planted/table.md");
     fs::write(&file, table).map_err(|e| format!("{}: {e}", file.display()))?;
     if missed.is_empty() {
@@ -94,7 +103,7 @@ pub(crate) fn run(only: &[String], minutes: f64) -> Result<(), String> {
 
 fn row(bug: &Bug, outcome: &Outcome) -> String {
     let (seeds, found) = match &outcome.caught {
-        Some((seed, found)) => ((seed + 1).to_string(), found.as_str()),
+        Some((seed, found)) => ((seed - bug.from + 1).to_string(), found.as_str()),
         None => ("-".to_owned(), "**not found**"),
     };
     format!("| `{}`: {} | {seeds} | {:.1} | {found} |", bug.name, bug.says, outcome.seconds)
@@ -198,15 +207,17 @@ fn build(root: &Path, copy: &Path) -> Result<PathBuf, String> {
 }
 
 /// Lets the simulator look, with a bug awake, until a seed fails, so many seeds are done, or the time is over.
-fn look(program: &Path, bug: Option<&str>, seeds: Option<u64>, minutes: f64) -> Result<Outcome, String> {
+fn look(program: &Path, bug: Option<&str>, seeds: Range<u64>, minutes: f64) -> Result<Outcome, String> {
     let begun = Instant::now();
     let log = program.with_file_name("planted.log");
     let fail = |e: std::io::Error| format!("{}: {e}", program.display());
     let mut command = Command::new(program);
     command.args([
         "--once",
+        "--from",
+        &seeds.start.to_string(),
         "--seeds",
-        &seeds.unwrap_or(u64::MAX).to_string(),
+        &(seeds.end - seeds.start).to_string(),
         "--minutes",
         &minutes.to_string(),
     ]);

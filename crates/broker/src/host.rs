@@ -35,7 +35,7 @@ mod sync {
 
 pub use clock::SkippedTime;
 pub use driven::{DrivenHost, drive};
-pub use machine::{HostOptions, RunningHost, StartError, start, start_ahead};
+pub use machine::{HostOptions, RunningHost, StartError, replay, start, start_ahead};
 pub use snapshots::Snapshots;
 pub use watch::{Watch, Watchers};
 

@@ -6,7 +6,7 @@ use crate::config::{Config, Durability, Http, Storage};
 use crate::error::{BrokerFailure, StartError};
 use crate::node::Node;
 use crate::sockets::Sockets;
-use crate::storage::Environment;
+use crate::storage::{Environment, start_host};
 use ottla_broker::{Faults, Loggers, Server};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -42,14 +42,18 @@ impl Broker {
         Builder::from_storage(Storage::Folder(folder.into()))
     }
 
-    /// Starts a broker from a whole configuration.
+    /// Starts a broker from a whole configuration. On a bucket, it returns only when no other node leads.
     ///
     /// # Errors
     /// The configuration is not legal, the address is taken, or the data cannot be opened.
     pub fn start(config: &Config) -> Result<Broker, StartError> {
-        let (sockets, environment, faults) =
-            (Sockets::bind(config)?, Environment::default(), Faults::default());
-        let node = Node::start(config, &sockets, &environment, &faults)?;
+        let (environment, faults) = (Environment::default(), Faults::default());
+        // A standby only checks its addresses. It refuses connections, so that clients try the next node at once.
+        let sockets = Some(Sockets::bind(config)?).filter(|_| !config.can_stand_by());
+        let running = start_host(config, &environment)?;
+        let sockets =
+            sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| running.host.stop())?;
+        let node = Node::start(config, &sockets, running, &faults)?;
         let names = sockets.kafka.iter().map(|(_, served)| served.name().to_owned());
         let addresses = names.zip(node.server.iter().flat_map(Server::local_addrs)).collect();
         Ok(Broker { config: config.clone(), addresses, sockets, environment, faults, node })
@@ -101,6 +105,11 @@ impl Broker {
             Ok(Some(why)) => BrokerFailure(why.clone()),
             Ok(None) | Err(_) => std::future::pending().await,
         }
+    }
+
+    /// Whether the log has failed because another node took over the bucket. A new start then stands by.
+    pub fn is_deposed(&self) -> bool {
+        self.node.server.as_ref().is_some_and(|server| server.context().reader().is_deposed())
     }
 
     /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log.

@@ -6,6 +6,7 @@
 mod acl;
 mod apis;
 mod backup;
+mod bucket;
 mod cluster;
 mod config;
 mod configs;
@@ -26,6 +27,7 @@ mod out;
 mod position;
 mod produce;
 pub(crate) mod progress;
+mod restore;
 mod schemas;
 mod security;
 mod site;
@@ -64,6 +66,8 @@ pub(crate) enum Command {
     Health(health::Health),
     Config(Box<config::ShowConfig>),
     Backup(backup::Backup),
+    Restore(restore::RestoreCommand),
+    Bucket(bucket::Bucket),
     Apis(apis::Apis),
     Errors(errors::Errors),
     Explain(explain::Explain),
@@ -167,6 +171,8 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Health(command) => command.run(out),
             Command::Config(command) => command.run(out),
             Command::Backup(command) => command.run(out),
+            Command::Restore(command) => command.run(out),
+            Command::Bucket(command) => command.run(out),
             Command::Apis(command) => command.run(out),
             Command::Errors(command) => command.run(out),
             Command::Explain(command) => command.run(out),
@@ -212,6 +218,8 @@ mod tests {
         "ottla health",
         "ottla config",
         "ottla backup",
+        "ottla restore",
+        "ottla bucket probe",
         "ottla completions",
         "ottla man",
         "ottla serve",

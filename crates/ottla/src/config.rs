@@ -81,6 +81,12 @@ pub struct Config {
     pub http_read_only: bool,
     /// Where data is kept.
     pub storage: Storage,
+    /// `s3://BUCKET/PREFIX`. It takes the place of `storage`, unless `archive` is set. It needs the feature `s3`.
+    pub bucket: Option<String>,
+    /// The URL of an S3-compatible store. None for `AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`, or else Amazon S3.
+    pub bucket_endpoint: Option<String>,
+    /// The folder has the recent log, and the bucket has a copy of that and all older data.
+    pub archive: bool,
     /// When a write is acknowledged.
     pub durability: Durability,
     /// How many exchanges of each connection are recorded from the start; none to record nothing.
@@ -101,6 +107,9 @@ impl Default for Config {
             http: Http::default(),
             http_read_only: false,
             storage: Storage::Folder(PathBuf::from("./ottla-data")),
+            bucket: None,
+            bucket_endpoint: None,
+            archive: false,
             durability: Durability::Disk,
             trace: None,
             broker: BTreeMap::new(),
@@ -172,6 +181,11 @@ impl Config {
             Ok(())
         })?;
         Ok(unknown)
+    }
+
+    /// Whether the whole log is in a bucket. A broker then stands by for as long as another node leads.
+    pub fn can_stand_by(&self) -> bool {
+        self.bucket.is_some() && !self.archive
     }
 
     /// The broker's settings.

@@ -20,6 +20,14 @@ pub enum StartError {
     /// The data folder cannot be created or is in use; the message names it.
     #[error(transparent)]
     Folder(Box<dyn std::error::Error + Send + Sync>),
+    /// The bucket cannot be reached, or fails the probe.
+    #[error("{url}: {source}")]
+    Bucket {
+        /// The bucket and the prefix.
+        url: String,
+        /// What is wrong, and what to do.
+        source: ottla_bucket::ProbeError,
+    },
     /// The data cannot be opened.
     #[error("{place}: {source}")]
     Data {

@@ -3,7 +3,7 @@
 use crate::config::{BadConfig, Config};
 use crate::error::StartError;
 use crate::sockets::Sockets;
-use crate::storage::{Environment, bytes, start_host, storage_name};
+use crate::storage::{bytes, storage_name};
 use ottla_broker::host::{Host, RunningHost};
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Faults, Limits, Server, Trace};
 use ottla_core::config::Settings;
@@ -36,11 +36,10 @@ impl Node {
     pub(crate) fn start(
         config: &Config,
         sockets: &Sockets,
-        environment: &Environment,
+        RunningHost { host, reader, failure, description, thread, .. }: RunningHost,
         faults: &Faults,
     ) -> Result<Node, StartError> {
         let settings = config.settings()?;
-        let RunningHost { host, reader, failure, description, thread, .. } = start_host(config, environment)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
             .max_blocking_threads(MAX_READER_THREADS)

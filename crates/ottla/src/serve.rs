@@ -3,13 +3,14 @@
 use crate::logging::{LogFormat, Logging};
 use crate::signals::{reload_signal, stop_signal};
 use crate::terminal::{last_output, say};
-use ottla::{BadConfig, Broker, Config, Durability, Http, Storage};
+use ottla::{BadConfig, Broker, Config, Durability, Http, StartError, Storage};
 use ottla_wire::explain::escape_lines;
 use sd_notify::NotifyState;
 use std::fmt::Write;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::process::ExitCode;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Exchanges of each connection that `--trace` without a number records: `ottla_broker::TRACE_RING` as text.
 const DEFAULT_RING: &str = "100";
@@ -38,6 +39,15 @@ pub(crate) struct ServeArgs {
     /// Keep everything in memory; the data is lost when the broker stops
     #[arg(long, env = "OTTLA_MEMORY", value_parser = clap::builder::BoolishValueParser::new())]
     memory: bool,
+    /// Keep everything in an S3-compatible bucket; further nodes on the same bucket stand by
+    #[arg(long, value_name = "s3://BUCKET/PREFIX", env = "OTTLA_BUCKET")]
+    bucket: Option<String>,
+    /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
+    #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
+    bucket_endpoint: Option<String>,
+    /// Acknowledge from the data folder; the bucket has the older data, and a copy of the rest
+    #[arg(long, env = "OTTLA_ARCHIVE", value_parser = clap::builder::BoolishValueParser::new())]
+    archive: bool,
     /// When a write is acknowledged: disk (after fdatasync) or os (from the page cache, as Kafka does) [default: disk]
     #[arg(long, value_enum, env = "OTTLA_DURABILITY")]
     durability: Option<Durability>,
@@ -63,10 +73,6 @@ pub(crate) struct ServeArgs {
 
 /// Runs `ottla serve`; `started` is when the process began.
 pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
-    let refused = |error: BadConfig| {
-        eprintln!("ottla: {}", escape_lines(&error.to_string()));
-        ExitCode::from(BAD_CONFIG)
-    };
     let logging = match Logging::start(&args.log, args.log_format, args.audit_log.as_deref()) {
         Ok(logging) => logging,
         Err(error) => return refused(error),
@@ -78,25 +84,67 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
         }
         Err(error) => return refused(error),
     };
-    let broker = match Broker::start(&config) {
-        Ok(broker) => broker,
-        Err(ottla::StartError::Config(error)) => return refused(error),
-        Err(error) => {
-            last_output(move || say(error.to_string()));
-            return ExitCode::FAILURE;
+    match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+        Ok(runtime) => runtime.block_on(serve(&config, &logging, started)).err().unwrap_or(ExitCode::SUCCESS),
+        Err(error) => failed(format!("cannot start: {error}")),
+    }
+}
+
+fn refused(error: BadConfig) -> ExitCode {
+    eprintln!("ottla: {}", escape_lines(&error.to_string()));
+    ExitCode::from(BAD_CONFIG)
+}
+
+fn failed(why: String) -> ExitCode {
+    last_output(move || say(why));
+    ExitCode::FAILURE
+}
+
+/// Serves until Ctrl-C, SIGTERM or a failure of the log. A deposed leader stands by again (C-15).
+async fn serve(config: &Config, logging: &Logging, mut started: Instant) -> Result<(), ExitCode> {
+    let (mut stop_requested, mut has_led) = (pin!(stop_signal()), false);
+    let outcome = loop {
+        let start = match config.can_stand_by() {
+            false => Broker::start(config),
+            true => tokio::select! {
+                () = &mut stop_requested => return Ok(()),
+                start = stand_by(config.clone()) => start,
+            },
+        };
+        let broker = match start {
+            Ok(broker) => broker,
+            Err(StartError::Config(error)) => return Err(refused(error)),
+            Err(error @ StartError::Bucket { .. }) if has_led => {
+                tracing::warn!(%error, "cannot stand by; trying again");
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                continue;
+            }
+            Err(error) => return Err(failed(error.to_string())),
+        };
+        if let Some(loggers) = broker.loggers() {
+            logging.attach(loggers);
         }
+        match wait(&broker, logging, &mut stop_requested, started).await {
+            None => break stop(broker),
+            Some(_) if broker.is_deposed() => tracing::warn!("another node has taken over"),
+            Some(failure) => break Err(failure),
+        }
+        (has_led, started) = (true, Instant::now());
     };
-    if let Some(loggers) = broker.loggers() {
-        logging.attach(loggers);
-    }
-    let failed = wait(&broker, &logging, started);
-    match failed.map_or_else(|| stop(broker), Err) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failed) => {
-            last_output(move || say(format!("{failed}; find out why before you start again")));
-            ExitCode::FAILURE
-        }
-    }
+    outcome.map_err(|failure| failed(format!("{failure}; find out why before you start again")))
+}
+
+/// Starts the broker on a thread of its own, because the start may last until the process ends.
+async fn stand_by(config: Config) -> Result<Broker, StartError> {
+    // Without a handler, SIGHUP would end the process.
+    let _reloads = reload_signal();
+    notify_systemd(NotifyState::Ready);
+    let (sender, started) = tokio::sync::oneshot::channel();
+    let no_thread = |source| StartError::System { what: "a thread", source };
+    std::thread::Builder::new()
+        .spawn(move || drop(sender.send(Broker::start(&config))))
+        .map_err(no_thread)?;
+    started.await.map_err(|ended| no_thread(std::io::Error::other(ended)))?
 }
 
 fn log_configuration(config: &Config, unknown: &[String]) {
@@ -107,8 +155,10 @@ fn log_configuration(config: &Config, unknown: &[String]) {
         let keys = config.ignored.keys().cloned().collect::<Vec<_>>().join(", ");
         tracing::info!(keys, "these settings of Kafka have no meaning here and are ignored");
     }
-    if let Some(requested) =
-        config.broker.get("default.replication.factor").filter(|factor| factor.trim() != "1")
+    if let Some(requested) = config
+        .broker
+        .get("default.replication.factor")
+        .filter(|factor| factor.trim() != "1" && config.bucket.is_none())
     {
         tracing::warn!(
             requested,
@@ -146,20 +196,21 @@ fn notify_systemd(state: NotifyState<'_>) {
 }
 
 /// Waits for Ctrl-C, SIGTERM or a failure of the log.
-fn wait(broker: &Broker, logging: &Logging, started: Instant) -> Option<ottla::BrokerFailure> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let Ok(runtime) = runtime else { return None };
-    runtime.block_on(async {
-        tokio::select! {
-            biased;
-            failed = broker.failed() => Some(failed),
-            () = stop_signal() => None,
-            () = logging.report_dropped() => None,
-            () = reload_on_signal(broker) => None,
-            // Last, so that the signals are handled before anything learns that the broker is ready.
-            () = announce(broker, started) => None,
-        }
-    })
+async fn wait(
+    broker: &Broker,
+    logging: &Logging,
+    stop_requested: impl Future<Output = ()>,
+    started: Instant,
+) -> Option<ottla::BrokerFailure> {
+    tokio::select! {
+        biased;
+        failed = broker.failed() => Some(failed),
+        () = stop_requested => None,
+        () = logging.report_dropped() => None,
+        () = reload_on_signal(broker) => None,
+        // Last, so that the signals are handled before anything learns that the broker is ready.
+        () = announce(broker, started) => None,
+    }
 }
 
 /// Reads the keys and certificates again at each SIGHUP.
@@ -205,6 +256,16 @@ pub(crate) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfi
             return Err(BadConfig::new("--memory", "it cannot be used with --data or OTTLA_DATA"));
         }
         config.storage = Storage::Memory;
+    }
+    config.bucket = args.bucket.clone().or(config.bucket);
+    config.bucket_endpoint = args.bucket_endpoint.clone().or(config.bucket_endpoint);
+    config.archive |= args.archive;
+    if config.can_stand_by()
+        && config.storage != Storage::Memory
+        && config.storage != Config::default().storage
+    {
+        let why = "a data folder is configured too: remove --data or log.dirs, or add --archive to use both";
+        return Err(BadConfig::new("--bucket", why));
     }
     if let Some(durability) = args.durability {
         config.durability = durability;

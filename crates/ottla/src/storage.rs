@@ -1,4 +1,6 @@
-//! Opens the log of a configuration, in a folder or in memory, and starts its host.
+//! Opens the log of a configuration, in a folder, a bucket or memory, and starts its host.
+
+mod bucket;
 
 use crate::config::{BadConfig, Config, Durability, Storage};
 use crate::error::StartError;
@@ -6,15 +8,17 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ottla_broker::host::{self, HostOptions, RunningHost, SkippedTime, Snapshots};
 use ottla_core::config::Settings;
-use ottla_store::{DiskMedium, Medium, MemoryMedium, OpenError, Options, RecoveryReport};
+use ottla_store::{DiskMedium, Location, Medium, MemoryMedium, OpenError, Options, RecoveryReport};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Bytes of log after which a broker in memory takes a snapshot, which frees old commits.
 const SNAPSHOT_EVERY_IN_MEMORY: u64 = 64 << 20;
 
+/// The log in a bucket is deleted in units of this size. A batch may have half of it.
+const BUCKET_SEGMENT_SIZE: u64 = 32 << 20;
 /// The least number of segments that should fit on the disk when a folder is created.
 const MIN_SEGMENTS: u64 = 16;
 /// The smallest segment in bytes, since a batch must fit into half of one.
@@ -28,55 +32,95 @@ pub(crate) struct Environment {
 }
 
 pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<RunningHost, StartError> {
-    let settings = config.settings()?;
-    let cluster_id = cluster_id()?;
-    let (skipped_time, begun) = (environment.skipped_time.clone(), Instant::now());
-    let started = match &config.storage {
-        Storage::Memory => {
-            let log = Options::memory();
-            let options = HostOptions {
-                settings,
-                log,
-                cluster_id,
-                snapshots: Snapshots::every(SNAPSHOT_EVERY_IN_MEMORY),
-            };
-            host::start_ahead(Arc::new(environment.memory.clone()), options, skipped_time)
+    let (settings, begun) = (config.settings()?, Instant::now());
+    let (mut location, log) = location(config, &settings, environment)?;
+    let snapshots = Snapshots::every(match config.storage {
+        Storage::Memory => SNAPSHOT_EVERY_IN_MEMORY,
+        Storage::Folder(_) => bytes(&settings, "ottla.snapshot.bytes") as u64,
+    });
+    let options =
+        HostOptions { settings, log, cluster_id: URL_SAFE_NO_PAD.encode(random::<16>()?), snapshots };
+    loop {
+        if let Location::Bucket(bucket) | Location::Archived(_, bucket) = &mut location {
+            bucket.nonce = u64::from_le_bytes(random()?);
         }
-        Storage::Folder(folder) => {
-            if folder.join("meta.properties").exists() {
-                let why = "this is a log directory of Apache Kafka, whose files Ottla does not read; choose an empty \
-                           folder with --data, and copy the topics with MirrorMaker";
-                return Err(BadConfig::new(storage_name(config), why).into());
+        match host::start_ahead(location.clone(), options.clone(), environment.skipped_time.clone()) {
+            Ok(running) => {
+                log_recovery(&running.recovered, begun);
+                return Ok(running);
             }
-            let medium =
-                DiskMedium::open(&absolute(folder)).map_err(|error| StartError::Folder(error.into()))?;
-            // Direct writes would wait for the disk although the page cache is enough.
-            let medium = match config.durability {
-                Durability::Disk => medium,
-                Durability::Os => medium.through_page_cache(),
-            };
-            let segment_size = segment_size(&medium);
-            let recent = bytes(&settings, "ottla.recent.bytes");
-            let durability = durability(config.durability);
-            let zero_fill = durability == ottla_store::Durability::Sync;
-            let log = Options { durability, segment_size, recent, zero_fill, ..Options::disk() };
-            let snapshots = Snapshots::every(bytes(&settings, "ottla.snapshot.bytes") as u64);
-            let options = HostOptions { settings, log, cluster_id, snapshots };
-            host::start_ahead(Arc::new(medium), options, skipped_time)
+            Err(host::StartError::Log(OpenError::Outdated)) => tracing::info!("loading a newer snapshot"),
+            Err(host::StartError::Log(error @ (OpenError::Bucket(_) | OpenError::Medium { .. })))
+                if config.can_stand_by() =>
+            {
+                tracing::warn!(%error, "cannot follow the log; trying again");
+                std::thread::sleep(Duration::from_secs(1));
+            }
+            Err(error) => return Err(refusal(config, error)),
         }
-    };
-    let running = started.map_err(|error| refusal(storage_name(config), error))?;
-    log_recovery(&running.recovered, begun);
-    Ok(running)
+    }
 }
 
-fn refusal(place: String, error: host::StartError) -> StartError {
+fn location(
+    config: &Config,
+    settings: &Settings,
+    environment: &Environment,
+) -> Result<(Location, Options), StartError> {
+    let log = Options { recent: bytes(settings, "ottla.recent.bytes"), ..Options::disk() };
+    match (&config.storage, &config.bucket, config.archive) {
+        (_, None, true) => Err(BadConfig::new("--archive", "it needs --bucket").into()),
+        (Storage::Memory, Some(_), _) => {
+            Err(BadConfig::new("--memory", "it cannot be used with --bucket").into())
+        }
+        (Storage::Memory, None, _) => Ok((Arc::new(environment.memory.clone()).into(), Options::memory())),
+        (_, Some(url), false) => Ok((
+            Location::Bucket(bucket::connect(url, config, settings)?),
+            Options { segment_size: BUCKET_SEGMENT_SIZE, ..log },
+        )),
+        (Storage::Folder(folder), archive, _) => {
+            let archive = archive.as_ref().map(|url| bucket::connect(url, config, settings)).transpose()?;
+            let (medium, zero_fill) =
+                (Arc::new(open_folder(folder, config)?), config.durability == Durability::Disk);
+            let log = Options {
+                durability: durability(config.durability),
+                segment_size: segment_size(&medium),
+                zero_fill,
+                ..log
+            };
+            match archive {
+                Some(bucket) => Ok((Location::Archived(medium, bucket), log)),
+                None => Ok((medium.into(), log)),
+            }
+        }
+    }
+}
+
+fn open_folder(folder: &Path, config: &Config) -> Result<DiskMedium, StartError> {
+    if folder.join("meta.properties").exists() {
+        let why = "this is a log directory of Apache Kafka, whose files Ottla does not read; choose an empty \
+                   folder with --data, and copy the topics with MirrorMaker";
+        return Err(BadConfig::new(storage_name(config), why).into());
+    }
+    let medium = DiskMedium::open(&absolute(folder)).map_err(|error| StartError::Folder(error.into()))?;
+    // Direct writes would wait for the disk although the page cache is enough.
+    Ok(match config.durability {
+        Durability::Disk => medium,
+        Durability::Os => medium.through_page_cache(),
+    })
+}
+
+fn refusal(config: &Config, error: host::StartError) -> StartError {
     use OpenError::{Damaged, Missing, Snapshot};
+    let place = storage_name(config);
     let source = match error {
-        host::StartError::Log(Damaged { .. } | Missing { .. } | Snapshot { .. }) => format!(
-            "{error}. `ottla log verify {place}` lists all damage, and `ottla log salvage` saves the rest"
-        )
-        .into(),
+        host::StartError::Log(Damaged { .. } | Missing { .. } | Snapshot { .. })
+            if config.bucket.is_none() =>
+        {
+            format!(
+                "{error}. `ottla log verify {place}` lists all damage, and `ottla log salvage` saves the rest"
+            )
+            .into()
+        }
         _ => error.into(),
     };
     StartError::Data { place, source }
@@ -120,6 +164,7 @@ fn durability(durability: Durability) -> ottla_store::Durability {
 
 pub(crate) fn storage_name(config: &Config) -> String {
     match &config.storage {
+        _ if config.can_stand_by() => config.bucket.clone().unwrap_or_default(),
         Storage::Memory => "memory".to_owned(),
         Storage::Folder(folder) => absolute(folder).display().to_string(),
     }
@@ -129,10 +174,9 @@ fn absolute(folder: &Path) -> PathBuf {
     std::path::absolute(folder).unwrap_or_else(|_| folder.to_path_buf())
 }
 
-/// A new cluster id: 16 random bytes as 22 characters of URL-safe base64.
-fn cluster_id() -> Result<String, StartError> {
-    let mut random = [0; 16];
+fn random<const N: usize>() -> Result<[u8; N], StartError> {
+    let mut random = [0; N];
     let drawn = getrandom::fill(&mut random).map_err(|error| io::Error::other(error.to_string()));
     drawn.map_err(|source| StartError::System { what: "random bytes", source })?;
-    Ok(URL_SAFE_NO_PAD.encode(random))
+    Ok(random)
 }

@@ -9,6 +9,7 @@
 //! history is judged.
 #![forbid(unsafe_code)]
 
+mod bucket;
 mod client;
 mod exhausted_epochs;
 mod fetch;
@@ -28,6 +29,7 @@ mod reader;
 mod records;
 mod sender;
 mod table;
+mod takeovers;
 mod topic_churn;
 mod trace;
 mod transactor;
@@ -54,6 +56,11 @@ use world::{Figures, World, hold};
 
 /// The longest that the clients work, in virtual time.
 const LONGEST: Duration = Duration::from_secs(1200);
+
+/// The first seed whose broker has its log (even seeds) or its archive (odd seeds) in a bucket.
+pub const BUCKET_SEEDS: u64 = 1_000_000_000;
+/// The first seed in which three nodes compete for one bucket.
+pub const TAKEOVER_SEEDS: u64 = 2_000_000_000;
 
 /// The result of a seed.
 #[derive(Clone, Debug)]
@@ -86,6 +93,9 @@ pub fn run(seed: u64) -> Report {
 /// # Panics
 /// The system gives no timer, which it always does.
 pub fn run_once(seed: u64, text: bool) -> Report {
+    if seed >= TAKEOVER_SEEDS {
+        return takeovers::run(seed);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     match runtime {
         Ok(runtime) => runtime.block_on(play(seed, text)),

@@ -1,15 +1,16 @@
 //! The machine: a disk that may fail, a clock that may jump, and one life of the broker after the other.
 
-use crate::exhausted_epochs;
 use crate::order::{Fate, Order};
 use crate::pipe::Latency;
 use crate::plan::ms;
 use crate::random::Random;
 use crate::world::{World, count};
+use crate::{BUCKET_SEEDS, bucket, exhausted_epochs};
 use ottla_broker::host::{self, DrivenHost, Host};
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Randomness, StreamServer};
-use ottla_store::LogReader;
+use ottla_bucket::{Clock, MemoryBucket};
 use ottla_store::testing::{Fault, FaultMedium};
+use ottla_store::{LogReader, OpenError};
 use ottla_types::record::LogRecord;
 use ottla_types::{LogPosition, Millis};
 use std::sync::Arc;
@@ -53,6 +54,7 @@ pub(crate) struct Machine {
     world: Arc<World>,
     random: Random,
     medium: FaultMedium,
+    bucket: Option<MemoryBucket>,
     wall: Wall,
     /// How far the clock was set forward since the beginning, negative for back; and the furthest that it was ahead.
     set: i64,
@@ -73,6 +75,7 @@ impl Machine {
         let medium = FaultMedium::new(random.next());
         let wall = Wall { base: EPOCH, since: Instant::now() };
         Machine {
+            bucket: (world.plan.seed >= BUCKET_SEEDS).then(|| MemoryBucket::new(world.plan.seed)),
             world,
             random,
             medium,
@@ -99,7 +102,15 @@ impl Machine {
         }
         loop {
             let fate = match self.start() {
-                Some(driven) => self.live(driven).await,
+                Some(driven) => {
+                    let fate = self.live(driven).await;
+                    if let Some(Err(error)) =
+                        self.bucket.as_ref().map(|bucket| bucket::check_restore(bucket, &self.world.plan))
+                    {
+                        self.world.find(format!("the bucket cannot be restored: {error}"));
+                    }
+                    fate
+                }
                 // A log that does not open was reported: another attempt would add nothing.
                 None if !self.world.findings().is_empty() => Fate::Over,
                 None => Fate::Power,
@@ -162,13 +173,28 @@ impl Machine {
         }
     }
 
+    /// A process that loses its connection to the bucket counts as killed.
+    fn is_alive(&self) -> bool {
+        self.medium.is_alive() && self.bucket.as_ref().is_none_or(MemoryBucket::is_connected)
+    }
+
+    fn disconnect_after(&self, requests: u64) {
+        self.bucket.iter().for_each(|bucket| bucket.disconnect_after(requests as u32));
+    }
+
     /// Opens the log. None if the disk failed meanwhile.
     fn start(&mut self) -> Option<DrivenHost> {
+        let disk = Arc::new(self.medium.clone());
+        let location = match &mut self.bucket {
+            Some(connection) => bucket::connect(connection, disk, &self.world.plan, &mut self.random),
+            None => disk.into(),
+        };
         if !self.world.is_calm() && self.random.per_mille(100) {
-            let at = self.medium.steps() + self.random.within(1..60);
-            self.medium.fail_at(at, Fault::Crash);
+            let steps = self.random.within(1..60);
+            self.medium.fail_at(self.medium.steps() + steps, Fault::Crash);
+            self.disconnect_after(steps);
         }
-        let opened = host::drive(Arc::new(self.medium.clone()), self.world.plan.host(), self.wall.now());
+        let opened = host::drive(location, self.world.plan.host(), self.wall.now());
         match opened {
             Ok(driven) => {
                 count(&self.world.figures.lives);
@@ -177,7 +203,7 @@ impl Machine {
             }
             Err(error) => {
                 self.world.say(format_args!("machine: the log does not open: {error}"));
-                if self.medium.is_alive() && !self.full {
+                if self.is_alive() && !self.full && !matches!(error, OpenError::Outdated) {
                     self.world.find(format!("the log does not open: {error}"));
                 }
                 // It may have written a new group where one was lost, so equal positions no longer mean equal logs.
@@ -233,9 +259,10 @@ impl Machine {
             return fate;
         }
         // A broker that was killed writes nothing: the log must not flush when it is dropped.
-        if self.medium.is_alive() && driven.ends().0 == driven.ends().1 {
+        if self.is_alive() && driven.ends().0 == driven.ends().1 {
             self.dump(&driven);
         }
+        self.disconnect_after(0);
         self.medium = self.medium.restart();
         self.world.close();
         fate
@@ -248,7 +275,7 @@ impl Machine {
         figures.waited.fetch_add(metrics.waited.get(), Relaxed);
         let faults = self.world.plan.faults;
         let failed = metrics.rewrites_failed.get();
-        if failed > 0 && !faults.disk_errors && !faults.disk_full && self.medium.is_alive() {
+        if failed > 0 && !faults.disk_errors && !faults.disk_full && self.is_alive() {
             self.world.find(format!("runs could not be written {failed} times"));
         }
     }
@@ -258,9 +285,11 @@ impl Machine {
         let mut due: Option<Instant> = None;
         loop {
             self.step_wall_clock();
+            // Leases end, and deletions become due.
+            self.bucket.iter().for_each(|bucket| bucket.sleep(ms(50)));
             driven.set_wall_offset(self.wall.now(), self.wall_offset);
             let goes_on = driven.turn(self.wall.now());
-            if !self.medium.is_alive() {
+            if !self.is_alive() {
                 return Fate::Power;
             }
             if let Some(why) = driven.failure() {
@@ -349,6 +378,7 @@ impl Machine {
             Order::Watch => self.watching = true,
             Order::Disk(after, fault) => {
                 self.watching |= fault == Fault::Crash;
+                self.disconnect_after(after);
                 self.medium.fail_at(self.medium.steps() + after, fault);
             }
             Order::CrashAtFile(naming, prefix, after) => {

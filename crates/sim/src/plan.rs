@@ -176,7 +176,7 @@ impl Plan {
         plan.runs = c.pick(&[2, 2, 5, 128]);
         plan.part_span = c.pick(&[1, 500, 604_800_000]);
         plan.slow_jobs = c.pick(&[0, 0, 500, 900]);
-        plan.exhausted_epochs = c.per_mille(250);
+        plan.exhausted_epochs = c.per_mille(250) && seed < crate::BUCKET_SEEDS;
         plan.specialize(c);
         plan
     }

@@ -10,3 +10,17 @@ fn both_runs_of_a_seed_agree_and_no_promise_is_broken() {
     }
     assert!(compared > 0, "no replay was compared with what was live");
 }
+
+#[test]
+fn c_03_c_35_no_promise_is_broken_on_a_bucket_with_faults() {
+    for seed in (ottla_sim::BUCKET_SEEDS..).take(2) {
+        assert_eq!(ottla_sim::run(seed).findings, [""; 0], "seed {seed}");
+    }
+}
+
+#[test]
+fn c_01_c_09_c_10_c_30_competing_nodes_lose_nothing_and_leave_no_orphans() {
+    for seed in (ottla_sim::TAKEOVER_SEEDS..).take(20) {
+        assert_eq!(ottla_sim::run(seed).findings, [""; 0], "seed {seed}");
+    }
+}

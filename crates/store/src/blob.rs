@@ -4,8 +4,7 @@
 //!   create ──▶ append, sync … ──▶ seal ──▶ publish ──▶ open, read ranges, free ranges ──▶ delete
 //!              not visible        durable   visible under its name
 //! ```
-//! A store of files on a [`crate::Medium`] is in `blob/files.rs`. An object store can implement the same traits:
-//! `append` fills the parts of an upload, `seal` ends the upload, and the name is put only if it is absent.
+//! A store of files on a [`crate::Medium`] is in `blob/files.rs`. That of a bucket is in `remote/blobs.rs`.
 
 mod files;
 
@@ -27,6 +26,10 @@ pub(crate) trait BlobStore: Send + Sync {
     fn open(&self, name: &str) -> io::Result<Arc<dyn Blob>>;
     /// Deletes a published blob. Open handles may continue to read it.
     fn delete(&self, name: &str) -> io::Result<()>;
+    /// Whether each access is a request over a network. Such a store frees no ranges.
+    fn is_remote(&self) -> bool {
+        false
+    }
 }
 
 /// A blob that is being written. If it is dropped before it is published, nothing remains of it.

@@ -25,6 +25,15 @@ pub enum OpenError {
         /// The medium's error.
         source: io::Error,
     },
+    /// Requests to the bucket fail.
+    #[error("the bucket is not available: {0}")]
+    Bucket(#[from] io::Error),
+    /// The folder or the bucket cannot be used in this way. The text says what to do.
+    #[error("{0}")]
+    Refused(&'static str),
+    /// A leader has continued the log in the bucket. Discard the replayed state, and open the log again.
+    #[error("the log in the bucket has a newer snapshot; try again")]
+    Outdated,
     /// A segment size that cannot be used.
     #[error(transparent)]
     SegmentSize(#[from] GeometryError),

@@ -10,8 +10,8 @@
 //! ```
 //! Two traits separate the log from its storage. The trait in [`group_store`] stores groups; the log, its writer and
 //! its readers use only the trait. The trait in [`blob`] stores snapshots and runs. Both are implemented by files on a
-//! [`Medium`] (a disk, memory, or memory with faults): `segments` and `blob/files.rs`. Recovery reads segment files
-//! directly.
+//! [`Medium`] (a disk, memory, or memory with faults): `segments` and `blob/files.rs`. `remote` implements them for a
+//! bucket. Recovery reads segment files and slots directly.
 //!
 //! A module uses only modules that come before it in the order that xtask/tidy.toml declares.
 //!
@@ -36,6 +36,8 @@ mod read_ahead;
 mod reader;
 mod recent;
 mod recovery;
+mod remote;
+mod restore;
 mod runs;
 mod segments;
 mod snapshot;
@@ -50,11 +52,12 @@ pub use log::{EntryRange, Log};
 #[cfg(unix)]
 pub use medium::DiskMedium;
 pub use medium::{FreeingPermit, Medium, MediumFile, MemoryMedium, ReadMode};
-pub use options::{Callbacks, Durability, Options};
+pub use options::{BucketOptions, Callbacks, Durability, Location, Options};
 pub use ottla_layout::run::{BatchHead, CutBatch, PartCutter};
 pub use reader::LogReader;
 pub use recent::MemoryReservation;
 pub use recovery::{OpenLog, RecoveryReport, ReplayItem, TornGroup};
+pub use restore::Restore;
 pub use runs::{PartBatch, PartEnd, PartReport, PartScan, PartSlice, ReadRange, RunError, RunWriter, Runs};
 pub use snapshot::{SnapshotWriter, Snapshotter};
 pub use stats::{DURATIONS, Histogram, HistogramView, LogStats};

@@ -58,6 +58,9 @@ impl Log {
             log.core.read_ahead.begin();
             log.spawn("ottla-ahead", |core| core.read_ahead.run(&core.pool, &core.stats.syncs))?;
             log.spawn("ottla-fill", |core| core.maintain_until_stopped())?;
+            if log.core.remote.is_some() {
+                log.spawn("ottla-bucket", |core| core.work_on_bucket_until_stopped())?;
+            }
         }
         Ok(log)
     }
@@ -119,7 +122,7 @@ impl Log {
             if !state.closed.is_empty() {
                 core.wake_writer(&state);
             }
-            if !self.driven && state.closed.len() > 1 && state.closed_bytes() > BACKLOG {
+            if state.closed.len() > 1 && state.closed_bytes() > BACKLOG && self.may_wait_for_writer() {
                 state = core.wait_for_progress(state);
                 continue;
             }
@@ -138,6 +141,13 @@ impl Log {
                 }
             }
         }
+    }
+
+    /// The writer thread appends too, when its callback runs the state machine. It must not wait for itself. A bucket
+    /// may be away for long, and limits the backlog through [`Log::space`].
+    fn may_wait_for_writer(&self) -> bool {
+        let writer = self.threads.first().filter(|_| self.core.slot_store().is_none());
+        writer.is_some_and(|writer| writer.thread().id() != std::thread::current().id())
     }
 
     fn wait_for_space<'a>(&self, core: &'a LogCore, state: MutexGuard<'a, State>) -> MutexGuard<'a, State> {
@@ -192,6 +202,9 @@ impl Log {
     /// Without threads: prepares and frees segments, like a background thread that is ahead of the writer.
     pub fn drive_maintenance(&mut self) {
         while self.core.lock().failed.is_none() && self.maintain() {}
+        if self.driven && self.core.lock().failed.is_none() {
+            self.core.work_on_bucket();
+        }
     }
 
     /// Without threads: does the most urgent step of background work; returns false if no step can be done.
@@ -212,6 +225,15 @@ impl Log {
     /// the log is durable up to here.
     pub fn end(&self) -> LogPosition {
         LogPosition(self.core.lock().end())
+    }
+
+    /// The position that a reply computed now has to wait for: [`Log::end`], after a new group if the lease has ended.
+    /// That group becomes durable only if no other node has led meanwhile (C-16).
+    pub fn reply_position(&self) -> LogPosition {
+        if self.core.slot_store().is_some_and(|store| !store.holds_lease()) {
+            self.mark();
+        }
+        self.end()
     }
 
     /// Everything before this position is durable.
@@ -281,7 +303,12 @@ impl Log {
 
     /// Numbers of the segments in use, in order. After a replay they are compared with those that the state refers to.
     pub fn segments(&self) -> Vec<u64> {
-        self.core.store.segments()
+        let mut segments = self.core.store.segments();
+        // A crash may have come between the freeing of a file and the deletion of its objects.
+        segments.extend(self.core.archive().iter().flat_map(|archive| archive.epoch.segments()));
+        segments.sort_unstable();
+        segments.dedup();
+        segments
     }
 
     /// Frees segments that nothing refers to any more, once all that was appended so far is durable. Segments that a
@@ -292,7 +319,8 @@ impl Log {
         // Replay begins in the segment of the byte before the snapshot.
         let floor = state.snapshots.iter().map(|position| store.segment_of(position.saturating_sub(1))).min();
         let floor = floor.unwrap_or(0);
-        let is_freeable = |number: &u64| *number < floor && store.is_live(*number);
+        let in_use = self.segments();
+        let is_freeable = |number: &u64| *number < floor && in_use.binary_search(number).is_ok();
         let segments: Vec<u64> = numbers.iter().copied().filter(is_freeable).collect();
         drop(state);
         self.core.free_later(segments.iter().map(|number| FreeTarget::Segment(*number)).collect());
@@ -301,7 +329,19 @@ impl Log {
 
     /// A short description of the medium for a log line.
     pub fn describe(&self) -> String {
-        self.core.store.describe()
+        match self.core.archive() {
+            Some(archive) => {
+                format!("{}, archived to {}", self.core.store.describe(), archive.epoch.client.bucket.url())
+            }
+            None => self.core.store.describe(),
+        }
+    }
+
+    /// Prepares a stop: from now on the log fails if its bucket is away for ten seconds, so that a flush ends.
+    pub fn limit_retries(&self) {
+        if let Some(store) = self.core.slot_store() {
+            store.limit_retries();
+        }
     }
 
     /// Waits until everything appended so far is durable.
@@ -330,16 +370,18 @@ impl Log {
         if std::mem::replace(&mut self.closed, true) {
             return Ok(());
         }
+        self.limit_retries();
         let result = self.flush().and_then(|()| self.write_last_group());
         self.core.lock().stop = true;
         self.core.work.notify_all();
         self.core.maintenance.notify_all();
         self.core.read_ahead.stop();
         for thread in self.threads.drain(..) {
+            thread.thread().unpark();
             // The panic of a thread was reported when it happened.
             let _ = thread.join();
         }
-        result
+        result.inspect(|()| self.core.leave_bucket())
     }
 
     /// Begins an empty group if none is open, so that [`Log::end`] moves although nothing is appended: a snapshot of

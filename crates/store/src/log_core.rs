@@ -1,8 +1,9 @@
 //! The state of a log that the host, the writer, the background work and readers share.
 //!
 //! `log_core/state.rs` holds what changes under the lock, `writer.rs` seals groups and hands them to the store,
-//! `in_flight.rs` orders what the store has finished, `maintenance.rs` does the background work.
+//! `in_flight.rs` orders what the store has finished, `maintenance.rs` and `bucket_work.rs` do the background work.
 
+mod bucket_work;
 mod in_flight;
 mod maintenance;
 mod state;
@@ -20,6 +21,7 @@ use crate::group_store::{GroupStore, LogProgress};
 use crate::options::{Callbacks, Options};
 use crate::read_ahead::ReadAhead;
 use crate::recent::RecentGroups;
+use crate::remote::Remote;
 use crate::runs::{RunFiles, Runs};
 use crate::stats::LogStats;
 use in_flight::InFlight;
@@ -38,6 +40,7 @@ pub(crate) struct Storage {
     pub(crate) blobs: Arc<dyn BlobStore>,
     pub(crate) runs: Arc<RunFiles>,
     pub(crate) read_ahead: Arc<ReadAhead>,
+    pub(crate) remote: Option<Remote>,
 }
 
 /// The shared state of a log.
@@ -49,6 +52,7 @@ pub(crate) struct LogCore {
     pub(crate) blobs: Arc<dyn BlobStore>,
     pub(crate) runs: Arc<RunFiles>,
     pub(crate) read_ahead: Arc<ReadAhead>,
+    pub(crate) remote: Option<Remote>,
     pub(crate) pool: Arc<Pool>,
     pub(crate) recent: RecentGroups,
     pub(crate) stats: Arc<LogStats>,
@@ -85,6 +89,7 @@ impl LogCore {
             blobs: storage.blobs,
             runs: storage.runs,
             read_ahead: storage.read_ahead,
+            remote: storage.remote,
             pool: Pool::new(POOL),
             recent: RecentGroups::new(options.recent),
             stats,

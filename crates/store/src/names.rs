@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 pub(crate) const IDENTITY: &str = "identity";
+/// An empty file that marks a folder whose snapshots and runs are in a bucket.
+pub(crate) const ARCHIVED: &str = "archived";
 
 pub(crate) fn segment_name(number: u64) -> String {
     format!("segment-{number:012}")
@@ -29,6 +31,14 @@ pub(crate) fn is_temporary(name: &str) -> bool {
     name.ends_with(".tmp")
 }
 
+pub(crate) fn snapshot_position(name: &str) -> Option<u64> {
+    number(name, "snapshot-")
+}
+
+pub(crate) fn run_number(name: &str) -> Option<u64> {
+    number(name, "run-")
+}
+
 fn number(name: &str, prefix: &str) -> Option<u64> {
     name.strip_prefix(prefix).and_then(|rest| rest.parse().ok())
 }
@@ -42,6 +52,7 @@ pub(crate) struct Listing {
     pub(crate) runs: BTreeSet<u64>,
     pub(crate) temporary: Vec<String>,
     pub(crate) identity: bool,
+    pub(crate) is_archived: bool,
 }
 
 impl Listing {
@@ -50,15 +61,17 @@ impl Listing {
         for name in names {
             if is_temporary(&name) {
                 listing.temporary.push(name);
+            } else if name == ARCHIVED {
+                listing.is_archived = true;
             } else if name == IDENTITY {
                 listing.identity = true;
             } else if let Some(found) = number(&name, "segment-") {
                 listing.segments.insert(found);
             } else if let Some(found) = number(&name, "spare-") {
                 listing.spares.insert(found);
-            } else if let Some(found) = number(&name, "snapshot-") {
+            } else if let Some(found) = snapshot_position(&name) {
                 listing.snapshots.insert(found);
-            } else if let Some(found) = number(&name, "run-") {
+            } else if let Some(found) = run_number(&name) {
                 listing.runs.insert(found);
             }
         }

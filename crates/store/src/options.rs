@@ -1,7 +1,56 @@
 //! The settings of a log, and the callbacks to its host.
 
 use crate::LogFailure;
+use crate::medium::Medium;
+use ottla_bucket::Client;
 use ottla_types::LogPosition;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Where a log is stored.
+#[derive(Clone)]
+pub enum Location {
+    /// In a folder.
+    Folder(Arc<dyn Medium>),
+    /// In a bucket. Opening it waits for as long as another node leads.
+    Bucket(BucketOptions),
+    /// In a folder that is copied to a bucket every second. Snapshots and runs are in the bucket only.
+    Archived(Arc<dyn Medium>, BucketOptions),
+}
+
+impl From<Arc<dyn Medium>> for Location {
+    fn from(medium: Arc<dyn Medium>) -> Location {
+        Location::Folder(medium)
+    }
+}
+
+impl<M: Medium> From<Arc<M>> for Location {
+    fn from(medium: Arc<M>) -> Location {
+        Location::Folder(medium)
+    }
+}
+
+/// A bucket, and how a log uses it.
+#[derive(Clone, Debug)]
+pub struct BucketOptions {
+    /// The bucket. It must have passed the probe (C-34).
+    pub client: Client,
+    /// A random number that no other opening of the log has.
+    pub nonce: u64,
+    /// How often an idle leader writes an empty group. Without that, any follower takes over from it.
+    pub heartbeat: Option<Duration>,
+    /// The rate of groups that overlap others although they are not full.
+    pub puts_per_second: u32,
+    /// How long an object remains after it was released.
+    pub delete_delay: Duration,
+}
+
+impl BucketOptions {
+    /// Options for tests: no heartbeat, and no delay of deletions.
+    pub fn new(client: Client, nonce: u64) -> BucketOptions {
+        BucketOptions { client, nonce, heartbeat: None, puts_per_second: 10, delete_delay: Duration::ZERO }
+    }
+}
 
 /// When an append counts as durable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

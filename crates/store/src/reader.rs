@@ -80,6 +80,21 @@ impl LogReader {
         self.core.identity.log_id
     }
 
+    /// Whether the log has ended because another node took over its bucket (C-15).
+    pub fn is_deposed(&self) -> bool {
+        self.core.slot_store().is_some_and(|store| store.epoch.is_deposed())
+    }
+
+    /// The requests to the bucket by their class; none without a bucket.
+    pub fn bucket_requests(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        self.core.remote.iter().flat_map(|remote| remote.epoch().client.bucket.properties().requests)
+    }
+
+    /// The durable bytes of the log that its archive lacks; none without an archive.
+    pub fn archive_lag(&self) -> Option<u64> {
+        self.core.archive().map(|archive| self.core.durable().saturating_sub(archive.end()))
+    }
+
     /// Figures since the log was opened.
     pub fn stats(&self) -> &LogStats {
         &self.core.stats
@@ -154,7 +169,8 @@ impl LogReader {
         to: LogPosition,
         show: &mut dyn FnMut(LogPosition, &[u8]) -> io::Result<()>,
     ) -> io::Result<()> {
-        const PIECE: u64 = 1 << 20;
+        // The objects of one piece are read in parallel.
+        let piece_bytes = if self.core.slot_store().is_some() { 16 << 20 } else { 1 << 20 };
         if to.0 > self.core.durable() {
             let why = format!("position {} is not durable yet", to.0);
             return Err(io::Error::new(io::ErrorKind::WouldBlock, why));
@@ -162,7 +178,7 @@ impl LogReader {
         let mut at = from.0;
         while at < to.0 {
             let block = at / BLOCK * BLOCK;
-            let limit = to.0.min(self.core.store.segment_end(at)).min(block + PIECE);
+            let limit = to.0.min(self.core.store.segment_end(at)).min(block + piece_bytes);
             let bytes = self.read_blocks(block, limit)?;
             show(LogPosition(at), &bytes[(at - block) as usize..(limit - block) as usize])?;
             at = limit;

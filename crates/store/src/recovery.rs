@@ -10,25 +10,32 @@
 //! failure would empty. Everything after the position that the last group itself calls durable, which is one group
 //! unless syncs are left to the system, is written once more with the same bytes and synced.
 
+mod archived;
+mod bucket;
+mod bucket_scan;
 mod identity;
 mod scan;
 
-pub(crate) use identity::read_identity;
+pub(crate) use bucket_scan::BucketScan;
+pub(crate) use identity::{read_identity, write_identity};
 
 use crate::blob::{BlobStore, FileBlobs};
 use crate::error::{LogFailure, OpenError};
+use crate::group_store::GroupStore;
 use crate::log::{EntryRange, Log};
 use crate::log_core::{GroupChain, LogCore, OpenGroup, State, Storage};
 use crate::medium::Medium;
 use crate::names::{Listing, segment_name, snapshot_name};
-use crate::options::{Callbacks, Options};
+use crate::options::{Callbacks, Location, Options};
 use crate::read_ahead::ReadAhead;
+use crate::remote::{Archive, BucketBlobs, Epoch, Remote};
 use crate::runs::RunFiles;
 use crate::segments::{SegmentFiles, SegmentStore};
 use crate::snapshot::{DamagedSnapshot, SnapshotSearch, find_newest};
 use crate::stats::LogStats;
-use ottla_layout::recover::{Chain, LastGroup};
-use ottla_layout::{BLOCK, GROUP_HEADER, Identity};
+use ottla_layout::record::{DecodeError, decode};
+use ottla_layout::recover::Chain;
+use ottla_layout::{BLOCK, Entry, GROUP_HEADER, Identity};
 use ottla_types::LogPosition;
 use ottla_types::record::LogRecord;
 use scan::{Scan, restore};
@@ -42,6 +49,18 @@ pub enum ReplayItem {
     Snapshot(LogRecord),
     /// A record of the log, with its place. The payload of a batch is empty: it is at [`EntryRange::payload`].
     Entry(EntryRange, LogRecord),
+}
+
+impl ReplayItem {
+    fn decode(entry: Entry<'_>) -> Result<ReplayItem, DecodeError> {
+        let decoded = decode(entry.bytes)?;
+        let place = EntryRange {
+            position: LogPosition(entry.position),
+            payload: decoded.payload.map(|at| LogPosition(entry.body() + at as u64)),
+            end: LogPosition(entry.end()),
+        };
+        Ok(ReplayItem::Entry(place, decoded.record))
+    }
 }
 
 /// An item of what can be read of a damaged log, in the order of the log.
@@ -86,6 +105,31 @@ pub struct RecoveryReport {
     pub epoch: u32,
 }
 
+impl RecoveryReport {
+    fn new(
+        snapshot: Option<u64>,
+        skipped: &[DamagedSnapshot],
+        records: u64,
+        chain: &Chain,
+    ) -> RecoveryReport {
+        RecoveryReport {
+            snapshot: snapshot.map(LogPosition),
+            skipped: skipped
+                .iter()
+                .map(|skipped| (snapshot_name(skipped.position), skipped.reason.clone()))
+                .collect(),
+            records,
+            torn: None,
+            end: LogPosition(chain.end()),
+            epoch: next_epoch(chain),
+        }
+    }
+}
+
+fn next_epoch(chain: &Chain) -> u32 {
+    chain.last_group().map_or(1, |last| last.epoch + 1)
+}
+
 /// A torn group that was cut off: a crash interrupted its write, it was never acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TornGroup {
@@ -98,29 +142,44 @@ pub struct TornGroup {
 }
 
 impl Log {
-    /// Opens the log on `medium`, makes it if the medium is empty, and passes every record to `replay`, rows of the
-    /// snapshot first. After an error, discard the state that `replay` built.
+    /// Opens the log, makes it if the location is empty, and passes every record to `replay`, rows of the snapshot
+    /// first. After an error, discard the state that `replay` built.
     pub fn open(
-        medium: Arc<dyn Medium>,
+        location: impl Into<Location>,
         options: Options,
         callbacks: Callbacks,
         replay: &mut dyn FnMut(ReplayItem),
     ) -> Result<OpenLog, OpenError> {
-        let blobs = FileBlobs::new(Arc::clone(&medium));
-        let listing = list(medium.as_ref(), &blobs)?;
-        for name in &listing.temporary {
-            medium.remove(name).map_err(OpenError::medium(name, "removing"))?;
+        match location.into() {
+            Location::Folder(medium) => open_folder(medium, (options, callbacks), replay),
+            Location::Bucket(bucket) => bucket::open(&bucket, (options, callbacks), replay),
+            Location::Archived(medium, bucket) => {
+                archived::open(medium, &bucket, (options, callbacks), replay)
+            }
         }
-        let identity = identity::read_or_make(medium.as_ref(), &options, &listing)?;
-        let Recovery { mut scan, skipped, recovery } =
-            recover(medium, identity, &listing, options.threads, replay)?;
-        scan.make_durable()?;
-        let damaged: Vec<u64> = skipped.iter().map(|skipped| skipped.position).collect();
-        let whole = listing.snapshots.iter().rev().filter(|position| !damaged.contains(position));
-        let state = State::with_snapshots(whole.copied().collect(), damaged);
-        let log = begin(scan, &listing, (options, callbacks), state)?;
-        Ok(OpenLog { log, recovery })
     }
+}
+
+fn open_folder(
+    medium: Arc<dyn Medium>,
+    (options, callbacks): (Options, Callbacks),
+    replay: &mut dyn FnMut(ReplayItem),
+) -> Result<OpenLog, OpenError> {
+    let blobs = FileBlobs::new(Arc::clone(&medium));
+    let listing = list(medium.as_ref(), &blobs)?;
+    remove_temporary(medium.as_ref(), &listing)?;
+    let identity = identity::read_or_make(medium.as_ref(), &options, &listing)?;
+    let snapshots = find_newest(&blobs, &identity, listing.snapshots.iter().copied())?;
+    let recovery =
+        recover(SegmentFiles::new(medium, identity, &listing), &listing, snapshots, options.threads, replay)?;
+    begin(recovery, &listing, (options, callbacks), None)
+}
+
+fn remove_temporary(medium: &dyn Medium, listing: &Listing) -> Result<(), OpenError> {
+    listing
+        .temporary
+        .iter()
+        .try_for_each(|name| medium.remove(name).map_err(OpenError::medium(name, "removing")))
 }
 
 /// Lists the files of a log: segments and the identity from the medium, snapshots and runs from the blob store.
@@ -128,6 +187,11 @@ pub(crate) fn list(medium: &dyn Medium, blobs: &dyn BlobStore) -> Result<Listing
     let folder = medium.describe();
     let failed = || OpenError::medium(&folder, "listing");
     let files = Listing::of(medium.list().map_err(failed())?);
+    if files.is_archived && !blobs.is_remote() {
+        return Err(OpenError::Refused(
+            "a part of this folder's data is in a bucket: serve it with --bucket and --archive, or make a complete folder with `ottla restore`",
+        ));
+    }
     let blobs = Listing::of(blobs.list().map_err(failed())?);
     Ok(Listing { snapshots: blobs.snapshots, runs: blobs.runs, ..files })
 }
@@ -141,33 +205,21 @@ struct Recovery {
 
 /// Reads the newest snapshot and the log after it. Changes nothing.
 fn recover(
-    medium: Arc<dyn Medium>,
-    identity: Identity,
+    files: SegmentFiles,
     listing: &Listing,
+    SnapshotSearch { newest, skipped }: SnapshotSearch,
     threads: bool,
     replay: &mut dyn FnMut(ReplayItem),
 ) -> Result<Recovery, OpenError> {
-    let positions = listing.snapshots.iter().copied();
-    let SnapshotSearch { newest, skipped } =
-        find_newest(&FileBlobs::new(Arc::clone(&medium)), &identity, positions)?;
     let snapshot = newest.as_ref().map(|pieces| pieces.first);
-    let first = identity.geometry.replay_segment(snapshot.unwrap_or(0));
+    let first = files.identity.geometry.replay_segment(snapshot.unwrap_or(0));
     check_first(listing, first, &skipped)?;
 
-    let mut scan = Scan::new(SegmentFiles::new(medium, identity, listing), first, newest, threads);
+    let mut scan = Scan::new(files, first, newest, threads);
     let reason = scan.replay(replay)?;
     let torn = scan.check_end(reason)?;
-    let recovery = RecoveryReport {
-        snapshot: snapshot.map(LogPosition),
-        skipped: skipped
-            .iter()
-            .map(|skipped| (snapshot_name(skipped.position), skipped.reason.clone()))
-            .collect(),
-        records: scan.records,
-        torn,
-        end: LogPosition(scan.chain.end()),
-        epoch: scan.chain.last_group().map_or(1, |last| last.epoch + 1),
-    };
+    let recovery =
+        RecoveryReport { torn, ..RecoveryReport::new(snapshot, &skipped, scan.records, &scan.chain) };
     Ok(Recovery { scan, skipped, recovery })
 }
 
@@ -178,7 +230,10 @@ pub(crate) fn dry_run(
     listing: &Listing,
     replay: &mut dyn FnMut(ReplayItem),
 ) -> Result<RecoveryReport, OpenError> {
-    recover(medium, identity, listing, false, replay).map(|recovery| recovery.recovery)
+    let snapshots =
+        find_newest(&FileBlobs::new(Arc::clone(&medium)), &identity, listing.snapshots.iter().copied())?;
+    recover(SegmentFiles::new(medium, identity, listing), listing, snapshots, false, replay)
+        .map(|recovery| recovery.recovery)
 }
 
 /// The end of a log that a broker may be writing, at some moment during the call. `snapshot` is where replay begins.
@@ -257,36 +312,76 @@ fn check_first(listing: &Listing, first: u64, skipped: &[DamagedSnapshot]) -> Re
     Err(OpenError::Missing { file, why: why.to_owned() })
 }
 
-/// Writes the opening group and starts the log.
+/// Continues a log in a folder. An archive comes with the chain of the groups that it has.
 fn begin(
-    scan: Scan,
+    Recovery { mut scan, skipped, recovery }: Recovery,
     listing: &Listing,
     (options, callbacks): (Options, Callbacks),
+    archive: Option<(Arc<Epoch>, BucketBlobs, Chain)>,
+) -> Result<OpenLog, OpenError> {
+    scan.make_durable()?;
+    let (identity, geometry, end) = (scan.files.identity, scan.geometry(), scan.chain.end());
+    let number = geometry.segment_of(geometry.place_for(end, BLOCK));
+    let in_use = scan.chain.last_group().is_some() && geometry.replay_segment(end) == number;
+    prepare_segment(&scan.files, number, in_use, recovery.epoch)?;
+
+    let (medium, stats) = (Arc::clone(&scan.files.medium), Arc::new(LogStats::new()));
+    let groups =
+        Arc::new(SegmentStore::new(scan.files, &options, Arc::clone(&stats), recovery.epoch, (end, number)));
+    let (blobs, remote): (Arc<dyn BlobStore>, _) = match archive {
+        Some((epoch, blobs, chain)) => {
+            (Arc::new(blobs), Some(Remote::Archive(Archive::new(epoch, chain, groups.clone()))))
+        }
+        None => (Arc::new(FileBlobs::new(medium)), None),
+    };
+    let storage = storage(identity, listing, groups, blobs, remote);
+    let log = start(
+        (options, callbacks),
+        (identity, stats),
+        storage,
+        &scan.chain,
+        snapshot_state(listing, &skipped),
+    )?;
+    Ok(OpenLog { log, recovery })
+}
+
+fn storage(
+    identity: Identity,
+    listing: &Listing,
+    groups: Arc<dyn GroupStore>,
+    blobs: Arc<dyn BlobStore>,
+    remote: Option<Remote>,
+) -> Storage {
+    let read_ahead = Arc::new(ReadAhead::new(identity.geometry.segment_size()));
+    let runs = RunFiles::new(Arc::clone(&blobs), identity, Arc::clone(&read_ahead), &listing.runs);
+    if let Some(remote) = &remote {
+        runs.skip_to(remote.epoch().run_base());
+    }
+    Storage { groups, blobs, runs: Arc::new(runs), read_ahead, remote }
+}
+
+fn snapshot_state(listing: &Listing, skipped: &[DamagedSnapshot]) -> State {
+    let damaged: Vec<u64> = skipped.iter().map(|skipped| skipped.position).collect();
+    let whole = listing.snapshots.iter().rev().filter(|position| !damaged.contains(position));
+    State::with_snapshots(whole.copied().collect(), damaged)
+}
+
+/// Writes the opening group (C-12) and starts the log.
+fn start(
+    settings: (Options, Callbacks),
+    (identity, stats): (Identity, Arc<LogStats>),
+    storage: Storage,
+    recovered: &Chain,
     state: State,
 ) -> Result<Log, OpenError> {
-    let geometry = scan.geometry();
-    let last = scan.chain.last_group();
-    let end = scan.chain.end();
-    let epoch = last.map_or(1, |last: LastGroup| last.epoch + 1);
-    let position = geometry.place_for(end, BLOCK);
-    let number = geometry.segment_of(position);
-    let in_use = last.is_some() && geometry.replay_segment(end) == number;
-    prepare_segment(&scan.files, number, in_use, epoch)?;
-
-    let identity = scan.files.identity;
-    let blobs: Arc<dyn BlobStore> = Arc::new(FileBlobs::new(Arc::clone(&scan.files.medium)));
-    let stats = Arc::new(LogStats::new());
-    let read_ahead = Arc::new(ReadAhead::new(geometry.segment_size()));
-    let runs = RunFiles::new(Arc::clone(&blobs), identity, Arc::clone(&read_ahead), &listing.runs);
-    let groups = SegmentStore::new(scan.files, &options, Arc::clone(&stats), epoch, (end, number));
-    let storage = Storage { groups: Arc::new(groups), blobs, runs: Arc::new(runs), read_ahead };
+    let (last, end) = (recovered.last_group(), recovered.end());
     let chain = GroupChain {
-        epoch,
+        epoch: next_epoch(recovered),
         sequence: last.map_or(0, |last| last.sequence),
         checksum: last.map_or(0, |last| last.checksum),
         had_entries: true,
     };
-    let core = LogCore::new((options, callbacks), (identity, stats), storage, (chain, end), state);
+    let core = LogCore::new(settings, (identity, stats), storage, (chain, end), state);
     let slot = core.store.slot(end, GROUP_HEADER);
     let group = OpenGroup::begin(slot, core.pool.take(BLOCK as usize));
     let end = core.store_opening_group(group).map_err(|failure: LogFailure| OpenError::Medium {

@@ -162,7 +162,9 @@ impl Runs {
             let why = "the log has data in it that is nowhere else".to_owned();
             return Err(OpenError::Missing { file: run_name(*missing), why });
         }
-        for number in referenced.iter().rev().take(CHECKED) {
+        // A takeover must not wait for hundreds of requests.
+        let checked = if self.files.blobs.is_remote() { 0 } else { CHECKED };
+        for number in referenced.iter().rev().take(checked) {
             self.files.open(*number).map_err(|error| match error {
                 RunError::Damaged { file, offset, what } => OpenError::Damaged { file, offset, what },
                 RunError::Medium { file, source, .. } => OpenError::Medium { file, doing: "opening", source },

@@ -102,7 +102,12 @@ impl Snapshotter {
         self.core.store.sync(wanted).map_err(|failure| {
             self.core.fail(failure.clone());
             SnapshotFailure::Ended(failure)
-        })
+        })?;
+        let not_archived = |error| SnapshotFailure::Medium {
+            file: "the archive".to_owned(),
+            source: io::Error::other(error),
+        };
+        self.core.update_archive().map_err(not_archived)
     }
 
     fn delete_old(&self, position: u64) -> Result<(), SnapshotFailure> {

@@ -5,7 +5,7 @@ use super::machine::{Machine, Ready, prepare};
 use super::mailbox::Wakeup;
 use super::{Host, HostOptions};
 use ottla_core::Shard;
-use ottla_store::{LogReader, Medium, OpenError, Options, RecoveryReport};
+use ottla_store::{Location, LogReader, OpenError, Options, RecoveryReport};
 use ottla_types::{LogPosition, Millis};
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,11 +30,15 @@ impl std::fmt::Debug for DrivenHost {
 ///
 /// # Errors
 /// The log cannot be opened.
-pub fn drive(medium: Arc<dyn Medium>, options: HostOptions, now: Millis) -> Result<DrivenHost, OpenError> {
+pub fn drive(
+    location: impl Into<Location>,
+    options: HostOptions,
+    now: Millis,
+) -> Result<DrivenHost, OpenError> {
     let wake = Arc::new(Notify::new());
     let options = HostOptions { log: Options { threads: false, ..options.log }, ..options };
     let Ready { machine, host, failure, recovered } =
-        prepare(medium, options, now, Wakeup::Driver(Arc::clone(&wake)))?;
+        prepare(location.into(), options, &|| now, Wakeup::Driver(Arc::clone(&wake)))?;
     Ok(DrivenHost { machine, host, wake, failure, recovered })
 }
 

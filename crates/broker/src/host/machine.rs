@@ -20,8 +20,8 @@ use crate::trace::Stage;
 use ottla_core::config::Settings;
 use ottla_core::{Effect, Effects, Input, RecordPosition, Reply, Shard, TicketId};
 use ottla_store::{
-    AppendError, Callbacks, EntryRange, Log, LogReader, Medium, OpenError, OpenLog, Options, RecoveryReport,
-    ReplayItem,
+    AppendError, Callbacks, EntryRange, Location, Log, LogReader, OpenError, OpenLog, Options,
+    RecoveryReport, ReplayItem,
 };
 use ottla_types::record::{CatalogRecord, ClusterCreated, LogRecord};
 use ottla_types::{LogPosition, Millis};
@@ -82,12 +82,12 @@ pub struct RunningHost {
     pub thread: JoinHandle<()>,
 }
 
-/// Replays the log, then starts the host's thread.
+/// Replays the log, then starts the host's thread. On a bucket, it waits for as long as another node leads.
 ///
 /// # Errors
 /// The log cannot be opened, or the system gives no thread.
-pub fn start(medium: Arc<dyn Medium>, options: HostOptions) -> Result<RunningHost, StartError> {
-    start_ahead(medium, options, SkippedTime::default())
+pub fn start(location: impl Into<Location>, options: HostOptions) -> Result<RunningHost, StartError> {
+    start_ahead(location.into(), options, SkippedTime::default())
 }
 
 /// As [`start`], with clocks that a test can advance.
@@ -95,15 +95,14 @@ pub fn start(medium: Arc<dyn Medium>, options: HostOptions) -> Result<RunningHos
 /// # Errors
 /// As for [`start`].
 pub fn start_ahead(
-    medium: Arc<dyn Medium>,
+    location: Location,
     options: HostOptions,
     skipped: SkippedTime,
 ) -> Result<RunningHost, StartError> {
     let clock = Clock::start(skipped);
-    let now = clock.now();
     let lock = Arc::new(MachineLock::new(RUNS_IN_A_ROW));
     let wakeup = Wakeup::Lock(Arc::clone(&lock));
-    let Ready { machine, host, failure, recovered } = prepare(medium, options, now, wakeup)?;
+    let Ready { machine, host, failure, recovered } = prepare(location, options, &|| clock.now(), wakeup)?;
     let (reader, description) = (machine.log.reader(), machine.log.describe());
     lock.install(Box::new(ClockedMachine { machine, clock }));
     let thread =
@@ -149,9 +148,9 @@ pub(super) struct Ready {
 
 /// Replays the log. `wakeup` runs the machine when there are messages.
 pub(super) fn prepare(
-    medium: Arc<dyn Medium>,
+    location: Location,
     options: HostOptions,
-    now: Millis,
+    now: &dyn Fn() -> Millis,
     wakeup: Wakeup,
 ) -> Result<Ready, OpenError> {
     let (mailbox, inbox) = mailbox(wakeup);
@@ -162,7 +161,7 @@ pub(super) fn prepare(
         on_failure: Box::new(move |why| failed.report(Message::LogFailed(why.to_string()))),
     };
     let OpenLog { log, recovery: recovered } =
-        Log::open(medium, options.log, hooks, &mut |one| replay(&mut shard, &one))?;
+        Log::open(location, options.log, hooks, &mut |one| replay(&mut shard, &one))?;
     let (failure, failure_seen) = watch::channel(None);
     let metrics = Arc::new(Metrics::new());
     let threads = options.log.threads;
@@ -191,12 +190,13 @@ pub(super) fn prepare(
         refused: false,
         failed: false,
     };
-    machine.begin(now, options.cluster_id);
+    machine.begin(now(), options.cluster_id);
     let host = Host { mailbox, metrics, settings, traced: None };
     Ok(Ready { machine, host, failure: failure_seen, recovered })
 }
 
-fn replay(shard: &mut Shard, one: &ReplayItem) {
+/// Applies a row of a snapshot or a record of the log.
+pub fn replay(shard: &mut Shard, one: &ReplayItem) {
     match one {
         ReplayItem::Snapshot(row) => shard.restore(row),
         ReplayItem::Entry(at, record) => shard.apply(applied(*at), record),
@@ -273,6 +273,7 @@ impl Machine {
 
     /// Makes durable what was appended; the answers that waited for it leave.
     pub(super) fn finish(&mut self) {
+        self.log.limit_retries();
         self.rewriter.stop();
         if let Err(failure) = self.log.flush() {
             self.fail(failure.to_string());
@@ -436,7 +437,7 @@ impl Machine {
 
     /// Sends now if the log is durable to its end, else when it is durable to where it ends now.
     fn hold(&mut self, held: DelayedSend) {
-        let stamp = self.log.end();
+        let stamp = self.log.reply_position();
         if stamp <= self.durable {
             held.send();
         } else {

@@ -158,6 +158,24 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "partitions of __consumer_offsets over which groups are spread, as transactions list them",
     ),
     fixed(
+        "ottla.bucket.delete.delay.ms",
+        Kind::Long(0, 1 << 40),
+        "60000",
+        "how long an object stays in the bucket after the log has released it",
+    ),
+    fixed(
+        "ottla.bucket.heartbeat.ms",
+        Kind::Int(0, 1500),
+        "1000",
+        "how often an idle leader writes to the bucket, so that no standby takes over; 0 for a single node",
+    ),
+    fixed(
+        "ottla.bucket.puts.per.second",
+        POSITIVE,
+        "10",
+        "the rate of small writes to the bucket that begin while another write is in flight",
+    ),
+    fixed(
         "ottla.clamp.replication.factor",
         Kind::Boolean,
         "true",

@@ -3,6 +3,7 @@
 use super::Broker;
 use crate::error::{StartError, TestError};
 use crate::node::Node;
+use crate::storage::start_host;
 use ottla_broker::{Context, Faults, Record};
 use ottla_core::Shard;
 use ottla_core::groups::GroupState;
@@ -135,7 +136,12 @@ impl Broker {
     /// The data cannot be opened.
     pub fn restart(&mut self) -> Result<(), StartError> {
         self.kill();
-        self.node = Node::start(&self.config, &self.sockets, &self.environment, &self.faults)?;
+        self.node = Node::start(
+            &self.config,
+            &self.sockets,
+            start_host(&self.config, &self.environment)?,
+            &self.faults,
+        )?;
         Ok(())
     }
 

@@ -8,7 +8,7 @@ use ottla_store::{DiskMedium, Medium};
 use serde_json::json;
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Copy the data folder of a running or stopped broker, and verify the copy.
@@ -30,15 +30,7 @@ pub(crate) struct Backup {
 impl Backup {
     pub(super) fn run(self, out: &mut Out) -> Result<(), Failure> {
         let (bytes, target) = (self.copy()?, self.target.display().to_string());
-        let progress = Progress::bytes("verifying", None);
-        let report = ottla_salvage::verify(&ottla_salvage::open_counting(&self.target, progress.counter())?)?;
-        drop(progress);
-        if let Some(damage) = report.faults.first() {
-            return Err(Failure::damaged(format!(
-                "the copy is damaged at {}: {}. The original may be damaged too: `ottla log verify {target}` lists all damage",
-                damage.location, damage.reason
-            )));
-        }
+        verify(&self.target)?;
         if self.output.is_json() {
             return Ok(out.json(&json!({ "folder": target, "bytes": bytes }))?);
         }
@@ -55,21 +47,35 @@ impl Backup {
             source
                 .map_err(|error| Failure::new(format!("{error}; --data names the broker's data folder")))?,
         );
-        let refused = |why: &dyn std::fmt::Display| Failure::new(format!("{}: {why}", self.target.display()));
-        // The log holds the credentials of users.
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&self.target)
-            .map_err(|error| refused(&error))?;
-        if self.target.read_dir().map_err(|error| refused(&error))?.next().is_some() {
-            return Err(refused(&"the folder is not empty; each backup needs a folder of its own"));
-        }
         let (progress, mut bytes) = (Progress::bytes("copying", None), 0);
-        ottla_store::back_up(&source, &DiskMedium::open(&self.target)?, &mut |chunk| {
+        ottla_store::back_up(&source, &new_folder(&self.target)?, &mut |chunk| {
             bytes += chunk;
             progress.advance(chunk);
         })?;
         Ok(bytes)
     }
+}
+
+pub(super) fn new_folder(folder: &Path) -> Result<DiskMedium, Failure> {
+    let refused = |why: &dyn std::fmt::Display| Failure::new(format!("{}: {why}", folder.display()));
+    // The log holds the credentials of users.
+    DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(|error| refused(&error))?;
+    if folder.read_dir().map_err(|error| refused(&error))?.next().is_some() {
+        return Err(refused(&"the folder is not empty; each copy needs a folder of its own"));
+    }
+    Ok(DiskMedium::open(folder)?)
+}
+
+pub(super) fn verify(folder: &Path) -> Result<(), Failure> {
+    let target = folder.display();
+    let progress = Progress::bytes("verifying", None);
+    let report = ottla_salvage::verify(&ottla_salvage::open_counting(folder, progress.counter())?)?;
+    drop(progress);
+    if let Some(damage) = report.faults.first() {
+        return Err(Failure::damaged(format!(
+            "the copy is damaged at {}: {}. The original may be damaged too: `ottla log verify {target}` lists all damage",
+            damage.location, damage.reason
+        )));
+    }
+    Ok(())
 }

@@ -31,16 +31,17 @@ impl Config {
                 "listen" => self.listen = string(source, &key, &value)?,
                 "advertise" => self.advertise = Some(string(source, &key, &value)?),
                 "http" => self.http = http(source, &string(source, &key, &value)?)?,
-                "http_read_only" => {
-                    let not_boolean = || BadConfig::new(source, "'http_read_only' must be true or false");
-                    self.http_read_only = value.as_bool().ok_or_else(not_boolean)?;
-                }
+                "http_read_only" => self.http_read_only = boolean(source, &key, &value)?,
+                "bucket" => self.bucket = Some(string(source, &key, &value)?),
+                "bucket_endpoint" => self.bucket_endpoint = Some(string(source, &key, &value)?),
+                "archive" => self.archive = boolean(source, &key, &value)?,
                 "data" => self.storage = Storage::Folder(string(source, &key, &value)?.into()),
                 "memory" => self.merge_memory(source, &value)?,
                 "durability" => self.durability = durability(source, &string(source, &key, &value)?)?,
                 "broker" => self.merge_broker(source, "", value)?,
                 _ => {
-                    let known = "listen, advertise, http, http_read_only, data, memory, durability and the table [broker]";
+                    let known = "listen, advertise, http, http_read_only, data, memory, bucket, bucket_endpoint, \
+                                 archive, durability and the table [broker]";
                     return Err(BadConfig::new(source, format!("unknown key '{key}'; there are {known}")));
                 }
             }
@@ -78,6 +79,10 @@ impl Config {
 fn string(source: &str, key: &str, value: &toml::Value) -> Result<String, BadConfig> {
     let text = value.as_str().map(str::to_owned);
     text.ok_or_else(|| BadConfig::new(source, format!("'{key}' must be a string, in quotes")))
+}
+
+fn boolean(source: &str, key: &str, value: &toml::Value) -> Result<bool, BadConfig> {
+    value.as_bool().ok_or_else(|| BadConfig::new(source, format!("'{key}' must be true or false")))
 }
 
 fn http(source: &str, text: &str) -> Result<Http, BadConfig> {

@@ -117,7 +117,13 @@ impl LogCore {
             }
         };
         match target {
-            FreeTarget::Segment(number) => self.store.free(*number),
+            FreeTarget::Segment(number) => match self.archive() {
+                Some(archive) => {
+                    archive.epoch.free_segment(*number);
+                    if self.store.is_live(*number) { self.store.free(*number) } else { Ok(()) }
+                }
+                None => self.store.free(*number),
+            },
             FreeTarget::Run(number) => self.runs.retire(*number).map_err(explain(*number)),
             FreeTarget::RunRange(number, range) => self.runs.punch(*number, range).map_err(explain(*number)),
         }

@@ -1,13 +1,15 @@
 //! The writer: seals groups in the order of the log and hands them to the store, as many at once as the store takes.
-//! There is no timer: the records that arrive while the store is busy form the next group.
+//! A disk needs no timer: the records that arrive while the store is busy form the next group.
 
-use super::state::OpenGroup;
+use super::state::{OpenGroup, State};
 use super::{InFlight, LogCore};
 use crate::error::LogFailure;
 use crate::group_store::{GroupObserver, SealedGroup};
+use crate::remote::SlotStore;
 use ottla_layout::{GROUP_HEADER, GroupHeader, seal_group};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// The end of the chain of sealed groups.
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +50,8 @@ impl LogCore {
             if state.failed.is_some() {
                 return None;
             }
-            if self.store_takes_more() {
+            let delay = self.slot_store().and_then(|store| self.schedule(store, &mut state));
+            if delay.is_none() && self.store_takes_more() {
                 if let Some(group) = state.take_group(&*self.store) {
                     return Some(group);
                 }
@@ -57,9 +60,28 @@ impl LogCore {
                 }
             }
             state.writer_waits = true;
-            state = self.work.wait(state).unwrap_or_else(PoisonError::into_inner);
+            state = match delay {
+                Some(delay) => self.work.wait_timeout(state, delay).unwrap_or_else(PoisonError::into_inner).0,
+                None => self.work.wait(state).unwrap_or_else(PoisonError::into_inner),
+            };
             state.writer_waits = false;
         }
+    }
+
+    /// On a bucket: how long the writer waits, for its budget or the next heartbeat. Begins a heartbeat that is due.
+    fn schedule(&self, store: &SlotStore, state: &mut State) -> Option<Duration> {
+        let is_idle = self.in_flight_len.load(Ordering::Acquire) == 0;
+        let delay = match (state.kicked, is_idle) {
+            _ if state.stop || !state.closed.is_empty() => return None,
+            (true, false) => store.put_delay(),
+            (false, true) => store.heartbeat_delay()?,
+            (true, true) | (false, false) => return None,
+        };
+        if delay.is_zero() && is_idle {
+            state.open_at(self.store.slot(state.next, GROUP_HEADER), &self.pool);
+            state.kicked = true;
+        }
+        (!delay.is_zero()).then_some(delay)
     }
 
     fn store_takes_more(&self) -> bool {

@@ -39,12 +39,21 @@ fn new_identity(medium: &dyn Medium, options: &Options, listing: &Listing) -> Re
             why: "the folder holds data, and only the identity says how to read it".to_owned(),
         });
     }
+    let identity = choose_identity(options)?;
+    write_identity(medium, identity)?;
+    Ok(identity)
+}
+
+pub(super) fn choose_identity(options: &Options) -> Result<Identity, OpenError> {
     let log_id = options.log_id.map_or_else(random, Ok);
-    let identity = Identity {
+    Ok(Identity {
         log_id: log_id.map_err(OpenError::medium(IDENTITY, "choosing a random number for"))?,
         shard: options.shard,
         geometry: Geometry::new(options.segment_size)?,
-    };
+    })
+}
+
+pub(crate) fn write_identity(medium: &dyn Medium, identity: Identity) -> Result<(), OpenError> {
     let write = || {
         let name = temporary(IDENTITY);
         let file = medium.create(&name)?;
@@ -53,8 +62,7 @@ fn new_identity(medium: &dyn Medium, options: &Options, listing: &Listing) -> Re
         // The name becomes durable with that of the first segment, before anything is accepted.
         medium.rename(&name, IDENTITY)
     };
-    write().map_err(OpenError::medium(IDENTITY, "writing"))?;
-    Ok(identity)
+    write().map_err(OpenError::medium(IDENTITY, "writing"))
 }
 
 fn random() -> io::Result<u64> {

@@ -3,17 +3,14 @@
 
 use crate::buffer::Pool;
 use crate::error::OpenError;
-use crate::log::EntryRange;
 use crate::names::segment_name;
 use crate::recovery::{ReplayItem, TornGroup};
 use crate::segments::{FileWindow, SegmentFiles, SegmentReader};
 use crate::snapshot::{NEXT_SIZES, SnapshotPieces};
-use ottla_layout::record::decode;
 use ottla_layout::recover::{Chain, ChainBreak};
 use ottla_layout::{
     BLOCK, GROUP_HEADER, Geometry, GroupError, GroupHeader, SegmentHeader, open_group, peek_group,
 };
-use ottla_types::LogPosition;
 use std::sync::Arc;
 
 /// Why the chain ends: what was found at the places where the next group may be, nearest first.
@@ -105,7 +102,7 @@ impl Scan {
         for entry in group.entries().filter(|entry| entry.position >= self.floor) {
             restore(&mut self.pieces, entry.position, replay)?;
             let offset = geometry.offset_of(entry.position);
-            let decoded = decode(entry.bytes).map_err(|source| OpenError::Record {
+            let decoded = ReplayItem::decode(entry).map_err(|source| OpenError::Record {
                 file: segment_name(geometry.segment_of(place)),
                 offset,
                 source,
@@ -118,13 +115,8 @@ impl Scan {
                     continue;
                 }
             };
-            let place = EntryRange {
-                position: LogPosition(entry.position),
-                payload: decoded.payload.map(|at| LogPosition(entry.body() + at as u64)),
-                end: LogPosition(entry.end()),
-            };
             self.records += 1;
-            replay(ReplayItem::Entry(place, decoded.record));
+            replay(decoded);
         }
         Ok(Ok(()))
     }

@@ -82,6 +82,11 @@ impl RunFiles {
         self.table().last + 1
     }
 
+    /// Makes the numbers of new runs begin after `base`.
+    pub(crate) fn skip_to(&self, base: u64) {
+        self.table().last = base;
+    }
+
     /// Marks a number as being written; false if a run has it already, or will have it.
     pub(crate) fn begin(&self, number: u64) -> bool {
         let mut table = self.table();
@@ -180,6 +185,9 @@ impl RunFiles {
 
     /// Frees a range of a run. Lack of support or of space is no error: the range is freed with the run then.
     pub(crate) fn punch(&self, number: u64, range: &Range<u64>) -> io::Result<()> {
+        if self.blobs.is_remote() {
+            return Ok(());
+        }
         let open = match self.open(number) {
             Ok(open) => open,
             Err(RunError::Medium { source, .. }) if !crate::medium::is_shortage(&source) => {

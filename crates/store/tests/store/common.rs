@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ottla_store::testing::FaultMedium;
-use ottla_store::{Callbacks, EntryRange, Log, Medium, OpenError, OpenLog, Options, ReplayItem};
+use ottla_store::{Callbacks, EntryRange, Location, Log, OpenError, OpenLog, Options, ReplayItem};
 use ottla_types::record::{BatchAppended, GroupDeleted, GroupRecord, LogRecord, PartitionRecord};
 use ottla_types::{
     BatchSummary, LogPosition, Millis, Offset, ProducerEpoch, ProducerId, TimestampType, TopicId,
@@ -116,12 +116,12 @@ pub(crate) fn open_with(
 }
 
 pub(crate) fn open_on(
-    medium: Arc<dyn Medium>,
+    location: impl Into<Location>,
     options: Options,
     callbacks: Callbacks,
 ) -> Result<(OpenLog, Replay), OpenError> {
     let mut replay = Replay::default();
-    let opened = Log::open(medium, options, callbacks, &mut |replayed| match replayed {
+    let opened = Log::open(location, options, callbacks, &mut |replayed| match replayed {
         ReplayItem::Snapshot(record) => replay.snapshot.push(record),
         ReplayItem::Entry(place, record) => replay.entries.push((place, record)),
     })?;

@@ -1,6 +1,7 @@
 //! Tests of the log through its public API, without and with faults.
 
 mod backup;
+mod bucket;
 mod common;
 mod crash;
 mod damage;

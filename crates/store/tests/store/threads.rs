@@ -1,12 +1,13 @@
 //! The writer, the fill thread, readers, snapshots and freeing at the same time.
 
-use crate::common::{Chance, batch, free_before, open_on, stored};
+use crate::common::{Chance, batch, free_before, open_on, small, stored};
 use bytes::Bytes;
-use ottla_store::{Callbacks, LogReader, Medium, MediumFile, MemoryMedium, Options};
+use ottla_store::{Callbacks, Log, LogReader, Medium, MediumFile, MemoryMedium, Options};
 use ottla_types::LogPosition;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
+use std::time::Duration;
 
 type Known = Mutex<Vec<(LogPosition, Bytes)>>;
 
@@ -170,4 +171,23 @@ fn the_parts_may_move_between_threads() {
     sendable::<ottla_store::Log>();
     shareable::<LogReader>();
     shareable::<ottla_store::Snapshotter>();
+}
+
+/// The host runs its state machine in the callback, and one request can be larger than the limit of the backlog.
+#[test]
+fn the_writer_thread_does_not_wait_for_itself() {
+    let handed_over = Arc::new(Mutex::new(None::<Log>));
+    let (received, (sender, returned)) = (Arc::clone(&handed_over), mpsc::channel());
+    let on_durable = Box::new(move |_| {
+        let Some(mut log) = received.lock().unwrap().take() else { return };
+        for number in 0..30 {
+            log.append(&batch(number, 1 << 20)).unwrap();
+        }
+        sender.send(log).unwrap();
+    });
+    let callbacks = Callbacks { on_durable, ..Callbacks::none() };
+    let mut log = open_on(Arc::new(MemoryMedium::new()), Options::memory(), callbacks).unwrap().0.log;
+    log.append(&small(1)).unwrap();
+    handed_over.lock().unwrap().insert(log).kick();
+    returned.recv_timeout(Duration::from_secs(60)).unwrap().close().unwrap();
 }

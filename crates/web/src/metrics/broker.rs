@@ -149,6 +149,14 @@ pub(super) fn log(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
         [(Labels::new(), stats.group_records.view())],
     )?;
     tail(app.broker.metrics(), encoder)?;
+    let requests = reader.bucket_requests().map(|(class, count)| (vec![("class", class.into())], count));
+    encoder.counters(
+        "ottla_bucket_requests",
+        "Requests to the bucket, by the class of their price",
+        requests,
+    )?;
+    let lag = reader.archive_lag().map(|bytes| (Labels::new(), bytes));
+    encoder.gauges("ottla_archive_lag_bytes", "Acknowledged bytes of the log that the archive lacks", lag)?;
     let free = app.disk_free().map(|free| (Labels::new(), free));
     encoder.gauges("ottla_disk_free_bytes", "Bytes that can still be written where the data is", free)
 }

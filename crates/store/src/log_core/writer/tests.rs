@@ -123,7 +123,7 @@ impl World {
         let read_ahead = Arc::new(ReadAhead::new(1 << 20));
         let runs = RunFiles::new(blobs.clone(), identity, Arc::clone(&read_ahead), &BTreeSet::new());
         let groups = Arc::clone(&store) as Arc<dyn GroupStore>;
-        let storage = Storage { groups, blobs, runs: Arc::new(runs), read_ahead };
+        let storage = Storage { groups, blobs, runs: Arc::new(runs), read_ahead, remote: None };
         let chain = GroupChain { epoch: 1, sequence: 0, checksum: 0, had_entries: false };
         let options = Options { threads: false, recent: 1 << 20, ..Options::memory() };
         let stats = Arc::new(LogStats::new());

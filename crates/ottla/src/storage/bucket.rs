@@ -1,0 +1,40 @@
+//! Connects to the bucket of a configuration, and probes it (C-34).
+
+use crate::config::{BadConfig, Config};
+use crate::error::StartError;
+use ottla_bucket::{Client, Probe};
+use ottla_core::config::Settings;
+use ottla_store::BucketOptions;
+use std::io;
+use std::time::Duration;
+
+/// The caller sets the nonce.
+pub(super) fn connect(url: &str, config: &Config, settings: &Settings) -> Result<BucketOptions, StartError> {
+    let client = client(url, config.bucket_endpoint.as_deref())
+        .map_err(|error| BadConfig::new("--bucket", error.to_string()))?;
+    let properties = Probe::SHORT
+        .run(&client, &[])
+        .map_err(|source| StartError::Bucket { url: url.to_owned(), source })?;
+    if properties.keeps_versions {
+        tracing::warn!("the bucket has versioning, so deleted objects continue to cost money");
+    }
+    let number = |key| settings.value(key).and_then(|text| text.trim().parse().ok()).unwrap_or(0);
+    Ok(BucketOptions {
+        client,
+        nonce: 0,
+        heartbeat: Some(Duration::from_millis(number("ottla.bucket.heartbeat.ms")))
+            .filter(|span| !span.is_zero()),
+        puts_per_second: number("ottla.bucket.puts.per.second") as u32,
+        delete_delay: Duration::from_millis(number("ottla.bucket.delete.delay.ms")),
+    })
+}
+
+#[cfg(feature = "s3")]
+fn client(url: &str, endpoint: Option<&str>) -> io::Result<Client> {
+    Ok(Client::new(std::sync::Arc::new(ottla_bucket::S3Bucket::new(url, endpoint)?)))
+}
+
+#[cfg(not(feature = "s3"))]
+fn client(_url: &str, _endpoint: Option<&str>) -> io::Result<Client> {
+    Err(io::Error::other("it needs the cargo feature `s3`"))
+}

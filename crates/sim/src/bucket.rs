@@ -1,0 +1,40 @@
+//! The bucket of a simulated broker.
+
+use crate::plan::{Plan, ms};
+use crate::random::Random;
+use ottla_broker::host::{drive, replay};
+use ottla_bucket::MemoryBucket;
+use ottla_core::Shard;
+use ottla_store::{BucketOptions, Location, Medium, MemoryMedium, OpenError, Restore};
+use ottla_types::Millis;
+use std::sync::Arc;
+
+/// Gives the next process a connection of its own, and returns where its log is.
+pub(crate) fn connect(
+    bucket: &mut MemoryBucket,
+    disk: Arc<dyn Medium>,
+    plan: &Plan,
+    random: &mut Random,
+) -> Location {
+    *bucket = bucket.connect(|_| {});
+    bucket.set_faults(random.pick(&[0, 10, 50]));
+    let options = BucketOptions {
+        delete_delay: ms(random.pick(&[0, 0, 1000])),
+        ..BucketOptions::new(bucket.client(), random.next())
+    };
+    if plan.seed.is_multiple_of(2) { Location::Bucket(options) } else { Location::Archived(disk, options) }
+}
+
+/// Checks that the bucket alone gives a folder on which a broker starts, with every segment and run that it needs.
+pub(crate) fn check_restore(bucket: &MemoryBucket, plan: &Plan) -> Result<(), OpenError> {
+    let (client, folder) = (bucket.connect(|_| {}).client(), Arc::new(MemoryMedium::new()));
+    let mut shard = Shard::new(plan.host().settings);
+    let restore = Restore::replay(&client, folder.clone(), &|_| {}, &mut |item| replay(&mut shard, &item))?;
+    let runs = shard.partitions().runs().map(|(run, _)| run).collect();
+    restore.copy(&|from, to| shard.partitions().needs_log(from, to), Some(&runs))?;
+    let restored = drive(folder, plan.host(), Millis(0))?;
+    match shard.cluster_id().is_none() || restored.shard().snapshot() == shard.snapshot() {
+        true => Ok(()),
+        false => Err(OpenError::Refused("the folder has another state than the bucket")),
+    }
+}

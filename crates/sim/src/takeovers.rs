@@ -1,0 +1,230 @@
+//! Three nodes compete for the log in one bucket. They append, read, write snapshots and runs, delete, stop and crash.
+//! Before and after each request a node may pause, and the other nodes then run for any time.
+//!
+//! The state of a node is the list of all records. The nodes have no clients: this exercises the store alone.
+
+use crate::Report;
+use crate::plan::ms;
+use crate::random::Random;
+use crate::world::hold;
+use ottla_bucket::{Bucket, Clock, MemoryBucket};
+use ottla_store::{BucketOptions, Callbacks, Location, Log, OpenError, Options, ReplayItem};
+use ottla_types::record::{GroupDeleted, GroupRecord, LogRecord};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+
+const STEPS: u64 = 400;
+/// Fills half of a segment.
+const LARGE_RECORD_BYTES: usize = 30_000;
+
+struct Cluster {
+    bucket: MemoryBucket,
+    /// A node is locked while it runs or pauses.
+    nodes: [Mutex<Option<Node>>; 3],
+    random: Mutex<Random>,
+    pauses_per_mille: u64,
+    history: Mutex<History>,
+}
+
+#[derive(Default)]
+struct History {
+    steps: u64,
+    /// The longest state that a node has acknowledged.
+    acknowledged: Vec<String>,
+    takeovers: u64,
+    depositions: u64,
+    lines: Vec<String>,
+    findings: Vec<String>,
+}
+
+struct Node {
+    connection: MemoryBucket,
+    log: Log,
+    state: Vec<String>,
+}
+
+pub(crate) fn run(seed: u64) -> Report {
+    let (mut random, bucket) = (Random::new(seed), MemoryBucket::new(seed));
+    bucket.set_faults(random.pick(&[0, 20, 100]));
+    let pauses_per_mille = random.pick(&[5, 20, 60]);
+    let cluster = Arc::new(Cluster {
+        bucket,
+        nodes: Default::default(),
+        random: random.into(),
+        pauses_per_mille,
+        history: Mutex::default(),
+    });
+    while hold(&cluster.history).steps < STEPS {
+        cluster.run_a_node();
+    }
+    cluster
+        .nodes
+        .iter()
+        .filter_map(|node| hold(node).take())
+        .for_each(|node| node.connection.disconnect_after(0));
+    if cluster.sweep().is_none() {
+        cluster.find("no node can lead although nothing fails".to_owned());
+    }
+    let History { acknowledged, takeovers, depositions, lines, findings, .. } =
+        std::mem::take(&mut *hold(&cluster.history));
+    let mut hasher = DefaultHasher::new();
+    lines.hash(&mut hasher);
+    let mut figures = vec![
+        ("records", acknowledged.len() as u64),
+        ("takeovers", takeovers),
+        ("deposed leaders", depositions),
+    ];
+    figures.push(("requests", cluster.bucket.properties().requests.values().sum()));
+    Report { seed, hash: hasher.finish(), findings, figures, lines }
+}
+
+impl Cluster {
+    fn random(&self, range: Range<u64>) -> u64 {
+        hold(&self.random).within(range)
+    }
+
+    fn find(&self, finding: String) {
+        hold(&self.history).findings.push(finding);
+    }
+
+    /// Lets a node that is not paused take some steps.
+    fn run_a_node(self: &Arc<Self>) {
+        let number = self.random(0..3) as usize;
+        let Ok(mut place) = self.nodes[number].try_lock() else { return };
+        for _ in 0..self.random(1..16) {
+            let (action, mut history) = (self.random(0..24), hold(&self.history));
+            history.steps += 1;
+            let step = history.steps;
+            history
+                .lines
+                .push(format!("{:?}: step {step}, node {number}, action {action}", self.bucket.now()));
+            drop(history);
+            match &mut *place {
+                None => *place = self.start(),
+                Some(node) => {
+                    if self.step(node, action, step).is_none() {
+                        hold(&self.history).depositions += u64::from(node.log.reader().is_deposed());
+                        if let Some(failure) =
+                            node.log.failure().filter(|failure| failure.error.contains("did not write"))
+                        {
+                            self.find(format!("a leader reports damage: {failure}"));
+                        }
+                        *place = None;
+                    }
+                }
+            }
+        }
+    }
+
+    fn pause(self: &Arc<Self>, key: &str) {
+        hold(&self.history).lines.push(format!("  {key}"));
+        if hold(&self.history).steps < STEPS && self.random(0..1000) < self.pauses_per_mille {
+            (0..self.random(1..5)).for_each(|_| self.run_a_node());
+        }
+    }
+
+    fn start(self: &Arc<Self>) -> Option<Node> {
+        let (cluster, mut state) = (Arc::clone(self), Vec::new());
+        let connection = self.bucket.connect(move |key| cluster.pause(key));
+        let location = Location::Bucket(BucketOptions::new(connection.client(), self.random(0..u64::MAX)));
+        let options =
+            Options { segment_size: 64 << 10, threads: false, log_id: Some(1), ..Options::memory() };
+        let opened = Log::open(location, options, Callbacks::none(), &mut |item| {
+            let (ReplayItem::Snapshot(record) | ReplayItem::Entry(_, record)) = item;
+            if let LogRecord::Groups(GroupRecord::Deleted(record)) = record {
+                state.extend(record.group_id.split(' ').next().map(str::to_owned));
+            }
+        });
+        let runs = state.iter().filter_map(|name| name.strip_prefix("run-")?.parse().ok()).collect();
+        match opened.and_then(|opened| opened.log.runs().settle(&runs).map(|_| opened.log)) {
+            Ok(log) => {
+                hold(&self.history).takeovers += 1;
+                return Some(Node { connection, log, state });
+            }
+            Err(OpenError::Outdated | OpenError::Bucket(_) | OpenError::Medium { .. }) => {}
+            Err(error) => self.find(format!("the log does not open: {error}")),
+        }
+        None
+    }
+
+    /// None if the node stops.
+    fn step(&self, node: &mut Node, action: u64, step: u64) -> Option<()> {
+        match action {
+            0 => return None,
+            1 => node.connection.disconnect_after(self.random(0..4) as u32),
+            2 => self.bucket.sleep(ms(self.random(0..3000))),
+            3 => {
+                let number = node.log.runs().next_number();
+                node.log.runs().writer(number).ok()?.finish().ok()?;
+                self.append(node, format!("run-{number}"), 0)?;
+            }
+            4..9 => self.reply(node)?,
+            9..15 => node.snapshot_and_free()?,
+            _ => self.append(node, step.to_string(), self.random(0..2) as usize * LARGE_RECORD_BYTES)?,
+        }
+        Some(())
+    }
+
+    fn append(&self, node: &mut Node, name: String, padding: usize) -> Option<()> {
+        node.log.append(&record(name.clone() + &" ".repeat(padding))).ok()?;
+        node.state.push(name);
+        self.reply(node)
+    }
+
+    /// Shows the node's state to a client, as the host would, and checks that the history is linearizable.
+    fn reply(&self, node: &mut Node) -> Option<()> {
+        let known_before = hold(&self.history).acknowledged.len();
+        if node.log.reply_position() > node.log.durable() {
+            node.log.flush().ok()?;
+        }
+        let mut history = hold(&self.history);
+        if let Some((lost, _)) =
+            history.acknowledged.iter().zip(&node.state).find(|(one, other)| one != other)
+        {
+            let finding = format!("lost-write: record {lost}");
+            history.findings.push(finding);
+        } else if node.state.len() < known_before {
+            history.findings.push(format!("stale-read: {} of {known_before} records", node.state.len()));
+        } else if node.state.len() > history.acknowledged.len() {
+            history.acknowledged.clone_from(&node.state);
+        }
+        Some(())
+    }
+
+    /// Checks that a last leader deletes all objects of earlier epochs, except seals and runs that are in use.
+    fn sweep(self: &Arc<Self>) -> Option<()> {
+        self.bucket.set_faults(0);
+        self.bucket.complete_late_writes();
+        let earlier = self.bucket.with_objects(|objects| objects.clone());
+        let mut node = self.start()?;
+        for round in 0..6 {
+            self.append(&mut node, format!("last-{round}"), LARGE_RECORD_BYTES)?;
+            node.snapshot_and_free()?;
+        }
+        for (key, bytes) in self.bucket.with_objects(|objects| objects.clone()) {
+            let run =
+                key.strip_prefix("run/").map(|number| format!("run-{}", number.trim_start_matches('0')));
+            let is_needed = key == "identity"
+                || bytes.starts_with(b"OTSEAL")
+                || run.is_some_and(|run| node.state.contains(&run));
+            if earlier.contains_key(&key) && !is_needed {
+                self.find(format!("orphan: {key}"));
+            }
+        }
+        Some(())
+    }
+}
+
+impl Node {
+    fn snapshot_and_free(&mut self) -> Option<()> {
+        self.log.snapshotter().write(self.log.end(), &mut self.state.iter().cloned().map(record)).ok()?;
+        self.log.free_segments(&self.log.segments());
+        self.log.drive_maintenance();
+        Some(())
+    }
+}
+
+fn record(group_id: String) -> LogRecord {
+    LogRecord::Groups(GroupRecord::Deleted(GroupDeleted { group_id }))
+}

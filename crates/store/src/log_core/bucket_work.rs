@@ -1,0 +1,71 @@
+//! The background work of a log with a bucket: copies to the archive, and deletes objects. It has a thread of its own,
+//! so that a slow bucket does not delay the preparation of segments.
+
+use super::LogCore;
+use crate::remote::{Archive, Remote, SlotStore, WriteError};
+use std::time::Duration;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+impl LogCore {
+    /// The group store, if it is a bucket.
+    pub(crate) fn slot_store(&self) -> Option<&SlotStore> {
+        if let Some(Remote::Leader(store)) = &self.remote { Some(store) } else { None }
+    }
+
+    pub(crate) fn archive(&self) -> Option<&Archive> {
+        if let Some(Remote::Archive(archive)) = &self.remote { Some(archive) } else { None }
+    }
+
+    /// The body of the thread.
+    pub(crate) fn work_on_bucket_until_stopped(&self) {
+        while !self.lock().stop {
+            if !self.work_on_bucket() {
+                std::thread::park_timeout(INTERVAL);
+            }
+        }
+    }
+
+    /// Returns whether objects were deleted: more may be due then.
+    pub(crate) fn work_on_bucket(&self) -> bool {
+        let Some(epoch) = self.remote.as_ref().map(Remote::epoch) else { return false };
+        let work = || {
+            let due = epoch.due_deletions();
+            // The archive must have the records that released these objects before it loses the objects.
+            self.update_archive()?;
+            epoch.delete(&due)?;
+            epoch.list_earlier_epochs()?;
+            Ok(!due.is_empty())
+        };
+        work().unwrap_or_else(|error: WriteError| {
+            tracing::warn!(%error, "background work on the bucket has failed");
+            false
+        })
+    }
+
+    /// Copies everything that is durable to the archive, if there is one.
+    pub(crate) fn update_archive(&self) -> Result<(), WriteError> {
+        let result = self.archive().map_or(Ok(()), |archive| archive.copy_up_to(self.durable()));
+        if let Err(WriteError::Fatal(failure)) = &result {
+            self.fail(failure.clone());
+        }
+        result
+    }
+
+    /// Call this when the log is flushed and its threads have ended.
+    pub(crate) fn leave_bucket(&self) {
+        if let Err(error) = self.update_archive() {
+            tracing::warn!(%error, "the archive lacks the end of the log until the next start");
+        }
+        let Some(store) = self.slot_store() else { return };
+        // A heartbeat may be in flight.
+        let mut state = self.lock();
+        while state.failed.is_none() && self.durable() < state.next {
+            state = self.wait_for_progress(state);
+        }
+        if state.failed.is_none() {
+            drop(state);
+            store.epoch.resign(self.durable());
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! The part of a log that is in a bucket: either the whole log, or the archive of a log on a disk.
+//!
+//! ```text
+//!                    epoch: writes slots, knows which objects exist, deletes them
+//!                      ├── slot_store   the group store of a leader
+//!                      ├── archive      copies the groups of a disk
+//!                      └── blobs        snapshots and runs, in both cases
+//! ```
+//! The protocol is in [`ottla_layout::slots`]. These modules send its requests.
+
+mod archive;
+mod blobs;
+mod epoch;
+mod identity;
+mod requests;
+mod slot_store;
+
+pub(crate) use archive::Archive;
+pub(crate) use blobs::BucketBlobs;
+pub(crate) use epoch::{Epoch, WriteError};
+pub(crate) use identity::{BucketIdentity, Usage};
+pub(crate) use requests::{execute, list_slots};
+pub(crate) use slot_store::SlotStore;
+
+use std::sync::Arc;
+
+/// How a log uses its bucket.
+pub(crate) enum Remote {
+    Leader(Arc<SlotStore>),
+    Archive(Archive),
+}
+
+impl Remote {
+    pub(crate) fn epoch(&self) -> &Epoch {
+        match self {
+            Remote::Leader(store) => &store.epoch,
+            Remote::Archive(archive) => &archive.epoch,
+        }
+    }
+}

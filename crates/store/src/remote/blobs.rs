@@ -1,0 +1,200 @@
+//! Snapshots and runs as objects. Their keys contain the epoch, so no two nodes write the same key. An object is
+//! visible as soon as it is sealed, and always whole.
+
+use super::epoch::{Epoch, lock};
+use crate::blob::{Blob, BlobStore, BlobWriter, Existing};
+use crate::medium::not_found;
+use crate::names::{run_name, run_number, snapshot_name, snapshot_position};
+use bytes::Bytes;
+use ottla_bucket::{Client, Creation, Object, Upload};
+use ottla_layout::slots::{Claim, SNAPSHOT_FOLDER};
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+
+const RUN_FOLDER: &str = "run/";
+const PART_BYTES: usize = 8 << 20;
+/// This many bytes are collected and then uploaded in parallel. A smaller blob needs no multipart upload.
+const BUFFER_BYTES: usize = 4 * PART_BYTES;
+
+#[derive(Clone)]
+pub(crate) struct BucketBlobs {
+    client: Client,
+    /// None for a node that only reads.
+    epoch: Option<Arc<Epoch>>,
+    /// By the name that the blob would have in a folder.
+    objects: Arc<Mutex<BTreeMap<String, Object>>>,
+}
+
+impl BucketBlobs {
+    /// Lists the blobs. A leader leaves out those of later epochs: it may be deposed already, and would delete its
+    /// successor's runs as orphans (C-30).
+    pub(crate) fn load(client: &Client, epoch: Option<Arc<Epoch>>) -> io::Result<BucketBlobs> {
+        let (max_position, max_run) =
+            epoch.as_ref().map_or((u64::MAX, u64::MAX), |epoch| (epoch.first.position, epoch.run_base()));
+        let name = |key: &str| match key.strip_prefix(RUN_FOLDER) {
+            Some(number) => number.parse().ok().filter(|number| *number < max_run).map(run_name),
+            None => Some(Claim::parse_snapshot_key(key)?.1)
+                .filter(|position| *position <= max_position)
+                .map(snapshot_name),
+        };
+        let listings =
+            client.in_parallel(&[SNAPSHOT_FOLDER, RUN_FOLDER], |folder| client.list(folder, ""))?;
+        let objects =
+            listings.into_iter().flatten().filter_map(|object| Some((name(&object.key)?, object))).collect();
+        Ok(BucketBlobs { client: client.clone(), epoch, objects: Arc::new(Mutex::new(objects)) })
+    }
+
+    /// The claim whose leader wrote a snapshot.
+    pub(crate) fn claim_of_snapshot(&self, position: u64) -> Option<Claim> {
+        Some(Claim::parse_snapshot_key(&lock(&self.objects).get(&snapshot_name(position))?.key)?.0)
+    }
+
+    fn epoch(&self) -> io::Result<&Epoch> {
+        self.epoch.as_deref().ok_or_else(|| io::ErrorKind::ReadOnlyFilesystem.into())
+    }
+
+    /// A snapshot is read twice and in small pieces, so it is downloaded.
+    fn open_object(&self, object: Object) -> io::Result<Arc<dyn Blob>> {
+        let content = object
+            .key
+            .starts_with(SNAPSHOT_FOLDER)
+            .then(|| self.client.read(&object.key, None))
+            .transpose()?;
+        Ok(Arc::new(ObjectBlob { client: self.client.clone(), object, content }))
+    }
+}
+
+impl BlobStore for BucketBlobs {
+    fn list(&self) -> io::Result<Vec<String>> {
+        Ok(lock(&self.objects).keys().cloned().collect())
+    }
+
+    fn create(&self, name: &str) -> io::Result<Box<dyn BlobWriter>> {
+        let key = match snapshot_position(name) {
+            Some(position) => self.epoch()?.first.claim.snapshot_key(position),
+            None => format!("{RUN_FOLDER}{:020}", run_number(name).ok_or(io::ErrorKind::InvalidFilename)?),
+        };
+        let (blobs, name) = (self.clone(), name.to_owned());
+        Ok(Box::new(ObjectWriter {
+            blobs,
+            name,
+            object: Object { key, size: 0 },
+            buffer: Vec::new(),
+            upload: None,
+        }))
+    }
+
+    fn open(&self, name: &str) -> io::Result<Arc<dyn Blob>> {
+        let object = lock(&self.objects).get(name).cloned();
+        self.open_object(object.ok_or_else(|| not_found(name))?)
+    }
+
+    fn delete(&self, name: &str) -> io::Result<()> {
+        self.epoch()?.delete_later(lock(&self.objects).remove(name).map(|object| object.key));
+        Ok(())
+    }
+
+    fn is_remote(&self) -> bool {
+        true
+    }
+}
+
+/// If it fails after its upload, the object remains until the next leader deletes it.
+struct ObjectWriter {
+    blobs: BucketBlobs,
+    name: String,
+    /// Its size does not count the buffer.
+    object: Object,
+    buffer: Vec<u8>,
+    upload: Option<Box<dyn Upload>>,
+}
+
+impl ObjectWriter {
+    fn upload_buffer(&mut self) -> io::Result<&dyn Upload> {
+        let client = &self.blobs.client;
+        let upload =
+            self.upload.take().map_or_else(|| client.retry(|bucket| bucket.upload(&self.object.key)), Ok)?;
+        let bytes = Bytes::from(std::mem::take(&mut self.buffer));
+        let parts: Vec<_> =
+            (self.object.size as usize / PART_BYTES..).zip(bytes.chunks(PART_BYTES)).collect();
+        client.in_parallel(&parts, |(number, part)| {
+            client.retry(|_| upload.put_part(*number, &bytes.slice_ref(part)))
+        })?;
+        self.object.size += bytes.len() as u64;
+        Ok(&**self.upload.insert(upload))
+    }
+}
+
+impl BlobWriter for ObjectWriter {
+    fn append(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        while let Some((fitting, rest)) = bytes.split_at_checked(BUFFER_BYTES - self.buffer.len()) {
+            self.buffer.extend_from_slice(fitting);
+            self.upload_buffer()?;
+            bytes = rest;
+        }
+        self.buffer.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn seal(&mut self) -> io::Result<Arc<dyn Blob>> {
+        let client = self.blobs.client.clone();
+        // A second snapshot of one position is as good as the first, and nothing is overwritten (C-01).
+        let existing = lock(&self.blobs.objects).get(&self.name).cloned();
+        if let Some(existing) = existing {
+            self.object = existing;
+        } else if self.upload.is_some() {
+            let upload = self.upload_buffer()?;
+            client.retry(|_| upload.complete())?;
+        } else {
+            let (key, bytes) = (&self.object.key, Bytes::from(std::mem::take(&mut self.buffer)));
+            client.retry(|bucket| match bucket.create(key, &bytes)? {
+                Creation::Created => Ok(()),
+                Creation::Exists => bucket.get(key, Some(0..1))?.map(drop).ok_or_else(|| not_found(key)),
+            })?;
+            self.object.size = bytes.len() as u64;
+        }
+        self.blobs.open_object(self.object.clone())
+    }
+
+    fn publish(&mut self, _existing: Existing) -> io::Result<()> {
+        lock(&self.blobs.objects).insert(self.name.clone(), self.object.clone());
+        Ok(())
+    }
+}
+
+struct ObjectBlob {
+    client: Client,
+    object: Object,
+    content: Option<Bytes>,
+}
+
+impl Blob for ObjectBlob {
+    fn size(&self) -> io::Result<u64> {
+        Ok(self.content.as_ref().map_or(self.object.size, |content| content.len() as u64))
+    }
+
+    fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
+        let end = self.size()?.min(offset.saturating_add(buf.len() as u64));
+        let bytes = match &self.content {
+            _ if offset >= end => return Ok(0),
+            Some(content) => content.slice(offset as usize..end as usize),
+            None => self.client.read(&self.object.key, Some(offset..end))?,
+        };
+        buf[..bytes.len()].copy_from_slice(&bytes);
+        Ok(bytes.len())
+    }
+
+    fn try_read_at(&self, _buf: &mut [u8], _offset: u64) -> bool {
+        false
+    }
+
+    fn free_range(&self, _range: Range<u64>) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,223 @@
+//! An epoch that this node leads: writes slots, finds the objects of log positions, and deletes objects.
+
+use super::requests::{execute, list_slots};
+use crate::error::LogFailure;
+use crate::options::BucketOptions;
+use bytes::Bytes;
+use ottla_bucket::Client;
+use ottla_layout::Identity;
+use ottla_layout::slots::{
+    Inventory, LOG_FOLDER, Response, Seal, Slot, SlotObject, SlotWriter, WriteOutcome,
+};
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+const MAX_KEYS_PER_DELETE: usize = 1000;
+
+pub(crate) struct Epoch {
+    pub(crate) client: Client,
+    pub(crate) identity: Identity,
+    /// The first slot.
+    pub(crate) first: Slot,
+    delete_delay: Duration,
+    /// The objects with groups, by the position of their first group.
+    index: Mutex<BTreeMap<u64, SlotObject>>,
+    /// Whether the index has the objects of earlier epochs. A takeover does not wait for that listing.
+    is_listed: AtomicBool,
+    listing: Mutex<()>,
+    /// Keys with the time at which they are due. What a stop leaves here, the next leader finds again.
+    deletions: Mutex<VecDeque<(Duration, String)>>,
+    is_deposed: AtomicBool,
+}
+
+/// Why a slot was not written.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum WriteError {
+    /// The outcome is unknown. The next attempt must have the same bytes.
+    #[error(transparent)]
+    Unavailable(#[from] io::Error),
+    /// The log must end.
+    #[error(transparent)]
+    Fatal(#[from] LogFailure),
+}
+
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Epoch {
+    pub(crate) fn new(options: &BucketOptions, identity: Identity, first: Slot) -> Epoch {
+        Epoch {
+            client: options.client.clone(),
+            identity,
+            first,
+            delete_delay: options.delete_delay,
+            index: Mutex::default(),
+            is_listed: (first.position == 0).into(),
+            listing: Mutex::default(),
+            deletions: Mutex::default(),
+            is_deposed: false.into(),
+        }
+    }
+
+    pub(crate) fn slot(&self, position: u64) -> Slot {
+        Slot { position, ..self.first }
+    }
+
+    /// The runs of this epoch have the numbers that follow, so no other leader uses them (C-30).
+    pub(crate) fn run_base(&self) -> u64 {
+        u64::from(self.first.claim.epoch) * 1_000_000_000
+    }
+
+    pub(crate) fn is_deposed(&self) -> bool {
+        self.is_deposed.load(SeqCst)
+    }
+
+    /// Writes groups to a slot.
+    pub(crate) fn write(&self, slot: Slot, bytes: &Bytes) -> Result<(), WriteError> {
+        let error = match self.create(slot, bytes.clone())? {
+            WriteOutcome::Written => {
+                self.add([SlotObject { slot, size: bytes.len() as u64 }]);
+                return Ok(());
+            }
+            WriteOutcome::Occupied(found) if Seal::decode(&found, self.identity.log_id, slot).is_some() => {
+                self.is_deposed.store(true, SeqCst);
+                "another node has taken over the bucket"
+            }
+            WriteOutcome::Occupied(_) => {
+                "the slot has bytes that this node did not write; `ottla bucket probe` checks the store"
+            }
+        };
+        Err(LogFailure { file: slot.key(), doing: "writing", error: error.to_owned() }.into())
+    }
+
+    /// Seals the epoch, so that a successor need not wait (C-14). All slots before `position` must be written.
+    pub(crate) fn resign(&self, position: u64) {
+        let seal = Seal { slot: self.slot(position), nonce: self.first.claim.nonce, is_resignation: true };
+        if let Err(error) = self.create(seal.slot, seal.encode(self.identity.log_id)) {
+            tracing::warn!(%error, "the epoch was not sealed; the next node waits for the lease to end");
+        }
+    }
+
+    fn create(&self, slot: Slot, bytes: Bytes) -> io::Result<WriteOutcome> {
+        let (mut writer, mut backoff) = (SlotWriter::new(slot, bytes), self.client.backoff());
+        loop {
+            let response = self.client.retry(|bucket| execute(bucket, &writer.request(), &[]))?;
+            match response {
+                Response::Absent if backoff.has_timed_out() => {
+                    return Err(io::Error::other("the store refuses to create a free key"));
+                }
+                Response::Absent => backoff.pause(),
+                _ => {}
+            }
+            if let Some(outcome) = writer.handle(response) {
+                return Ok(outcome);
+            }
+        }
+    }
+
+    fn add(&self, objects: impl IntoIterator<Item = SlotObject>) {
+        lock(&self.index)
+            .extend(objects.into_iter().map(|object| (object.start(self.identity.geometry), object)));
+    }
+
+    /// Adds the objects of earlier epochs to the index, and schedules the deletion of their orphans (C-32).
+    pub(crate) fn list_earlier_epochs(&self) -> io::Result<()> {
+        let _only_one = lock(&self.listing);
+        if !self.is_listed.load(SeqCst) {
+            let Inventory { log, orphans } =
+                Inventory::of(&list_slots(&self.client, LOG_FOLDER, "")?, self.first);
+            self.add(log);
+            self.delete_later(orphans.into_iter().map(Slot::key));
+            self.is_listed.store(true, SeqCst);
+        }
+        Ok(())
+    }
+
+    /// Fills `buf` from a position of one segment. Padding reads as zeros.
+    pub(crate) fn read(&self, position: u64, buf: &mut [u8]) -> io::Result<()> {
+        if position < self.first.position {
+            self.list_earlier_epochs()?;
+        }
+        let pieces = self.locate(position..position + buf.len() as u64)?;
+        let found = self
+            .client
+            .in_parallel(&pieces, |(_, slot, range)| self.client.read(&slot.key(), Some(range.clone())))?;
+        buf.fill(0);
+        for ((start, ..), bytes) in pieces.iter().zip(found) {
+            buf[(start - position) as usize..][..bytes.len()].copy_from_slice(&bytes);
+        }
+        Ok(())
+    }
+
+    /// The ranges of objects that hold a range of the log, each with its log position.
+    fn locate(&self, range: Range<u64>) -> io::Result<Vec<(u64, Slot, Range<u64>)>> {
+        let (index, mut position, mut pieces) = (lock(&self.index), range.start, Vec::new());
+        while position < range.end {
+            let holder = index
+                .range(..=position)
+                .next_back()
+                .filter(|(_, object)| position < object.end(self.identity.geometry));
+            let missing = || {
+                io::Error::new(
+                    io::ErrorKind::NotFound,
+                    format!("the bucket has no object for log position {position}"),
+                )
+            };
+            let (start, object) = holder.ok_or_else(missing)?;
+            let inside = position - start..object.size.min(range.end - start);
+            pieces.extend((!inside.is_empty()).then_some((position, object.slot, inside)));
+            position = object.end(self.identity.geometry);
+        }
+        Ok(pieces)
+    }
+
+    /// The segments that are known to have objects, in order.
+    pub(crate) fn segments(&self) -> Vec<u64> {
+        std::iter::successors(self.segment_from(0), |segment| self.segment_from(segment + 1)).collect()
+    }
+
+    pub(crate) fn has_segment(&self, segment: u64) -> bool {
+        self.segment_from(segment) == Some(segment)
+    }
+
+    fn segment_from(&self, segment: u64) -> Option<u64> {
+        let geometry = self.identity.geometry;
+        lock(&self.index)
+            .range(geometry.start_of(segment)..)
+            .next()
+            .map(|(start, _)| geometry.segment_of(*start))
+    }
+
+    pub(crate) fn free_segment(&self, segment: u64) {
+        let range = self.identity.geometry.start_of(segment)..self.identity.geometry.end_of(segment);
+        let keys: Vec<_> =
+            lock(&self.index).extract_if(range, |_, _| true).map(|(_, object)| object.slot.key()).collect();
+        self.delete_later(keys);
+    }
+
+    /// The delay lets reads finish that have begun, here or in `ottla restore` (C-29).
+    pub(crate) fn delete_later(&self, keys: impl IntoIterator<Item = String>) {
+        let due = self.client.clock.now() + self.delete_delay;
+        lock(&self.deletions).extend(keys.into_iter().map(|key| (due, key)));
+    }
+
+    /// The next keys for [`Epoch::delete`]. Only one thread calls the two.
+    pub(crate) fn due_deletions(&self) -> Vec<String> {
+        let (now, deletions) = (self.client.clock.now(), lock(&self.deletions));
+        let due = deletions.iter().take_while(|(due, _)| *due <= now).take(MAX_KEYS_PER_DELETE);
+        due.map(|(_, key)| key.clone()).collect()
+    }
+
+    pub(crate) fn delete(&self, due: &[String]) -> io::Result<()> {
+        if !due.is_empty() {
+            self.client.retry(|bucket| bucket.delete(due))?;
+            lock(&self.deletions).drain(..due.len());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,217 @@
+//! The group store of a leader: one object for each group, up to eight in flight. Positions are those that a disk
+//! would give, but padding is not stored.
+
+use super::epoch::{Epoch, WriteError, lock};
+use crate::error::LogFailure;
+use crate::group_store::{
+    GroupObserver, GroupSlot, GroupStore, LogProgress, MaintenanceStep, Reservation, SealedGroup,
+    SpaceForecast, SpaceLevel,
+};
+use crate::medium::ReadMode;
+use crate::options::BucketOptions;
+use crate::stats::LogStats;
+use bytes::Bytes;
+use ottla_layout::slots::{Lease, MAX_IN_FLIGHT, PutBudget, Slot};
+use ottla_layout::{Geometry, align_up};
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+const MAX_GROUP_BYTES: u64 = 4 << 20;
+/// New data is refused while a slot has been in flight for this long, or while this many bytes wait for a slot.
+const MAX_STALL: Duration = Duration::from_secs(10);
+const MAX_BACKLOG_BYTES: u64 = 128 << 20;
+
+pub(crate) struct SlotStore {
+    pub(crate) epoch: Arc<Epoch>,
+    heartbeat: Option<Duration>,
+    has_threads: bool,
+    stats: Arc<LogStats>,
+    progress: Mutex<Progress>,
+    /// A slot cannot be skipped, so it is tried until the log closes (C-05).
+    retries_without_limit: AtomicBool,
+}
+
+struct Progress {
+    next_slot: u64,
+    last_submit: Duration,
+    lease: Lease,
+    budget: PutBudget,
+}
+
+impl SlotStore {
+    pub(crate) fn new(
+        epoch: Arc<Epoch>,
+        options: &BucketOptions,
+        has_threads: bool,
+        stats: Arc<LogStats>,
+    ) -> SlotStore {
+        let progress = Progress {
+            next_slot: epoch.first.position,
+            last_submit: Duration::ZERO,
+            lease: Lease::default(),
+            budget: PutBudget::new(options.puts_per_second),
+        };
+        SlotStore {
+            epoch,
+            heartbeat: options.heartbeat,
+            has_threads,
+            stats,
+            progress: progress.into(),
+            retries_without_limit: has_threads.into(),
+        }
+    }
+
+    pub(crate) fn holds_lease(&self) -> bool {
+        lock(&self.progress).lease.holds(self.now())
+    }
+
+    /// The time until a group that is not full may overlap the groups in flight.
+    pub(crate) fn put_delay(&self) -> Duration {
+        lock(&self.progress).budget.delay(self.now())
+    }
+
+    /// The time until an idle leader writes an empty group, which keeps followers from claiming.
+    pub(crate) fn heartbeat_delay(&self) -> Option<Duration> {
+        Some((lock(&self.progress).last_submit + self.heartbeat?).saturating_sub(self.now()))
+    }
+
+    pub(crate) fn limit_retries(&self) {
+        self.retries_without_limit.store(false, Relaxed);
+    }
+
+    fn now(&self) -> Duration {
+        self.epoch.client.clock.now()
+    }
+
+    fn geometry(&self) -> Geometry {
+        self.epoch.identity.geometry
+    }
+
+    fn begin(&self, group: &SealedGroup) -> Slot {
+        let (mut progress, now) = (lock(&self.progress), self.now());
+        let position =
+            std::mem::replace(&mut progress.next_slot, group.position + align_up(group.buffer.len() as u64));
+        progress.last_submit = now;
+        progress.budget.take(now);
+        progress.lease.begin(position, now);
+        self.epoch.slot(position)
+    }
+
+    fn write(&self, slot: Slot, group: SealedGroup, observer: &dyn GroupObserver) {
+        let (begun, bytes) = (self.now(), Bytes::copy_from_slice(group.buffer.as_ref()));
+        while let Err(error) = self.epoch.write(slot, &bytes) {
+            match error {
+                WriteError::Unavailable(error) if self.retries_without_limit.load(Relaxed) => {
+                    tracing::warn!(%error, "the bucket does not accept the log; nothing is acknowledged until it does");
+                }
+                WriteError::Unavailable(error) => return observer.failed(failure(slot, &error)),
+                WriteError::Fatal(failure) => return observer.failed(failure),
+            }
+        }
+        self.stats.syncs.record((self.now() - begun).as_nanos() as u64);
+        lock(&self.progress).lease.finish(slot.position);
+        observer.finished(group);
+    }
+}
+
+fn failure(slot: Slot, error: &io::Error) -> LogFailure {
+    LogFailure { file: slot.key(), doing: "writing", error: error.to_string() }
+}
+
+impl GroupStore for Arc<SlotStore> {
+    fn max_in_flight(&self) -> usize {
+        MAX_IN_FLIGHT
+    }
+
+    fn largest_entry(&self) -> u64 {
+        self.geometry().largest_entry()
+    }
+
+    fn slot(&self, after: u64, len: usize) -> GroupSlot {
+        let position = self.geometry().place_for(after, align_up(len as u64));
+        GroupSlot { position, limit: MAX_GROUP_BYTES.min(self.segment_end(position) - position) as usize }
+    }
+
+    fn padded_len(&self, len: usize) -> u64 {
+        align_up(len as u64)
+    }
+
+    fn reservation(&self, _position: u64) -> Reservation {
+        Reservation::Ready
+    }
+
+    fn submit(&self, group: SealedGroup, observer: Arc<dyn GroupObserver>) {
+        let slot = self.begin(&group);
+        if !self.has_threads {
+            return self.write(slot, group, &*observer);
+        }
+        let (store, receiver) = (Arc::clone(self), Arc::clone(&observer));
+        let thread = std::thread::Builder::new().name("ottla-slot".to_owned());
+        if let Err(error) = thread.spawn(move || store.write(slot, group, &*receiver)) {
+            observer.failed(failure(slot, &error));
+        }
+    }
+
+    fn sync(&self, _position: u64) -> Result<(), LogFailure> {
+        Ok(())
+    }
+
+    fn read(&self, position: u64, buf: &mut [u8], mode: ReadMode) -> io::Result<()> {
+        match mode {
+            ReadMode::NonBlocking => Err(io::ErrorKind::WouldBlock.into()),
+            ReadMode::Blocking => self.epoch.read(position, buf),
+        }
+    }
+
+    fn segment_size(&self) -> u64 {
+        self.geometry().segment_size()
+    }
+
+    fn segment_of(&self, position: u64) -> u64 {
+        self.geometry().segment_of(position)
+    }
+
+    fn segment_end(&self, position: u64) -> u64 {
+        self.geometry().end_of(self.segment_of(position))
+    }
+
+    fn segments(&self) -> Vec<u64> {
+        self.epoch.segments()
+    }
+
+    fn is_live(&self, segment: u64) -> bool {
+        self.epoch.has_segment(segment)
+    }
+
+    fn free(&self, segment: u64) -> Result<(), LogFailure> {
+        self.epoch.free_segment(segment);
+        Ok(())
+    }
+
+    fn space(&self, end: u64, _bytes: u64) -> SpaceForecast {
+        let progress = lock(&self.progress);
+        let is_full =
+            progress.lease.stall(self.now()) >= MAX_STALL || end > progress.next_slot + MAX_BACKLOG_BYTES;
+        SpaceForecast { level: if is_full { SpaceLevel::Full } else { SpaceLevel::Plenty }, pending: None }
+    }
+
+    fn keep_free(&self, _bytes: u64) {}
+
+    fn free_space(&self) -> io::Result<u64> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    fn capacity(&self) -> io::Result<Option<u64>> {
+        Ok(None)
+    }
+
+    fn describe(&self) -> String {
+        format!("{}, epoch {}", self.epoch.client.bucket.url(), self.epoch.first.claim.epoch)
+    }
+
+    fn maintain(&self, _log: &dyn LogProgress) -> Result<MaintenanceStep, LogFailure> {
+        Ok(MaintenanceStep::Idle { due: u64::MAX })
+    }
+}

@@ -1,0 +1,137 @@
+//! Makes a data folder from a bucket, which may be in use. Objects have the positions of segments, so nothing is
+//! converted. The identity is written last: no broker starts on an interrupted copy.
+
+use crate::blob::{BlobStore, Existing, FileBlobs};
+use crate::error::OpenError;
+use crate::medium::Medium;
+use crate::names::{ARCHIVED, run_name, segment_name, snapshot_name};
+use crate::recovery::{BucketScan, ReplayItem, write_identity};
+use crate::remote::{BucketBlobs, BucketIdentity, Usage, list_slots};
+use ottla_bucket::Client;
+use ottla_layout::slots::{Inventory, LOG_FOLDER, SlotObject};
+use ottla_layout::{BLOCK, SegmentHeader};
+use ottla_types::LogPosition;
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+
+const CHUNK_BYTES: usize = 8 << 20;
+
+/// The log of a bucket, read to its end.
+pub struct Restore<'a> {
+    client: &'a Client,
+    found: BucketIdentity,
+    scan: BucketScan,
+    target: Arc<dyn Medium>,
+    progress: &'a dyn Fn(u64),
+}
+
+impl<'a> Restore<'a> {
+    /// Replays the log, so that the caller learns which data is needed. Changes nothing. `target` must be empty, and
+    /// `progress` later receives the bytes of each piece that is copied.
+    ///
+    /// # Errors
+    /// The bucket has no log, fails, or is damaged.
+    pub fn replay(
+        client: &'a Client,
+        target: Arc<dyn Medium>,
+        progress: &'a dyn Fn(u64),
+        replay: &mut dyn FnMut(ReplayItem),
+    ) -> Result<Restore<'a>, OpenError> {
+        let found = BucketIdentity::read(client)?
+            .ok_or(OpenError::Refused("there is no log in the bucket: check its name and the prefix"))?;
+        let mut scan = BucketScan::new(client, found)?;
+        scan.replay_to_end(replay)?;
+        Ok(Restore { client, found, scan, target, progress })
+    }
+
+    /// Copies the segments that replay reads, and those with a range that `is_needed`. With `runs`, it also copies
+    /// these and the snapshot, and the folder is independent of the bucket. Without, the folder continues the archive.
+    ///
+    /// # Errors
+    /// The bucket or the target fails, or a leader has deleted a needed object meanwhile.
+    pub fn copy(
+        self,
+        is_needed: &dyn Fn(LogPosition, LogPosition) -> bool,
+        runs: Option<&BTreeSet<u64>>,
+    ) -> Result<(), OpenError> {
+        if runs.is_none() && self.found.usage != Usage::Archive {
+            return Err(OpenError::Refused(
+                "the bucket holds a whole log, which needs no folder: `ottla serve --bucket` continues it",
+            ));
+        }
+        let blobs = BucketBlobs::load(self.client, None)?;
+        let copy_blob =
+            |name: String| self.copy_blob(&blobs, &name).map_err(OpenError::medium(&name, "copying"));
+        // The leader replaces snapshots soonest, and runs last.
+        runs.and(self.scan.snapshot).map(snapshot_name).map_or(Ok(()), copy_blob)?;
+        self.copy_segments(is_needed)?;
+        let failed = || OpenError::medium("the new folder", "writing");
+        match runs {
+            Some(runs) => runs.iter().copied().map(run_name).try_for_each(copy_blob)?,
+            None => drop(self.target.create(ARCHIVED).map_err(failed())?),
+        }
+        self.target.sync_names().map_err(failed())?;
+        write_identity(&*self.target, self.found.identity)?;
+        self.target.sync_names().map_err(failed())
+    }
+
+    fn copy_segments(&self, is_needed: &dyn Fn(LogPosition, LogPosition) -> bool) -> Result<(), OpenError> {
+        let (geometry, end) = (self.found.identity.geometry, self.scan.follower.slot());
+        let log = Inventory::of(&list_slots(self.client, LOG_FOLDER, "")?, end).log;
+        let is_needed =
+            |from, to| to > self.scan.snapshot.unwrap_or(0) || is_needed(LogPosition(from), LogPosition(to));
+        let ends = std::iter::once(0).chain(log.iter().map(|object| object.end(geometry)));
+        let mut gaps = ends.zip(log.iter().map(|object| object.slot.position).chain([end.position]));
+        // The gap of a freed segment begins in the unused end of the segment before it.
+        let start = |from: u64, to| {
+            Some(from.next_multiple_of(geometry.segment_size())).filter(|next| *next < to).unwrap_or(from)
+        };
+        if let Some((from, to)) = gaps.find(|&(from, to)| from < to && is_needed(start(from, to), to)) {
+            return Err(OpenError::Missing {
+                file: format!("the log from position {from} to {to}"),
+                why: "it has records that are nowhere else".to_owned(),
+            });
+        }
+        let segment = |object: &SlotObject| geometry.segment_of(object.start(geometry));
+        let replayed_from = geometry.replay_segment(self.scan.snapshot.unwrap_or(0));
+        for objects in log.chunk_by(|one, next| segment(one) == segment(next)) {
+            let number = segment(&objects[0]);
+            if number >= replayed_from || is_needed(geometry.start_of(number), geometry.end_of(number)) {
+                self.copy_segment(number, objects)
+                    .map_err(OpenError::medium(&segment_name(number), "copying"))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn copy_segment(&self, number: u64, objects: &[SlotObject]) -> io::Result<()> {
+        let (identity, geometry) = (self.found.identity, self.found.identity.geometry);
+        let mut bytes = vec![0; BLOCK as usize];
+        SegmentHeader::of(&identity, number, 1).encode(&mut bytes);
+        let contents =
+            self.client.in_parallel(objects, |object| self.client.read(&object.slot.key(), None))?;
+        for (object, content) in objects.iter().zip(contents) {
+            bytes.resize(geometry.offset_of(object.start(geometry)) as usize, 0);
+            bytes.extend_from_slice(&content);
+        }
+        bytes.resize(bytes.len().next_multiple_of(BLOCK as usize), 0);
+        let file = self.target.create(&segment_name(number))?;
+        file.allocate(geometry.segment_size())?;
+        file.write_at(&bytes, 0)?;
+        (self.progress)(bytes.len() as u64);
+        file.sync()
+    }
+
+    fn copy_blob(&self, blobs: &BucketBlobs, name: &str) -> io::Result<()> {
+        let (from, mut to) = (blobs.open(name)?, FileBlobs::new(Arc::clone(&self.target)).create(name)?);
+        let mut buffer = vec![0; CHUNK_BYTES.min(from.size()? as usize)];
+        for offset in (0..from.size()?).step_by(CHUNK_BYTES) {
+            let len = from.read_at(&mut buffer, offset)?;
+            to.append(&buffer[..len])?;
+            (self.progress)(len as u64);
+        }
+        to.seal()?;
+        to.publish(Existing::Keep)
+    }
+}
