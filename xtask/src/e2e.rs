@@ -16,6 +16,7 @@ pub(crate) mod broker;
 pub(crate) mod clients;
 mod proxy;
 pub(crate) mod secured;
+pub(crate) mod store;
 mod table;
 mod tap;
 mod traffic;
@@ -42,8 +43,8 @@ const SCENARIOS: [&str; 15] = [
 /// What to run.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// The broker under test: ottla, ottla-secured (SASL_SSL), ottla-mtls (client certificates), kafka, or HOST:PORT of
-    /// one that runs; may be given more than once.
+    /// The broker under test: ottla, ottla-secured (SASL_SSL), ottla-mtls (client certificates), ottla-bucket, kafka,
+    /// or HOST:PORT of one that runs; may be given more than once.
     #[arg(long, default_value = "ottla")]
     against: Vec<String>,
     /// Only this client; may be given more than once.

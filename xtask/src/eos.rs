@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 pub(crate) mod broker;
+mod cluster;
 pub(crate) mod evidence;
 mod pipeline;
 mod programs;
@@ -46,7 +47,7 @@ pub(crate) struct Options {
     /// The group protocol of the workers.
     #[arg(long, default_value = "classic", value_parser = ["classic", "consumer"])]
     protocol: String,
-    /// The broker: ottla, ottla-secured (SASL_SSL with SCRAM and ACLs) or kafka.
+    /// The broker: ottla, ottla-secured (SASL_SSL with SCRAM and ACLs), ottla-bucket (three nodes) or kafka.
     #[arg(long, default_value = "ottla")]
     against: String,
     /// The binary of Ottla to run [default: a release build of this tree]

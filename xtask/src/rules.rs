@@ -39,11 +39,19 @@ enum Kind {
     Quotas,
     Administration,
     Groups,
+    Cluster,
 }
 
 impl Kind {
-    const ALL: [Kind; 6] =
-        [Kind::Transactions, Kind::Report, Kind::Security, Kind::Quotas, Kind::Administration, Kind::Groups];
+    const ALL: [Kind; 7] = [
+        Kind::Transactions,
+        Kind::Report,
+        Kind::Security,
+        Kind::Quotas,
+        Kind::Administration,
+        Kind::Groups,
+        Kind::Cluster,
+    ];
 
     /// The letter of its ids.
     const fn letter(self) -> char {
@@ -54,6 +62,7 @@ impl Kind {
             Kind::Quotas => 'Q',
             Kind::Administration => 'A',
             Kind::Groups => 'G',
+            Kind::Cluster => 'C',
         }
     }
 

@@ -29,8 +29,8 @@ pub(crate) struct Options {
     /// How many orders to process, roughly: more are sent while kills are due.
     #[arg(long, default_value_t = 4000)]
     records: u64,
-    /// The broker: ottla or kafka.
-    #[arg(long, default_value = "ottla", value_parser = ["ottla", "kafka"])]
+    /// The broker: ottla, ottla-bucket (three nodes) or kafka.
+    #[arg(long, default_value = "ottla", value_parser = ["ottla", "ottla-bucket", "kafka"])]
     on: String,
     /// This binary of Ottla instead of one built from the source.
     #[arg(long)]

@@ -2,6 +2,7 @@
 
 use super::proxy::Proxy;
 use super::secured::{self, Credential, Ports, Secured};
+use super::store::{Store, use_bucket};
 use crate::process::{self, Guard};
 use crate::{access, kafka, raw};
 use std::fs;
@@ -44,6 +45,7 @@ pub(crate) struct Broker {
 enum Running {
     Kafka(#[expect(dead_code, reason = "held for its drop")] kafka::Node),
     Ottla(#[expect(dead_code, reason = "held for its drop")] Guard),
+    OnBucket(#[expect(dead_code, reason = "held for its drop")] (Guard, Store)),
 }
 
 /// Starts Ottla, from this binary if one is given, or Kafka, or takes the broker at `HOST:PORT`.
@@ -54,6 +56,7 @@ pub(crate) fn start(against: &str, binary: Option<PathBuf>) -> Result<Broker, St
         "ottla" => start_ottla(&binary()?),
         "ottla-secured" => start_secured(&binary()?, Credential::Password),
         "ottla-mtls" => start_secured(&binary()?, Credential::Certificate),
+        "ottla-bucket" => start_on_bucket(&binary()?),
         address => running(address),
     }
 }
@@ -61,7 +64,7 @@ pub(crate) fn start(against: &str, binary: Option<PathBuf>) -> Result<Broker, St
 fn running(address: &str) -> Result<Broker, String> {
     let resolved = address.to_socket_addrs().ok().and_then(|mut all| all.next());
     let address = resolved.ok_or_else(|| {
-        format!("--against takes ottla, ottla-secured, ottla-mtls, kafka or HOST:PORT, not {address}")
+        format!("--against takes ottla, ottla-secured, ottla-mtls, ottla-bucket, kafka or HOST:PORT, not {address}")
     })?;
     raw::api_versions(address)?;
     Ok(Broker {
@@ -106,6 +109,19 @@ fn start_ottla(binary: &Path) -> Result<Broker, String> {
     let log = data.with_extension("log");
     let guard = wait_until_ready(ottla(binary, port, proxy.port, &data, &log)?, port, &log)?;
     Ok(behind(&proxy, "Ottla".to_owned(), Running::Ottla(guard)))
+}
+
+fn start_on_bucket(binary: &Path) -> Result<Broker, String> {
+    let port = process::free_port()?;
+    let (proxy, data) = (Proxy::start(process::local(port))?, fresh_data(&process::root(), port)?);
+    let (store, log) = (Store::start(&data)?, data.with_extension("log"));
+    let mut command = ottla(binary, port, proxy.port, &data, &log)?;
+    use_bucket(&mut command, store.port);
+    Ok(behind(
+        &proxy,
+        "Ottla on a bucket".to_owned(),
+        Running::OnBucket((wait_until_ready(command, port, &log)?, store)),
+    ))
 }
 
 fn start_secured(binary: &Path, credential: Credential) -> Result<Broker, String> {
@@ -188,7 +204,7 @@ pub(crate) fn ottla_with_defaults(
     let err = out.try_clone().map_err(|e| e.to_string())?;
     let mut command = Command::new(binary);
     command.args(["serve", "--listen", &format!("127.0.0.1:{port}")]);
-    command.arg("--data").arg(data);
+    command.env("OTTLA_DATA", data);
     command.args(["--advertise", &format!("127.0.0.1:{advertised}")]);
     command.stdin(Stdio::null()).stdout(out).stderr(err);
     Ok(command)

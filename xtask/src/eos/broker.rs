@@ -1,5 +1,6 @@
 //! The broker under test, killed and started again on the same folder and port.
 
+use super::cluster::Cluster;
 use crate::e2e::broker;
 use crate::e2e::secured::{Credential, Ports, Secured};
 use crate::process::{self, Guard};
@@ -19,6 +20,7 @@ pub(crate) struct Broker {
 }
 
 enum Kind {
+    Cluster(Cluster),
     Kafka { folder: PathBuf, node: Option<kafka::Node> },
     Ottla { binary: PathBuf, folder: PathBuf, guard: Option<Guard> },
 }
@@ -40,7 +42,15 @@ impl Broker {
                 let title = secured.as_ref().map_or("Ottla", |secured| secured.title);
                 (title.to_owned(), Kind::Ottla { binary, folder, guard: None })
             }
-            other => return Err(format!("--against takes ottla, ottla-secured or kafka, not {other}")),
+            "ottla-bucket" => (
+                "Ottla, three nodes on a bucket".to_owned(),
+                Kind::Cluster(Cluster::new(binary.map_or_else(broker::build_ottla, Ok)?, folder)?),
+            ),
+            other => {
+                return Err(format!(
+                    "--against takes ottla, ottla-secured, ottla-bucket or kafka, not {other}"
+                ));
+            }
         };
         let mut broker = Broker { title, port, client_port, secured, kind };
         broker.restart()?;
@@ -50,14 +60,16 @@ impl Broker {
     /// `kill -9`.
     pub(crate) fn kill(&mut self) {
         match &mut self.kind {
+            Kind::Cluster(cluster) => drop(cluster.kill()),
             Kind::Kafka { node, .. } => drop(node.take().map(kafka::Node::kill)),
             Kind::Ottla { guard, .. } => drop(guard.take().map(Guard::kill)),
         }
     }
 
     /// Pauses the process (SIGSTOP), as a machine does that swaps or migrates.
-    pub(crate) fn pause(&self, time: Duration) {
-        let guard = match &self.kind {
+    pub(crate) fn pause(&mut self, time: Duration) {
+        let guard = match &mut self.kind {
+            Kind::Cluster(cluster) => return cluster.pause(time),
             Kind::Kafka { node, .. } => node.as_ref().map(kafka::Node::guard),
             Kind::Ottla { guard, .. } => guard.as_ref(),
         };
@@ -72,6 +84,7 @@ impl Broker {
     pub(crate) fn restart(&mut self) -> Result<(), String> {
         let port = self.port;
         match &mut self.kind {
+            Kind::Cluster(cluster) => cluster.restart()?,
             Kind::Kafka { folder, node } => {
                 let settings = broker::settings();
                 let folder = folder.clone();
@@ -96,6 +109,11 @@ impl Broker {
     /// Starts it and kills it again after so long, ready or not: a crash during recovery. Only where a start is a
     /// matter of milliseconds; else it does nothing and says so.
     pub(crate) fn stumble(&mut self, after: Duration) -> Result<bool, String> {
+        if let Kind::Cluster(cluster) = &mut self.kind {
+            // A takeover takes seconds.
+            std::thread::sleep(after * 200);
+            return Ok(cluster.kill());
+        }
         let Kind::Ottla { binary, folder, .. } = &self.kind else {
             return Ok(false);
         };
@@ -109,6 +127,9 @@ impl Broker {
 
     /// Whether it ended by itself, which it never should.
     pub(crate) fn check(&mut self) -> Result<(), String> {
+        if let Kind::Cluster(cluster) = &mut self.kind {
+            return cluster.check();
+        }
         let Kind::Ottla { guard: Some(guard), folder, .. } = &mut self.kind else {
             return Ok(());
         };
@@ -122,7 +143,14 @@ impl Broker {
     }
 
     pub(crate) fn bootstrap(&self) -> String {
-        process::local(self.client_port).to_string()
+        match &self.kind {
+            Kind::Cluster(cluster) => cluster.bootstrap(),
+            _ => process::local(self.client_port).to_string(),
+        }
+    }
+
+    pub(crate) fn is_cluster(&self) -> bool {
+        matches!(self.kind, Kind::Cluster(_))
     }
 
     /// The variables from which client programs take their credentials (e2e/README.md).

@@ -195,6 +195,7 @@ impl<'a> Pipeline<'a> {
         match if number < 2 { number } else { self.random.u64(..12) } {
             0 | 2 => self.kill_worker(),
             1 | 3 => self.pause_worker(),
+            4..10 if self.broker.is_cluster() => self.pause_broker(),
             4 if self.random.u64(..2) == 0 => self.pause_broker(),
             _ => Ok(()),
         }

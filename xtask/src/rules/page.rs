@@ -40,6 +40,9 @@ fn section(kind: Kind) -> (&'static str, &'static str) {
             "Limits of clients; [guide/security.md](../guide/security.md#quotas-and-limits-of-connections) explains them.",
         ),
         Kind::Administration => ("Rules of other administrative APIs", ""),
+        Kind::Cluster => {
+            ("Rules of the log in a bucket", "[internals/bucket.md](../internals/bucket.md) explains them.")
+        }
         Kind::Groups => {
             ("Rules of the newer group protocols", "[guide/groups.md](../guide/groups.md) explains them.")
         }
@@ -58,6 +61,7 @@ pub(super) fn summary(rules: &[Rule], tests: &[Test]) -> String {
             Kind::Quotas => "rules of quotas",
             Kind::Administration => "rules of other administrative APIs",
             Kind::Groups => "rules of groups",
+            Kind::Cluster => "rules of buckets",
         };
         format!("{} of {} {name}", shown.count(), all.count())
     };

@@ -1,0 +1,164 @@
+"""Uses the binary with real S3-compatible servers, as docs/guide/buckets.md describes.
+
+    python3 e2e/bucket/check.py versitygw|moto [CHECK...]
+"""
+
+import pathlib
+import shutil
+import signal
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+
+from harness import Node, Proxy, World, leader_of, wait_until
+
+URL = "s3://events/shop"
+
+
+class Topic:
+    """Remembers the acknowledged records."""
+
+    def __init__(self, world, node):
+        self.world, self.lines = world, []
+        world.ottla(f"topic create orders -b {node.address}")
+
+    def produce(self, node, count, size=10):
+        lines = [f"{len(self.lines) + number}\n".zfill(size) for number in range(count)]
+        self.world.ottla(f"produce orders -b {node.address} --timeout 90", "".join(lines))
+        self.lines += lines
+
+    def check(self, node):
+        found = self.world.ottla(f"consume orders --exit-at-end -b {node.address}").splitlines(keepends=True)
+        assert found == self.lines, f"{len(found)} records were read, {len(self.lines)} acknowledged"
+
+
+def refusals(world):
+    def refused(text, flags=f"--bucket {URL}", **variables):
+        said = world.ottla(f"serve --listen 0 --http off {flags}", fails=True, **variables)
+        assert text in said, said
+        print("   ", said.splitlines()[-1])
+
+    assert "can hold a log" in world.ottla(f"bucket probe {URL}")
+    refused("is not s3://", "--bucket events")
+    refused("is not an endpoint", f"--bucket {URL} --bucket-endpoint localhost:9000")
+    refused("add --archive", f"--bucket {URL} --data data")
+    refused("does not exist", "--bucket s3://missing")
+    if world.store != "moto":  # It accepts any credentials.
+        refused("access is denied", AWS_SECRET_ACCESS_KEY="wrong")
+    for text, header, value in [
+        ("clock", "Date", "Thu, 01 Jan 2015 00:00:00 GMT"),
+        ("lifecycle", "x-amz-expiration", 'expiry-date="Fri, 01 Jan 2100 00:00:00 GMT", rule-id="old"'),
+        ("object lock", "x-amz-object-lock-mode", "COMPLIANCE"),
+    ]:
+        world.proxy.extra_headers = {header: value}
+        refused(text)
+    world.proxy.extra_headers, world.proxy.hides_conflicts = {}, True
+    refused("could lose acknowledged records")
+
+
+def tls(world):
+    request = "req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out store.pem -subj /CN=store"
+    extensions = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE"
+    subprocess.run(f"openssl {request} {extensions}".split(), cwd=world.folder, check=True, capture_output=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(world.folder / "store.pem", world.folder / "key.pem")
+    proxy = Proxy(world.proxy.store_port, context)
+    proxy.lock = world.proxy.lock
+    world.environment["AWS_ENDPOINT_URL_S3"] = f"https://127.0.0.1:{proxy.server_port}"
+    assert "certificate" in world.ottla(f"bucket probe {URL}", fails=True)
+    world.environment["SSL_CERT_FILE"] = "store.pem"
+    world.ottla(f"demo -b {leader_of(Node(world, f'--bucket {URL}')).address}")
+
+
+def takeovers(world):
+    """A kill, a pause and a stop of the leader."""
+    nodes = [Node(world, f"--bucket {URL}") for _ in range(3)]
+    leader = leader_of(*nodes)
+    topic = Topic(world, leader)
+    for event in [signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM]:
+        topic.produce(leader, 100)
+        old, others = leader, [node for node in nodes if node is not leader]
+        wait_until(lambda: all(node.stands_by() for node in others), "the others stand by")
+        old.process.send_signal(event)
+        leader = leader_of(*others)
+        topic.check(leader)
+        if event == signal.SIGSTOP:
+            old.process.send_signal(signal.SIGCONT)
+        else:
+            assert old.process.wait(30) == (0 if event == signal.SIGTERM else -event)
+            old.start()
+        wait_until(old.stands_by, "the old leader stands by")
+    old.process.terminate()
+    assert old.process.wait(30) == 0
+
+
+def faults_and_restore(world):
+    """Enough data for runs with multipart uploads, while every tenth request has a fault."""
+    node = leader_of(Node(world, f"--bucket {URL} --set ottla.tail.max.bytes=1 --set ottla.bucket.delete.delay.ms=0"))
+    topic, world.proxy.fault_rate = Topic(world, node), 0.1
+    topic.produce(node, 800, 100_000)
+    wait_until(lambda: "freed log segments" in node.log.read_text(), "the log is rewritten")
+    node.kill()
+    world.ottla(f"restore {URL} copy")
+    topic.check(leader_of(Node(world, "--data copy")))
+    world.proxy.fault_rate = 0
+    node.start()
+    topic.check(leader_of(node))
+
+
+def outage(world):
+    """The bucket is away for longer than a request is repeated."""
+    nodes = [Node(world, f"--bucket {URL}") for _ in range(2)]
+    topic = Topic(world, leader := leader_of(*nodes))
+    topic.produce(leader, 10)
+    standby = nodes[nodes[0] is leader]
+    wait_until(standby.stands_by, "a node stands by")
+    world.proxy.is_down = True
+    wait_until(lambda: "nothing is acknowledged" in leader.log.read_text(), "the leader warns")
+    leader.process.terminate()
+    assert leader.process.wait(60) == 1
+    world.proxy.is_down = False
+    topic.check(leader_of(standby))
+
+
+def archive(world):
+    node = leader_of(Node(world, f"--data data --bucket {URL} --archive --set ottla.tail.max.batches=4"))
+    topic = Topic(world, node)
+    for _ in range(6):
+        topic.produce(node, 100)
+    wait_until(lambda: node.metric("ottla_runs"), "a run exists")
+    assert not list(world.folder.glob("data/run-*"))
+    world.proxy.is_down = True
+    topic.produce(node, 1)
+    assert node.metric("ottla_archive_lag_bytes") > 0
+    node.kill()
+    world.proxy.is_down = False
+    node.start()
+    wait_until(lambda: leader_of(node).metric("ottla_archive_lag_bytes") == 0, "the archive catches up")
+    node.kill()
+    shutil.rmtree(world.folder / "data")
+    world.ottla(f"restore {URL} data --resume")
+    node.start()
+    topic.produce(leader_of(node), 100)
+    topic.check(node)
+    node.process.terminate()
+    assert node.process.wait(30) == 0
+    world.ottla(f"restore {URL} copy")
+    topic.check(leader_of(Node(world, "--data copy")))
+
+
+CHECKS = {check.__name__: check for check in [refusals, tls, takeovers, faults_and_restore, outage, archive]}
+
+if __name__ == "__main__":
+    store, *names = sys.argv[1:] or sys.exit(__doc__)
+    for name in names or CHECKS:
+        with tempfile.TemporaryDirectory() as folder, World(store, pathlib.Path(folder)) as world:
+            begun = time.monotonic()
+            try:
+                CHECKS[name](world)
+            except Exception:
+                print(*(log.read_text()[-3000:] for log in world.folder.glob("*.log")), sep="\n")
+                raise
+            print(f"{store}: {name} passed in {time.monotonic() - begun:.0f} s", flush=True)

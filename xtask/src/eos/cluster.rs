@@ -1,0 +1,134 @@
+//! Three nodes on one bucket. Each reaches the store through a relay that can hold its bytes back.
+
+use crate::e2e::broker;
+use crate::e2e::store::{Store, use_bucket};
+use crate::process::{self, Guard};
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, RwLock};
+use std::thread::{sleep, spawn};
+use std::time::{Duration, Instant};
+
+const NODES: usize = 3;
+/// Runs, snapshots and deletions happen within seconds.
+const SETTINGS: [&str; 3] =
+    ["ottla.tail.max.batches=2000", "ottla.snapshot.bytes=4MiB", "ottla.bucket.delete.delay.ms=0"];
+
+pub(super) struct Cluster {
+    nodes: Vec<Node>,
+    store: Store,
+    binary: PathBuf,
+    folder: PathBuf,
+    pauses: usize,
+}
+
+struct Node {
+    port: u16,
+    relay_port: u16,
+    /// Locked while the node is cut off from the store.
+    gate: Arc<RwLock<()>>,
+    guard: Option<Guard>,
+}
+
+impl Cluster {
+    /// Starts the store, but no node.
+    pub(super) fn new(binary: PathBuf, folder: PathBuf) -> Result<Cluster, String> {
+        let store = Store::start(&folder)?;
+        // A standby leaves its port unbound, so the system must not give that port to a connection.
+        let ports =
+            (fastrand::u16(10_000..19_000)..).filter(|port| TcpListener::bind(process::local(*port)).is_ok());
+        let nodes = ports.take(NODES).map(|port| {
+            let gate = Arc::default();
+            let relay_port = relay(store.port, Arc::clone(&gate)).map_err(|error| error.to_string())?;
+            Ok(Node { port, relay_port, gate, guard: None })
+        });
+        Ok(Cluster { nodes: nodes.collect::<Result<_, String>>()?, store, binary, folder, pauses: 0 })
+    }
+
+    pub(super) fn bootstrap(&self) -> String {
+        self.nodes.iter().map(|node| process::local(node.port).to_string()).collect::<Vec<_>>().join(",")
+    }
+
+    fn leader(&self) -> Option<usize> {
+        self.nodes.iter().position(|node| TcpStream::connect(process::local(node.port)).is_ok())
+    }
+
+    /// Kills the leader, or any node during a takeover. Returns whether one was running.
+    pub(super) fn kill(&mut self) -> bool {
+        let victim = self.leader().or_else(|| self.nodes.iter().position(|node| node.guard.is_some()));
+        victim.and_then(|victim| self.nodes[victim].guard.take()).map(Guard::kill).is_some()
+    }
+
+    /// In turn: pauses the leader, cuts it off from the store, pauses the store.
+    pub(super) fn pause(&mut self, time: Duration) {
+        self.pauses += 1;
+        let leader = &self.nodes[self.leader().unwrap_or(0)];
+        let paused = [Some(&self.store.guard), leader.guard.as_ref(), None][self.pauses % 3];
+        let _cut = paused.is_none().then(|| leader.gate.write());
+        paused.into_iter().for_each(Guard::pause);
+        sleep(time);
+        paused.into_iter().for_each(Guard::resume);
+    }
+
+    /// Starts the nodes that do not run, and waits for a leader.
+    pub(super) fn restart(&mut self) -> Result<(), String> {
+        for node in self.nodes.iter_mut().filter(|node| node.guard.is_none()) {
+            let mut command =
+                broker::ottla(&self.binary, node.port, node.port, &self.folder, &node.log(&self.folder))?;
+            command.arg("--http=off").args(SETTINGS.map(|setting| format!("--set={setting}")));
+            node.guard = Some(Guard::start(use_bucket(&mut command, node.relay_port))?);
+        }
+        let begun = Instant::now();
+        while self.leader().is_none() {
+            self.check()?;
+            if begun.elapsed() > Duration::from_secs(60) {
+                return Err("no node leads after 60 s".to_owned());
+            }
+            sleep(Duration::from_millis(20));
+        }
+        Ok(())
+    }
+
+    /// Fails if a node has ended by itself.
+    pub(super) fn check(&mut self) -> Result<(), String> {
+        for node in &mut self.nodes {
+            if let Some(status) = node.guard.as_mut().map_or(Ok(None), Guard::ended)? {
+                return Err(format!("a node ended with {status}; see {}", node.log(&self.folder).display()));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Node {
+    fn log(&self, folder: &Path) -> PathBuf {
+        folder.with_file_name(format!("node-{}.log", self.port))
+    }
+}
+
+/// Returns the relay's port. Requests that were held back still arrive, even if their sender has given up.
+fn relay(store_port: u16, gate: Arc<RwLock<()>>) -> std::io::Result<u16> {
+    let listener = TcpListener::bind(process::local(0))?;
+    let port = listener.local_addr()?.port();
+    spawn(move || {
+        for near in listener.incoming().flatten().map(Arc::new) {
+            let Ok(far) = TcpStream::connect(process::local(store_port)).map(Arc::new) else { continue };
+            for (from, to) in [(Arc::clone(&near), Arc::clone(&far)), (far, near)] {
+                let gate = Arc::clone(&gate);
+                spawn(move || copy(&from, &to, &gate));
+            }
+        }
+    });
+    Ok(port)
+}
+
+fn copy(mut from: &TcpStream, mut to: &TcpStream, gate: &RwLock<()>) -> std::io::Result<()> {
+    to.set_nodelay(true)?;
+    let mut buffer = vec![0; 64 << 10];
+    while let Ok(len @ 1..) = from.read(&mut buffer) {
+        drop(gate.read());
+        to.write_all(&buffer[..len])?;
+    }
+    to.shutdown(Shutdown::Write)
+}
