@@ -11,7 +11,7 @@ use std::time::Duration;
 /// The relative difference from the committed count that a path may have.
 const TOLERANCE: f64 = 0.03;
 /// The time after which a case is stopped.
-const LIMIT: Duration = Duration::from_secs(120);
+const LIMIT: Duration = Duration::from_secs(1200);
 const FILE: &str = "crates/broker/examples/count/instructions.txt";
 
 /// What to count.

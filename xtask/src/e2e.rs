@@ -128,9 +128,6 @@ fn run_all(
     (traffic, verbose): (&mut Option<Traffic>, bool),
 ) -> Result<Results, String> {
     println!("against {} on {}", broker.title, broker.address);
-    if traffic.is_some() {
-        broker::build_ottla()?;
-    }
     let mut rows: Vec<Vec<Verdict>> = scenarios.iter().map(|_| Vec::new()).collect();
     for client in clients {
         let started = Instant::now();

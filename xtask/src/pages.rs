@@ -8,8 +8,7 @@ pub(crate) fn run() -> Result<(), String> {
     process::install_package("chromium")?;
     let folder = root.join("e2e/pages");
     process::run(&folder, &["npm", "ci", "--silent", "--no-audit", "--no-fund"])?;
-    process::run(&root, &["cargo", "build", "--release", "--quiet", "-p", "ottla"])?;
-    let ottla = process::built("release/ottla");
+    let ottla = crate::e2e::broker::build_ottla()?;
     process::run(
         &folder,
         &["node".as_ref(), "pages.mjs".as_ref(), "/usr/bin/chromium".as_ref(), ottla.as_os_str()],

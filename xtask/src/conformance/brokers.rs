@@ -75,8 +75,7 @@ impl Ottla {
     /// Builds it and starts it on a fresh folder.
     pub(super) fn start(options: &Options) -> Result<Ottla, String> {
         let root = process::root();
-        process::run(&root, &["cargo", "build", "--release", "--quiet", "-p", "ottla"])?;
-        let binary = process::built("release/ottla");
+        let binary = broker::build_ottla()?;
         let (folder, port) = (root.join("target/e2e/conformance"), process::free_port()?);
         if folder.exists() {
             fs::remove_dir_all(&folder).map_err(|e| format!("cannot empty {}: {e}", folder.display()))?;

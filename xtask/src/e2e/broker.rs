@@ -171,8 +171,11 @@ pub(crate) fn settings() -> Vec<(String, String)> {
     [&SETTINGS.map(|(n, v)| (n.to_owned(), v.to_owned())), times.as_flattened()].concat()
 }
 
-/// Builds Ottla as users run it and returns the binary.
+/// Builds Ottla as users run it and returns the binary, unless `OTTLA_BINARY` names one.
 pub(crate) fn build_ottla() -> Result<PathBuf, String> {
+    if let Some(binary) = std::env::var_os("OTTLA_BINARY") {
+        return Ok(binary.into());
+    }
     let root = process::root();
     process::run(&root, &["cargo", "build", "--release", "-p", "ottla"])?;
     Ok(process::built("release/ottla"))
