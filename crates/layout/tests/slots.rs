@@ -256,14 +256,17 @@ impl Model for Protocol {
     }
 }
 
-/// Returns whether an acknowledged group can be lost.
+/// Returns the shortest sequence of actions that loses an acknowledged group, if there is one.
 #[cfg(test)]
-fn loses(nodes: usize, claims: u64, groups: u64, mutation: Option<Mutation>) -> bool {
+fn find_loss(
+    nodes: usize,
+    claims: u64,
+    groups: u64,
+    mutation: Option<Mutation>,
+) -> Option<Vec<(usize, Action)>> {
     let identity = Identity { log_id: 1, shard: 0, geometry: Geometry::new(1 << 20).unwrap() };
     let search = Protocol { identity, nodes, claims, groups, mutation }.checker().spawn_bfs().join();
-    let loss = search.discovery("no loss").map(|path| path.into_actions());
-    println!("{mutation:?}: {} states, loss: {loss:?}", search.unique_state_count());
-    loss.is_some()
+    search.discovery("no loss").map(|path| path.into_actions())
 }
 
 /// `OTTLA_MODEL=3,3,3` searches with other numbers of nodes, claims and groups.
@@ -274,13 +277,13 @@ fn c_02_c_04_c_08_c_13_no_order_of_requests_loses_an_acknowledged_group() {
         .split(',')
         .map(|number| number.parse().unwrap())
         .collect();
-    assert!(!loses(size[0] as usize, size[1], size[2], None));
+    assert_eq!(find_loss(size[0] as usize, size[1], size[2], None), None);
 }
 
 #[test]
 fn c_04_c_06_c_08_c_09_c_13_each_rule_is_needed() {
     use Mutation::*;
     for mutation in [ExistsIsSuccess, AcknowledgesOutOfOrder, AbsenceWins, OwnSealUnconfirmed, SealsDeleted] {
-        assert!(loses(2, 2, 3, Some(mutation)), "{mutation:?}");
+        assert!(find_loss(2, 2, 3, Some(mutation)).is_some(), "{mutation:?}");
     }
 }
