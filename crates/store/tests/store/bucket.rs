@@ -28,16 +28,19 @@ fn archived(folder: &MemoryMedium, bucket: &MemoryBucket) -> Location {
 }
 
 /// The log, and the rows and records that were replayed.
+#[cfg(test)]
 fn open(location: impl Into<Location>) -> (Log, Vec<LogRecord>) {
     let (opened, replay) = open_on(location, quiet(), Callbacks::none()).unwrap();
     (opened.log, [replay.snapshot.clone(), replay.records()].concat())
 }
 
+#[cfg(test)]
 fn assert_refused(location: impl Into<Location>, text: &str) {
     let error = open_on(location, quiet(), Callbacks::none()).unwrap_err().to_string();
     assert!(error.contains(text), "{error}");
 }
 
+#[cfg(test)]
 fn write(log: &mut Log, record: &LogRecord) {
     log.append(record).unwrap();
     log.flush().unwrap();
@@ -47,6 +50,7 @@ fn keys(bucket: &MemoryBucket, folder: &str) -> Vec<String> {
     bucket.with_objects(|objects| objects.keys().filter(|key| key.starts_with(folder)).cloned().collect())
 }
 
+#[cfg(test)]
 fn restore(bucket: &MemoryBucket, runs: Option<&BTreeSet<u64>>) -> MemoryMedium {
     let (client, folder) = (bucket.client(), MemoryMedium::new());
     Restore::replay(&client, Arc::new(folder.clone()), &|_| {}, &mut |_| {})
