@@ -7,6 +7,7 @@
 mod apply;
 mod classic;
 mod command;
+mod common_protocols;
 mod consumer;
 mod consumer_heartbeat;
 mod consumer_protocol;

@@ -21,6 +21,7 @@ use ottla_wire::messages::add_partitions_to_txn_response::{
 };
 use ottla_wire::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use ottla_wire::{ErrorCode, Text, Uuid};
+use std::collections::BTreeSet;
 
 /// S-328, S-329: WRITE on the transactional id and on each topic; if one topic is denied, the others are not attempted.
 /// Versions 4 and 5 are for brokers and need CLUSTER_ACTION on the cluster.
@@ -44,10 +45,11 @@ pub(crate) fn authorize(
     let mut checks = TopicChecks::new(rights, Operation::Write);
     // Topics that the broker keeps for itself are refused like denied ones.
     let mut denies = |name: &Text| is_internal(name) || !checks.allows(name);
-    let denied: Vec<&Text> = topics.iter().map(|topic| &topic.name).filter(|name| denies(name)).collect();
+    let denied: BTreeSet<&Text> =
+        topics.iter().map(|topic| &topic.name).filter(|name| denies(name)).collect();
     Verdict::when(denied.is_empty(), || {
         refused_topics(topics, |name| {
-            if denied.contains(&name) {
+            if denied.contains(name) {
                 TOPIC_DENIED
             } else if rights.access().knows_topic(name) {
                 ErrorCode::OPERATION_NOT_ATTEMPTED.0

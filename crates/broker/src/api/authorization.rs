@@ -9,7 +9,7 @@ use crate::authorizer::{Resource, Rights};
 use crate::context::to_topic_id;
 use ottla_types::acl::Operation;
 use ottla_wire::{ErrorCode, Text, Uuid};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Who may use an API.
@@ -78,6 +78,12 @@ pub(super) fn take_denied<T>(items: &mut Vec<T>, mut is_allowed: impl FnMut(&T) 
     let (allowed, denied) = std::mem::take(items).into_iter().partition(|item| is_allowed(item));
     *items = allowed;
     denied
+}
+
+/// The keys that occur more than once.
+pub(super) fn repeated<K: Ord>(keys: impl Iterator<Item = K>) -> BTreeSet<K> {
+    let mut seen = BTreeSet::new();
+    keys.filter_map(|key| seen.replace(key)).collect()
 }
 
 /// The checks of the topics of one request: each distinct topic is checked once (S-208).

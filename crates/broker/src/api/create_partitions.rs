@@ -1,7 +1,7 @@
 //! CreatePartitions 0-3: raises the number of partitions of topics, or only validates it.
 //! Left out: the time limit.
 
-use super::authorization::{TOPIC_DENIED, Verdict, take_denied};
+use super::authorization::{TOPIC_DENIED, Verdict, repeated, take_denied};
 use super::{AnswerError, named_once, take_over_quota, topic_error};
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
@@ -23,10 +23,9 @@ pub(crate) fn authorize(
     rights: &Rights<'_>,
     _version: i16,
 ) -> Verdict<CreatePartitionsResponse> {
-    let names: Vec<Text> = request.topics.iter().map(|topic| topic.name.clone()).collect();
+    let twice = repeated(request.topics.iter().map(|topic| topic.name.clone()));
     let denied = take_denied(&mut request.topics, |topic| {
-        let twice = names.iter().filter(|name| **name == topic.name).count() > 1;
-        twice || rights.allows(Operation::Alter, Resource::Topic(&topic.name))
+        twice.contains(&topic.name) || rights.allows(Operation::Alter, Resource::Topic(&topic.name))
     });
     Verdict::without(denied, |response: &mut CreatePartitionsResponse, denied| {
         response.results.extend(denied.into_iter().map(|topic| CreatePartitionsTopicResult {

@@ -1,7 +1,7 @@
 //! CreateTopics 2-7: creates topics, or only validates them.
 //! Left out: policies, and the time limit. A topic exists when the response is sent.
 
-use super::authorization::{TOPIC_DENIED, Verdict, denied_text, take_denied};
+use super::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, take_denied};
 use super::config_rows::{Layers, Row};
 use super::subject::{Reason, Topic};
 use super::{AnswerError, named_once, take_over_quota, topic_error};
@@ -30,14 +30,14 @@ pub(crate) fn authorize(
     let denied = if rights.probes(Operation::Create, Resource::Cluster) {
         Vec::new()
     } else {
-        let once = names_once(&request.topics);
+        let twice = repeated(request.topics.iter().map(|topic| topic.name.clone()));
         take_denied(&mut request.topics, |topic| {
-            !once.contains(&topic.name) || rights.allows(Operation::Create, Resource::Topic(&topic.name))
+            twice.contains(&topic.name) || rights.allows(Operation::Create, Resource::Topic(&topic.name))
         })
     };
     let hidden = request.topics.iter().map(|topic| topic.name.clone());
     let hidden = hidden.filter(|name| !rights.probes(Operation::DescribeConfigs, Resource::Topic(name)));
-    let hidden: Vec<Text> = hidden.filter(|_| version >= 5).collect();
+    let hidden: BTreeSet<Text> = hidden.filter(|_| version >= 5).collect();
     if denied.is_empty() && hidden.is_empty() {
         return Verdict::Allowed;
     }
@@ -51,15 +51,6 @@ pub(crate) fn authorize(
             ..Default::default()
         }));
     }))
-}
-
-/// The names that occur once.
-fn names_once(topics: &[CreatableTopic]) -> BTreeSet<Text> {
-    let mut counts: BTreeMap<&Text, usize> = BTreeMap::new();
-    for topic in topics {
-        *counts.entry(&topic.name).or_default() += 1;
-    }
-    counts.into_iter().filter(|(_, count)| *count == 1).map(|(name, _)| name.clone()).collect()
 }
 
 fn hide_configs(topic: &mut CreatableTopicResult) {

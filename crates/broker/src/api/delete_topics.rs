@@ -1,7 +1,7 @@
 //! DeleteTopics 1-6: deletes topics by name, or by id from version 6 on.
 //! Left out: the time limit. A topic is deleted when the response is sent.
 
-use super::authorization::{TOPIC_DENIED, Verdict, denied_text, topic_name};
+use super::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, topic_name};
 use super::{AnswerError, named_once, take_over_quota, topic_error};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_topic_id, to_uuid};
@@ -14,6 +14,7 @@ use ottla_wire::messages::delete_topics_request::DeleteTopicState;
 use ottla_wire::messages::delete_topics_response::DeletableTopicResult;
 use ottla_wire::messages::{DeleteTopicsRequest, DeleteTopicsResponse};
 use ottla_wire::{ErrorCode, Text};
+use std::collections::BTreeMap;
 
 /// From this version on a topic is refused when the client's quota is used up (KIP-599).
 const STRICT_FROM: i16 = 5;
@@ -31,11 +32,11 @@ pub(crate) fn authorize(
     let all =
         if version >= 6 { std::mem::take(&mut request.topics) } else { by_name(std::mem::take(request)) };
     let key = |topic: &DeleteTopicState| (topic.name.clone(), topic.topic_id);
-    let keys: Vec<_> = all.iter().map(key).collect();
+    let repeated_keys = repeated(all.iter().map(key));
     let (mut allowed, mut denied) = (Vec::new(), Vec::new());
     for topic in all {
         // A topic that is named twice, or not in a legal way, is refused for that.
-        let twice = keys.iter().filter(|other| **other == key(&topic)).count() > 1;
+        let twice = repeated_keys.contains(&key(&topic));
         match denied_row(rights, &topic) {
             Some(row) if !twice && reference(&topic).is_ok() => denied.push(row),
             _ => allowed.push(topic),
@@ -158,28 +159,23 @@ async fn separate(
         return Ok((asked, topics, Vec::new()));
     }
     let name = |shard: &Shard, id| Some((id, shard.catalog().topic(to_topic_id(id))?.name.clone()));
-    let named: Vec<_> = ctx
+    let named: BTreeMap<_, _> = ctx
         .shards
         .catalog()
         .peek(move |shard, _, _| ids.into_iter().filter_map(|id| name(shard, id)).collect())
         .await?;
     let name_of = |topic: &DeleteTopicState| {
-        let by_id = named.iter().find(|(id, _)| *id == topic.topic_id).map(|(_, name)| name.clone());
-        topic.name.as_ref().map(String::from).or(by_id)
+        topic.name.as_ref().map(String::from).or_else(|| named.get(&topic.topic_id).cloned())
     };
     let names: Vec<Option<String>> = asked.iter().map(name_of).collect();
+    let twice = repeated(names.iter().flatten());
     let (mut once, mut refs, mut both) = (Vec::new(), Vec::new(), Vec::new());
-    for (at, (topic, reference)) in asked.into_iter().zip(topics).enumerate() {
-        let same = |other: &Option<String>| other.is_some() && *other == names[at];
-        match names.iter().filter(|other| same(other)).count() {
-            0 | 1 => {
-                once.push(topic);
-                refs.push(reference);
-            }
-            _ if topic.name.is_none() => {
-                both.push(DeleteTopicState { name: names[at].as_deref().map(Text::from), ..topic });
-            }
-            _ => {}
+    for ((topic, reference), name) in asked.into_iter().zip(topics).zip(&names) {
+        if name.as_ref().is_none_or(|name| !twice.contains(name)) {
+            once.push(topic);
+            refs.push(reference);
+        } else if topic.name.is_none() {
+            both.push(DeleteTopicState { name: name.as_deref().map(Text::from), ..topic });
         }
     }
     Ok((once, refs, both))

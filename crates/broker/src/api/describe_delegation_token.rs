@@ -12,6 +12,7 @@ use ottla_wire::messages::describe_delegation_token_response::{
     DescribedDelegationToken, DescribedDelegationTokenRenewer,
 };
 use ottla_wire::messages::{DescribeDelegationTokenRequest, DescribeDelegationTokenResponse};
+use std::collections::BTreeSet;
 
 pub(crate) async fn answer(
     ctx: &Context,
@@ -25,13 +26,13 @@ pub(crate) async fn answer(
     }
     let owners = request.owners.map(|owners| {
         let named = owners.into_iter().map(|one| format!("{}:{}", one.principal_type, one.principal_name));
-        named.collect::<Vec<_>>()
+        named.collect::<BTreeSet<_>>()
     });
     let rights = ctx.rights(session);
     let tokens = ctx.shards.settings().access().tokens();
     let wanted = |token: &DelegationToken| match &owners {
         None => true,
-        Some(owners) => owners.iter().any(|owner| concerns(token, owner)),
+        Some(owners) => principals(token).any(|principal| owners.contains(principal)),
     };
     let found = tokens.all().into_iter().filter(|token| wanted(token) && is_visible(token, session, &rights));
     let row = |token: DelegationToken| {
@@ -41,16 +42,14 @@ pub(crate) async fn answer(
     Ok(DescribeDelegationTokenResponse { tokens: found.map(row).collect(), ..Default::default() })
 }
 
-/// Whether a principal owns the token, asked for it, or may renew it.
-fn concerns(token: &DelegationToken, principal: &str) -> bool {
-    token.owner == principal
-        || token.requester == principal
-        || token.renewers.iter().any(|renewer| renewer == principal)
+/// The owner of a token, the principal that requested it, and those that may renew it.
+fn principals(token: &DelegationToken) -> impl Iterator<Item = &String> {
+    [&token.owner, &token.requester].into_iter().chain(&token.renewers)
 }
 
 /// Whether the client may see the token (S-169).
 fn is_visible(token: &DelegationToken, session: &Session, rights: &Rights<'_>) -> bool {
-    concerns(token, session.principal())
+    principals(token).any(|principal| **principal == *session.principal())
         || rights.probes(Operation::Describe, Resource::DelegationToken(&token.id))
         || rights.probes(Operation::DescribeTokens, Resource::User(&token.owner))
 }

@@ -31,7 +31,9 @@ pub(crate) async fn answer(
     request: ListConfigResourcesRequest,
     version: i16,
 ) -> Result<ListConfigResourcesResponse, HostGone> {
-    let wanted = request.resource_types.to_vec();
+    let mut wanted = request.resource_types.to_vec();
+    wanted.sort_unstable();
+    wanted.dedup();
     let types = match (version, &wanted[..]) {
         (0, _) => vec![CLIENT_METRICS],
         (_, []) => TYPES.to_vec(),

@@ -9,6 +9,7 @@ use ottla_types::acl::Operation;
 use ottla_wire::Text;
 use ottla_wire::messages::list_groups_response::ListedGroup;
 use ottla_wire::messages::{ListGroupsRequest, ListGroupsResponse};
+use std::collections::BTreeSet;
 
 pub(crate) async fn answer(
     ctx: &Context,
@@ -16,10 +17,9 @@ pub(crate) async fn answer(
     request: ListGroupsRequest,
     _version: i16,
 ) -> Result<ListGroupsResponse, HostGone> {
-    let (types, states) = (
-        request.types_filter,
-        request.states_filter.iter().map(|state| state.trim().into()).collect::<Vec<Text>>(),
-    );
+    let types: BTreeSet<String> = request.types_filter.iter().map(|name| name.to_ascii_lowercase()).collect();
+    let states: BTreeSet<String> =
+        request.states_filter.iter().map(|name| name.trim().to_ascii_lowercase()).collect();
     let look = ctx.shards.groups().read(move |shard, _| {
         let wanted = shard
             .groups()
@@ -36,9 +36,9 @@ pub(crate) async fn answer(
     Ok(ListGroupsResponse { groups, ..Default::default() })
 }
 
-/// Whether a filter, which ignores case, lets a word pass. An empty filter lets every word pass.
-fn passes(filter: &[Text], word: &str) -> bool {
-    filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(word))
+/// Whether a filter of lower-case words lets a word of any case pass. An empty filter lets every word pass.
+fn passes(filter: &BTreeSet<String>, word: &str) -> bool {
+    filter.is_empty() || filter.contains(&word.to_ascii_lowercase())
 }
 
 fn row(group: GroupListing<'_>) -> ListedGroup {

@@ -13,6 +13,7 @@ use ottla_wire::messages::list_transactions_response::TransactionState;
 use ottla_wire::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use ottla_wire::{ErrorCode, Text};
 use regex_lite::Regex;
+use std::collections::BTreeSet;
 
 /// The states that occur in this broker.
 const STATUSES: [TransactionStatus; 4] = [
@@ -35,7 +36,7 @@ pub(crate) async fn answer(
         let error_code = ErrorCode::INVALID_REGULAR_EXPRESSION.0;
         return Ok(ListTransactionsResponse { error_code, ..Default::default() });
     };
-    let producer_ids: Vec<ProducerId> = request.producer_id_filters.iter().map(ProducerId).collect();
+    let producer_ids: BTreeSet<ProducerId> = request.producer_id_filters.iter().map(ProducerId).collect();
     let filter = TransactionFilter {
         statuses: (!request.state_filters.is_empty()).then(|| statuses(&request.state_filters)),
         producer_ids: (!producer_ids.is_empty()).then_some(producer_ids),

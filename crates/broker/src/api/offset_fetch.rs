@@ -39,23 +39,21 @@ pub(crate) fn authorize(
     };
     let denied_groups = take_denied(&mut request.groups, may_see);
     let mut checks = TopicChecks::new(rights, Operation::Describe);
-    let denied_topics: Vec<(Text, Vec<OffsetFetchRequestTopics>)> = request
-        .groups
-        .iter_mut()
-        .filter_map(|group| {
-            let topics = group.topics.as_mut()?;
-            let denied = take_denied(topics, |topic| checks.allows_ref(&topic.name, topic.topic_id));
-            (!denied.is_empty()).then(|| (group.group_id.clone(), denied))
-        })
-        .collect();
+    let mut denied_topics: BTreeMap<Text, Vec<OffsetFetchRequestTopics>> = BTreeMap::new();
+    for group in &mut request.groups {
+        let Some(topics) = &mut group.topics else { continue };
+        let denied = take_denied(topics, |topic| checks.allows_ref(&topic.name, topic.topic_id));
+        if !denied.is_empty() {
+            denied_topics.entry(group.group_id.clone()).or_default().extend(denied);
+        }
+    }
     if denied_groups.is_empty() && denied_topics.is_empty() {
         return Verdict::Allowed;
     }
     Verdict::Partly(Box::new(move |response: &mut OffsetFetchResponse| {
-        for (group_id, topics) in denied_topics {
-            if let Some(group) = response.groups.iter_mut().find(|group| group.group_id == group_id) {
-                group.topics.extend(topics.into_iter().map(denied_topic));
-            }
+        for group in &mut response.groups {
+            let topics = denied_topics.remove(&group.group_id).unwrap_or_default();
+            group.topics.extend(topics.into_iter().map(denied_topic));
         }
         response.groups.extend(denied_groups.into_iter().map(|group| OffsetFetchResponseGroup {
             group_id: group.group_id,

@@ -18,6 +18,7 @@ use ottla_wire::messages::write_txn_markers_response::{
 };
 use ottla_wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use ottla_wire::{ErrorCode, Text, Uuid};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// S-332: ALTER or CLUSTER_ACTION on the cluster.
 pub(crate) fn authorize(
@@ -75,19 +76,11 @@ pub(crate) async fn answer(
         ctx.refused(Partition(topic, Uuid::ZERO, *partition), code, &refusal);
         code
     });
-    let mut response = WriteTxnMarkersResponse::default();
-    for marker in &request.markers {
-        let topics = topics(marker, &mut codes);
-        match response.markers.iter_mut().find(|known| known.producer_id == marker.producer_id) {
-            Some(known) => merge(&mut known.topics, topics),
-            None => response.markers.push(WritableTxnMarkerResult {
-                producer_id: marker.producer_id,
-                topics,
-                ..Default::default()
-            }),
-        }
-    }
-    Ok(response)
+    let results = request.markers.iter().map(|marker| (marker.producer_id, topics(marker, &mut codes)));
+    let markers = concatenate_by_key(results).into_iter().map(|(producer_id, topics)| {
+        WritableTxnMarkerResult { producer_id, topics: merge(topics), ..Default::default() }
+    });
+    Ok(WriteTxnMarkersResponse { markers: markers.collect(), ..Default::default() })
 }
 
 /// Whether a marker has no producer id or no epoch.
@@ -137,18 +130,31 @@ fn topics(
     topics
 }
 
-/// Merges the results of two markers of one producer (T-123). The later result of a partition counts.
-fn merge(known: &mut Vec<WritableTxnMarkerTopicResult>, more: Vec<WritableTxnMarkerTopicResult>) {
-    for topic in more {
-        let Some(same) = known.iter_mut().find(|known| known.name == topic.name) else {
-            known.push(topic);
-            continue;
-        };
-        for partition in topic.partitions {
-            same.partitions.retain(|known| known.partition_index != partition.partition_index);
-            same.partitions.push(partition);
+/// Merges the results of the markers of one producer (T-123). The last result of a partition counts.
+fn merge(topics: Vec<WritableTxnMarkerTopicResult>) -> Vec<WritableTxnMarkerTopicResult> {
+    let by_name = concatenate_by_key(topics.into_iter().map(|topic| (topic.name, topic.partitions)));
+    let merged = by_name.into_iter().map(|(name, mut partitions)| {
+        let mut seen = BTreeSet::new();
+        partitions.reverse();
+        partitions.retain(|partition| seen.insert(partition.partition_index));
+        partitions.reverse();
+        WritableTxnMarkerTopicResult { name, partitions, ..Default::default() }
+    });
+    merged.collect()
+}
+
+/// Concatenates the lists of equal keys. The keys keep the order of their first occurrence.
+fn concatenate_by_key<K: Ord + Clone, V>(lists: impl Iterator<Item = (K, Vec<V>)>) -> Vec<(K, Vec<V>)> {
+    let mut positions = BTreeMap::new();
+    let mut result: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, list) in lists {
+        let position = *positions.entry(key.clone()).or_insert(result.len());
+        match result.get_mut(position) {
+            Some((_, earlier)) => earlier.extend(list),
+            None => result.push((key, list)),
         }
     }
+    result
 }
 
 fn code(error: MarkerError) -> ErrorCode {

@@ -128,15 +128,16 @@ impl HostAcls {
         if acl.host == WILDCARD {
             return self.every_host.set(acl, exists);
         }
-        let at = self.hosts.iter().position(|(text, ..)| *text == acl.host);
-        let at = at.unwrap_or_else(|| {
-            let pattern = HostPattern::parse(&acl.host);
-            let at = self.hosts.partition_point(|(text, other, _)| (*other, text) < (pattern, &acl.host));
+        let pattern = HostPattern::parse(&acl.host);
+        let found = self.hosts.binary_search_by(|(text, other, _)| (*other, text).cmp(&(pattern, &acl.host)));
+        let at = found.unwrap_or_else(|at| {
             self.hosts.insert(at, (acl.host.clone(), pattern, Operations::default()));
             at
         });
         self.hosts[at].2.set(acl, exists);
-        self.hosts.retain(|(_, _, operations)| !operations.is_empty());
+        if self.hosts[at].2.is_empty() {
+            self.hosts.remove(at);
+        }
     }
 
     fn is_empty(&self) -> bool {

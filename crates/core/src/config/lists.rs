@@ -2,16 +2,14 @@
 
 use super::check::{ConfigError, Kind, items};
 use super::{broker, client_metrics, group_key, topic_key};
+use std::collections::BTreeSet;
 
 /// The list with more items, none of them twice (IncrementalAlterConfigs APPEND).
 pub(crate) fn list_append(name: &str, current: Option<&String>, more: &str) -> Result<String, ConfigError> {
     let current = current_list(name, current)?;
     let mut result: Vec<&str> = items(&current).collect();
-    for item in items(more) {
-        if !result.contains(&item) {
-            result.push(item);
-        }
-    }
+    let mut seen: BTreeSet<&str> = result.iter().copied().collect();
+    result.extend(items(more).filter(|item| seen.insert(*item)));
     Ok(result.join(","))
 }
 
@@ -22,7 +20,8 @@ pub(crate) fn list_subtract(
     fewer: &str,
 ) -> Result<String, ConfigError> {
     let current = current_list(name, current)?;
-    let result: Vec<&str> = items(&current).filter(|item| !items(fewer).any(|gone| gone == *item)).collect();
+    let fewer: BTreeSet<&str> = items(fewer).collect();
+    let result: Vec<&str> = items(&current).filter(|item| !fewer.contains(item)).collect();
     Ok(result.join(","))
 }
 

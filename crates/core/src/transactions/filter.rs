@@ -3,6 +3,7 @@
 use super::{Transaction, Transactions};
 use ottla_types::record::TransactionStatus;
 use ottla_types::{Millis, ProducerId};
+use std::collections::BTreeSet;
 
 /// Which transactions to list; all conditions must hold (T-233).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -10,7 +11,7 @@ pub struct TransactionFilter {
     /// States, if only some are wanted; an empty list matches none.
     pub statuses: Option<Vec<TransactionStatus>>,
     /// Producer ids, if only some are wanted.
-    pub producer_ids: Option<Vec<ProducerId>>,
+    pub producer_ids: Option<BTreeSet<ProducerId>>,
     /// Only those that started longer ago than this. An id that never started a transaction passes (as in Kafka).
     pub longer_than: Option<Millis>,
 }

@@ -379,7 +379,7 @@ fn t_233_filters_are_anded() {
         list(TransactionFilter { statuses: statuses.clone(), ..TransactionFilter::default() }),
         ["open"]
     );
-    let producer_ids = Some(vec![ProducerId(0)]);
+    let producer_ids = Some([ProducerId(0)].into());
     assert!(list(TransactionFilter { statuses, producer_ids, longer_than: None }).is_empty());
     let statuses = Some(vec![]);
     assert!(list(TransactionFilter { statuses, ..TransactionFilter::default() }).is_empty());

@@ -8,6 +8,7 @@ mod acls;
 mod audit;
 mod commands;
 mod keystores;
+mod large_requests;
 mod oauth;
 mod page;
 mod quotas;

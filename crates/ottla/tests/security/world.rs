@@ -96,6 +96,13 @@ impl Client {
         Client { stream: Box::new(connect(address)), sent: 0 }
     }
 
+    /// A connection for requests that take seconds in a debug build.
+    pub(crate) fn with_long_timeout(address: SocketAddr) -> Client {
+        let stream = connect(address);
+        stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        Client { stream: Box::new(stream), sent: 0 }
+    }
+
     /// A connection of one of [`PLAIN_USERS`].
     pub(crate) fn logged_in(address: SocketAddr, user: &str) -> Client {
         let mut client = Client::plain(address);

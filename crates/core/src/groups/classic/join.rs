@@ -4,6 +4,7 @@ use super::member::Member;
 use super::{ClassicGroup, JoinPhase, State, Turn};
 use crate::effect::Ticket;
 use crate::groups::command::{JoinError, JoinGroup, JoinGroupReply};
+use crate::groups::common_protocols::common_protocols;
 use crate::refusal::{Facts, Rejection};
 use ottla_types::Millis;
 
@@ -58,9 +59,9 @@ impl ClassicGroup {
         if self.is_empty() {
             return !ask.protocol_type.is_empty() && !ask.protocols.is_empty();
         }
-        let all_support = |name: &str| self.members.values().all(|member| member.supports(name));
+        let others = self.members.values().map(|member| &member.facts.protocols);
         self.protocol_type.as_deref() == Some(ask.protocol_type.as_str())
-            && ask.protocols.iter().any(|(name, _)| all_support(name))
+            && !common_protocols(&ask.protocols, others).is_empty()
     }
 
     /// A client without a member id.

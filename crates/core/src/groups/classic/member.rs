@@ -5,6 +5,7 @@ use crate::groups::command::{JoinGroup, JoinGroupReply, SyncGroupReply};
 use bytes::Bytes;
 use ottla_types::Millis;
 use ottla_types::record::ClassicMember;
+use std::collections::BTreeSet;
 
 /// A member. What it sent is durable once its generation is complete; tickets and times are not.
 #[derive(Debug)]
@@ -61,10 +62,6 @@ impl Member {
         self.facts.instance_id.is_some()
     }
 
-    pub(super) fn supports(&self, protocol: &str) -> bool {
-        self.facts.protocols.iter().any(|(name, _)| name == protocol)
-    }
-
     /// Its metadata for a protocol, empty if it does not support it.
     pub(super) fn metadata(&self, protocol: &str) -> Bytes {
         let found = self.facts.protocols.iter().find(|(name, _)| name == protocol);
@@ -72,8 +69,8 @@ impl Member {
     }
 
     /// The first of these protocols in its order of preference.
-    pub(super) fn vote<'a>(&'a self, among: &[&str]) -> Option<&'a str> {
-        self.facts.protocols.iter().map(|(name, _)| name.as_str()).find(|name| among.contains(name))
+    pub(super) fn vote<'a>(&'a self, among: &BTreeSet<&str>) -> Option<&'a str> {
+        self.facts.protocols.iter().map(|(name, _)| name.as_str()).find(|name| among.contains(*name))
     }
 
     /// A waiting request counts as a heartbeat, except a newcomer's first: its client may be gone unnoticed.

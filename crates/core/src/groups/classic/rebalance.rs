@@ -2,6 +2,7 @@
 
 use super::{ClassicGroup, Initial, JoinPhase, State, SyncPhase, Turn};
 use crate::groups::command::{JoinedMember, Membership, SyncError};
+use crate::groups::common_protocols::common_protocols;
 use crate::groups::consumer_protocol;
 use bytes::Bytes;
 use ottla_types::Millis;
@@ -178,10 +179,8 @@ impl ClassicGroup {
     /// Each member votes for the protocol that it prefers among those that all support. Most votes win, then the first
     /// name.
     pub(super) fn choose_protocol(&self) -> Option<String> {
-        let all_support = |name: &str| self.members.values().all(|member| member.supports(name));
-        let first = self.members.values().next()?;
-        let names = first.facts.protocols.iter().map(|(name, _)| name.as_str());
-        let candidates: Vec<&str> = names.filter(|name| all_support(name)).collect();
+        let mut lists = self.members.values().map(|member| &member.facts.protocols);
+        let candidates = common_protocols(lists.next()?, lists);
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
         for name in self.members.values().filter_map(|member| member.vote(&candidates)) {
             *votes.entry(name).or_default() += 1;

@@ -11,6 +11,7 @@ use crate::groups::command::{
     Assignment, HeartbeatError, HeartbeatReply, JoinError, JoinGroup, LeavingMember, MemberError, MemberRef,
     Membership, SyncError, SyncGroup, SyncGroupReply,
 };
+use crate::groups::common_protocols::common_protocols;
 use crate::groups::consumer_protocol::{PROTOCOL_TYPE, encode_assignment};
 use crate::groups::reconcile::without_epochs;
 use crate::groups::turn::{Proposal, Turn};
@@ -70,10 +71,8 @@ impl ConsumerGroup {
         }
         // The classic members need a common protocol after a downgrade.
         let others = self.members.values().filter_map(|member| member.metadata.classic.as_ref());
-        let is_common = |name| others.clone().all(|other| other.protocols.iter().any(|(own, _)| own == name));
-        if request.protocol_type != PROTOCOL_TYPE
-            || !request.protocols.iter().any(|(name, _)| is_common(name))
-        {
+        let common = common_protocols(&request.protocols, others.map(|other| &other.protocols));
+        if request.protocol_type != PROTOCOL_TYPE || common.is_empty() {
             return Err(JoinError::InconsistentProtocol);
         }
         if request.require_known_member && request.member_id.is_empty() && request.instance_id.is_none() {

@@ -6,6 +6,7 @@ use super::change::Change;
 use super::member::Consumer;
 use crate::catalog::Catalog;
 use crate::groups::classic::ClassicGroup;
+use crate::groups::common_protocols::common_protocols;
 use crate::groups::consumer_protocol::{
     PROTOCOL_TYPE, decode_assignment, decode_subscription, encode_assignment,
 };
@@ -121,15 +122,19 @@ pub(super) fn downgrade(change: &Change<'_>, generation: i32, turn: &Turn) -> Op
         change.members().filter_map(|member| to_classic(member, change)).collect();
     members.sort_by(|a, b| a.member_id.cmp(&b.member_id));
     let first = members.first().filter(|_| members.len() <= turn.rules.max_size)?;
-    let is_common =
-        |name: &&String| members.iter().all(|member| member.protocols.iter().any(|(own, _)| own == *name));
+    let common = common_protocols(&first.protocols, members.iter().map(|member| &member.protocols));
     let is_stable = change.epochs.group_epoch == change.epochs.assignment_epoch
         && members.iter().all(|member| change.is_reconciled(&member.member_id));
     Some(ClassicGroupUpdated {
         group_id: change.group.id.clone(),
         generation,
         protocol_type: Some(PROTOCOL_TYPE.to_owned()),
-        protocol: first.protocols.iter().map(|(name, _)| name).find(is_common).cloned(),
+        protocol: first
+            .protocols
+            .iter()
+            .map(|(name, _)| name)
+            .find(|name| common.contains(name.as_str()))
+            .cloned(),
         // A group without a leader rebalances, also if the broker restarts first.
         leader: is_stable.then(|| first.member_id.clone()),
         members,
