@@ -12,7 +12,7 @@ mod server;
 
 pub use client::ClientExchange;
 pub(crate) use keys::salt_of;
-pub use keys::{Credential, MIN_ITERATIONS, Mechanism, SALT_LENGTH, salt};
+pub use keys::{Credential, MIN_ITERATIONS, Mechanism, SALT_LENGTH, SALT_RANDOM_BYTES, salt};
 pub use server::{ClientFirst, Decoy, ServerExchange};
 
 use thiserror::Error;

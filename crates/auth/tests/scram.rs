@@ -92,11 +92,11 @@ fn s_134_an_unknown_user_fails_at_the_end_like_a_wrong_password() {
     };
     assert_eq!(answer("user"), answer("user"));
     assert_ne!(answer("user"), answer("other"));
-    // The salt is as long as those of Kafka's tools, and the iterations are those of most users.
+    // The salt looks like those of Kafka's tools, and the iterations are those of most users.
     let rest = answer("user").replace(&format!("r=abc{NONCE},s="), "");
     let (salt, iterations) = rest.split_once(',').unwrap();
     let salt = STANDARD.decode(salt).unwrap();
-    assert!(salt.len() == 26 && salt.iter().all(u8::is_ascii_alphanumeric), "{rest}");
+    assert!(salt.len() <= 26 && salt.iter().all(u8::is_ascii_alphanumeric), "{rest}");
     assert_eq!(iterations, "i=8192");
 }
 
@@ -246,4 +246,24 @@ fn s_131_a_credential_with_too_few_iterations_counts_as_none() {
     assert_eq!(challenge, begin(None).1);
     let proof = proved("n=user,r=abc", &challenge, "biws", &format!("abc{NONCE}"));
     assert_eq!(server.finish(&proof), Err(ScramError::InvalidCredentials));
+}
+
+#[test]
+fn s_134_a_salt_is_a_number_of_130_bits_in_base_36() {
+    use ottla_auth::scram::{SALT_RANDOM_BYTES, salt};
+    assert_eq!(salt([0; SALT_RANDOM_BYTES]), b"0");
+    assert_eq!(salt([0xff; SALT_RANDOM_BYTES]), b"1omfro7zwmumr3umxudzyj6scf");
+}
+
+#[test]
+fn s_134_the_salts_of_unknown_users_are_distributed_like_those_of_kafkas_tools() {
+    let salt_of = |number: u32| {
+        let first = ClientFirst::parse(format!("n,,n=user{number},r=abc").as_bytes()).unwrap();
+        let answer = ServerExchange::begin(first, Mechanism::Sha256, None, NONCE, DECOY).1;
+        STANDARD.decode(&answer.split(|byte| *byte == b',').nth(1).unwrap()[2..]).unwrap()
+    };
+    let (long, short): (Vec<_>, Vec<_>) = (0..2000).map(salt_of).partition(|salt| salt.len() == 26);
+    // 36^25 is 59.4 % of 2^130.
+    assert!((1100..1280).contains(&short.len()), "{}", short.len());
+    assert!(long.iter().all(|salt| salt[0] == b'1') && short.iter().all(|salt| salt[0] != b'0'));
 }

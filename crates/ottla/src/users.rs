@@ -5,7 +5,7 @@ use crate::config::{Config, Storage};
 use crate::error::StartError;
 use crate::storage::{Environment, start_host};
 use bytes::Bytes;
-use ottla_auth::scram::{Credential, Mechanism, SALT_LENGTH, salt};
+use ottla_auth::scram::{Credential, Mechanism, SALT_RANDOM_BYTES, salt};
 use ottla_auth::secret::Secret;
 use ottla_broker::host::RunningHost;
 use ottla_core::users::{AlterScram, ScramChange};
@@ -55,7 +55,7 @@ impl UserFolder {
     /// # Errors
     /// The system gives no random bytes, or the folder cannot be written.
     pub async fn store(&self, user: &NewUser) -> Result<(), StartError> {
-        let mut random = [0; SALT_LENGTH];
+        let mut random = [0; SALT_RANDOM_BYTES];
         getrandom::fill(&mut random).map_err(|error| StartError::System {
             what: "random bytes",
             source: std::io::Error::other(error.to_string()),

@@ -8,19 +8,42 @@ use std::fmt;
 /// The fewest rounds of hashing that are accepted (S-131).
 pub const MIN_ITERATIONS: u32 = 4096;
 
-/// Bytes of a new salt.
+/// The most bytes of a new salt.
 pub const SALT_LENGTH: usize = 26;
 
-/// A salt like those that Kafka's tools make, so that a salt does not tell who made it: letters and digits, about 134
-/// bits of the random bytes.
-pub fn salt(random: [u8; SALT_LENGTH]) -> Vec<u8> {
-    const ALPHABET: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
-    random.map(|byte| ALPHABET[usize::from(byte) % ALPHABET.len()]).to_vec()
+/// The number of random bytes from which a salt is made.
+pub const SALT_RANDOM_BYTES: usize = 17;
+
+/// A number of 130 random bits as text in base 36, without leading zeros.
+///
+/// Kafka's tools make their salts in this way. With another distribution of lengths or first characters, a salt would
+/// show whether its user exists (S-134).
+pub fn salt(random: [u8; SALT_RANDOM_BYTES]) -> Vec<u8> {
+    const DIGITS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
+    let mut number = random;
+    number[0] &= 0b11;
+    let mut text = [0; SALT_LENGTH];
+    for digit in text.iter_mut().rev() {
+        *digit = DIGITS[usize::from(divide(&mut number, 36))];
+    }
+    let zeros = text[..SALT_LENGTH - 1].iter().take_while(|digit| **digit == b'0').count();
+    text[zeros..].to_vec()
+}
+
+/// Divides a big-endian number in place, and returns the remainder.
+fn divide(number: &mut [u8], divisor: u16) -> u16 {
+    let mut remainder = 0;
+    for byte in number {
+        let dividend = remainder * 256 + u16::from(*byte);
+        [_, *byte] = (dividend / divisor).to_be_bytes();
+        remainder = dividend % divisor;
+    }
+    remainder
 }
 
 /// The salt that follows from pseudorandom bytes, of which the first are taken.
 pub(crate) fn salt_of(pseudorandom: &[u8]) -> Vec<u8> {
-    let mut random = [0; SALT_LENGTH];
+    let mut random = [0; SALT_RANDOM_BYTES];
     random.iter_mut().zip(pseudorandom).for_each(|(to, byte)| *to = *byte);
     salt(random)
 }

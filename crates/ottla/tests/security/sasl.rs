@@ -80,7 +80,9 @@ fn s_134_a_user_of_ottla_user_add_and_one_that_does_not_exist_look_alike() {
         let answer = String::from_utf8(answer.to_vec()).unwrap();
         let (nonce, rest) = answer.split_once(",s=").unwrap();
         let (salt, iterations) = rest.split_once(',').unwrap();
-        (nonce.len(), salt.len(), iterations.to_owned())
+        // The length of a salt varies: at most 26 bytes, in base 64.
+        assert!(salt.len() <= 36, "{salt}");
+        (nonce.len(), iterations.to_owned())
     };
     assert_eq!(shape("known"), shape("unknown"));
 }

@@ -3,7 +3,7 @@
 use crate::cli::failure::{Failure, refused};
 use bytes::Bytes;
 use ottla::{NewUser, StartError, UserFolder, UserView};
-use ottla_auth::scram::{Mechanism, SALT_LENGTH, salt};
+use ottla_auth::scram::{Mechanism, SALT_RANDOM_BYTES, salt};
 use ottla_client::{Client, Node};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::alter_user_scram_credentials_request::{
@@ -63,7 +63,7 @@ fn wire_number(mechanism: Mechanism) -> i8 {
 }
 
 async fn upsert(client: &Client, user: &NewUser) -> Result<(), Failure> {
-    let mut random = [0; SALT_LENGTH];
+    let mut random = [0; SALT_RANDOM_BYTES];
     getrandom::fill(&mut random).map_err(|error| Failure::new(format!("no random bytes: {error}")))?;
     let salt = salt(random);
     let salted = user.mechanism.salted_password(&user.password, &salt, user.iterations);
