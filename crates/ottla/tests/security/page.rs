@@ -22,9 +22,9 @@ fn commands(words: &str) -> Vec<Vec<String>> {
 }
 
 /// A broker of the binary, killed when dropped.
-struct Running {
-    child: Child,
-    address: SocketAddr,
+pub(crate) struct Running {
+    pub(crate) child: Child,
+    pub(crate) address: SocketAddr,
 }
 
 impl Drop for Running {
@@ -35,7 +35,7 @@ impl Drop for Running {
 }
 
 /// Runs `ottla serve` with these arguments, on a free port.
-fn serve(arguments: &[String], folder: &Path) -> Running {
+pub(crate) fn serve(arguments: &[String], folder: &Path) -> Running {
     let arguments = arguments.iter().skip(1).map(|argument| match argument.split_once('=') {
         Some((key @ ("listeners" | "advertised.listeners"), address)) => {
             let (address, _) = address.rsplit_once(':').unwrap();

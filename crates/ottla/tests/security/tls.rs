@@ -1,8 +1,12 @@
 //! TLS: who is served, under which name, and new certificates without a restart.
 
-use crate::world::{AUTHORIZER, Authority, Client, Identity, PLAIN_USERS, builder, client_config};
+use crate::page::serve;
+use crate::world::{
+    AUTHORIZER, Authority, Client, Identity, PLAIN_USERS, builder, client_config, wait_until,
+};
 use ottla::Broker;
 use ottla_wire::messages::{ApiVersionsRequest, DescribeClusterRequest, MetadataRequest};
+use rustix::process::{Pid, Signal, kill_process};
 use rustls::{ClientConnection, ProtocolVersion, StreamOwned};
 use std::fs;
 use std::io::{Read, Write};
@@ -140,6 +144,51 @@ fn s_42_new_certificates_are_served_without_a_restart() {
     broker.reload_certificates();
     assert!(served(&new) && !served(&old));
     open.call(&cluster_bits(), 1);
+}
+
+/// A keystore in PEM. All have the same size.
+fn keystore(authority: &Authority) -> String {
+    let Identity { key, chain } = authority.identity("broker");
+    format!("{:\n<8192}", key + &chain)
+}
+
+#[test]
+fn s_42_a_changed_file_is_read_without_a_signal() {
+    let folder = tempfile::tempdir().unwrap();
+    let (file, next) = (folder.path().join("keystore.pem"), folder.path().join("next.pem"));
+    let (old, new) = (Authority::new("Old CA"), Authority::new("New CA"));
+    fs::write(&file, keystore(&old)).unwrap();
+    let broker = Broker::in_memory()
+        .set("listeners", "SSL://127.0.0.1:0")
+        .set("ssl.keystore.location", file.display().to_string())
+        .start()
+        .unwrap();
+    let served = |authority: &Authority| is_super_user(broker.address(), &authority.pem(), None).is_some();
+    assert!(served(&old));
+    fs::write(&next, keystore(&new)).unwrap();
+    fs::rename(&next, &file).unwrap();
+    wait_until(|| served(&new));
+    assert!(!served(&old));
+}
+
+#[test]
+fn s_42_the_binary_reads_its_certificates_again_at_sighup() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("keystore.pem");
+    let (old, new) = (Authority::new("Old CA"), Authority::new("New CA"));
+    fs::write(&file, keystore(&old)).unwrap();
+    let line =
+        "ottla serve --memory --set listeners=SSL://127.0.0.1:0 --set ssl.keystore.location=keystore.pem";
+    let broker = serve(&line.split(' ').map(str::to_owned).collect::<Vec<_>>(), folder.path());
+    let served = |authority: &Authority| is_super_user(broker.address, &authority.pem(), None).is_some();
+    assert!(served(&old));
+    // The file keeps its size, inode and time of modification, so the periodic check finds no change.
+    let modified = fs::metadata(&file).unwrap().modified().unwrap();
+    fs::write(&file, keystore(&new)).unwrap();
+    fs::File::options().write(true).open(&file).unwrap().set_modified(modified).unwrap();
+    kill_process(Pid::from_child(&broker.child), Signal::HUP).unwrap();
+    wait_until(|| served(&new));
+    assert!(!served(&old));
 }
 
 #[test]

@@ -318,3 +318,15 @@ pub(crate) fn is_stored(folder: &std::path::Path, bytes: &[u8]) -> bool {
         content.windows(bytes.len()).any(|window| window == bytes)
     })
 }
+
+/// Waits until a condition holds.
+#[track_caller]
+pub(crate) fn wait_until(mut condition: impl FnMut() -> bool) {
+    for _ in 0..1200 {
+        if condition() {
+            return;
+        }
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    panic!("the condition does not hold after two minutes");
+}
