@@ -1,4 +1,4 @@
-//! PLAIN (RFC 4616) with Kafka's rules: the users of a broker, and the message of a client (S-120 to S-122).
+//! PLAIN (RFC 4616) with Kafka's rules: the users of a broker, and the message of a client (S-120 to S-123).
 
 use crate::secret::Secret;
 use sha2::{Digest, Sha256};
@@ -6,14 +6,35 @@ use std::collections::BTreeMap;
 use subtle::ConstantTimeEq;
 use thiserror::Error;
 
+/// All salts have one length, so that hashing takes the same time for every user (S-122).
+const SALT_BYTES: usize = 32;
+
 /// The users of PLAIN, with the hashes of their passwords.
 #[derive(Clone, Debug, Default)]
 pub struct PlainUsers {
     hashes: BTreeMap<String, PasswordHash>,
 }
 
-#[derive(Clone)]
-struct PasswordHash([u8; 32]);
+#[derive(Clone, Default)]
+struct PasswordHash {
+    salt: [u8; SALT_BYTES],
+    digest: [u8; 32],
+}
+
+impl PasswordHash {
+    /// Parses `sha256:SALT:DIGEST`.
+    fn parse(text: &str) -> Option<PasswordHash> {
+        let (salt, hex) = text.strip_prefix("sha256:")?.split_once(':')?;
+        if hex.len() != 64 || !hex.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return None;
+        }
+        let mut digest = [0; 32];
+        for (index, byte) in digest.iter_mut().enumerate() {
+            *byte = u8::from_str_radix(hex.get(2 * index..2 * index + 2)?, 16).ok()?;
+        }
+        Some(PasswordHash { salt: salt.as_bytes().try_into().ok()?, digest })
+    }
+}
 
 impl std::fmt::Debug for PasswordHash {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -44,12 +65,49 @@ pub enum PlainError {
     OtherUser,
 }
 
+/// Why a file of users is refused. The text has only the number of the line, which may contain a password.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum UserFileError {
+    /// A line has another form.
+    #[error("line {0} is not USER = sha256:SALT:DIGEST, with a salt of 32 characters and a digest of 64")]
+    Malformed(usize),
+    /// Two lines have the same user.
+    #[error("line {0} repeats the user of an earlier line")]
+    Repeated(usize),
+}
+
 impl PlainUsers {
     /// Users with their passwords.
     pub fn new<'a>(users: impl Iterator<Item = (&'a str, &'a Secret)>) -> PlainUsers {
-        let hash =
-            |(name, password): (&str, &Secret)| (name.to_owned(), PasswordHash(hash(password.bytes())));
-        PlainUsers { hashes: users.map(hash).collect() }
+        let entry = |(name, password): (&str, &Secret)| {
+            let salt = [0; SALT_BYTES];
+            (name.to_owned(), PasswordHash { salt, digest: hash(&salt, password.bytes()) })
+        };
+        PlainUsers { hashes: users.map(entry).collect() }
+    }
+
+    /// These users and those of a file, which take precedence (S-123).
+    ///
+    /// A line is `USER = sha256:SALT:DIGEST`. The digest is SHA-256 of the salt followed by the password. Empty lines
+    /// and lines that begin with `#` are ignored.
+    ///
+    /// # Errors
+    /// A line has another form, or repeats a user.
+    pub fn with_file(&self, text: &str) -> Result<PlainUsers, UserFileError> {
+        let mut of_file = BTreeMap::new();
+        let lines = (1..).zip(text.lines().map(str::trim));
+        for (number, line) in lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
+            // A user name may contain the separator.
+            let parts = line.rsplit_once('=').filter(|(user, _)| !user.is_empty());
+            let entry = parts.and_then(|(user, hash)| Some((user.trim(), PasswordHash::parse(hash.trim())?)));
+            let (user, hash) = entry.ok_or(UserFileError::Malformed(number))?;
+            if of_file.insert(user.to_owned(), hash).is_some() {
+                return Err(UserFileError::Repeated(number));
+            }
+        }
+        let mut hashes = self.hashes.clone();
+        hashes.append(&mut of_file);
+        Ok(PlainUsers { hashes })
     }
 
     /// Judges the message of a client and returns the user's name. An unknown user takes as long as a wrong password
@@ -70,8 +128,9 @@ impl PlainUsers {
             return Err(PlainError::NoPassword);
         }
         let known = self.hashes.get(user);
-        let expected = known.map_or([0; 32], |hash| hash.0);
-        let same = bool::from(hash(password.as_bytes()).ct_eq(&expected));
+        let placeholder = PasswordHash::default();
+        let expected = known.unwrap_or(&placeholder);
+        let same = bool::from(hash(&expected.salt, password.as_bytes()).ct_eq(&expected.digest));
         if known.is_none() || !same {
             return Err(PlainError::Invalid);
         }
@@ -88,8 +147,8 @@ pub fn initial_response(user: &str, password: &Secret) -> Vec<u8> {
 }
 
 /// A hash has the same length for every password, so that a comparison tells nothing of the length.
-fn hash(password: &[u8]) -> [u8; 32] {
-    Sha256::digest(password).into()
+fn hash(salt: &[u8; SALT_BYTES], password: &[u8]) -> [u8; 32] {
+    Sha256::new().chain_update(salt).chain_update(password).finalize().into()
 }
 
 #[cfg(test)]
@@ -127,6 +186,33 @@ mod tests {
         assert_eq!(users().authenticate(b"alice\0alice\0secret"), Ok("alice".to_owned()));
         assert_eq!(users().authenticate(b"bob\0alice\0secret"), Err(PlainError::OtherUser));
         assert_eq!(users().authenticate(b"bob\0alice\0wrong"), Err(PlainError::Invalid));
+    }
+
+    /// The hash of the password `other`.
+    const HASH: &str = "sha256:0123456789abcdef0123456789abcdef:\
+                        17233470240e12a249189f3c84b1f267ab8cf5f93b6cf7399b4f05608f1ef561";
+
+    #[test]
+    fn s_123_a_file_adds_users_and_replaces_passwords() {
+        let users = users().with_file(&format!("# comment\n\n a=b = {HASH} \r\nalice={HASH}")).unwrap();
+        for message in ["\0a=b\0other", "\0alice\0other", "\0bob\0ü"] {
+            assert!(users.authenticate(message.as_bytes()).is_ok(), "{message:?}");
+        }
+        for message in ["\0alice\0secret".to_owned(), format!("\0alice\0{HASH}")] {
+            assert_eq!(users.authenticate(message.as_bytes()), Err(PlainError::Invalid));
+        }
+    }
+
+    #[test]
+    fn s_123_a_file_with_a_wrong_line_is_refused() {
+        let error = |line: &str| users().with_file(&format!("a = {HASH}\n{line}")).unwrap_err();
+        let short_salt = HASH.replacen(":0", ":", 1);
+        for line in
+            ["b", "b = password", &format!("= {HASH}"), &format!("b = {HASH}0"), &format!("b = {short_salt}")]
+        {
+            assert_eq!(error(line), UserFileError::Malformed(2), "{line}");
+        }
+        assert_eq!(error(&format!("a = {HASH}")), UserFileError::Repeated(2));
     }
 
     #[test]

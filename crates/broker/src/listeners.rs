@@ -2,7 +2,7 @@
 //! clients authenticate.
 
 use crate::authorizer::Authorizer;
-use crate::login::{LoginOptions, SaslMechanism};
+use crate::login::{LivePlainUsers, LoginOptions, SaslMechanism, USER_FILE_KEY};
 use crate::metrics::ListenerMetrics;
 use crate::oauth::TokenJudge;
 use crate::security_protocol::SecurityProtocol;
@@ -109,6 +109,21 @@ impl ServedListener {
     /// When the first of its certificates expires, in seconds since the Unix epoch; none without TLS.
     pub fn certificate_expiry(&self) -> Option<i64> {
         self.tls.as_ref()?.expiry()
+    }
+
+    /// Whether [`ServedListener::reload`] has anything to read.
+    pub(crate) fn has_files(&self) -> bool {
+        self.tls.is_some() || self.listener.login.as_ref().is_some_and(|login| login.plain_users.has_file())
+    }
+
+    /// Reads the users of PLAIN again (S-123), and the certificates if a file has changed or in any case (S-42).
+    pub(crate) fn reload(&self, in_any_case: bool) {
+        if let Some(tls) = &self.tls {
+            tls.reload(in_any_case);
+        }
+        if let Some(login) = &self.listener.login {
+            login.plain_users.reload(self.name());
+        }
     }
 
     /// Loads the keystore and truststore that clients configured before the broker restarted (S-40). `dynamic` is the
@@ -244,7 +259,7 @@ impl ListenerConfig {
         }
         let number = |key: &str| value(key).trim().parse::<u64>().unwrap_or(0);
         Ok(LoginOptions {
-            plain_users: self.plain_users(settings, &mechanisms)?,
+            plain_users: Arc::new(self.plain_users(settings, &mechanisms)?),
             tokens: self.token_judge(settings, &mechanisms, is_loopback)?,
             mechanisms,
             max_receive: usize::try_from(number("sasl.server.max.receive.size")).unwrap_or(usize::MAX),
@@ -271,9 +286,18 @@ impl ListenerConfig {
         &self,
         settings: &Settings,
         mechanisms: &BTreeMap<SaslMechanism, Option<Duration>>,
-    ) -> Result<PlainUsers, ListenerError> {
+    ) -> Result<LivePlainUsers, ListenerError> {
+        if !mechanisms.contains_key(&SaslMechanism::Plain) {
+            return Ok(LivePlainUsers::default());
+        }
+        let location = settings.value_for(&self.name, None, USER_FILE_KEY).unwrap_or_default();
+        LivePlainUsers::load(self.jaas_users(settings)?, location.trim())
+            .map_err(|why| ListenerError::Mechanisms { listener: self.name.clone(), why })
+    }
+
+    fn jaas_users(&self, settings: &Settings) -> Result<PlainUsers, ListenerError> {
         let line = settings.value_for(&self.name, Some("plain"), "sasl.jaas.config").unwrap_or_default();
-        if line.trim().is_empty() || !mechanisms.contains_key(&SaslMechanism::Plain) {
+        if line.trim().is_empty() {
             return Ok(PlainUsers::default());
         }
         let jaas = JaasConfig::parse(&line);

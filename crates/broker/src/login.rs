@@ -7,8 +7,10 @@
 //! ```
 
 mod mechanisms;
+mod plain_users;
 
 pub(crate) use mechanisms::{LoginFailure, LoginOptions, SaslMechanism, TokenContext};
+pub(crate) use plain_users::{LivePlainUsers, USER_FILE_KEY};
 
 use crate::host::LiveAccess;
 use crate::net::FrameBounds;

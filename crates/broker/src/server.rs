@@ -9,7 +9,6 @@ use crate::background;
 use crate::context::Context;
 use crate::listeners::ServedListener;
 use crate::net::{HandshakeThread, ListenerTask, SharedByListeners};
-use crate::tls::Tls;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,7 +17,7 @@ use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::sleep;
 
-/// How often the files of keys and certificates are looked at (S-42).
+/// How often the files of keys, certificates and users are looked at (S-42, S-123).
 const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A broker that serves TCP listeners. Dropping it ends it and its connections at once; [`Server::stop`] lets
@@ -27,8 +26,7 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 pub struct Server {
     context: Arc<Context>,
     listeners: Vec<ListenerTask>,
-    tls: Vec<Arc<Tls>>,
-    /// Reads changed certificates; none without TLS.
+    /// Reads changed certificates and users; none if no listener has such files.
     reloading: Option<JoinHandle<()>>,
     background: JoinHandle<()>,
     _handshakes: Option<HandshakeThread>,
@@ -52,8 +50,8 @@ impl Server {
     pub fn bind_all(listeners: Vec<(TcpListener, ServedListener)>, context: Context) -> io::Result<Server> {
         let served = listeners.iter().map(|(_, served)| served.clone()).collect();
         let context = Arc::new(Context { listeners: served, ..context });
-        let tls: Vec<Arc<Tls>> = listeners.iter().filter_map(|(_, served)| served.tls.clone()).collect();
-        let handshakes = if tls.is_empty() { None } else { Some(HandshakeThread::start()?) };
+        let has_tls = listeners.iter().any(|(_, served)| served.tls.is_some());
+        let handshakes = has_tls.then(HandshakeThread::start).transpose()?;
         let shared = SharedByListeners { open: Arc::default(), budget: Arc::clone(&context.request_budget) };
         let mut tasks = Vec::with_capacity(listeners.len());
         for (socket, served) in listeners {
@@ -61,9 +59,11 @@ impl Server {
             let tls = served.tls.zip(handshakes.as_ref()).map(|(tls, thread)| thread.handshakes(tls));
             tasks.push(ListenerTask::start(socket, dispatch, context.limits.clone(), shared.clone(), tls)?);
         }
-        let reloading = (!tls.is_empty()).then(|| tokio::spawn(reload_changed(tls.clone())));
+        let with_files: Vec<_> =
+            context.listeners.iter().filter(|served| served.has_files()).cloned().collect();
+        let reloading = (!with_files.is_empty()).then(|| tokio::spawn(reload_changed(with_files)));
         let background = tokio::spawn(background::run(Arc::clone(&context)));
-        Ok(Server { context, background, listeners: tasks, tls, reloading, _handshakes: handshakes })
+        Ok(Server { context, background, listeners: tasks, reloading, _handshakes: handshakes })
     }
 
     /// The address on which the first listener accepts.
@@ -81,10 +81,10 @@ impl Server {
         &self.context
     }
 
-    /// Reads the keys and certificates of all listeners again. A set that cannot be used is logged, and the one before
-    /// stays in force.
+    /// Reads the keys, certificates and users of PLAIN of all listeners again. A set that cannot be used is logged, and
+    /// the one before stays in force.
     pub fn reload_certificates(&self) {
-        self.tls.iter().for_each(|tls| tls.reload(true));
+        self.context.listeners.iter().for_each(|served| served.reload(true));
     }
 
     /// Stops accepting and reading, gives responses under way [`crate::Limits::stop_grace`], then closes all
@@ -113,12 +113,12 @@ impl Drop for Server {
     }
 }
 
-async fn reload_changed(listeners: Vec<Arc<Tls>>) {
+async fn reload_changed(listeners: Vec<ServedListener>) {
     loop {
         sleep(RELOAD_INTERVAL).await;
-        for tls in listeners.iter().map(Arc::clone) {
+        for served in listeners.iter().cloned() {
             // The task fails only when the runtime stops.
-            let _ = spawn_blocking(move || tls.reload(false)).await;
+            let _ = spawn_blocking(move || served.reload(false)).await;
         }
     }
 }

@@ -1,5 +1,6 @@
 //! One step of a SASL exchange: checks a client's token with the credentials of the broker.
 
+use super::plain_users::LivePlainUsers;
 use crate::host::LiveAccess;
 use crate::oauth::TokenJudge;
 use bytes::Bytes;
@@ -53,7 +54,7 @@ pub(crate) struct LoginOptions {
     /// (`connections.max.reauth.ms`).
     pub(crate) mechanisms: BTreeMap<SaslMechanism, Option<Duration>>,
     /// The users of PLAIN.
-    pub(crate) plain_users: PlainUsers,
+    pub(crate) plain_users: Arc<LivePlainUsers>,
     /// Judges the tokens of OAUTHBEARER, if it is enabled.
     pub(crate) tokens: Option<Arc<TokenJudge>>,
     /// `sasl.server.max.receive.size`, in bytes.
@@ -168,7 +169,7 @@ pub(super) fn step(
     context: &TokenContext<'_>,
 ) -> Result<Progress, LoginFailure> {
     match (mechanism, exchange) {
-        (SaslMechanism::Plain, None) => plain(&options.plain_users, token),
+        (SaslMechanism::Plain, None) => plain(&options.plain_users.current(), token),
         (SaslMechanism::Scram(scram), None) => scram_first(scram, token, context),
         (SaslMechanism::OauthBearer, None) => bearer(options, token, context),
         (_, Some(Exchange::Scram(exchange, credential))) => {

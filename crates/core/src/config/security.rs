@@ -112,6 +112,12 @@ pub const SECURITY_KEYS: &[BrokerKey] = &[
         "accept tokens of OAUTHBEARER without a signature, on loopback, for tests",
     ),
     key(
+        "ottla.sasl.plain.users.location",
+        Kind::Text,
+        "",
+        "a file with users of PLAIN and the hashes of their passwords; it is read again when it changes",
+    ),
+    key(
         "password.encoder.secret",
         Kind::Password,
         "",

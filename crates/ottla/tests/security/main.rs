@@ -11,6 +11,7 @@ mod keystores;
 mod large_requests;
 mod oauth;
 mod page;
+mod plain_users;
 mod quotas;
 mod sasl;
 mod settings;

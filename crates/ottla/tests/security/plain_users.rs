@@ -1,0 +1,52 @@
+//! The file with users of PLAIN.
+
+use crate::world::{Client, PLAIN_USERS, wait_until};
+use ottla::{Broker, Builder};
+use std::fs;
+use std::path::Path;
+
+/// The hash of the password `secret`, made with the command of docs/guide/security.md.
+const HASH: &str = "sha256:0123456789abcdef0123456789abcdef:\
+                    0bcca54fe4bc681d31dd1922d1cf4e8e3d4548a4bcca8fd33d47cbec06fd41e0";
+
+fn builder(file: &Path) -> Builder {
+    Broker::in_memory()
+        .set("listeners", "SASL_PLAINTEXT://127.0.0.1:0")
+        .set("sasl.enabled.mechanisms", "PLAIN")
+        .set("sasl.jaas.config", PLAIN_USERS)
+        .set("ottla.sasl.plain.users.location", file.display().to_string())
+}
+
+#[test]
+fn s_123_the_file_of_users_is_read_again_without_a_restart() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("users");
+    let write = |text: &str| {
+        fs::write(folder.path().join("next"), text).unwrap();
+        fs::rename(folder.path().join("next"), &file).unwrap();
+    };
+    write(&format!("carol = {HASH}\n"));
+    let broker = builder(&file).start().unwrap();
+    let logs_in =
+        |user, password| Client::plain(broker.address()).log_in_plain(user, password).error_code == 0;
+    assert!(logs_in("carol", "secret") && !logs_in("carol", "wrong") && !logs_in("dave", "secret"));
+    write("dave = secret\n");
+    broker.reload_certificates();
+    assert!(logs_in("carol", "secret") && !logs_in("dave", "secret"), "a wrong file changes nothing");
+    write(&format!("dave = {HASH}\n"));
+    broker.reload_certificates();
+    assert!(logs_in("dave", "secret") && !logs_in("carol", "secret"));
+    write(&format!("erin = {HASH}\n"));
+    wait_until(|| logs_in("erin", "secret"));
+    assert!(logs_in("alice", "alice-secret"), "the users of sasl.jaas.config stay");
+}
+
+#[test]
+fn s_123_the_broker_does_not_start_with_a_missing_or_wrong_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("users");
+    let error = || builder(&file).start().err().unwrap().to_string();
+    assert!(error().contains("ottla.sasl.plain.users.location"), "{}", error());
+    fs::write(&file, "\ncarol = hunter2\n").unwrap();
+    assert!(error().contains("line 2") && !error().contains("hunter2"), "{}", error());
+}
