@@ -79,7 +79,7 @@ fn g_01_g_03_every_answer_is_kafkas_or_listed() {
 }
 
 #[test]
-fn s_300_g_06_s_140_s_221_s_380_every_answer_to_a_client_with_some_rights_is_kafkas_or_listed() {
+fn s_300_g_06_s_140_s_221_s_380_t_270_every_answer_to_a_client_with_some_rights_is_kafkas_or_listed() {
     assert_eq!(compare(Mode::Secured, |_| ()).differences.unused(), [""; 0], "listed, but not found");
 }
 

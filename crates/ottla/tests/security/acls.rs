@@ -2,17 +2,20 @@
 
 use crate::world::{AUTHORIZER, Client, PLAIN_USERS};
 use ottla::Broker;
+use ottla_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use ottla_wire::messages::create_acls_request::AclCreation;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
 use ottla_wire::messages::delete_acls_request::DeleteAclsFilter;
 use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_wire::messages::metadata_request::MetadataRequestTopic;
+use ottla_wire::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_wire::messages::{
-    CreateAclsRequest, CreateTopicsRequest, DeleteAclsRequest, DescribeConfigsRequest,
-    DescribeUserScramCredentialsRequest, FetchRequest, FetchResponse, InitProducerIdRequest, MetadataRequest,
-    ProduceRequest,
+    AddPartitionsToTxnRequest, CreateAclsRequest, CreateTopicsRequest, DeleteAclsRequest,
+    DescribeConfigsRequest, DescribeTransactionsRequest, DescribeUserScramCredentialsRequest, FetchRequest,
+    FetchResponse, FindCoordinatorRequest, InitProducerIdRequest, InitProducerIdResponse, MetadataRequest,
+    OffsetFetchRequest, ProduceRequest,
 };
 use ottla_wire::{ApiKey, Message, Text, Uuid, frame};
 
@@ -53,8 +56,13 @@ impl World {
 
     /// The same for several operations. Returns the error code of each.
     fn try_grant(&mut self, operations: &[i8]) -> Vec<i16> {
+        self.try_grant_on(TOPIC, operations)
+    }
+
+    /// The same for the resource of any type that has the name `t`.
+    fn try_grant_on(&mut self, resource_type: i8, operations: &[i8]) -> Vec<i16> {
         let creation = |&operation| AclCreation {
-            resource_type: 2,
+            resource_type,
             resource_name: Text::from_static("t"),
             resource_pattern_type: 3,
             principal: Text::from_static("User:alice"),
@@ -85,6 +93,32 @@ impl World {
         self.admin.call(&DeleteAclsRequest { filters: vec![filter], ..Default::default() }, 3);
     }
 
+    /// Adds partition 0 of each topic to the transaction `t`. Returns the error code of each.
+    fn add_partitions(&mut self, producer: &InitProducerIdResponse, topics: &[&str]) -> Vec<i16> {
+        let topic = |name: &&str| AddPartitionsToTxnTopic {
+            name: (*name).into(),
+            partitions: [0].into_iter().collect(),
+            ..Default::default()
+        };
+        let request = AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: "t".into(),
+            v3_and_below_producer_id: producer.producer_id,
+            v3_and_below_producer_epoch: producer.producer_epoch,
+            v3_and_below_topics: topics.iter().map(topic).collect(),
+            ..Default::default()
+        };
+        let rows = self.alice.call(&request, 3).results_by_topic_v3_and_below;
+        rows.iter().map(|row| row.results_by_partition[0].partition_error_code).collect()
+    }
+
+    /// The error code, state and epoch of the transaction `t`.
+    fn transaction(&mut self) -> (i16, String, i16) {
+        let request =
+            DescribeTransactionsRequest { transactional_ids: vec!["t".into()], ..Default::default() };
+        let state = self.admin.call(&request, 0).transaction_states.remove(0);
+        (state.error_code, state.transaction_state.to_string(), state.producer_epoch)
+    }
+
     fn produce(&mut self, acks: i16) -> Option<i16> {
         let partition = PartitionProduceData { records: Some(Default::default()), ..Default::default() };
         let topic =
@@ -96,8 +130,13 @@ impl World {
     }
 }
 
+const TOPIC: i8 = 2;
+const GROUP: i8 = 3;
+const TRANSACTIONAL_ID: i8 = 5;
+
 const READ: i8 = 3;
 const WRITE: i8 = 4;
+const DESCRIBE: i8 = 8;
 
 #[test]
 fn s_01_a_change_is_in_force_when_it_is_answered() {
@@ -137,7 +176,7 @@ fn s_301_a_denied_request_without_a_response_ends_its_connection() {
 }
 
 #[test]
-fn s_326_a_producer_without_an_id_needs_write_on_any_topic() {
+fn s_326_t_20_a_producer_without_an_id_needs_write_on_any_topic() {
     let mut world = World::new();
     let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
     let refused = world.alice.call(&request, 4);
@@ -194,4 +233,49 @@ fn s_381_a_hidden_topic_and_a_missing_one_are_answered_alike() {
         response
     });
     assert_eq!((hidden.topics[0].error_code, &hidden), (29, &missing));
+}
+
+#[test]
+fn t_13_each_key_of_find_coordinator_needs_describe() {
+    let mut world = World::new();
+    for (key_type, resource_type, denied) in [(0, GROUP, 30), (1, TRANSACTIONAL_ID, 53)] {
+        assert_eq!(world.try_grant_on(resource_type, &[DESCRIBE]), [0]);
+        let coordinator_keys = vec!["t".into(), "u".into()];
+        let request = FindCoordinatorRequest { key_type, coordinator_keys, ..Default::default() };
+        let rows = world.alice.call(&request, 4).coordinators;
+        let code = |key: &str| rows.iter().find(|row| row.key == key).unwrap().error_code;
+        assert_eq!([code("t"), code("u")], [0, denied]);
+    }
+}
+
+#[test]
+fn t_20_t_80_t_81_t_82_t_271_denied_requests_do_not_change_a_transaction() {
+    let mut world = World::new();
+    let init = InitProducerIdRequest {
+        transactional_id: Some("t".into()),
+        transaction_timeout_ms: 600_000,
+        ..Default::default()
+    };
+    let producer = world.admin.call(&init, 4);
+    world.grant(WRITE);
+    assert_eq!(world.alice.call(&init, 4).error_code, 53);
+    assert_eq!(world.add_partitions(&producer, &["t", "u"]), [53, 53]);
+    assert_eq!(world.try_grant_on(TRANSACTIONAL_ID, &[WRITE]), [0]);
+    assert_eq!(world.add_partitions(&producer, &["t", "u"]), [55, 29]);
+    assert_eq!(world.alice.call(&AddPartitionsToTxnRequest::default(), 4).error_code, 31);
+    assert_eq!(world.transaction(), (0, "Empty".to_owned(), producer.producer_epoch));
+    assert_eq!(world.add_partitions(&producer, &["t"]), [0]);
+    assert_eq!(world.transaction(), (0, "Ongoing".to_owned(), producer.producer_epoch));
+    assert_ne!(world.alice.call(&init, 4).error_code, 53);
+}
+
+#[test]
+fn b_43_offset_fetch_1_has_the_error_of_the_group_on_each_partition() {
+    let mut world = World::new();
+    let partition_indexes = [0, 1].into_iter().collect();
+    let topics =
+        Some(vec![OffsetFetchRequestTopic { name: "t".into(), partition_indexes, ..Default::default() }]);
+    let response =
+        world.alice.call(&OffsetFetchRequest { group_id: "g".into(), topics, ..Default::default() }, 1);
+    assert_eq!(response.topics[0].partitions.iter().map(|row| row.error_code).collect::<Vec<_>>(), [30, 30]);
 }
