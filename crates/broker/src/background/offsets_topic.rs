@@ -1,7 +1,8 @@
 //! Keeps `__consumer_offsets` equal to the committed offsets and the classic groups, while that topic exists.
 //!
 //! The topic is a copy for monitoring tools (docs/decisions/0015). The writer reads what the topic has, and then
-//! appends the differences to the state twice a second.
+//! appends the differences to the state twice a second. A change that the topic refuses is kept, and is tried again
+//! with the next differences.
 
 use super::offset_records;
 use super::topic_io::{self, Appender, Interruption, MAX_DECOMPRESSED};
@@ -12,7 +13,7 @@ use ottla_core::{Shard, offsets_partition};
 use ottla_types::{Millis, Offset, TopicId, TopicPartition};
 use ottla_wire::batch::NewRecord;
 use siphasher::sip::SipHasher13;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -32,11 +33,13 @@ struct GroupCopy {
     hashes: BTreeMap<Bytes, u64>,
 }
 
-/// What the topic has.
+/// What the topic has after the unwritten changes.
 struct TopicCopy {
     id: TopicId,
     partitions: i32,
     groups: BTreeMap<String, GroupCopy>,
+    /// The changes that the topic has refused, by partition. Each key occurs once.
+    unwritten: BTreeMap<i32, Changes>,
 }
 
 pub(super) async fn run(ctx: &Context) -> Result<Infallible, Interruption> {
@@ -50,7 +53,7 @@ pub(super) async fn run(ctx: &Context) -> Result<Infallible, Interruption> {
             ctx.shards.settings().offsets_topic_created.notified().await;
             continue;
         };
-        let mut copy = TopicCopy { id, partitions, groups: BTreeMap::new() };
+        let mut copy = TopicCopy { id, partitions, groups: BTreeMap::new(), unwritten: BTreeMap::new() };
         for partition in 0..partitions {
             copy.load(ctx, partition).await?;
         }
@@ -110,25 +113,47 @@ impl TopicCopy {
                 changes.extend(copy.replace(records.await?));
             }
         }
-        let timestamp = ctx.shards.settings().now().0;
+        for partition in self.unwritten.keys() {
+            changes.entry(*partition).or_default();
+        }
         for (partition, changes) in changes {
-            let records: Vec<_> = changes
-                .iter()
-                .map(|(key, value)| NewRecord {
-                    timestamp,
-                    key: Some(key),
-                    value: value.as_deref(),
-                    headers: &[],
-                })
-                .collect();
-            if let Some(why) =
-                Appender::new(ctx, TopicPartition { topic: self.id, partition }).append(&records).await?
-            {
-                tracing::warn!(partition, "{OFFSETS_TOPIC} misses a change of a group: {why}");
-            }
+            self.write(ctx, partition, changes).await?;
         }
         Ok(())
     }
+
+    /// Appends the unwritten changes of a partition and the new ones, and keeps those that the topic refuses.
+    async fn write(&mut self, ctx: &Context, partition: i32, new: Changes) -> Result<(), Interruption> {
+        let mut changes = self.unwritten.remove(&partition).unwrap_or_default();
+        let was_complete = changes.is_empty();
+        let replaced: BTreeSet<&Bytes> = new.iter().map(|(key, _)| key).collect();
+        changes.retain(|(key, _)| !replaced.contains(key));
+        changes.extend(new);
+        let timestamp = ctx.shards.settings().now().0;
+        let appender = Appender::new(ctx, TopicPartition { topic: self.id, partition });
+        let (fitting, mut refused): (Changes, Changes) =
+            changes.into_iter().partition(|change| appender.fits(&record(change, timestamp)));
+        let records: Vec<_> = fitting.iter().map(|change| record(change, timestamp)).collect();
+        let refusal = appender.append(&records).await?;
+        if refusal.is_some() {
+            refused.extend(fitting);
+        }
+        if !refused.is_empty() {
+            if was_complete {
+                let why = refusal.as_deref().unwrap_or("a record exceeds max.message.bytes");
+                tracing::warn!(
+                    partition,
+                    "{OFFSETS_TOPIC} misses changes of groups until it accepts them: {why}"
+                );
+            }
+            self.unwritten.insert(partition, refused);
+        }
+        Ok(())
+    }
+}
+
+fn record((key, value): &(Bytes, Option<Bytes>), timestamp: i64) -> NewRecord<'_> {
+    NewRecord { timestamp, key: Some(key), value: value.as_deref(), headers: &[] }
 }
 
 impl GroupCopy {

@@ -81,8 +81,11 @@ async fn alter(peer: &mut Peer, resource: (i8, &str), ops: &[Op<'_>]) -> ErrorCo
 
 /// Sets a key of the topic that the tests use.
 pub(crate) async fn set_topic(peer: &mut Peer, key: &str, value: &str) {
-    let topic = (TOPIC, crate::data::TOPIC);
-    assert_eq!(alter(peer, topic, &[(key, SET, Some(value))]).await, ErrorCode::NONE);
+    set_topic_named(peer, crate::data::TOPIC, key, value).await;
+}
+
+pub(crate) async fn set_topic_named(peer: &mut Peer, name: &str, key: &str, value: &str) {
+    assert_eq!(alter(peer, (TOPIC, name), &[(key, SET, Some(value))]).await, ErrorCode::NONE);
 }
 
 /// Keys that hold secrets and whose names do not say so.
