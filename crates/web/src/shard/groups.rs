@@ -19,9 +19,12 @@ use ottla_core::offsets::OffsetLookup;
 use ottla_types::{Millis, TopicPartition};
 use ottla_wire::messages::{ConsumerProtocolAssignment, Message};
 use serde::Serialize;
+use std::collections::BTreeSet;
 
 /// Bytes of an assignment that are shown at most if it is not one of a consumer.
 const MAX_SHOWN_BYTES: usize = 1000;
+/// The most missing topics that are shown by name.
+const MAX_NAMED_TOPICS: usize = 5;
 
 /// A group in the list of groups.
 #[derive(Serialize)]
@@ -154,10 +157,18 @@ pub(crate) async fn find(broker: &Context, id: String) -> Result<Option<GroupDet
             offsets,
         })
     });
-    read.await
+    Ok(read.await?.map(GroupDetail::with_missing_members))
 }
 
 impl GroupDetail {
+    /// A group with lag and without members waits for one, unless it has another obstacle.
+    fn with_missing_members(mut self) -> GroupDetail {
+        if self.members.is_empty() && self.offsets.iter().any(|row| row.lag > 0) {
+            self.waiting_for.get_or_insert_with(|| "a member to join".to_owned());
+        }
+        self
+    }
+
     fn of_consumer_group(
         group: &ConsumerGroupView<'_>,
         catalog: &Catalog,
@@ -170,12 +181,26 @@ impl GroupDetail {
             protocol_type: "consumer".to_owned(),
             protocol: group.assignor.to_owned(),
             epochs: Some(Epochs { group: group.group_epoch, assignment: group.assignment_epoch }),
-            waiting_for: waiting_for(group.state, group.assignment_epoch, &members),
+            waiting_for: waiting_for(group.state, group.assignment_epoch, &members)
+                .or_else(|| missing_topics(group, catalog)),
             queue: None,
             members,
             offsets,
         }
     }
+}
+
+/// The topics that members subscribe to by name and that do not exist.
+fn missing_topics(group: &ConsumerGroupView<'_>, catalog: &Catalog) -> Option<String> {
+    let subscribed = group.members.iter().flat_map(|member| &member.metadata.topics).map(String::as_str);
+    let missing: BTreeSet<&str> = subscribed.filter(|name| catalog.topic_named(name).is_none()).collect();
+    let names = missing.iter().take(MAX_NAMED_TOPICS).copied().collect::<Vec<_>>().join(", ");
+    let rest = match missing.len().saturating_sub(MAX_NAMED_TOPICS) {
+        0 => String::new(),
+        count => format!(" and {count} more"),
+    };
+    (!missing.is_empty())
+        .then(|| format!("its topics, because subscribed topics do not exist: {names}{rest}"))
 }
 
 /// What keeps a consumer or streams group from becoming stable; the cause that takes longest comes first.

@@ -31,7 +31,7 @@ pub(crate) struct World {
     pub(crate) host: Host,
     /// Says that the log failed.
     pub(crate) failure: watch::Sender<Option<String>>,
-    _server: Server,
+    server: Option<Server>,
 }
 
 /// An answer, read.
@@ -85,7 +85,7 @@ impl World {
         let app = App::new(Arc::clone(server.context()), failed, address.parse().unwrap(), names).unwrap();
         let client = Client::connect(&bootstrap.to_string()).await.unwrap();
         let app = Arc::new(app.read_only(is_read_only));
-        World { client, router: routes(Arc::clone(&app)), app, host, failure, _server: server }
+        World { client, router: routes(Arc::clone(&app)), app, host, failure, server: Some(server) }
     }
 
     pub(crate) async fn send(&self, request: Request<Body>) -> Answer {
@@ -123,6 +123,11 @@ impl World {
         let answer = self.get(&format!("/api/v1{path}")).await;
         assert_eq!(answer.status, StatusCode::OK, "{path}: {}", answer.text);
         answer.json()
+    }
+
+    /// Stops the listener and the background writers. The pages and the host continue.
+    pub(crate) async fn stop_server(&mut self) {
+        self.server.take().unwrap().stop().await;
     }
 
     pub(crate) async fn create(&self, name: &str, partitions: i32) {

@@ -95,12 +95,14 @@ fn obstacle(state: &SharePartition, log: &Partition, config: &ShareConfig) -> Op
         return None;
     }
     if state.is_window_full(config.window) {
-        let holder = state.in_flight_with_locks().next().and_then(|(_, lock)| lock);
-        let holder = holder.map_or("a member".to_owned(), |(member_id, _)| format!("member {member_id}"));
-        return Some(format!(
-            "{holder} to acknowledge offset {}, the oldest of a full window,",
-            state.start().0
-        ));
+        let action = match state.in_flight_with_locks().next() {
+            Some((range, _)) if range.delivery.state.is_archiving() => {
+                "the dead-letter queue to store".to_owned()
+            }
+            Some((_, Some((member_id, _)))) => format!("member {member_id} to acknowledge"),
+            _ => "a member to acknowledge".to_owned(),
+        };
+        return Some(format!("{action} offset {}, the oldest of a full window,", state.start().0));
     }
     let is_undecided = config.is_read_committed && state.end() >= log.last_stable();
     is_undecided.then(|| format!("the end of the transaction at offset {}", log.last_stable().0))
