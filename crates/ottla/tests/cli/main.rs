@@ -330,6 +330,31 @@ async fn join_each_type(client: &Client) {
     client.call(Node::Any, streams).await.unwrap();
 }
 
+/// The members of [`join_each_type`] leave.
+async fn leave_each_type(client: &Client) {
+    let consumer = ConsumerGroupHeartbeatRequest {
+        group_id: "consumer".into(),
+        member_id: "m".into(),
+        member_epoch: -1,
+        ..Default::default()
+    };
+    let share = ShareGroupHeartbeatRequest {
+        group_id: "share".into(),
+        member_id: "m".into(),
+        member_epoch: -1,
+        ..Default::default()
+    };
+    let streams = StreamsGroupHeartbeatRequest {
+        group_id: "streams".into(),
+        member_id: "m".into(),
+        member_epoch: -1,
+        ..Default::default()
+    };
+    assert_eq!(client.call(Node::Any, consumer).await.unwrap().error_code, 0);
+    assert_eq!(client.call(Node::Any, share).await.unwrap().error_code, 0);
+    assert_eq!(client.call(Node::Any, streams).await.unwrap().error_code, 0);
+}
+
 #[tokio::test]
 async fn groups_of_every_type_are_described_and_reset() {
     let broker =
@@ -341,7 +366,8 @@ async fn groups_of_every_type_are_described_and_reset() {
     groups
         .iter()
         .for_each(|group| drop(broker.out(&format!("group reset {group} --topic t --to 1 --create"), "")));
-    join_each_type(&Client::connect(&broker.0.address().to_string()).await.unwrap()).await;
+    let client = Client::connect(&broker.0.address().to_string()).await.unwrap();
+    join_each_type(&client).await;
     for group in groups {
         let text = broker.out(&format!("group describe {group}"), "");
         assert!(
@@ -352,5 +378,12 @@ async fn groups_of_every_type_are_described_and_reset() {
         assert_eq!(broker.json(&format!("group describe {group}"))["members"][0]["assignment"]["t"][0], 0);
         assert_eq!(broker.json(&format!("group offsets {group}"))[0]["lag"], 2);
         assert!(broker.err(&format!("group reset {group} --topic t --to 0")).contains("members"));
+    }
+    leave_each_type(&client).await;
+    for group in groups {
+        broker.out(&format!("group reset {group} --topic t --to 0"), "");
+        assert_eq!(broker.json(&format!("group offsets {group}"))[0]["lag"], 3, "{group}");
+        let text = broker.out(&format!("group describe {group}"), "");
+        assert!(text.starts_with(&format!("{group} group {group}, state Empty")), "{text}");
     }
 }
