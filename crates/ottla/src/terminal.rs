@@ -1,6 +1,7 @@
 //! Output on standard error, and escaping for terminals. All output goes through this module or `cli::out`.
 
 use ottla_wire::explain::{escape_line, escape_lines};
+use std::io::{self, Write};
 use std::sync::mpsc;
 use std::time::Duration;
 
@@ -9,7 +10,8 @@ const LAST_WAIT: Duration = Duration::from_secs(2);
 
 /// Prints a sentence of this program on standard error.
 pub(crate) fn say(text: impl AsRef<str>) {
-    eprintln!("ottla: {}", escape_line(text.as_ref()));
+    // `eprintln!` panics if the reader has closed standard error.
+    let _ = writeln!(io::stderr(), "ottla: {}", escape_line(text.as_ref()));
 }
 
 /// Does the last output of a process on a thread of its own, and gives up after two seconds: standard output or error

@@ -94,6 +94,7 @@ enum Reader {
 
 impl Consume {
     pub(super) async fn run(self, out: &mut Out) -> Result<(), Failure> {
+        out.fail_when_closed();
         let client = self.connect.client().await?;
         let topics = self.selection.resolve(&client).await?;
         let mut reader = match &self.group {

@@ -87,6 +87,7 @@ struct FrameCount {
 
 impl Decode {
     pub(super) fn run(self, out: &mut Out) -> Result<(), Failure> {
+        out.fail_when_closed();
         let schemas = self.schemas.read()?;
         let (mut from, name) = self.open()?;
         let cannot_read = |error: io::Error| Failure::new(format!("cannot read {name}: {error}"));

@@ -43,14 +43,52 @@ pub(crate) fn wants_colour() -> bool {
         && (is_capable || variable("CLICOLOR_FORCE").is_some_and(|value| value != "0"))
 }
 
-/// The output of a command.
+/// The output of a command. If the reader closes it, as `head` does, further output is discarded: the command completes
+/// its work, and its exit status is that of the work.
 pub(crate) struct Out {
-    to: Box<dyn Write>,
+    to: BufWriter<Destination>,
+}
+
+struct Destination {
+    reports_closing: bool,
+    is_closed: bool,
+}
+
+impl Destination {
+    /// Runs an operation on standard output. After the reader has closed it, the result is `discarded`.
+    fn attempt<T>(&mut self, discarded: T, operation: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+        if self.is_closed {
+            return Ok(discarded);
+        }
+        match operation() {
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe && !self.reports_closing => {
+                self.is_closed = true;
+                Ok(discarded)
+            }
+            result => result,
+        }
+    }
+}
+
+impl Write for Destination {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.attempt(bytes.len(), || io::stdout().write(bytes))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.attempt((), || io::stdout().flush())
+    }
 }
 
 impl Out {
     pub(crate) fn stdout() -> Out {
-        Out { to: Box::new(BufWriter::new(io::stdout())) }
+        Out { to: BufWriter::new(Destination { reports_closing: false, is_closed: false }) }
+    }
+
+    /// Makes printing fail when the reader has closed the output, which ends the command without a message. This is for
+    /// commands whose work is to print a stream.
+    pub(crate) fn fail_when_closed(&mut self) {
+        self.to.get_mut().reports_closing = true;
     }
 
     /// Prints one line, control characters escaped.

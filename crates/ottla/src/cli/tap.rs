@@ -74,6 +74,7 @@ struct Session<'a> {
 
 impl Tap {
     pub(super) async fn run(self, out: &mut Out) -> Result<(), Failure> {
+        out.fail_when_closed();
         let tls = self.tls()?;
         let has_identity =
             tls.cluster.as_ref().is_some_and(|config| config.client_auth_cert_resolver.has_certs());

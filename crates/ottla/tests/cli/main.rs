@@ -5,6 +5,7 @@
 )]
 
 mod admin;
+mod closed_output;
 mod connection;
 mod groups;
 mod records;

@@ -25,6 +25,7 @@ pub(super) struct Dump {
 
 impl Dump {
     pub(super) fn run(self, out: &mut Out) -> Result<(), Failure> {
+        out.fail_when_closed();
         let folder = self.folder.open()?;
         let mut printer = Printer::new(out, self.show, self.filter);
         visit(&folder, &mut |item| printer.item(&item))?;
