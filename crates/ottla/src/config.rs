@@ -4,10 +4,12 @@
 #[cfg(feature = "cli")]
 mod file;
 mod kafka;
+#[cfg(feature = "cli")]
+mod properties;
 mod units;
 
 #[cfg(feature = "cli")]
-pub use file::parse_properties;
+pub use properties::parse_properties;
 pub use units::without_unit;
 
 use ottla_core::config::{ConfigError, Settings, broker_key, broker_keys, check_broker_config};

@@ -58,7 +58,8 @@ impl TlsFlags {
     /// The properties of the file, overridden by the other flags.
     pub(super) fn properties(&self) -> Result<Properties, Failure> {
         let mut properties = match &self.command_config {
-            Some(path) => ottla::parse_properties(&read(path)?),
+            Some(path) => ottla::parse_properties(&path.display().to_string(), &read(path)?)
+                .map_err(|error| Failure::new(error.to_string()))?,
             None => Properties::new(),
         };
         if let Some(path) = &self.tls_ca {

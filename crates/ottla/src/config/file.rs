@@ -1,7 +1,6 @@
 //! Configuration files: Kafka's `.properties`, or TOML.
 
-use super::{BadConfig, Config, Durability, Http, Storage, check_all};
-use std::collections::BTreeMap;
+use super::{BadConfig, Config, Durability, Http, Storage, check_all, parse_properties};
 use std::path::Path;
 
 impl Config {
@@ -15,7 +14,8 @@ impl Config {
         let text =
             std::fs::read_to_string(path).map_err(|error| BadConfig::new(&source, error.to_string()))?;
         if path.extension().is_some_and(|ending| ending == "properties") {
-            return check_all(parse_properties(&text), |(name, value)| self.set(&source, &name, &value));
+            let properties = parse_properties(&source, &text)?;
+            return check_all(properties, |(name, value)| self.set(&source, &name, &value));
         }
         self.merge_toml(&source, &text)
     }
@@ -99,28 +99,6 @@ fn durability(source: &str, text: &str) -> Result<Durability, BadConfig> {
     }
 }
 
-/// Reads Java's format of properties: `name=value` or `name: value`, comments with # and !, and a backslash at the end
-/// of a line that continues.
-pub fn parse_properties(text: &str) -> BTreeMap<String, String> {
-    let mut properties = BTreeMap::new();
-    let mut lines = text.lines();
-    while let Some(line) = lines.next() {
-        let mut logical = line.trim_start().to_owned();
-        if logical.starts_with(['#', '!']) {
-            continue;
-        }
-        while logical.ends_with('\\') && !logical.ends_with("\\\\") {
-            logical.pop();
-            logical.push_str(lines.next().unwrap_or_default().trim_start());
-        }
-        if let Some((name, value)) = logical.split_once(['=', ':']) {
-            properties
-                .insert(name.trim().to_owned(), value.trim_start().replace("\\:", ":").replace("\\=", "="));
-        }
-    }
-    properties
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -154,18 +132,5 @@ mod tests {
         assert!(error.starts_with("x: line 2: ") && !error.contains("hunter2"), "{error}");
         let error = config.merge_toml("config file x", "port = 1").unwrap_err();
         assert!(error.to_string().contains("unknown key 'port'"), "{error}");
-    }
-
-    #[test]
-    fn properties_are_javas() {
-        let text = "# comment\n! too\nsecurity.protocol=SASL_SSL\n sasl.mechanism : PLAIN\n\
-                    sasl.jaas.config=a required \\\n  username=\"u=v\";\n\nnothing\n";
-        let read: Vec<(String, String)> = parse_properties(text).into_iter().collect();
-        let expected = [
-            ("sasl.jaas.config", "a required username=\"u=v\";"),
-            ("sasl.mechanism", "PLAIN"),
-            ("security.protocol", "SASL_SSL"),
-        ];
-        assert_eq!(read, expected.map(|(name, value)| (name.to_owned(), value.to_owned())));
     }
 }
