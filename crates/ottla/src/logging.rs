@@ -3,7 +3,7 @@
 //! A thread that serves clients never waits for the reader of standard error. It puts its line into a bounded queue;
 //! when the queue is full the line is dropped and counted, and [`Logging::report_dropped`] logs how many were dropped.
 
-use crate::terminal::{escape_coloured, last_output};
+use crate::terminal::{escape_coloured, escape_json, last_output};
 use ottla::BadConfig;
 use ottla_broker::{AUDIT_TARGET, LogLevels, Loggers};
 use std::fs::File;
@@ -66,12 +66,18 @@ impl Logging {
         let lines = match format {
             LogFormat::Text => fmt::layer()
                 .with_ansi(io::stderr().is_terminal())
-                .with_writer(move || Lines(queue.clone()))
+                .with_writer(move || Lines { queue: queue.clone(), escape: line })
                 .boxed(),
-            LogFormat::Json => fmt::layer().json().flatten_event(true).with_writer(queue).boxed(),
+            LogFormat::Json => fmt::layer()
+                .json()
+                .flatten_event(true)
+                .with_writer(move || Lines { queue: queue.clone(), escape: json_line })
+                .boxed(),
         };
         let audit = audit_file.map(open_audit_file).transpose()?.map(|file| {
-            let writer = logging.start_writer(file).with_filter(|event| event.target() == AUDIT_TARGET);
+            let queue = logging.start_writer(file);
+            let writer = move || Lines { queue: queue.clone(), escape: json_line };
+            let writer = writer.with_filter(|event| event.target() == AUDIT_TARGET);
             fmt::layer().json().flatten_event(true).with_target(false).with_writer(writer)
         });
         tracing_subscriber::registry().with(targets).with(lines).with(audit).init();
@@ -143,16 +149,19 @@ fn open_audit_file(path: &Path) -> Result<File, BadConfig> {
 }
 
 /// Takes one event at a time, and queues it as one line without control characters.
-struct Lines(NonBlocking);
+struct Lines {
+    queue: NonBlocking,
+    escape: fn(&[u8]) -> String,
+}
 
 impl Write for Lines {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        self.0.write_all(line(event).as_bytes())?;
+        self.queue.write_all((self.escape)(event).as_bytes())?;
         Ok(event.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
+        self.queue.flush()
     }
 }
 
@@ -163,6 +172,11 @@ fn line(event: &[u8]) -> String {
     let mut line = escape_coloured(text).replace('\n', "\\n");
     line.push('\n');
     line
+}
+
+/// An event in JSON, with `\u` escapes for the characters that a terminal acts on.
+fn json_line(event: &[u8]) -> String {
+    escape_json(&String::from_utf8_lossy(event))
 }
 
 #[cfg(test)]

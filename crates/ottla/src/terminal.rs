@@ -1,6 +1,6 @@
 //! Output on standard error, and escaping for terminals. All output goes through this module or `cli::out`.
 
-use ottla_wire::explain::{escape_line, escape_lines};
+use ottla_wire::explain::{escape_line, escape_lines, is_unprintable};
 use std::io::{self, Write};
 use std::sync::mpsc;
 use std::time::Duration;
@@ -44,6 +44,20 @@ pub(crate) fn escape_coloured(text: &str) -> String {
         }
     }
     out.push_str(&escape_lines(rest));
+    out
+}
+
+/// Escapes characters that JSON allows in strings and a terminal acts on. Outside of strings, JSON text has only line
+/// ends of that kind.
+pub(crate) fn escape_json(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for c in text.chars() {
+        if c != '\n' && is_unprintable(c) {
+            out.push_str(&format!("\\u{:04x}", u32::from(c)));
+        } else {
+            out.push(c);
+        }
+    }
     out
 }
 

@@ -135,6 +135,26 @@ async fn the_log_systemd_and_the_health_check_follow_the_life_of_a_broker() {
 }
 
 #[test]
+fn json_logs_have_no_character_that_a_terminal_acts_on() {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, name) = (folder.path(), "a\u{202e}\u{9b}\u{7f}b");
+    let mut broker = Process::serve(
+        folder,
+        "OTTLA_MEMORY=yes OTTLA_LISTEN=0 OTTLA_AUDIT_LOG=audit
+         KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    );
+    let address = broker.address_after("serves on ");
+    run(folder, &format!("group delete {name} -b {address}")).unwrap_err();
+    broker.terminate();
+    let log: Vec<String> = broker.log.by_ref().map(Result::unwrap).collect();
+    for text in [log.join("\n"), std::fs::read_to_string(folder.join("audit")).unwrap()] {
+        assert!(!text.contains(['\u{202e}', '\u{9b}', '\u{7f}']), "{text:?}");
+        let mut events = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+        assert!(events.any(|event| event.to_string().contains(name)), "{text}");
+    }
+}
+
+#[test]
 fn refusals_say_what_to_do() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("meta.properties"), "num.partition=1\nlog.dirs=a,b\n").unwrap();

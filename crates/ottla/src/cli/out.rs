@@ -1,9 +1,9 @@
 //! Standard output: lines, aligned tables, JSON.
 
-use crate::terminal::escape_coloured;
+use crate::terminal::{escape_coloured, escape_json};
 use clap::builder::styling::{AnsiColor, Style};
 use clap::{Args, ValueEnum};
-use ottla_wire::explain::{escape_line, escape_lines, is_unprintable};
+use ottla_wire::explain::{escape_line, escape_lines};
 use serde_json::Value;
 use std::borrow::Cow;
 use std::env;
@@ -142,20 +142,6 @@ impl Out {
     pub(crate) fn flush(&mut self) -> io::Result<()> {
         self.to.flush()
     }
-}
-
-/// Escapes characters that JSON allows in strings and a terminal acts on. Outside of strings, JSON text has only line
-/// ends of that kind.
-pub(super) fn escape_json(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        if c != '\n' && is_unprintable(c) {
-            out.push_str(&format!("\\u{:04x}", u32::from(c)));
-        } else {
-            out.push(c);
-        }
-    }
-    out
 }
 
 /// Formats a table: numbers right-aligned, other cells left-aligned, no blanks at line ends, control characters

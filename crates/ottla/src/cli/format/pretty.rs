@@ -1,6 +1,6 @@
 //! Indents JSON values. It works on the text: parsing and printing would round large numbers and drop repeated keys.
 
-use crate::cli::out::escape_json;
+use crate::terminal::escape_json;
 use clap::builder::styling::{AnsiColor, Style};
 use serde_json::Value;
 
