@@ -95,7 +95,7 @@ pub struct Config {
     pub trace: Option<usize>,
     /// Broker configuration under Kafka's names.
     pub broker: BTreeMap<String, String>,
-    /// Where each key of `broker` was set.
+    /// Where `log.dirs` and each key of `broker` were set.
     pub sources: BTreeMap<String, String>,
     /// Kafka's keys that were given and mean nothing on one node without a controller.
     pub ignored: BTreeMap<String, String>,
@@ -150,7 +150,7 @@ impl Config {
                     format!("'{name}' cannot be '{value}': it must be one folder"),
                 ));
             }
-            self.storage = Storage::Folder(value.trim().into());
+            self.set_folder(source, value.trim().into());
         } else if broker_key(name).is_none() && kafka::is_meaningless(name) {
             self.ignored.insert(name.to_owned(), value.to_owned());
         } else {
@@ -160,6 +160,12 @@ impl Config {
             self.sources.insert(name.to_owned(), source.to_owned());
         }
         Ok(())
+    }
+
+    /// Sets the data folder, and records `source` as the source of `log.dirs`.
+    pub fn set_folder(&mut self, source: &str, folder: PathBuf) {
+        self.storage = Storage::Folder(folder);
+        self.sources.insert("log.dirs".to_owned(), source.to_owned());
     }
 
     /// Takes `KAFKA_…` variables as the container images of Apache Kafka do: `_` stands for `.`, `__` for `_`, and

@@ -246,7 +246,7 @@ pub(crate) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfi
         config.http.clone_from(http);
     }
     if let Some(folder) = &args.data {
-        config.storage = Storage::Folder(folder.clone());
+        config.set_folder("--data", folder.clone());
     }
     if args.trace.is_some() {
         config.trace = args.trace;

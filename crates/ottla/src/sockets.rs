@@ -2,9 +2,10 @@
 
 use crate::config::{BadConfig, Config, Http};
 use crate::error::StartError;
-use ottla_broker::{AdvertisedAddress, ListenerConfig, ListenerError, SecurityProtocol, ServedListener};
+use ottla_broker::{AdvertisedAddress, ListenerConfig, SecurityProtocol, ServedListener};
 use ottla_core::config::Settings;
-use std::net::{IpAddr, TcpListener};
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr, TcpListener, ToSocketAddrs};
 
 #[derive(Debug, Default)]
 pub(crate) struct Sockets {
@@ -17,9 +18,37 @@ impl Sockets {
     pub(crate) fn bind(config: &Config) -> Result<Sockets, StartError> {
         let settings = config.settings()?;
         let (kafka, http) = (bind_listeners(config, &settings)?, listen_http(&config.http)?);
-        check_http_is_local(&http, &settings, &kafka)?;
+        if let Some((socket, _)) = &http {
+            check_http_is_local(socket.local_addr().ok(), &settings, kafka.iter().map(|(_, served)| served))?;
+        }
         Ok(Sockets { kafka, http })
     }
+}
+
+impl Config {
+    /// Checks the addresses and the listeners as a start does, but binds no socket. It resolves host names, and reads the
+    /// keys and users of the listeners.
+    ///
+    /// # Errors
+    /// A start would refuse the configuration.
+    pub fn check_listeners(&self) -> Result<(), StartError> {
+        let settings = self.settings()?;
+        let mut listeners = Vec::new();
+        for listener in configured_listeners(self, &settings)? {
+            listeners.push(listener.serve(&settings, resolve(&listener.bind)?).map_err(refused)?);
+        }
+        let Http::At(address) = &self.http else { return Ok(()) };
+        check_http_is_local(Some(resolve(address)?), &settings, listeners.iter())
+    }
+}
+
+fn resolve(address: &str) -> Result<SocketAddr, StartError> {
+    let first = address.to_socket_addrs().and_then(|mut all| all.next().ok_or(ErrorKind::NotFound.into()));
+    first.map_err(|source| StartError::Listen { address: address.to_owned(), source })
+}
+
+fn refused(error: impl ToString) -> BadConfig {
+    BadConfig::new("broker configuration", error.to_string())
 }
 
 fn listen(address: &str) -> Result<TcpListener, StartError> {
@@ -52,15 +81,14 @@ fn listen_http(http: &Http) -> Result<Option<(TcpListener, Vec<String>)>, StartE
 }
 
 /// S-17: the pages know no users, so they are for this machine only while the broker is secured in any way.
-fn check_http_is_local(
-    http: &Option<(TcpListener, Vec<String>)>,
+fn check_http_is_local<'a>(
+    http: Option<SocketAddr>,
     settings: &Settings,
-    listeners: &[(TcpListener, ServedListener)],
+    mut listeners: impl Iterator<Item = &'a ServedListener>,
 ) -> Result<(), StartError> {
-    let Some((listener, _)) = http else { return Ok(()) };
     let has_authorizer = settings.given("authorizer.class.name").is_some_and(|name| !name.trim().is_empty());
-    let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
-    let is_secured = listeners.iter().any(|(_, served)| served.protocol() != SecurityProtocol::Plaintext);
+    let is_local = http.is_some_and(|address| address.ip().is_loopback());
+    let is_secured = listeners.any(|served| served.protocol() != SecurityProtocol::Plaintext);
     if (has_authorizer || is_secured) && !is_local {
         let why = "with TLS, SASL or an authorizer HTTP is served on loopback only, because its pages have no login";
         return Err(BadConfig::new("http", why).into());
@@ -68,12 +96,7 @@ fn check_http_is_local(
     Ok(())
 }
 
-/// Binds the listeners of a configuration, and reads their keys and users.
-fn bind_listeners(
-    config: &Config,
-    settings: &Settings,
-) -> Result<Vec<(TcpListener, ServedListener)>, StartError> {
-    let refused = |error: ListenerError| BadConfig::new("broker configuration", error.to_string());
+fn configured_listeners(config: &Config, settings: &Settings) -> Result<Vec<ListenerConfig>, StartError> {
     let mut configured = ListenerConfig::all(settings, &listen_address(&config.listen)?).map_err(refused)?;
     if let Some(given) = &config.advertise {
         let [only] = &mut configured[..] else {
@@ -85,6 +108,15 @@ fn bind_listeners(
         };
         only.advertised = Some(advertise(given)?);
     }
+    Ok(configured)
+}
+
+/// Binds the listeners of a configuration, and reads their keys and users.
+fn bind_listeners(
+    config: &Config,
+    settings: &Settings,
+) -> Result<Vec<(TcpListener, ServedListener)>, StartError> {
+    let configured = configured_listeners(config, settings)?;
     let mut listeners = Vec::with_capacity(configured.len());
     for listener in configured {
         let socket = listen(&listener.bind)?;

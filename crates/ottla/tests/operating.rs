@@ -196,6 +196,42 @@ fn config_shows_effective_values_with_their_sources_and_no_secret() {
     assert!(run(folder.path(), "config --topic retntion.ms").unwrap_err().contains("'retention.ms'?"));
 }
 
+#[test]
+fn config_shows_the_data_folder_with_its_source() {
+    for (line, expected) in [
+        ("config log.dirs", "log.dirs = ./ottla-data  (default)"),
+        ("config --changed --set log.dir=a", "log.dirs = a  (--set)"),
+        ("KAFKA_LOG_DIRS=a config --changed", "log.dirs = a  (environment variable KAFKA_LOG_DIRS)"),
+        ("KAFKA_LOG_DIRS=a config --changed --data b", "log.dirs = b  (--data)"),
+    ] {
+        assert_eq!(run(Path::new("."), line).unwrap().lines().next(), Some(expected));
+    }
+}
+
+#[test]
+fn config_refuses_the_listeners_that_a_start_refuses_and_binds_none() {
+    let folder = Path::new(".");
+    for flags in [
+        "--set listeners=garbage",
+        "--advertise 0.0.0.0:1",
+        "--listen PLAINTEXT://h:1",
+        "--set listeners=SASL_PLAINTEXT://127.0.0.1:0",
+        "--set listeners=SSL://127.0.0.1:0 --set ssl.keystore.location=missing.pem",
+        "--listen 0 --http 0.0.0.0:0 --set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    ] {
+        let error = run(folder, &format!("config {flags}")).unwrap_err();
+        let at_start =
+            run(folder, &format!("OTTLA_LISTEN=0 OTTLA_HTTP=off serve --memory --log off {flags}"))
+                .unwrap_err();
+        assert_eq!(error.trim_end_matches(['.', '\n']), at_start.trim_end_matches(['.', '\n']));
+    }
+    let running = Broker::in_memory().start().unwrap();
+    let line = format!("KAFKA_NUM_PARTITION=2 config --listen {}", running.address());
+    let output = ottla(folder, &line).output().unwrap();
+    assert!(output.status.success());
+    assert_eq!(output.stderr, b"ottla: unknown environment variables are ignored: KAFKA_NUM_PARTITION\n");
+}
+
 /// `BLESS=1` writes the tables.
 #[test]
 fn the_page_of_settings_has_the_tables_of_the_code() {

@@ -4,8 +4,9 @@
 use super::failure::Failure;
 use super::out::Out;
 use crate::serve::{self, ServeArgs};
+use crate::terminal::say;
 use clap::{Args, ValueEnum};
-use ottla::Config;
+use ottla::{Config, Storage};
 use ottla_core::config::{BrokerKey, Kind, Settings, TOPIC_KEYS, broker_key, broker_keys, group_keys};
 use serde_json::{Value, json};
 
@@ -58,7 +59,11 @@ struct KeyRow {
 impl ShowConfig {
     pub(super) fn run(self, out: &mut Out) -> Result<(), Failure> {
         let refused = |error: ottla::BadConfig| Failure::new(error.to_string());
-        let (config, _) = serve::config(&self.serve).map_err(refused)?;
+        let (config, unknown) = serve::config(&self.serve).map_err(refused)?;
+        if !unknown.is_empty() {
+            say(format!("unknown environment variables are ignored: {}", unknown.join(", ")));
+        }
+        config.check_listeners().map_err(|error| Failure::new(error.to_string()))?;
         let all = self.rows(&config, &config.settings().map_err(refused)?);
         let mut rows: Vec<&KeyRow> = all.iter().filter(|row| row.name.contains(&self.name)).collect();
         if rows.is_empty()
@@ -108,11 +113,30 @@ impl ShowConfig {
         } else {
             let of_listeners = config.broker.keys().filter(|name| name.starts_with("listener.name."));
             let of_listeners = of_listeners.filter_map(|name| Some(row(name, broker_key(name)?, None)));
-            broker_keys().into_iter().map(|key| row(key.name, key, None)).chain(of_listeners).collect()
+            broker_keys()
+                .into_iter()
+                .map(|key| row(key.name, key, None))
+                .chain(of_listeners)
+                .chain([folder_row(config)])
+                .collect()
         };
         rows.sort_by(|a, b| (!a.key.has_effect, &a.name).cmp(&(!b.key.has_effect, &b.name)));
         rows
     }
+}
+
+/// `log.dirs`, which is no key of [`Settings`].
+fn folder_row(config: &Config) -> KeyRow {
+    let (name, doc) = ("log.dirs", "the data folder, as with --data; only one folder");
+    let key =
+        BrokerKey { name, kind: Kind::Text, default: "./ottla-data", has_effect: true, doc, dynamic: false };
+    let (value, source) = match &config.storage {
+        Storage::Folder(folder) if !config.can_stand_by() => {
+            (folder.display().to_string(), source(config, name))
+        }
+        Storage::Folder(_) | Storage::Memory => (String::new(), None),
+    };
+    KeyRow { name: name.to_owned(), key, inherits: None, value, source }
 }
 
 /// Where a key was set, or the same key in a coarser unit.

@@ -35,7 +35,7 @@ impl Config {
                 "bucket" => self.bucket = Some(string(source, &key, &value)?),
                 "bucket_endpoint" => self.bucket_endpoint = Some(string(source, &key, &value)?),
                 "archive" => self.archive = boolean(source, &key, &value)?,
-                "data" => self.storage = Storage::Folder(string(source, &key, &value)?.into()),
+                "data" => self.set_folder(source, string(source, &key, &value)?.into()),
                 "memory" => self.merge_memory(source, &value)?,
                 "durability" => self.durability = durability(source, &string(source, &key, &value)?)?,
                 "broker" => self.merge_broker(source, "", value)?,
