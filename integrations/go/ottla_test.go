@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -11,6 +12,9 @@ import (
 // startOttla returns the address of a broker that ends with the test.
 func startOttla(t *testing.T) string {
 	broker := exec.CommandContext(t.Context(), "ottla", "serve", "--memory", "--listen=0", "--http=off", "--log=warn")
+	broker.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		return strings.HasPrefix(variable, "KAFKA_") || strings.HasPrefix(variable, "OTTLA_")
+	})
 	broker.Stderr = os.Stderr
 	output, _ := broker.StdoutPipe()
 	if err := broker.Start(); err != nil {

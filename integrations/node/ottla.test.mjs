@@ -6,7 +6,8 @@ import { test } from "node:test";
 /** Returns the address of a broker that ends with the test. */
 async function startOttla(t) {
   const flags = ["serve", "--memory", "--listen=0", "--http=off", "--log=warn"];
-  const broker = spawn("ottla", flags, { stdio: ["ignore", "pipe", "inherit"] });
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(KAFKA|OTTLA)_/.test(name)));
+  const broker = spawn("ottla", flags, { env, stdio: ["ignore", "pipe", "inherit"] });
   t.after(() => broker.kill());
   for await (const line of createInterface(broker.stdout)) return line.match(/serves on ([^,]+)/)[1];
   throw new Error("the broker did not start");

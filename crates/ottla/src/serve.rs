@@ -21,7 +21,7 @@ const BAD_CONFIG: u8 = 2;
 /// an earlier one.
 #[derive(clap::Args, Default)]
 pub(crate) struct ServeArgs {
-    /// Address to listen on; port 0 takes a free port [default: 127.0.0.1:9092]
+    /// Address to listen on; port 0 takes a free port; the key listeners replaces it [default: 127.0.0.1:9092]
     #[arg(long, value_name = "HOST:PORT", env = "OTTLA_LISTEN")]
     listen: Option<String>,
     /// Address that clients connect to, if it is not the one listened on (containers, port mappings)
@@ -80,6 +80,9 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
     let config = match config(args) {
         Ok((config, unknown)) => {
             log_configuration(&config, &unknown);
+            if let Some(warning) = ignored_listen(args, &config) {
+                tracing::warn!("{warning}");
+            }
             config
         }
         Err(error) => return refused(error),
@@ -277,6 +280,17 @@ pub(crate) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfi
         config.set("--set", name.trim(), value)?;
     }
     Ok((config, unknown))
+}
+
+/// The warning for a `--listen` that the key `listeners` replaces. It is no error, because the container image sets
+/// `OTTLA_LISTEN` and its users set `KAFKA_LISTENERS`.
+pub(crate) fn ignored_listen(args: &ServeArgs, config: &Config) -> Option<String> {
+    let (listen, source) = (args.listen.as_ref()?, config.sources.get("listeners")?);
+    ottla_core::config::list_items(&config.settings().ok()?.value("listeners")?).next()?;
+    Some(format!(
+        "{listen} of --listen or OTTLA_LISTEN is ignored, because {source} sets listeners; to use this address, \
+         add it to listeners or remove that key"
+    ))
 }
 
 /// Whether a variable is close to one of `ottla serve`. Others may belong to other commands, or come from Kubernetes.

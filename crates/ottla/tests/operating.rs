@@ -155,6 +155,19 @@ fn json_logs_have_no_character_that_a_terminal_acts_on() {
 }
 
 #[test]
+fn a_listen_address_that_listeners_replaces_gets_a_warning() {
+    let folder = tempfile::tempdir().unwrap();
+    let variables = "OTTLA_MEMORY=yes OTTLA_LISTEN=1 KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0";
+    let mut broker = Process::serve(folder.path(), variables);
+    broker.terminate();
+    assert_eq!(broker.event("ignored, because environment variable KAFKA_LISTENERS sets")["level"], "WARN");
+    for (flags, warns) in [("", true), ("--set listeners=", false)] {
+        let output = ottla(folder.path(), &format!("{variables} config {flags}")).output().unwrap();
+        assert_eq!(String::from_utf8(output.stderr).unwrap().contains("OTTLA_LISTEN is ignored"), warns);
+    }
+}
+
+#[test]
 fn refusals_say_what_to_do() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("meta.properties"), "num.partition=1\nlog.dirs=a,b\n").unwrap();

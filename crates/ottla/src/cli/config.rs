@@ -63,6 +63,9 @@ impl ShowConfig {
         if !unknown.is_empty() {
             say(format!("unknown environment variables are ignored: {}", unknown.join(", ")));
         }
+        if let Some(warning) = serve::ignored_listen(&self.serve, &config) {
+            say(warning);
+        }
         config.check_listeners().map_err(|error| Failure::new(error.to_string()))?;
         let all = self.rows(&config, &config.settings().map_err(refused)?);
         let mut rows: Vec<&KeyRow> = all.iter().filter(|row| row.name.contains(&self.name)).collect();
