@@ -29,6 +29,33 @@ fn an_embedded_broker_serves_http_if_asked() {
     assert!(TcpStream::connect(address).is_err(), "it stops with the broker");
 }
 
+/// Sends a form of the console, and returns the page that reviews the change.
+fn review(address: SocketAddr, action: &str, fields: &str) -> String {
+    let page = get(address, &format!("/actions/{action}"));
+    let token = page.split_once("name=\"token\" value=\"").unwrap().1.split('"').next().unwrap();
+    let body = format!("token={token}&{fields}");
+    let mut stream = TcpStream::connect(address).unwrap();
+    write!(
+        stream,
+        "POST /actions/{action} HTTP/1.1\r\nHost: {address}\r\nOrigin: http://{address}\r\nConnection: close\r\n\
+         Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    )
+    .unwrap();
+    std::io::read_to_string(stream).unwrap()
+}
+
+#[test]
+fn the_configuration_of_a_topic_may_have_units() {
+    let broker = Broker::in_memory().http("127.0.0.1:0").start().unwrap();
+    let address = broker.http_address().unwrap();
+    broker.create_topic_with("t", 1, &[("retention.ms", "2d")]).unwrap();
+    let page = review(address, "configure-topic?topic=t&key=retention.ms", "value=7d");
+    assert!(page.contains("172800000") && page.contains("604800000"), "{page}");
+    let page = review(address, "create-topic", "name=u&configs=retention.bytes%3D1GiB");
+    assert!(page.contains("retention.bytes=1073741824"), "{page}");
+}
+
 #[test]
 fn an_address_that_was_asked_for_must_be_free() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -25,6 +25,8 @@ pub struct App {
     pub(crate) token: String,
     /// Why the pages refuse changes; none if they accept them.
     pub(crate) read_only: Option<&'static str>,
+    /// Converts the value that a form gives for a configuration key.
+    pub(crate) without_unit: fn(&str, &str) -> String,
     pub(crate) history: History,
     pub(crate) search_slots: Arc<Semaphore>,
 }
@@ -50,6 +52,7 @@ impl App {
         let secured = "the broker has TLS, SASL or an authorizer, and the pages have no login";
         Ok(App {
             read_only: broker.is_secured().then_some(secured),
+            without_unit: |_, value| value.to_owned(),
             history: History::default(),
             search_slots: Arc::new(Semaphore::new(SEARCH_THREADS)),
             broker,
@@ -66,6 +69,13 @@ impl App {
     pub fn read_only(mut self, is_on: bool) -> App {
         self.read_only = self.read_only.or(is_on.then_some("the broker was started with --http-read-only"));
         self
+    }
+
+    /// Lets the forms accept configuration values with units, such as `7d`. `without_unit` takes the name of a key and
+    /// its value, and returns the value that the protocol takes.
+    #[must_use]
+    pub fn with_units(self, without_unit: fn(&str, &str) -> String) -> App {
+        App { without_unit, ..self }
     }
 
     /// Adds the figures of this moment to the charts. [`crate::Web`] calls it every five seconds.

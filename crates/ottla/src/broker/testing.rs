@@ -1,6 +1,7 @@
 //! What a test of an application does with its broker: prepare topics, look at results, and make things go wrong.
 
 use super::Broker;
+use crate::config::without_unit;
 use crate::error::{StartError, TestError};
 use crate::node::Node;
 use crate::storage::start_host;
@@ -27,7 +28,8 @@ impl Broker {
         self.create_topic_with(name, partitions, &[])
     }
 
-    /// Creates a topic with configuration under Kafka's names, such as `("cleanup.policy", "compact")`.
+    /// Creates a topic with configuration under Kafka's names, such as `("cleanup.policy", "compact")`. Sizes and times
+    /// may have a unit: `("retention.ms", "7d")`.
     ///
     /// # Errors
     /// The topic exists, or an argument is not legal.
@@ -37,7 +39,10 @@ impl Broker {
         partitions: i32,
         configs: &[(&str, &str)],
     ) -> Result<(), TestError> {
-        self.node.block_on(self.context()?.create_topic(name, partitions, configs)).map_err(error)
+        let values: Vec<String> = configs.iter().map(|(key, value)| without_unit(key, value)).collect();
+        let configs: Vec<_> =
+            configs.iter().zip(&values).map(|((key, _), value)| (*key, value.as_str())).collect();
+        self.node.block_on(self.context()?.create_topic(name, partitions, &configs)).map_err(error)
     }
 
     /// The records that a `read_committed` consumer can read now, by partition and offset.

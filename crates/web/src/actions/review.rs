@@ -28,10 +28,14 @@ pub(super) async fn propose(
 ) -> Result<Proposal, HttpError> {
     let topic = request.text("topic");
     let broker_default = || "the broker's default".to_owned();
+    let without_unit = request.app.without_unit;
     Ok(match action {
         Action::CreateTopic => {
             let topic = form.text("name")?.trim().to_owned();
-            let (partitions, configs) = (optional(form, "partitions")?, pairs(form, "configs")?);
+            let (partitions, mut configs) = (optional(form, "partitions")?, pairs(form, "configs")?);
+            for (name, value) in &mut configs {
+                *value = without_unit(name, value);
+            }
             let row = [topic.clone(), partitions.map_or_else(broker_default, number), lines(&configs)];
             Proposal::new(
                 Change::CreateTopic { topic, partitions, configs },
@@ -41,7 +45,8 @@ pub(super) async fn propose(
         }
         Action::ConfigureTopic => {
             let key = find_key(request).await?;
-            let value = Some(form.text("value")?.trim().to_owned()).filter(|_| form.text("inherit").is_err());
+            let value = Some(without_unit(&key.name, form.text("value")?.trim()))
+                .filter(|_| form.text("inherit").is_err());
             let row = [
                 key.name.clone(),
                 key.value.unwrap_or_default(),
