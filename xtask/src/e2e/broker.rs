@@ -208,7 +208,10 @@ pub(crate) fn ottla_with_defaults(
     let mut command = Command::new(binary);
     command.args(["serve", "--listen", &format!("127.0.0.1:{port}")]);
     command.env("OTTLA_DATA", data);
-    command.args(["--advertise", &format!("127.0.0.1:{advertised}")]);
+    // A broker with several listeners refuses the flag.
+    if advertised != port {
+        command.args(["--advertise", &format!("127.0.0.1:{advertised}")]);
+    }
     command.stdin(Stdio::null()).stdout(out).stderr(err);
     Ok(command)
 }
