@@ -97,6 +97,13 @@ impl Member {
     }
 }
 
+fn is_fenced(error: &KrafkaError) -> bool {
+    match error {
+        KrafkaError::Broker { code, .. } => *code == ErrorCode::FencedInstanceId,
+        other => other.to_string().contains("FencedInstanceId"),
+    }
+}
+
 async fn work(consumer: Arc<Consumer>, topic: String, diary: Arc<Mutex<Diary>>) {
     while !consumer.is_closed() {
         let polled = consumer.poll(POLL).await;
@@ -113,6 +120,8 @@ async fn work(consumer: Arc<Consumer>, topic: String, diary: Arc<Mutex<Diary>>) 
             Ok(records) => {
                 diary.read.extend(records.iter().map(|r| r.value_str().unwrap_or_default().to_owned()))
             }
+            // Another poll would join again, and fence the member that has replaced this one.
+            Err(error) if is_fenced(&error) => return diary.errors.push(error),
             Err(error) => diary.errors.push(error),
         }
     }
@@ -175,11 +184,7 @@ pub async fn static_member(world: &World) -> Res<String> {
     same(&before, &after, "A's generation and moves around the return of B")?;
     let b3 = Member::join(world, &topic, LATER, Some("b")).await?;
     world.until("B3 owns what B owned", async || Ok(b3.owned() == had)).await?;
-    let fenced = |e: &KrafkaError| match e {
-        KrafkaError::Broker { code, .. } => *code == ErrorCode::FencedInstanceId,
-        other => other.to_string().contains("FencedInstanceId"),
-    };
-    world.until("B2 receives FENCED_INSTANCE_ID", async || Ok(b2.diary().errors.iter().any(fenced))).await?;
+    world.until("B2 receives FENCED_INSTANCE_ID", async || Ok(b2.diary().errors.iter().any(is_fenced))).await?;
     let strange = a.diary().errors.first().map(ToString::to_string);
     ensure(strange.is_none(), || format!("A had an error: {strange:?}"))?;
     b3.close().await?;
