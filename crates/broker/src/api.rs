@@ -184,12 +184,32 @@ pub(crate) enum Order {
     Overlaps,
 }
 
+/// What a node does with a request if another node writes the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OnReplica {
+    /// It answers from what it has replayed, also while there is no leader (C-20).
+    Local,
+    /// It answers when it has replayed everything that was acknowledged before the request (C-18).
+    Current,
+    /// It sends the request to the leader, and the leader's response to the client.
+    Forwarded,
+    /// It sends the request to the leader, which does not respond (Produce with acks 0).
+    ForwardedOneWay,
+    /// It answers NOT_COORDINATOR.
+    Coordinator,
+    /// It answers with an empty list, because clients join the lists of all brokers.
+    Empty,
+}
+
 /// An API that is served. Implemented for its request by the table below.
 pub(crate) trait Api: Request<Response: Send> + Send + 'static {
     const REPEAT: Repeat;
     const ORDER: Order;
     /// Who may use the API.
     const AUTHORIZATION: Authorization<Self, Self::Response>;
+
+    /// What a replica does with the request.
+    fn on_replica(&self) -> OnReplica;
 
     /// Answers a request.
     fn answer(
@@ -202,7 +222,7 @@ pub(crate) trait Api: Request<Response: Send> + Send + 'static {
 
 /// Makes a row for each API and implements [`Api`] for its request.
 macro_rules! apis {
-    ($($file:ident $request:ident $repeat:ident $order:ident $who:ident;)*) => {
+    ($($file:ident $request:ident $repeat:ident $order:ident $who:ident $replica:ident;)*) => {
         /// The APIs that are served, in the order of their numbers.
         static APIS: &[ApiRow] = &[$(ApiRow::of::<messages::$request>()),*];
 
@@ -211,95 +231,102 @@ macro_rules! apis {
             const ORDER: Order = Order::$order;
             const AUTHORIZATION: Authorization<Self, Self::Response> = apis!(@who $who $file);
 
+            fn on_replica(&self) -> OnReplica {
+                apis!(@replica $replica $file self)
+            }
+
             async fn answer(self, ctx: &Context, session: &Session, version: i16) -> Outcome<Self::Response> {
                 $file::answer(ctx, session, self, version).await.into()
             }
         })*
     };
+    (@replica ByRequest $file:ident $request:ident) => { $file::on_replica($request) };
+    (@replica $action:ident $file:ident $request:ident) => { OnReplica::$action };
     (@who Everyone $file:ident) => { Authorization::Everyone };
     (@who Filtered $file:ident) => { Authorization::Filtered };
     (@who Checked $file:ident) => { Authorization::Checked($file::authorize) };
 }
 
-// The last column says who may use the API: everyone; everyone, with an answer that shows only what the client may see;
-// or the clients that the function `authorize` of its file lets in.
+// The column `who` says who may use the API: everyone; everyone, with an answer that shows only what the client may
+// see; or the clients that the function `authorize` of its file lets in. The last column is an [`OnReplica`], or says
+// that the function `on_replica` of its file chooses one.
 //
-// file                             request                             repeat  order    who
+// file                             request                             repeat  order    who      on a replica
 apis! {
-    produce                         ProduceRequest                      Once    Overlaps Checked;
-    fetch                           FetchRequest                        Once    InOrder  Filtered;
-    list_offsets                    ListOffsetsRequest                  Repeats InOrder  Checked;
-    metadata                        MetadataRequest                     Repeats InOrder  Checked;
-    offset_commit                   OffsetCommitRequest                 Once    InOrder  Checked;
-    offset_fetch                    OffsetFetchRequest                  Repeats InOrder  Checked;
-    find_coordinator                FindCoordinatorRequest              Repeats InOrder  Checked;
-    join_group                      JoinGroupRequest                    Once    InOrder  Checked;
-    heartbeat                       HeartbeatRequest                    Once    InOrder  Checked;
-    leave_group                     LeaveGroupRequest                   Once    InOrder  Checked;
-    sync_group                      SyncGroupRequest                    Once    InOrder  Checked;
-    describe_groups                 DescribeGroupsRequest               Repeats InOrder  Checked;
-    list_groups                     ListGroupsRequest                   Repeats InOrder  Filtered;
-    sasl_handshake                  SaslHandshakeRequest                Once    InOrder  Everyone;
-    api_versions                    ApiVersionsRequest                  Repeats InOrder  Everyone;
-    create_topics                   CreateTopicsRequest                 Once    InOrder  Checked;
-    delete_topics                   DeleteTopicsRequest                 Once    InOrder  Checked;
-    delete_records                  DeleteRecordsRequest                Once    InOrder  Checked;
-    init_producer_id                InitProducerIdRequest               Once    InOrder  Checked;
-    offset_for_leader_epoch         OffsetForLeaderEpochRequest         Repeats InOrder  Checked;
-    add_partitions_to_txn           AddPartitionsToTxnRequest           Once    InOrder  Checked;
-    add_offsets_to_txn              AddOffsetsToTxnRequest              Once    InOrder  Checked;
-    end_txn                         EndTxnRequest                       Once    InOrder  Checked;
-    write_txn_markers               WriteTxnMarkersRequest              Once    InOrder  Checked;
-    txn_offset_commit               TxnOffsetCommitRequest              Once    InOrder  Checked;
-    describe_acls                   DescribeAclsRequest                 Repeats InOrder  Checked;
-    create_acls                     CreateAclsRequest                   Once    InOrder  Checked;
-    delete_acls                     DeleteAclsRequest                   Once    InOrder  Checked;
-    describe_configs                DescribeConfigsRequest              Repeats InOrder  Checked;
-    alter_configs                   AlterConfigsRequest                 Once    InOrder  Checked;
-    alter_replica_log_dirs          AlterReplicaLogDirsRequest          Once    InOrder  Checked;
-    describe_log_dirs               DescribeLogDirsRequest              Repeats InOrder  Checked;
-    sasl_authenticate               SaslAuthenticateRequest             Once    InOrder  Everyone;
-    create_partitions               CreatePartitionsRequest             Once    InOrder  Checked;
-    create_delegation_token         CreateDelegationTokenRequest        Once    InOrder  Filtered;
-    renew_delegation_token          RenewDelegationTokenRequest         Once    InOrder  Filtered;
-    expire_delegation_token         ExpireDelegationTokenRequest        Once    InOrder  Filtered;
-    describe_delegation_token       DescribeDelegationTokenRequest      Repeats InOrder  Filtered;
-    delete_groups                   DeleteGroupsRequest                 Once    InOrder  Checked;
-    elect_leaders                   ElectLeadersRequest                 Once    InOrder  Checked;
-    incremental_alter_configs       IncrementalAlterConfigsRequest      Once    InOrder  Checked;
-    alter_partition_reassignments   AlterPartitionReassignmentsRequest  Once    InOrder  Checked;
-    list_partition_reassignments    ListPartitionReassignmentsRequest   Repeats InOrder  Checked;
-    offset_delete                   OffsetDeleteRequest                 Once    InOrder  Checked;
-    describe_client_quotas          DescribeClientQuotasRequest         Repeats InOrder  Checked;
-    alter_client_quotas             AlterClientQuotasRequest            Once    InOrder  Checked;
-    describe_user_scram_credentials DescribeUserScramCredentialsRequest Repeats InOrder  Checked;
-    alter_user_scram_credentials    AlterUserScramCredentialsRequest    Once    InOrder  Checked;
-    describe_quorum                 DescribeQuorumRequest               Repeats InOrder  Checked;
-    update_features                 UpdateFeaturesRequest               Once    InOrder  Checked;
-    describe_cluster                DescribeClusterRequest              Repeats InOrder  Everyone;
-    describe_producers              DescribeProducersRequest            Repeats InOrder  Checked;
-    unregister_broker               UnregisterBrokerRequest             Once    InOrder  Checked;
-    describe_transactions           DescribeTransactionsRequest         Repeats InOrder  Checked;
-    list_transactions               ListTransactionsRequest             Repeats InOrder  Filtered;
-    consumer_group_heartbeat        ConsumerGroupHeartbeatRequest       Once    InOrder  Checked;
-    consumer_group_describe         ConsumerGroupDescribeRequest        Repeats InOrder  Checked;
-    get_telemetry_subscriptions     GetTelemetrySubscriptionsRequest    Once    InOrder  Everyone;
-    push_telemetry                  PushTelemetryRequest                Once    InOrder  Everyone;
-    list_config_resources           ListConfigResourcesRequest          Repeats InOrder  Checked;
-    describe_topic_partitions       DescribeTopicPartitionsRequest      Repeats InOrder  Checked;
-    share_group_heartbeat           ShareGroupHeartbeatRequest          Once    InOrder  Checked;
-    share_group_describe            ShareGroupDescribeRequest           Repeats InOrder  Checked;
-    share_fetch                     ShareFetchRequest                   Once    InOrder  Checked;
-    share_acknowledge               ShareAcknowledgeRequest             Once    InOrder  Checked;
-    add_raft_voter                  AddRaftVoterRequest                 Once    InOrder  Checked;
-    remove_raft_voter               RemoveRaftVoterRequest              Once    InOrder  Checked;
-    streams_group_heartbeat         StreamsGroupHeartbeatRequest        Once    InOrder  Checked;
-    streams_group_describe          StreamsGroupDescribeRequest         Repeats InOrder  Checked;
-    describe_share_group_offsets    DescribeShareGroupOffsetsRequest    Repeats InOrder  Filtered;
-    alter_share_group_offsets       AlterShareGroupOffsetsRequest       Once    InOrder  Checked;
-    delete_share_group_offsets      DeleteShareGroupOffsetsRequest      Once    InOrder  Checked;
-    streams_group_topology_description_update StreamsGroupTopologyDescriptionUpdateRequest Once    InOrder  Checked;
-    unregister_controller           UnregisterControllerRequest         Once    InOrder  Checked;
+    produce                         ProduceRequest                      Once    Overlaps Checked  ByRequest;
+    fetch                           FetchRequest                        Once    InOrder  Filtered Local;
+    list_offsets                    ListOffsetsRequest                  Repeats InOrder  Checked  Current;
+    metadata                        MetadataRequest                     Repeats InOrder  Checked  Forwarded;
+    offset_commit                   OffsetCommitRequest                 Once    InOrder  Checked  Coordinator;
+    offset_fetch                    OffsetFetchRequest                  Repeats InOrder  Checked  Coordinator;
+    find_coordinator                FindCoordinatorRequest              Repeats InOrder  Checked  Current;
+    join_group                      JoinGroupRequest                    Once    InOrder  Checked  Coordinator;
+    heartbeat                       HeartbeatRequest                    Once    InOrder  Checked  Coordinator;
+    leave_group                     LeaveGroupRequest                   Once    InOrder  Checked  Coordinator;
+    sync_group                      SyncGroupRequest                    Once    InOrder  Checked  Coordinator;
+    describe_groups                 DescribeGroupsRequest               Repeats InOrder  Checked  Coordinator;
+    list_groups                     ListGroupsRequest                   Repeats InOrder  Filtered Empty;
+    sasl_handshake                  SaslHandshakeRequest                Once    InOrder  Everyone Current;
+    api_versions                    ApiVersionsRequest                  Repeats InOrder  Everyone Local;
+    create_topics                   CreateTopicsRequest                 Once    InOrder  Checked  Forwarded;
+    delete_topics                   DeleteTopicsRequest                 Once    InOrder  Checked  Forwarded;
+    delete_records                  DeleteRecordsRequest                Once    InOrder  Checked  Forwarded;
+    init_producer_id                InitProducerIdRequest               Once    InOrder  Checked  Forwarded;
+    offset_for_leader_epoch         OffsetForLeaderEpochRequest         Repeats InOrder  Checked  Current;
+    add_partitions_to_txn           AddPartitionsToTxnRequest           Once    InOrder  Checked  Coordinator;
+    add_offsets_to_txn              AddOffsetsToTxnRequest              Once    InOrder  Checked  Coordinator;
+    end_txn                         EndTxnRequest                       Once    InOrder  Checked  Coordinator;
+    write_txn_markers               WriteTxnMarkersRequest              Once    InOrder  Checked  Forwarded;
+    txn_offset_commit               TxnOffsetCommitRequest              Once    InOrder  Checked  Coordinator;
+    describe_acls                   DescribeAclsRequest                 Repeats InOrder  Checked  Current;
+    create_acls                     CreateAclsRequest                   Once    InOrder  Checked  Forwarded;
+    delete_acls                     DeleteAclsRequest                   Once    InOrder  Checked  Forwarded;
+    describe_configs                DescribeConfigsRequest              Repeats InOrder  Checked  Current;
+    alter_configs                   AlterConfigsRequest                 Once    InOrder  Checked  Forwarded;
+    alter_replica_log_dirs          AlterReplicaLogDirsRequest          Once    InOrder  Checked  Forwarded;
+    describe_log_dirs               DescribeLogDirsRequest              Repeats InOrder  Checked  Current;
+    sasl_authenticate               SaslAuthenticateRequest             Once    InOrder  Everyone Local;
+    create_partitions               CreatePartitionsRequest             Once    InOrder  Checked  Forwarded;
+    create_delegation_token         CreateDelegationTokenRequest        Once    InOrder  Filtered Forwarded;
+    renew_delegation_token          RenewDelegationTokenRequest         Once    InOrder  Filtered Forwarded;
+    expire_delegation_token         ExpireDelegationTokenRequest        Once    InOrder  Filtered Forwarded;
+    describe_delegation_token       DescribeDelegationTokenRequest      Repeats InOrder  Filtered Forwarded;
+    delete_groups                   DeleteGroupsRequest                 Once    InOrder  Checked  Coordinator;
+    elect_leaders                   ElectLeadersRequest                 Once    InOrder  Checked  Forwarded;
+    incremental_alter_configs       IncrementalAlterConfigsRequest      Once    InOrder  Checked  ByRequest;
+    alter_partition_reassignments   AlterPartitionReassignmentsRequest  Once    InOrder  Checked  Forwarded;
+    list_partition_reassignments    ListPartitionReassignmentsRequest   Repeats InOrder  Checked  Forwarded;
+    offset_delete                   OffsetDeleteRequest                 Once    InOrder  Checked  Coordinator;
+    describe_client_quotas          DescribeClientQuotasRequest         Repeats InOrder  Checked  Current;
+    alter_client_quotas             AlterClientQuotasRequest            Once    InOrder  Checked  Forwarded;
+    describe_user_scram_credentials DescribeUserScramCredentialsRequest Repeats InOrder  Checked  Current;
+    alter_user_scram_credentials    AlterUserScramCredentialsRequest    Once    InOrder  Checked  Forwarded;
+    describe_quorum                 DescribeQuorumRequest               Repeats InOrder  Checked  Forwarded;
+    update_features                 UpdateFeaturesRequest               Once    InOrder  Checked  Forwarded;
+    describe_cluster                DescribeClusterRequest              Repeats InOrder  Everyone Current;
+    describe_producers              DescribeProducersRequest            Repeats InOrder  Checked  Current;
+    unregister_broker               UnregisterBrokerRequest             Once    InOrder  Checked  Forwarded;
+    describe_transactions           DescribeTransactionsRequest         Repeats InOrder  Checked  Coordinator;
+    list_transactions               ListTransactionsRequest             Repeats InOrder  Filtered Empty;
+    consumer_group_heartbeat        ConsumerGroupHeartbeatRequest       Once    InOrder  Checked  Coordinator;
+    consumer_group_describe         ConsumerGroupDescribeRequest        Repeats InOrder  Checked  Coordinator;
+    get_telemetry_subscriptions     GetTelemetrySubscriptionsRequest    Once    InOrder  Everyone Local;
+    push_telemetry                  PushTelemetryRequest                Once    InOrder  Everyone Local;
+    list_config_resources           ListConfigResourcesRequest          Repeats InOrder  Checked  Current;
+    describe_topic_partitions       DescribeTopicPartitionsRequest      Repeats InOrder  Checked  Current;
+    share_group_heartbeat           ShareGroupHeartbeatRequest          Once    InOrder  Checked  Coordinator;
+    share_group_describe            ShareGroupDescribeRequest           Repeats InOrder  Checked  Coordinator;
+    share_fetch                     ShareFetchRequest                   Once    InOrder  Checked  Forwarded;
+    share_acknowledge               ShareAcknowledgeRequest             Once    InOrder  Checked  Forwarded;
+    add_raft_voter                  AddRaftVoterRequest                 Once    InOrder  Checked  Forwarded;
+    remove_raft_voter               RemoveRaftVoterRequest              Once    InOrder  Checked  Forwarded;
+    streams_group_heartbeat         StreamsGroupHeartbeatRequest        Once    InOrder  Checked  Coordinator;
+    streams_group_describe          StreamsGroupDescribeRequest         Repeats InOrder  Checked  Coordinator;
+    describe_share_group_offsets    DescribeShareGroupOffsetsRequest    Repeats InOrder  Filtered Forwarded;
+    alter_share_group_offsets       AlterShareGroupOffsetsRequest       Once    InOrder  Checked  Forwarded;
+    delete_share_group_offsets      DeleteShareGroupOffsetsRequest      Once    InOrder  Checked  Forwarded;
+    streams_group_topology_description_update StreamsGroupTopologyDescriptionUpdateRequest Once    InOrder  Checked  Forwarded;
+    unregister_controller           UnregisterControllerRequest         Once    InOrder  Checked  Forwarded;
 }
 
 /// The versions of an API that this broker serves: all stable ones of Apache Kafka 4.4. None if it does not serve the

@@ -5,6 +5,7 @@ use crate::authorizer::{Authorizer, Rights};
 use crate::deleted_topics::DeletedTopics;
 use crate::faults::Faults;
 use crate::fetch_session::FetchSessions;
+use crate::forwarding::LeaderRoute;
 use crate::host::{Host, HostGone};
 use crate::listeners::ServedListener;
 use crate::loggers::Loggers;
@@ -12,6 +13,7 @@ use crate::net::{RequestBudget, ResponseBudget};
 use crate::quota::{Mutations, Throttling};
 use crate::randomness::NoRandomness;
 use crate::reading::RecordReader;
+use crate::routing::{BrokerEndpoint, Brokers};
 use crate::session::{AdvertisedAddress, Listener, Session};
 use crate::shards::Shards;
 use crate::share_session::ShareSessions;
@@ -24,6 +26,7 @@ use ottla_core::config::Settings;
 use ottla_core::partitions::ReadPlan;
 use ottla_store::LogReader;
 use ottla_types::TopicId;
+use ottla_types::record::Node;
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::fmt::Display;
 use std::io;
@@ -43,6 +46,7 @@ pub struct Context {
     pub(crate) response_budget: ResponseBudget,
     pub(crate) limits: Limits,
     pub(crate) node_id: i32,
+    pub(crate) role: Role,
     pub(crate) cluster_id: Text,
     pub(crate) listener: Arc<Listener>,
     /// All listeners, in the order of `listeners`.
@@ -59,10 +63,21 @@ pub struct Context {
     pub(crate) trace: Trace,
     pub(crate) randomness: Randomness,
     pub(crate) faults: Faults,
-    /// The error with which a test wants the current request refused.
+    /// The error with which the current request is refused: by a test, or by a node that is not the coordinator.
     pub(crate) injected_error: Option<ErrorCode>,
     /// The trace notes of the request that is being answered; none if it is not traced.
     pub(crate) notes: Option<Arc<Notes>>,
+}
+
+/// The part that a node plays.
+#[derive(Clone, Debug)]
+pub(crate) enum Role {
+    /// There is no cluster. The log may still name nodes, if it was restored from a bucket.
+    Single,
+    /// The node writes the log of a cluster.
+    Leader,
+    /// The node follows the log of a cluster.
+    Replica(Arc<LeaderRoute>),
 }
 
 /// What a [`Context`] is built from, besides the host and the log.
@@ -133,6 +148,7 @@ impl Context {
             reader,
             limits,
             node_id: settings.node_id,
+            role: Role::Single,
             cluster_id: cluster_id.into(),
             listeners: Arc::new([ServedListener { listener: Arc::clone(&listener), tls: None }]),
             listener,
@@ -160,7 +176,7 @@ impl Context {
         Context { shards: self.shards.traced(notes), notes: Some(Arc::clone(notes)), ..self.clone() }
     }
 
-    /// A copy for one request that a test wants refused.
+    /// A copy for one request that is refused with this error, without being executed.
     pub(crate) fn refusing_with(&self, code: ErrorCode) -> Context {
         Context { authorizer: Authorizer::denying_all(), injected_error: Some(code), ..self.clone() }
     }
@@ -246,6 +262,42 @@ impl Context {
     /// The node id of this broker.
     pub fn node_id(&self) -> i32 {
         self.node_id
+    }
+
+    /// Whether another node writes the log.
+    pub fn is_replica(&self) -> bool {
+        matches!(self.role, Role::Replica(_))
+    }
+
+    /// The live nodes of the cluster, by id; none for a broker on a disk or in memory.
+    pub fn nodes(&self) -> Vec<Node> {
+        match self.role {
+            Role::Single => Vec::new(),
+            Role::Leader | Role::Replica(_) => self.shards.settings().nodes().borrow().clone(),
+        }
+    }
+
+    /// Whether this broker, or a live node of its cluster, has the id.
+    pub(crate) fn has_node(&self, id: i32) -> bool {
+        id == self.node_id
+            || !matches!(self.role, Role::Single)
+                && self.shards.settings().nodes().borrow().iter().any(|node| node.id == id)
+    }
+
+    /// Whether an assignment of replicas names live nodes, and each of them once.
+    pub(crate) fn is_assignment(&self, ids: &[i32]) -> bool {
+        let is_valid = |(position, id): (usize, &i32)| self.has_node(*id) && !ids[..position].contains(id);
+        !ids.is_empty() && ids.iter().enumerate().all(is_valid)
+    }
+
+    /// The brokers that the client of a session sees.
+    pub(crate) fn brokers(&self, session: &Session) -> Brokers {
+        if let Role::Single = self.role {
+            let AdvertisedAddress { host, port } = session.advertised();
+            let host = host.as_str().into();
+            return Brokers::single(BrokerEndpoint { id: self.node_id, host, port: *port, rack: None });
+        }
+        Brokers::of(&self.shards.settings().nodes().borrow(), session.listener_name(), &session.client_id)
     }
 
     /// The cluster id, of 22 characters.

@@ -7,6 +7,7 @@ mod admission;
 mod clock;
 mod driven;
 mod events;
+mod following;
 mod housekeeping;
 mod live_access;
 mod live_settings;
@@ -15,6 +16,7 @@ mod lock;
 mod machine;
 mod mailbox;
 mod refused_batches;
+mod replica;
 mod rewrite;
 mod snapshots;
 mod space;
@@ -25,6 +27,7 @@ mod watch;
 
 pub(crate) use live_access::LiveAccess;
 pub(crate) use live_settings::{BatchRule, LiveSettings};
+pub(crate) use replica::Replica;
 
 /// The synchronisation primitives of the lock of the state machine.
 mod sync {
@@ -35,7 +38,9 @@ mod sync {
 
 pub use clock::SkippedTime;
 pub use driven::{DrivenHost, drive};
-pub use machine::{HostOptions, RunningHost, StartError, replay, start, start_ahead};
+pub use following::{ClusterHost, ReplicaHost, start_on_bucket};
+pub use machine::{HostOptions, RunningHost, StartError, start, start_ahead};
+pub use replica::replay;
 pub use snapshots::Snapshots;
 pub use watch::{Watch, Watchers};
 
@@ -95,10 +100,17 @@ enum Message {
     Stop,
 }
 
+/// Where the messages of a [`Host`] go.
+#[derive(Clone, Debug)]
+enum Backend {
+    Leader(mailbox::Mailbox),
+    Replica(Arc<Replica>),
+}
+
 /// A handle to the host of a shard. Commands take effect in the order of their first poll.
 #[derive(Clone, Debug)]
 pub struct Host {
-    mailbox: mailbox::Mailbox,
+    backend: Backend,
     metrics: Arc<Metrics>,
     settings: Arc<LiveSettings>,
     traced: TraceNotes,
@@ -192,6 +204,11 @@ impl Host {
         written.await.map_err(|_| HostGone)
     }
 
+    /// The replica, if another node writes the log. A replica takes no commands.
+    pub(crate) fn replica(&self) -> Option<&Arc<Replica>> {
+        if let Backend::Replica(replica) = &self.backend { Some(replica) } else { None }
+    }
+
     /// Settings that need no command to be read.
     pub(crate) fn settings(&self) -> &LiveSettings {
         &self.settings
@@ -215,7 +232,10 @@ impl Host {
     }
 
     fn send(&self, message: Message) -> Result<(), HostGone> {
-        self.mailbox.send(message)
+        match &self.backend {
+            Backend::Leader(mailbox) => mailbox.send(message),
+            Backend::Replica(replica) => replica.handle(message),
+        }
     }
 }
 

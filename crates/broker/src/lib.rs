@@ -16,6 +16,9 @@
 //!   tls             keys and certificates of a listener
 //!   oauth           tokens of OAUTHBEARER and the keys that sign them
 //!   login           who the client of a connection is
+//!   peer_tls  peer  connections and requests between nodes
+//!   forwarding      sends the requests of a client to the leader
+//!   routing         which node a client uses for a partition
 //!   share_session   the partitions and epochs of share consumers
 //!   session         what a connection knows of its client
 //!   audit           the log of decisions, logins and changes
@@ -26,6 +29,7 @@
 //!   direct          topics and records for the program that embeds the broker
 //!   background      writes dead letters and `__consumer_offsets`
 //!   api             the dispatch table, one file for each API
+//!   cluster         sessions of replicas with the leader
 //!   server          composes all of it
 //! ```
 #![forbid(unsafe_code)]
@@ -34,11 +38,13 @@ mod api;
 mod audit;
 mod authorizer;
 mod background;
+mod cluster;
 mod context;
 mod deleted_topics;
 mod direct;
 mod faults;
 mod fetch_session;
+mod forwarding;
 pub mod host;
 mod limits;
 mod listeners;
@@ -51,9 +57,13 @@ mod net;
 mod oauth;
 #[cfg(feature = "tls")]
 mod password_encoder;
+mod peer;
+#[cfg(feature = "tls")]
+mod peer_tls;
 mod quota;
 mod randomness;
 mod reading;
+mod routing;
 mod security_protocol;
 mod server;
 mod session;
@@ -69,9 +79,10 @@ mod whole_match;
 mod without_tls;
 
 #[cfg(not(feature = "tls"))]
-use without_tls::{oauth, password_encoder, tls};
+use without_tls::{oauth, password_encoder, peer_tls, tls};
 
 pub use api::{LocalRequestError, answer_locally, served_versions};
+pub use cluster::{Membership, NodeOptions};
 pub use context::{Context, ContextOptions, Memory};
 pub use direct::{DirectError, Record};
 pub use faults::{Fault, FaultAction, Faults};
@@ -80,6 +91,7 @@ pub use listeners::{ListenerConfig, ListenerError, ServedListener};
 pub use loggers::{AUDIT_TARGET, LogLevels, Loggers};
 pub use metrics::{ApiMetrics, Counter, Level, ListenerMetrics, Metrics, TopicMetrics};
 pub use ottla_store::HistogramView;
+pub use peer_tls::ClusterKey;
 pub use quota::Throttling;
 pub use randomness::Randomness;
 pub use security_protocol::SecurityProtocol;

@@ -220,7 +220,7 @@ impl Metrics {
             LogRecord::Partitions(_) | LogRecord::Transactions(_) | LogRecord::Catalog(_) => {}
             LogRecord::Groups(_) | LogRecord::Offsets(_) | LogRecord::SnapshotReached(_) => {}
             LogRecord::Acls(_) | LogRecord::Users(_) | LogRecord::Quotas(_) => {}
-            LogRecord::DelegationTokens(_) => {}
+            LogRecord::DelegationTokens(_) | LogRecord::Nodes(_) => {}
         }
     }
 

@@ -16,7 +16,7 @@ mod response_writer;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use connection::{Connection, ConnectionInfo};
+pub(crate) use connection::{CloseReason, Connection, ConnectionInfo};
 pub(crate) use frame_bounds::FrameBounds;
 pub(crate) use handshake::HandshakeThread;
 pub(crate) use listener::{ListenerTask, SharedByListeners};

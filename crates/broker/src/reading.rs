@@ -104,7 +104,11 @@ impl RecordReader<'_> {
     ) -> Result<(Vec<ReadResult>, ResponseCharge), HostGone> {
         let mut waited_for = None;
         loop {
-            let (plans, watch) = self.plan(reads, bounds, deadline).await?;
+            let (mut plans, mut watch) = self.plan(reads, bounds, deadline).await?;
+            if self.host.replica().is_some() && plans.has_error() {
+                // The replica has caught up since it planned, and the error may be gone (C-19).
+                (plans, watch) = self.plan(reads, bounds, deadline).await?;
+            }
             let partitions = plans.readable_partitions();
             // A topic of that name was deleted and created again: what the read waited for has ended.
             let changed = waited_for.as_ref().is_some_and(|before| *before != partitions);
@@ -209,6 +213,10 @@ impl RecordReader<'_> {
                 },
                 Err(error) if error.kind() == io::ErrorKind::NotFound && freed < stored::MAX_REPLANS => {
                     freed += 1;
+                    if self.host.replica().is_some() {
+                        // The record that has moved the batches may not be replayed yet (C-31).
+                        self.host.settled().await?;
+                    }
                 }
                 Err(error) => {
                     tracing::error!(%error, "batches cannot be read from the log");

@@ -6,6 +6,7 @@ pub use stream::StreamServer;
 
 use crate::api::Dispatch;
 use crate::background;
+use crate::cluster::Membership;
 use crate::context::Context;
 use crate::listeners::ServedListener;
 use crate::net::{HandshakeThread, ListenerTask, SharedByListeners};
@@ -14,6 +15,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::sleep;
 
@@ -28,7 +30,9 @@ pub struct Server {
     listeners: Vec<ListenerTask>,
     /// Reads changed certificates and users; none if no listener has such files.
     reloading: Option<JoinHandle<()>>,
-    background: JoinHandle<()>,
+    /// None on a replica.
+    background: Option<JoinHandle<()>>,
+    membership: Option<Membership>,
     _handshakes: Option<HandshakeThread>,
 }
 
@@ -48,6 +52,26 @@ impl Server {
     /// # Errors
     /// A listener has no address, or the system refuses the thread of TLS handshakes.
     pub fn bind_all(listeners: Vec<(TcpListener, ServedListener)>, context: Context) -> io::Result<Server> {
+        Server::start(listeners, context, None)
+    }
+
+    /// As [`Server::bind_all`], for a node of a cluster.
+    ///
+    /// # Errors
+    /// As for [`Server::bind_all`].
+    pub fn bind_node(
+        listeners: Vec<(TcpListener, ServedListener)>,
+        context: Context,
+        membership: Membership,
+    ) -> io::Result<Server> {
+        Server::start(listeners, membership.complete(context), Some(membership))
+    }
+
+    fn start(
+        listeners: Vec<(TcpListener, ServedListener)>,
+        context: Context,
+        mut membership: Option<Membership>,
+    ) -> io::Result<Server> {
         let served = listeners.iter().map(|(_, served)| served.clone()).collect();
         let context = Arc::new(Context { listeners: served, ..context });
         let has_tls = listeners.iter().any(|(_, served)| served.tls.is_some());
@@ -62,8 +86,9 @@ impl Server {
         let with_files: Vec<_> =
             context.listeners.iter().filter(|served| served.has_files()).cloned().collect();
         let reloading = (!with_files.is_empty()).then(|| tokio::spawn(reload_changed(with_files)));
-        let background = tokio::spawn(background::run(Arc::clone(&context)));
-        Ok(Server { context, background, listeners: tasks, reloading, _handshakes: handshakes })
+        let background = (!context.is_replica()).then(|| tokio::spawn(background::run(Arc::clone(&context))));
+        membership.iter_mut().for_each(|membership| membership.serve(&context));
+        Ok(Server { context, background, membership, listeners: tasks, reloading, _handshakes: handshakes })
     }
 
     /// The address on which the first listener accepts.
@@ -74,6 +99,12 @@ impl Server {
     /// The addresses on which the listeners accept, in their order.
     pub fn local_addrs(&self) -> Vec<SocketAddr> {
         self.listeners.iter().map(ListenerTask::local_addr).collect()
+    }
+
+    /// Becomes true when this node leads a cluster and has lost contact with most of it. The node should then stop, so
+    /// that another one takes over. None without a cluster.
+    pub fn isolation(&self) -> Option<watch::Receiver<bool>> {
+        self.membership.as_ref().map(Membership::isolation)
     }
 
     /// The broker's context.
@@ -90,14 +121,17 @@ impl Server {
     /// Stops accepting and reading, gives responses under way [`crate::Limits::stop_grace`], then closes all
     /// connections.
     pub async fn stop(mut self) {
-        self.background.abort();
-        let _ = (&mut self.background).await;
+        if let Some(background) = self.background.take() {
+            background.abort();
+            let _ = background.await;
+        }
         // Readers that wait for records are answered now; a host that is gone has none.
         for host in self.context.shards.all() {
             let _ = host.peek(|_, _, watchers| watchers.close()).await;
         }
-        let stops: Vec<JoinHandle<()>> =
-            self.listeners.drain(..).map(|listener| tokio::spawn(listener.stop())).collect();
+        let mut stops =
+            Vec::from_iter(self.membership.take().map(|membership| tokio::spawn(membership.leave())));
+        stops.extend(self.listeners.drain(..).map(|listener| tokio::spawn(listener.stop())));
         for stop in stops {
             let _ = stop.await;
         }
@@ -106,17 +140,14 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        self.background.abort();
-        if let Some(reloading) = &self.reloading {
-            reloading.abort();
-        }
+        self.background.iter().chain(&self.reloading).for_each(JoinHandle::abort);
     }
 }
 
 async fn reload_changed(listeners: Vec<ServedListener>) {
     loop {
         sleep(RELOAD_INTERVAL).await;
-        for served in listeners.iter().cloned() {
+        for served in listeners.clone() {
             // The task fails only when the runtime stops.
             let _ = spawn_blocking(move || served.reload(false)).await;
         }

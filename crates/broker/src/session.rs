@@ -1,9 +1,10 @@
 //! The session of a connection: the listener that accepted it, the client's address, its principal, and what the client
 //! says of itself.
 
+use crate::forwarding::{ForwardedClient, LeaderRoute, Upstream};
 use crate::login::{Login, LoginOptions};
 use crate::metrics::ListenerMetrics;
-use crate::net::FrameBounds;
+use crate::net::{FrameBounds, ResponseBudget};
 use crate::quota::Client;
 use crate::security_protocol::SecurityProtocol;
 use crate::share_session::ShareConnection;
@@ -93,6 +94,10 @@ pub(crate) struct Session {
     software: Arc<OnceLock<[String; 2]>>,
     /// Set when the connection opens its first share session.
     pub(crate) share_connection: Arc<OnceLock<ShareConnection>>,
+    /// On a replica: set when the connection forwards its first request.
+    upstream: Arc<OnceLock<Upstream>>,
+    /// On the leader: the client, if it is connected to a replica.
+    origin: Option<Arc<ForwardedClient>>,
 }
 
 impl Session {
@@ -107,7 +112,47 @@ impl Session {
             software: Arc::default(),
             share_connection: Arc::default(),
             login: None,
+            upstream: Arc::default(),
+            origin: None,
         }
+    }
+
+    /// The session of a client that a replica has authenticated.
+    pub(crate) fn forwarded(listener: Arc<Listener>, client: Arc<ForwardedClient>) -> Session {
+        let session = Session::new(listener, client.address);
+        Session { principal: client.principal.clone(), origin: Some(client), ..session }
+    }
+
+    /// The id of the replica that the client is connected to; none if it is connected to this node.
+    pub(crate) fn replica_id(&self) -> Option<i32> {
+        self.origin.as_ref().map(|client| client.node_id)
+    }
+
+    /// Whether the client has authenticated with a delegation token.
+    pub(crate) fn has_token_login(&self) -> bool {
+        self.login.as_ref().is_some_and(|login| login.is_by_token())
+            || self.origin.as_ref().is_some_and(|client| client.has_token_login)
+    }
+
+    /// The connection to the leader, for a client of the replica `node_id` that has authenticated. A reauthentication
+    /// cannot change the principal. None if it has changed whether the login is by a delegation token.
+    pub(crate) fn upstream(
+        &self,
+        route: &Arc<LeaderRoute>,
+        node_id: i32,
+        budget: &ResponseBudget,
+    ) -> Option<&Upstream> {
+        let upstream = self.upstream.get_or_init(|| {
+            let client = ForwardedClient {
+                node_id,
+                listener: self.listener.name.clone(),
+                address: self.peer,
+                principal: self.principal.clone(),
+                has_token_login: self.has_token_login(),
+            };
+            Upstream::start(Arc::clone(route), client, budget.clone())
+        });
+        (upstream.has_token_login == self.has_token_login()).then_some(upstream)
     }
 
     /// The session of a connection whose client has yet to authenticate, if the listener has SASL. The login raises the

@@ -22,6 +22,8 @@ const PARTITION_BYTES: usize = 40;
 pub(crate) struct ShareSessionKey {
     pub(crate) group_id: String,
     pub(crate) member_id: String,
+    /// The replica that the member is connected to. A member has a session with each node that it fetches from.
+    pub(crate) replica_id: Option<i32>,
 }
 
 /// Why a request does not fit its session.
@@ -73,7 +75,8 @@ impl Drop for ShareConnection {
             .sessions
             .extract_if(.., |_, session| session.connection == self.number)
             .collect();
-        for (ShareSessionKey { group_id, member_id }, _) in closed {
+        for (key, _) in closed.into_iter().filter(|(key, _)| !self.sessions.has_other_session(key)) {
+            let ShareSessionKey { group_id, member_id, .. } = key;
             let host = self.sessions.shards.of_group(&group_id);
             host.submit_detached(Acknowledge {
                 group_id,
@@ -126,6 +129,13 @@ impl ShareSessions {
             _ => return Err(ShareSessionError::WrongEpoch),
         }
         Ok(())
+    }
+
+    /// Whether the member also has a session with another node. Its records are released when its last session ends,
+    /// because it may still acknowledge them there.
+    pub(crate) fn has_other_session(&self, key: &ShareSessionKey) -> bool {
+        let of_node = |replica_id| ShareSessionKey { replica_id, ..key.clone() };
+        self.lock().sessions.range(of_node(None)..=of_node(Some(i32::MAX))).any(|(other, _)| other != key)
     }
 
     /// Adds and then removes partitions. Returns all of the session, beginning with another one each time (G-114).

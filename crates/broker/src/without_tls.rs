@@ -98,3 +98,30 @@ pub(crate) mod oauth {
         }
     }
 }
+
+pub(crate) mod peer_tls {
+    use std::io;
+    use tokio::net::TcpStream;
+
+    pub(crate) type PeerStream = TcpStream;
+
+    /// The key with which the nodes of a cluster authenticate each other.
+    #[derive(Clone, Debug)]
+    pub struct ClusterKey(std::convert::Infallible);
+
+    impl ClusterKey {
+        /// # Errors
+        /// The build lacks the feature `tls`.
+        pub fn new(_: &[u8; 32]) -> io::Result<ClusterKey> {
+            Err(io::Error::other("a cluster needs the cargo feature `tls`"))
+        }
+
+        pub(crate) async fn connect(&self, _: TcpStream) -> io::Result<PeerStream> {
+            match self.0 {}
+        }
+
+        pub(crate) async fn accept(&self, _: TcpStream) -> io::Result<PeerStream> {
+            match self.0 {}
+        }
+    }
+}

@@ -6,6 +6,7 @@ use crate::delegation_tokens::{self, DelegationTokenCommand};
 use crate::effect::Ticket;
 use crate::groups::share::{self, ShareCommand};
 use crate::groups::{self, GroupCommand};
+use crate::nodes::{self, NodeCommand};
 use crate::offsets::{self, OffsetCommand};
 use crate::partitions::{self, PartitionCommand};
 use crate::quotas::{self, QuotaCommand};
@@ -40,6 +41,8 @@ pub enum Input {
     Quotas(QuotaCommand),
     /// A command for delegation tokens.
     DelegationTokens(DelegationTokenCommand),
+    /// A command for the nodes of a cluster.
+    Nodes(NodeCommand),
 }
 
 /// A command, and the type of the reply that every step with it leads to, at once or later.
@@ -120,5 +123,9 @@ commands! {
         delegation_tokens::CreateToken -> CreateTokenReply,
         delegation_tokens::RenewToken -> RenewTokenReply,
         delegation_tokens::ExpireToken -> ExpireTokenReply,
+    }
+    Nodes(NodeCommand) {
+        nodes::RegisterNode -> RegisterNodeReply,
+        nodes::UnregisterNode -> UnregisterNodeReply,
     }
 }

@@ -1,5 +1,5 @@
 //! The broker's decisions as state machines: catalog, partitions and producers, transactions, groups, offsets,
-//! ACLs, users, quotas.
+//! ACLs, users, quotas, nodes.
 //! It must not know bytes on a wire or a disk, sockets, clocks, threads or Kafka's error codes.
 //!
 //! One [`Shard`] is a single writer. Its contract:
@@ -25,6 +25,7 @@ mod effect;
 pub mod groups;
 mod hash;
 mod input;
+pub mod nodes;
 pub mod offsets;
 pub mod partitions;
 pub mod quotas;

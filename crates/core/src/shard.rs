@@ -10,6 +10,7 @@ use crate::delegation_tokens::DelegationTokens;
 use crate::effect::{Effects, RecordPosition, TicketId};
 use crate::groups::Groups;
 use crate::input::Input;
+use crate::nodes::Nodes;
 use crate::offsets::Offsets;
 use crate::partitions::{Partition, Partitions, Planner, RunBounds, RunEnds, RunsPlan, TailPlan};
 use crate::quotas::Quotas;
@@ -33,6 +34,7 @@ pub struct Shard {
     pub(crate) users: Users,
     pub(crate) quotas: Quotas,
     pub(crate) delegation_tokens: DelegationTokens,
+    pub(crate) nodes: Nodes,
     pub(crate) reach: Reach,
     /// Wall time less the time that steps are given. Volatile.
     wall_offset: Millis,
@@ -53,6 +55,7 @@ impl Shard {
             users: Users::default(),
             quotas: Quotas::default(),
             delegation_tokens: DelegationTokens::default(),
+            nodes: Nodes::default(),
             catalog: Catalog::new(settings),
             reach: Reach::ALL,
             wall_offset: Millis(0),
@@ -113,6 +116,7 @@ impl Shard {
             Input::Acls(command) => self.acls.step(command, out),
             Input::Users(command) => self.users.step(command, out),
             Input::Quotas(command) => self.quotas.step(command, out),
+            Input::Nodes(command) => self.nodes.step(command, self.catalog.settings().node_id, out),
             Input::DelegationTokens(command) => {
                 let wall = self.wall(now);
                 self.delegation_tokens.step(wall, command, self.catalog.settings(), out);
@@ -147,6 +151,7 @@ impl Shard {
             LogRecord::Users(record) => self.users.apply(record),
             LogRecord::Quotas(record) => self.quotas.apply(record),
             LogRecord::DelegationTokens(record) => self.delegation_tokens.apply(record),
+            LogRecord::Nodes(record) => self.nodes.apply(record),
             // It occurs as a row of a snapshot only.
             LogRecord::SnapshotReached(_) => {}
         }
@@ -217,6 +222,11 @@ impl Shard {
     /// The delegation tokens.
     pub fn delegation_tokens(&self) -> &DelegationTokens {
         &self.delegation_tokens
+    }
+
+    /// The nodes that share the log.
+    pub fn nodes(&self) -> &Nodes {
+        &self.nodes
     }
 
     /// The cluster id, once the log has one.

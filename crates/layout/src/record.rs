@@ -6,6 +6,7 @@ mod access;
 mod catalog;
 mod field;
 mod group;
+mod node;
 mod offsets;
 mod partition;
 mod restored;
@@ -21,8 +22,8 @@ pub(crate) use field::Reader;
 use crate::span::FieldValue;
 use field::Field;
 use ottla_types::record::{
-    AclRecord, CatalogRecord, DelegationTokenRecord, GroupRecord, LogRecord, OffsetRecord, PartitionRecord,
-    QuotaRecord, TransactionRecord, UserRecord,
+    AclRecord, CatalogRecord, DelegationTokenRecord, GroupRecord, LogRecord, NodeRecord, OffsetRecord,
+    PartitionRecord, QuotaRecord, TransactionRecord, UserRecord,
 };
 
 /// Every kind of record with its frozen tag, the version that is written, its frozen name, and its place in
@@ -71,6 +72,7 @@ kinds! {
     12 0 DelegationTokensRemoved = DelegationTokens(DelegationTokenRecord::Removed);
     13 0 ClientMetricsConfigured = Catalog(CatalogRecord::ClientMetricsConfigured);
     14 0 GroupConfigured = Catalog(CatalogRecord::GroupConfigured);
+    15 0 NodeUpdated = Nodes(NodeRecord::Updated);
     16 0 BatchAppended = Partitions(PartitionRecord::BatchAppended);
     17 0 MarkerAppended = Partitions(PartitionRecord::MarkerAppended);
     18 0 LogStartMoved = Partitions(PartitionRecord::LogStartMoved);

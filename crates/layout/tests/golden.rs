@@ -347,6 +347,12 @@ fn access() -> Vec<LogRecord> {
     ]
 }
 
+fn nodes() -> Vec<LogRecord> {
+    let address = |port| NodeAddress { host: "a".to_owned(), port };
+    let (zone, listeners) = (Some("z".to_owned()), vec![("SSL".to_owned(), address(9092))]);
+    vec![Node { id: 2, is_live: true, zone, listeners, internal: Some(address(9093)) }.into()]
+}
+
 fn consumer_group() -> ConsumerGroupUpdated {
     let text = str::to_owned;
     let classic =
@@ -469,7 +475,7 @@ fn streams_group() -> StreamsGroupUpdated {
 }
 
 fn records() -> Vec<LogRecord> {
-    [catalog(), access(), partitions(), transactions(), groups(), offsets(), rows()].concat()
+    [catalog(), access(), nodes(), partitions(), transactions(), groups(), offsets(), rows()].concat()
 }
 
 fn entry_of(sample: &LogRecord) -> Vec<u8> {

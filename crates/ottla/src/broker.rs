@@ -6,10 +6,14 @@ use crate::config::{Config, Durability, Http, Storage};
 use crate::error::{BrokerFailure, StartError};
 use crate::node::Node;
 use crate::sockets::Sockets;
-use crate::storage::{Environment, start_host};
+use crate::storage::{Environment, NodeHost, start_host};
 use ottla_broker::{Faults, Loggers, Server};
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
+
+/// How long a leader that has handed over lets the other nodes claim the log first.
+const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
 
 /// A running broker. Dropping it stops it: connections are closed, and everything acknowledged is durable.
 #[derive(Debug)]
@@ -42,21 +46,32 @@ impl Broker {
         Builder::from_storage(Storage::Folder(folder.into()))
     }
 
-    /// Starts a broker from a whole configuration. On a bucket, it returns only when no other node leads.
+    /// Starts a broker from a whole configuration. On a bucket, it returns when the node leads, or has joined
+    /// the leader as a replica.
     ///
     /// # Errors
     /// The configuration is not legal, the address is taken, or the data cannot be opened.
     pub fn start(config: &Config) -> Result<Broker, StartError> {
-        let (environment, faults) = (Environment::default(), Faults::default());
-        // A standby only checks its addresses. It refuses connections, so that clients try the next node at once.
-        let sockets = Some(Sockets::bind(config)?).filter(|_| !config.can_stand_by());
-        let running = start_host(config, &environment)?;
-        let sockets =
-            sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| running.host.stop())?;
-        let node = Node::start(config, &sockets, running, &faults)?;
-        let names = sockets.kafka.iter().map(|(_, served)| served.name().to_owned());
-        let addresses = names.zip(node.server.iter().flat_map(Server::local_addrs)).collect();
-        Ok(Broker { config: config.clone(), addresses, sockets, environment, faults, node })
+        Broker::start_with(config.clone(), Environment::default(), Faults::default(), None)
+    }
+
+    /// `leader` is the host of a replica that has taken over, with the sockets that the replica had.
+    fn start_with(
+        config: Config,
+        environment: Environment,
+        faults: Faults,
+        mut leader: Option<(NodeHost, Sockets)>,
+    ) -> Result<Broker, StartError> {
+        loop {
+            let (host, sockets) = leader.take().map_or_else(|| open(&config, &environment), Ok)?;
+            let node = Node::start(&config, &sockets, host, &faults)?;
+            if let Some(server) = &node.server {
+                let names = sockets.kafka.iter().map(|(_, served)| served.name().to_owned());
+                let addresses = names.zip(Server::local_addrs(server)).collect();
+                return Ok(Broker { config, addresses, sockets, environment, faults, node });
+            }
+            leader = node.into_successor().map(|host| (host, sockets));
+        }
     }
 
     /// The address of the first listener.
@@ -97,19 +112,38 @@ impl Broker {
         &self.node.description
     }
 
-    /// Waits until the log of the broker fails, after which the process should end. Pending until then.
+    /// Waits until the log of the broker fails, after which the process should end, or until a node of a cluster
+    /// [has a next role](Broker::has_next_role).
     pub async fn failed(&self) -> BrokerFailure {
-        let mut failure = self.node.failure.clone();
-        let failed = failure.wait_for(Option::is_some).await;
-        match failed.as_deref() {
-            Ok(Some(why)) => BrokerFailure(why.clone()),
-            Ok(None) | Err(_) => std::future::pending().await,
+        let (mut failure, isolation) =
+            (self.node.failure.clone(), self.node.server.as_ref().and_then(Server::isolation));
+        let failed = async { failure.wait_for(Option::is_some).await.ok()?.clone() };
+        let isolated = async { isolation?.wait_for(|is_isolated| *is_isolated).await.ok().map(drop) };
+        tokio::select! {
+            Some(why) = failed => BrokerFailure(why),
+            Some(()) = isolated => BrokerFailure("most of the other nodes cannot be reached".to_owned()),
+            else => std::future::pending().await,
         }
     }
 
-    /// Whether the log has failed because another node took over the bucket. A new start then stands by.
-    pub fn is_deposed(&self) -> bool {
-        self.node.server.as_ref().is_some_and(|server| server.context().reader().is_deposed())
+    /// After [`Broker::failed`]: whether only the role of this node in its cluster has ended. A replica ends when it
+    /// takes over or loses the leader, and a leader when another node has taken over or most nodes are silent.
+    pub fn has_next_role(&self) -> bool {
+        self.node.has_next_role()
+    }
+
+    /// Cuts all connections, and starts the node in its next role. A leader discards its state (C-15).
+    ///
+    /// # Errors
+    /// As for [`Broker::start`].
+    pub fn into_next_role(self) -> Result<Broker, StartError> {
+        let Broker { config, sockets, environment, faults, node, .. } = self;
+        let hands_over = node.is_isolated();
+        let leader = node.into_successor().map(|host| (host, sockets));
+        if hands_over {
+            std::thread::sleep(HAND_OVER_PAUSE);
+        }
+        Broker::start_with(config, environment, faults, leader)
     }
 
     /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log.
@@ -118,10 +152,19 @@ impl Broker {
     /// The log had failed.
     pub fn stop(mut self) -> Result<(), BrokerFailure> {
         drop(self.sockets);
+        let has_next_role = self.node.has_next_role();
         self.node.stop();
-        let failure = self.node.failure.borrow().clone();
+        let failure = self.node.failure.borrow().clone().filter(|_| !has_next_role);
         failure.map_or(Ok(()), |why| Err(BrokerFailure(why)))
     }
+}
+
+fn open(config: &Config, environment: &Environment) -> Result<(NodeHost, Sockets), StartError> {
+    // While a node replays the log of a cluster, it refuses connections, so that clients try the next node at once.
+    let sockets = Some(Sockets::bind(config)?).filter(|_| !config.is_cluster());
+    let host = start_host(config, environment)?;
+    let sockets = sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| host.stop())?;
+    Ok((host, sockets))
 }
 
 impl Builder {

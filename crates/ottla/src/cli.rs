@@ -111,7 +111,7 @@ impl Connect {
         let request_seconds = if self.timeout == 0 { DEFAULT_TIMEOUT_SECONDS } else { self.timeout };
         let properties = self.security.properties()?;
         let options = Options {
-            client_id: "ottla-cli".to_owned(),
+            client_id: properties.get("client.id").map_or("ottla-cli", String::as_str).to_owned(),
             request_timeout: Duration::from_secs(request_seconds.into()),
             // Some retries are part of normal operation, such as those for a topic that is being created.
             patience: Duration::from_secs(self.timeout.max(1).into()),

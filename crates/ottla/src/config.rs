@@ -89,6 +89,12 @@ pub struct Config {
     pub bucket_endpoint: Option<String>,
     /// The folder has the recent log, and the bucket has a copy of that and all older data.
     pub archive: bool,
+    /// The availability zone of a node on a bucket. Clients see it as its rack.
+    pub zone: Option<String>,
+    /// Where a node on a bucket accepts other nodes, as `host:port`. None for a free port at the first listener's host.
+    pub listen_internal: Option<String>,
+    /// The address that other nodes connect to. None for the host that the first listener advertises.
+    pub advertise_internal: Option<String>,
     /// When a write is acknowledged.
     pub durability: Durability,
     /// How many exchanges of each connection are recorded from the start; none to record nothing.
@@ -112,6 +118,9 @@ impl Default for Config {
             bucket: None,
             bucket_endpoint: None,
             archive: false,
+            zone: None,
+            listen_internal: None,
+            advertise_internal: None,
             durability: Durability::Disk,
             trace: None,
             broker: BTreeMap::new(),
@@ -191,8 +200,8 @@ impl Config {
         Ok(unknown)
     }
 
-    /// Whether the whole log is in a bucket. A broker then stands by for as long as another node leads.
-    pub fn can_stand_by(&self) -> bool {
+    /// Whether the whole log is in a bucket. The broker is then a node of a cluster.
+    pub fn is_cluster(&self) -> bool {
         self.bucket.is_some() && !self.archive
     }
 

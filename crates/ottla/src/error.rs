@@ -51,6 +51,13 @@ pub enum StartError {
 #[error("the log failed, nothing more is acknowledged: {0}")]
 pub struct BrokerFailure(pub(crate) String);
 
+impl BrokerFailure {
+    /// What has happened, without its consequence.
+    pub fn reason(&self) -> &str {
+        &self.0
+    }
+}
+
 /// Why a method for tests has failed. The text names the cause.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]

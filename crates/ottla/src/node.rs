@@ -1,11 +1,14 @@
-//! The threads and tasks of a broker, from one start to the next stop.
+//! The threads and tasks of a broker, from one start to the next stop. A node of a cluster starts anew for each role.
 
 use crate::config::{BadConfig, Config};
 use crate::error::StartError;
 use crate::sockets::Sockets;
-use crate::storage::{bytes, storage_name};
-use ottla_broker::host::{Host, RunningHost};
-use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Faults, Limits, Server, Trace};
+use crate::storage::{NodeHost, bytes, storage_name};
+use ottla_broker::host::{self, ClusterHost, Host, RunningHost};
+use ottla_broker::{
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, Faults, Limits, Membership, NodeOptions, Server,
+    Trace,
+};
 use ottla_core::config::Settings;
 use ottla_store::LogReader;
 use std::io;
@@ -14,32 +17,77 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 /// Limit of the threads that read the disk for consumers.
 const MAX_READER_THREADS: usize = 16;
 /// How long a stop waits for reads from the disk. They keep the data folder locked.
 const READS_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long new connections wait for a node that joins its cluster.
+const JOIN_PATIENCE: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) description: String,
     pub(crate) failure: watch::Receiver<Option<String>>,
-    /// None after the end, like the threads.
+    /// None after the end, like the threads, and for a replica that ended before it had joined its cluster.
     pub(crate) server: Option<Server>,
     #[cfg(feature = "http")]
     web: Option<ottla_web::Web>,
     handle: Handle,
-    threads: Option<(Runtime, Host, JoinHandle<()>)>,
+    threads: Option<(Runtime, Host, HostThread)>,
+    /// None without a cluster.
+    key: Option<ClusterKey>,
+    /// None without a cluster, because it would keep a data folder locked.
+    reader: Option<LogReader>,
+    /// The host of the leader that this replica has become.
+    successor: Option<RunningHost>,
+}
+
+#[derive(Debug)]
+enum HostThread {
+    Timers(JoinHandle<()>),
+    Follower(JoinHandle<Result<Option<RunningHost>, host::StartError>>),
 }
 
 impl Node {
     pub(crate) fn start(
         config: &Config,
         sockets: &Sockets,
-        RunningHost { host, reader, failure, description, thread, .. }: RunningHost,
+        host: NodeHost,
         faults: &Faults,
     ) -> Result<Node, StartError> {
-        let settings = config.settings()?;
+        let (mut node, host, reader) = match host {
+            NodeHost::Single(running) => Node::new(running, HostThread::Timers, None),
+            NodeHost::Cluster(ClusterHost::Leader(running), key) => {
+                Node::new(running, HostThread::Timers, Some(key))
+            }
+            NodeHost::Cluster(ClusterHost::Replica(running), key) => {
+                Node::new(running, HostThread::Follower, Some(key))
+            }
+        }?;
+        let mut failure = node.failure.clone();
+        let served = node.block_on(async {
+            tokio::select! {
+                biased;
+                _ = failure.wait_for(Option::is_some), if node.key.is_some() => None,
+                served = serve(config, (host.clone(), reader), sockets, node.key.clone(), faults) => Some(served),
+            }
+        });
+        node.server = match served {
+            Some(Err(_)) if node.has_next_role() && node.block_on(host.peek(|_, _, _| ())).is_err() => None,
+            served => served.transpose()?,
+        };
+        #[cfg(feature = "http")]
+        node.start_web(config, sockets).map_err(server_error)?;
+        Ok(node)
+    }
+
+    fn new<T>(
+        RunningHost { host, reader, failure, description, thread, .. }: RunningHost<T>,
+        kind: fn(JoinHandle<T>) -> HostThread,
+        key: Option<ClusterKey>,
+    ) -> Result<(Node, Host, LogReader), StartError> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
             .max_blocking_threads(MAX_READER_THREADS)
@@ -48,33 +96,37 @@ impl Node {
             .build()
             .inspect_err(|_| host.stop())
             .map_err(|source| StartError::System { what: "threads", source })?;
-        let mut node = Node {
+        let node = Node {
             description,
             failure,
             server: None,
             #[cfg(feature = "http")]
             web: None,
             handle: runtime.handle().clone(),
-            threads: Some((runtime, host.clone(), thread)),
+            threads: Some((runtime, host.clone(), kind(thread))),
+            reader: key.is_some().then(|| reader.clone()),
+            key,
+            successor: None,
         };
-        let advertised = sockets.kafka.first().map(|(_, served)| served.advertised().clone());
-        let advertised = advertised.unwrap_or_else(|| AdvertisedAddress { host: String::new(), port: 0 });
-        let options = ContextOptions {
-            limits: Limits::of(&settings),
-            trace: Trace::new(bytes(&settings, "ottla.trace.bytes")),
-            faults: faults.clone(),
-            ..ContextOptions::new(advertised, storage_name(config))
-        };
-        if let Some(ring) = config.trace {
-            options.trace.start(ring);
-        }
-        node.server = Some(node.block_on(async {
-            restore_stores(&host, &settings, sockets).await?;
-            serve(host, reader, options, sockets).await.map_err(server_error)
-        })?);
-        #[cfg(feature = "http")]
-        node.start_web(config, sockets).map_err(server_error)?;
-        Ok(node)
+        Ok((node, host, reader))
+    }
+
+    /// Whether the node continues in another role when its host has ended: as a replica, or as the leader.
+    pub(crate) fn has_next_role(&self) -> bool {
+        matches!(self.threads, Some((_, _, HostThread::Follower(_))))
+            || self.reader.iter().any(LogReader::is_deposed)
+            || self.is_isolated()
+    }
+
+    /// Whether the node leads, and has lost contact with most of its cluster.
+    pub(crate) fn is_isolated(&self) -> bool {
+        self.server.as_ref().and_then(Server::isolation).is_some_and(|is_isolated| *is_isolated.borrow())
+    }
+
+    /// Ends the node, and returns the host of the leader if it has taken over.
+    pub(crate) fn into_successor(mut self) -> Option<NodeHost> {
+        self.kill();
+        Some(NodeHost::Cluster(ClusterHost::Leader(self.successor.take()?), self.key.take()?))
     }
 
     #[cfg(feature = "http")]
@@ -100,7 +152,7 @@ impl Node {
 
     /// Makes the timer thread compute again how long it may sleep.
     pub(crate) fn wake_timers(&self) {
-        if let Some((_, _, timers)) = &self.threads {
+        if let Some((_, _, HostThread::Timers(timers))) = &self.threads {
             timers.thread().unpark();
         }
     }
@@ -118,10 +170,17 @@ impl Node {
         #[cfg(feature = "http")]
         drop(self.web.take());
         self.server = None;
-        if let Some((runtime, host, timers)) = self.threads.take() {
-            outside_any_runtime(|| runtime.shutdown_timeout(READS_TIMEOUT));
-            host.stop();
-            drop(timers.join());
+        let Some((runtime, host, thread)) = self.threads.take() else { return };
+        outside_any_runtime(|| runtime.shutdown_timeout(READS_TIMEOUT));
+        host.stop();
+        match thread {
+            HostThread::Timers(timers) => drop(timers.join()),
+            HostThread::Follower(follower) => match follower.join() {
+                Ok(Ok(successor)) => self.successor = successor,
+                Ok(Err(error)) => tracing::warn!(%error, "the replica has ended"),
+                // The panic was reported when it happened.
+                Err(_) => {}
+            },
         }
     }
 }
@@ -129,6 +188,10 @@ impl Node {
 impl Drop for Node {
     fn drop(&mut self) {
         self.stop();
+        if let Some(RunningHost { host, thread, .. }) = self.successor.take() {
+            host.stop();
+            drop(thread.join());
+        }
     }
 }
 
@@ -139,14 +202,58 @@ fn outside_any_runtime<T: Send>(work: impl FnOnce() -> T + Send) -> T {
 }
 
 async fn serve(
-    host: Host,
-    reader: LogReader,
-    options: ContextOptions,
+    config: &Config,
+    (host, reader): (Host, LogReader),
     sockets: &Sockets,
-) -> io::Result<Server> {
-    let context = Context::new(host, reader, options).await.map_err(io::Error::other)?;
+    key: Option<ClusterKey>,
+    faults: &Faults,
+) -> Result<Server, StartError> {
+    let settings = config.settings()?;
+    let membership = match key {
+        Some(key) => Some(join(config, &host, sockets, key).await.map_err(server_error)?),
+        None => None,
+    };
+    restore_stores(&host, &settings, sockets).await?;
+    let advertised = sockets.kafka.first().map(|(_, served)| served.advertised().clone());
+    let advertised = advertised.unwrap_or_else(|| AdvertisedAddress { host: String::new(), port: 0 });
+    let options = ContextOptions {
+        limits: Limits::of(&settings),
+        trace: Trace::new(bytes(&settings, "ottla.trace.bytes")),
+        faults: faults.clone(),
+        ..ContextOptions::new(advertised, storage_name(config))
+    };
+    if let Some(ring) = config.trace {
+        options.trace.start(ring);
+    }
+    let context =
+        Context::new(host, reader, options).await.map_err(|gone| server_error(io::Error::other(gone)))?;
     let listeners = sockets.kafka.iter().map(|(socket, served)| Ok((register(socket)?, served.clone())));
-    Server::bind_all(listeners.collect::<io::Result<_>>()?, context)
+    let listeners = listeners.collect::<io::Result<_>>().map_err(server_error)?;
+    match membership {
+        Some(membership) => Server::bind_node(listeners, context, membership),
+        None => Server::bind_all(listeners, context),
+    }
+    .map_err(server_error)
+}
+
+/// Joins the cluster. If that takes long, new connections are closed meanwhile, so that clients try another node.
+async fn join(config: &Config, host: &Host, sockets: &Sockets, key: ClusterKey) -> io::Result<Membership> {
+    let (socket, internal) = sockets.internal.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?;
+    let mut closers = JoinSet::new();
+    for socket in
+        sockets.kafka.iter().map(|(socket, _)| socket).chain(sockets.http.iter().map(|(socket, _)| socket))
+    {
+        let socket = register(socket)?;
+        closers.spawn(async move {
+            tokio::time::sleep(JOIN_PATIENCE).await;
+            while socket.accept().await.is_ok() {}
+        });
+    }
+    let listeners = sockets.kafka.iter().map(|(_, served)| served.clone()).collect();
+    let options = NodeOptions { key, zone: config.zone.clone(), listeners, internal: internal.clone() };
+    let membership = Membership::join(host, options, register(socket)?).await;
+    closers.shutdown().await;
+    membership.map_err(io::Error::other)
 }
 
 fn register(socket: &TcpListener) -> io::Result<tokio::net::TcpListener> {

@@ -39,7 +39,7 @@ pub(crate) struct ServeArgs {
     /// Keep everything in memory; the data is lost when the broker stops
     #[arg(long, env = "OTTLA_MEMORY", value_parser = clap::builder::BoolishValueParser::new())]
     memory: bool,
-    /// Keep everything in an S3-compatible bucket; further nodes on the same bucket stand by
+    /// Keep everything in an S3-compatible bucket; all nodes on the same bucket form a cluster
     #[arg(long, value_name = "s3://BUCKET/PREFIX", env = "OTTLA_BUCKET")]
     bucket: Option<String>,
     /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
@@ -48,6 +48,15 @@ pub(crate) struct ServeArgs {
     /// Acknowledge from the data folder; the bucket has the older data, and a copy of the rest
     #[arg(long, env = "OTTLA_ARCHIVE", value_parser = clap::builder::BoolishValueParser::new())]
     archive: bool,
+    /// The availability zone of this node; a client with zone=NAME in its client.id uses the nodes of that zone
+    #[arg(long, value_name = "NAME", env = "OTTLA_ZONE")]
+    zone: Option<String>,
+    /// Address to listen on for the other nodes of the cluster [default: a free port at the host of --listen]
+    #[arg(long, value_name = "HOST:PORT", env = "OTTLA_LISTEN_INTERNAL")]
+    listen_internal: Option<String>,
+    /// Address that the other nodes connect to, if it is not the one listened on
+    #[arg(long, value_name = "HOST:PORT", env = "OTTLA_ADVERTISE_INTERNAL")]
+    advertise_internal: Option<String>,
     /// When a write is acknowledged: disk (after fdatasync) or os (from the page cache, as Kafka does) [default: disk]
     #[arg(long, value_enum, env = "OTTLA_DURABILITY")]
     durability: Option<Durability>,
@@ -103,22 +112,22 @@ fn failed(why: String) -> ExitCode {
     ExitCode::FAILURE
 }
 
-/// Serves until Ctrl-C, SIGTERM or a failure of the log. A deposed leader stands by again (C-15).
+/// Serves until Ctrl-C, SIGTERM or a failure of the log. A node of a cluster changes its role in between.
 async fn serve(config: &Config, logging: &Logging, mut started: Instant) -> Result<(), ExitCode> {
-    let (mut stop_requested, mut has_led) = (pin!(stop_signal()), false);
+    let (mut stop_requested, mut has_served, mut previous) = (pin!(stop_signal()), false, None);
     let outcome = loop {
-        let start = match config.can_stand_by() {
+        let start = match config.is_cluster() {
             false => Broker::start(config),
             true => tokio::select! {
                 () = &mut stop_requested => return Ok(()),
-                start = stand_by(config.clone()) => start,
+                start = start_node(config.clone(), previous.take()) => start,
             },
         };
         let broker = match start {
             Ok(broker) => broker,
             Err(StartError::Config(error)) => return Err(refused(error)),
-            Err(error @ StartError::Bucket { .. }) if has_led => {
-                tracing::warn!(%error, "cannot stand by; trying again");
+            Err(error @ StartError::Bucket { .. }) if has_served => {
+                tracing::warn!(%error, "cannot join the cluster again; trying again");
                 tokio::time::sleep(Duration::from_secs(1)).await;
                 continue;
             }
@@ -129,23 +138,27 @@ async fn serve(config: &Config, logging: &Logging, mut started: Instant) -> Resu
         }
         match wait(&broker, logging, &mut stop_requested, started).await {
             None => break stop(broker),
-            Some(_) if broker.is_deposed() => tracing::warn!("another node has taken over"),
+            Some(failure) if broker.has_next_role() => {
+                tracing::warn!(reason = failure.reason(), "the role of this node has ended")
+            }
             Some(failure) => break Err(failure),
         }
-        (has_led, started) = (true, Instant::now());
+        (has_served, previous, started) = (true, Some(broker), Instant::now());
     };
     outcome.map_err(|failure| failed(format!("{failure}; find out why before you start again")))
 }
 
-/// Starts the broker on a thread of its own, because the start may last until the process ends.
-async fn stand_by(config: Config) -> Result<Broker, StartError> {
+/// Starts a node of a cluster on a thread of its own, because the start may last until the process ends.
+async fn start_node(config: Config, previous: Option<Broker>) -> Result<Broker, StartError> {
     // Without a handler, SIGHUP would end the process.
     let _reloads = reload_signal();
     notify_systemd(NotifyState::Ready);
     let (sender, started) = tokio::sync::oneshot::channel();
     let no_thread = |source| StartError::System { what: "a thread", source };
     std::thread::Builder::new()
-        .spawn(move || drop(sender.send(Broker::start(&config))))
+        .spawn(move || {
+            drop(sender.send(previous.map_or_else(|| Broker::start(&config), Broker::into_next_role)))
+        })
         .map_err(no_thread)?;
     started.await.map_err(|ended| no_thread(std::io::Error::other(ended)))?
 }
@@ -263,13 +276,10 @@ pub(crate) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfi
     config.bucket = args.bucket.clone().or(config.bucket);
     config.bucket_endpoint = args.bucket_endpoint.clone().or(config.bucket_endpoint);
     config.archive |= args.archive;
-    if config.can_stand_by()
-        && config.storage != Storage::Memory
-        && config.storage != Config::default().storage
-    {
-        let why = "a data folder is configured too: remove --data or log.dirs, or add --archive to use both";
-        return Err(BadConfig::new("--bucket", why));
-    }
+    config.zone = args.zone.clone().or(config.zone);
+    config.listen_internal = args.listen_internal.clone().or(config.listen_internal);
+    config.advertise_internal = args.advertise_internal.clone().or(config.advertise_internal);
+    check_cluster(&config)?;
     if let Some(durability) = args.durability {
         config.durability = durability;
     }
@@ -291,6 +301,25 @@ pub(crate) fn ignored_listen(args: &ServeArgs, config: &Config) -> Option<String
         "{listen} of --listen or OTTLA_LISTEN is ignored, because {source} sets listeners; to use this address, \
          add it to listeners or remove that key"
     ))
+}
+
+/// Refuses settings that only a cluster has, or that a cluster cannot have.
+fn check_cluster(config: &Config) -> Result<(), BadConfig> {
+    if config.is_cluster() && ![Storage::Memory, Config::default().storage].contains(&config.storage) {
+        let why = "a data folder is configured too: remove --data or log.dirs, or add --archive to use both";
+        return Err(BadConfig::new("--bucket", why));
+    }
+    let of_nodes = [
+        ("--zone", &config.zone),
+        ("--listen-internal", &config.listen_internal),
+        ("--advertise-internal", &config.advertise_internal),
+    ];
+    match of_nodes.iter().find(|(_, value)| value.is_some() && !config.is_cluster()) {
+        Some((flag, _)) => {
+            Err(BadConfig::new(*flag, "it is for nodes of a cluster: use --bucket without --archive"))
+        }
+        None => Ok(()),
+    }
 }
 
 /// Whether a variable is close to one of `ottla serve`. Others may belong to other commands, or come from Kubernetes.

@@ -12,6 +12,8 @@ pub(crate) struct Sockets {
     pub(crate) kafka: Vec<(TcpListener, ServedListener)>,
     /// With the host names in its configuration.
     pub(crate) http: Option<(TcpListener, Vec<String>)>,
+    /// For the other nodes of a cluster, with the address that they connect to.
+    pub(crate) internal: Option<(TcpListener, AdvertisedAddress)>,
 }
 
 impl Sockets {
@@ -21,13 +23,15 @@ impl Sockets {
         if let Some((socket, _)) = &http {
             check_http_is_local(socket.local_addr().ok(), &settings, kafka.iter().map(|(_, served)| served))?;
         }
-        Ok(Sockets { kafka, http })
+        let first = kafka.first().filter(|_| config.is_cluster());
+        let internal = first.map(|first| listen_internal(config, first)).transpose()?;
+        Ok(Sockets { kafka, http, internal })
     }
 }
 
 impl Config {
-    /// Checks the addresses and the listeners as a start does, but binds no socket. It resolves host names, and reads the
-    /// keys and users of the listeners.
+    /// Checks the addresses and the listeners as a start does, but binds no socket. It resolves host names, and reads
+    /// the keys and users of the listeners.
     ///
     /// # Errors
     /// A start would refuse the configuration.
@@ -37,6 +41,12 @@ impl Config {
         for listener in configured_listeners(self, &settings)? {
             listeners.push(listener.serve(&settings, resolve(&listener.bind)?).map_err(refused)?);
         }
+        self.listen_internal
+            .iter()
+            .try_for_each(|given| listen_address("--listen-internal", given).map(drop))?;
+        self.advertise_internal
+            .iter()
+            .try_for_each(|given| advertise("--advertise-internal", given).map(drop))?;
         let Http::At(address) = &self.http else { return Ok(()) };
         check_http_is_local(Some(resolve(address)?), &settings, listeners.iter())
     }
@@ -49,6 +59,29 @@ fn resolve(address: &str) -> Result<SocketAddr, StartError> {
 
 fn refused(error: impl ToString) -> BadConfig {
     BadConfig::new("broker configuration", error.to_string())
+}
+
+/// The defaults are those of the first listener for clients, with a free port.
+fn listen_internal(
+    config: &Config,
+    (first, served): &(TcpListener, ServedListener),
+) -> Result<(TcpListener, AdvertisedAddress), StartError> {
+    let local = |socket: &TcpListener| {
+        socket.local_addr().map_err(|source| StartError::System { what: "the local address", source })
+    };
+    let socket = listen(&match &config.listen_internal {
+        Some(given) => listen_address("--listen-internal", given)?,
+        None => SocketAddr::new(local(first)?.ip(), 0).to_string(),
+    })?;
+    let bound = local(&socket)?;
+    let advertised = match &config.advertise_internal {
+        Some(given) => advertise("--advertise-internal", given)?,
+        None if config.listen_internal.is_some() && !bound.ip().is_unspecified() => {
+            AdvertisedAddress { host: bound.ip().to_string(), port: 0 }
+        }
+        None => AdvertisedAddress { port: 0, ..served.advertised().clone() },
+    };
+    Ok((socket, advertised.bound_to(bound)))
 }
 
 fn listen(address: &str) -> Result<TcpListener, StartError> {
@@ -97,7 +130,8 @@ fn check_http_is_local<'a>(
 }
 
 fn configured_listeners(config: &Config, settings: &Settings) -> Result<Vec<ListenerConfig>, StartError> {
-    let mut configured = ListenerConfig::all(settings, &listen_address(&config.listen)?).map_err(refused)?;
+    let mut configured =
+        ListenerConfig::all(settings, &listen_address("--listen", &config.listen)?).map_err(refused)?;
     if let Some(given) = &config.advertise {
         let [only] = &mut configured[..] else {
             return Err(BadConfig::new(
@@ -106,7 +140,7 @@ fn configured_listeners(config: &Config, settings: &Settings) -> Result<Vec<List
             )
             .into());
         };
-        only.advertised = Some(advertise(given)?);
+        only.advertised = Some(advertise("--advertise", given)?);
     }
     Ok(configured)
 }
@@ -129,7 +163,7 @@ fn bind_listeners(
 }
 
 /// Completes the short forms of `--listen`: a port on loopback, `:port` on all addresses, a host with port 9092.
-fn listen_address(given: &str) -> Result<String, BadConfig> {
+fn listen_address(flag: &str, given: &str) -> Result<String, BadConfig> {
     let address = match given.rsplit_once(':') {
         None if given.bytes().all(|byte| byte.is_ascii_digit()) => format!("127.0.0.1:{given}"),
         None => format!("{given}:9092"),
@@ -137,10 +171,10 @@ fn listen_address(given: &str) -> Result<String, BadConfig> {
         Some(_) => given.to_owned(),
     };
     let why = format!("'{given}' is not HOST:PORT, PORT or :PORT; several listeners are set with listeners");
-    host_and_port(&address).is_some().then_some(address).ok_or_else(|| BadConfig::new("--listen", why))
+    host_and_port(&address).is_some().then_some(address).ok_or_else(|| BadConfig::new(flag, why))
 }
 
-fn advertise(given: &str) -> Result<AdvertisedAddress, BadConfig> {
+fn advertise(flag: &str, given: &str) -> Result<AdvertisedAddress, BadConfig> {
     let why = match host_and_port(given) {
         None => "is not HOST:PORT, such as ottla:9092; several addresses are set with advertised.listeners",
         Some((host, _)) if host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()) => {
@@ -148,7 +182,7 @@ fn advertise(given: &str) -> Result<AdvertisedAddress, BadConfig> {
         }
         Some((host, port)) => return Ok(AdvertisedAddress { host: host.to_owned(), port }),
     };
-    Err(BadConfig::new("--advertise", format!("'{given}' {why}")))
+    Err(BadConfig::new(flag, format!("'{given}' {why}")))
 }
 
 fn host_and_port(address: &str) -> Option<(&str, u16)> {
@@ -174,11 +208,19 @@ mod tests {
 
     #[test]
     fn addresses_are_completed_or_refused_with_the_right_form() {
-        let completed = ["9093", ":9093", "localhost", "[::1]:1"].map(|given| listen_address(given).unwrap());
+        let completed =
+            ["9093", ":9093", "localhost", "[::1]:1"].map(|given| listen_address("--listen", given).unwrap());
         assert_eq!(completed, ["127.0.0.1:9093", "0.0.0.0:9093", "localhost:9092", "[::1]:1"]);
-        assert!(["", "99999", "PLAINTEXT://h:1"].into_iter().all(|given| listen_address(given).is_err()));
+        assert!(
+            ["", "99999", "PLAINTEXT://h:1"]
+                .into_iter()
+                .all(|given| listen_address("--listen", given).is_err())
+        );
         for given in ["PLAINTEXT://h:9092", ":9092", "0.0.0.0:9092", "[::]:1", "a:1,b:2", "h", "h:99999"] {
-            assert!(advertise(given).unwrap_err().to_string().contains("HOST:PORT"), "{given}");
+            assert!(
+                advertise("--advertise", given).unwrap_err().to_string().contains("HOST:PORT"),
+                "{given}"
+            );
         }
     }
 

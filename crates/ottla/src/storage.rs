@@ -6,7 +6,8 @@ use crate::config::{BadConfig, Config, Durability, Storage};
 use crate::error::StartError;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ottla_broker::host::{self, HostOptions, RunningHost, SkippedTime, Snapshots};
+use ottla_broker::ClusterKey;
+use ottla_broker::host::{self, ClusterHost, HostOptions, RunningHost, SkippedTime, Snapshots};
 use ottla_core::config::Settings;
 use ottla_store::{DiskMedium, Location, Medium, MemoryMedium, OpenError, Options, RecoveryReport};
 use std::io;
@@ -31,7 +32,25 @@ pub(crate) struct Environment {
     pub(crate) skipped_time: SkippedTime,
 }
 
-pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<RunningHost, StartError> {
+/// A host that runs.
+#[derive(Debug)]
+pub(crate) enum NodeHost {
+    Single(RunningHost),
+    Cluster(ClusterHost, ClusterKey),
+}
+
+impl NodeHost {
+    pub(crate) fn stop(&self) {
+        match self {
+            NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) => {
+                running.host.stop()
+            }
+            NodeHost::Cluster(ClusterHost::Replica(running), _) => running.host.stop(),
+        }
+    }
+}
+
+pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<NodeHost, StartError> {
     let (settings, begun) = (config.settings()?, Instant::now());
     let (mut location, log) = location(config, &settings, environment)?;
     let snapshots = Snapshots::every(match config.storage {
@@ -44,14 +63,18 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<R
         if let Location::Bucket(bucket) | Location::Archived(_, bucket) = &mut location {
             bucket.nonce = u64::from_le_bytes(random()?);
         }
-        match host::start_ahead(location.clone(), options.clone(), environment.skipped_time.clone()) {
-            Ok(running) => {
-                log_recovery(&running.recovered, begun);
-                return Ok(running);
+        match open(location.clone(), options.clone(), environment.skipped_time.clone(), random()?) {
+            Ok(started) => {
+                if let NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) =
+                    &started
+                {
+                    log_recovery(&running.recovered, begun);
+                }
+                return Ok(started);
             }
             Err(host::StartError::Log(OpenError::Outdated)) => tracing::info!("loading a newer snapshot"),
             Err(host::StartError::Log(error @ (OpenError::Bucket(_) | OpenError::Medium { .. })))
-                if config.can_stand_by() =>
+                if config.is_cluster() =>
             {
                 tracing::warn!(%error, "cannot follow the log; trying again");
                 std::thread::sleep(Duration::from_secs(1));
@@ -59,6 +82,20 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<R
             Err(error) => return Err(refusal(config, error)),
         }
     }
+}
+
+/// `new_secret` becomes the secret of a cluster that has none yet.
+fn open(
+    location: Location,
+    options: HostOptions,
+    skipped: SkippedTime,
+    new_secret: [u8; 32],
+) -> Result<NodeHost, host::StartError> {
+    let Location::Bucket(bucket) = location else {
+        return host::start_ahead(location, options, skipped).map(NodeHost::Single);
+    };
+    let key = ClusterKey::new(&bucket.cluster_secret(new_secret)?)?;
+    Ok(NodeHost::Cluster(host::start_on_bucket(bucket, options, skipped)?, key))
 }
 
 fn location(
@@ -164,7 +201,7 @@ fn durability(durability: Durability) -> ottla_store::Durability {
 
 pub(crate) fn storage_name(config: &Config) -> String {
     match &config.storage {
-        _ if config.can_stand_by() => config.bucket.clone().unwrap_or_default(),
+        _ if config.is_cluster() => config.bucket.clone().unwrap_or_default(),
         Storage::Memory => "memory".to_owned(),
         Storage::Folder(folder) => absolute(folder).display().to_string(),
     }

@@ -3,7 +3,7 @@
 
 use crate::config::{Config, Storage};
 use crate::error::StartError;
-use crate::storage::{Environment, start_host};
+use crate::storage::{Environment, NodeHost, start_host};
 use bytes::Bytes;
 use ottla_auth::scram::{Credential, Mechanism, SALT_RANDOM_BYTES, salt};
 use ottla_auth::secret::Secret;
@@ -47,7 +47,10 @@ impl UserFolder {
     /// A broker runs on the folder, or its data cannot be read.
     pub fn open(folder: &Path) -> Result<UserFolder, StartError> {
         let config = Config { storage: Storage::Folder(folder.to_path_buf()), ..Config::default() };
-        Ok(UserFolder { running: Some(start_host(&config, &Environment::default())?) })
+        match start_host(&config, &Environment::default())? {
+            NodeHost::Single(running) => Ok(UserFolder { running: Some(running) }),
+            NodeHost::Cluster(..) => unreachable!("the configuration names a folder"),
+        }
     }
 
     /// Stores a credential; it is durable when this returns.

@@ -54,6 +54,7 @@ impl LostOffsets {
             | LogRecord::Acls(_)
             | LogRecord::Users(_)
             | LogRecord::Quotas(_)
+            | LogRecord::Nodes(_)
             | LogRecord::DelegationTokens(_)
             | LogRecord::SnapshotReached(_) => {}
         }
@@ -130,6 +131,7 @@ impl LostOffsets {
             | LogRecord::Acls(_)
             | LogRecord::Users(_)
             | LogRecord::Quotas(_)
+            | LogRecord::Nodes(_)
             | LogRecord::DelegationTokens(_)
             | LogRecord::SnapshotReached(_) => {}
         }

@@ -56,7 +56,7 @@ pub use options::{BucketOptions, Callbacks, Durability, Location, Options};
 pub use ottla_layout::run::{BatchHead, CutBatch, PartCutter};
 pub use reader::LogReader;
 pub use recent::MemoryReservation;
-pub use recovery::{OpenLog, RecoveryReport, ReplayItem, TornGroup};
+pub use recovery::{FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, TornGroup};
 pub use restore::Restore;
 pub use runs::{PartBatch, PartEnd, PartReport, PartScan, PartSlice, ReadRange, RunError, RunWriter, Runs};
 pub use snapshot::{SnapshotWriter, Snapshotter};

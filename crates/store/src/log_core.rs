@@ -106,7 +106,7 @@ impl LogCore {
         }
     }
 
-    /// Sets where appends begin, before there are threads and callbacks.
+    /// Sets the durable end of a log without a writer: before its threads start, or on a replica.
     pub(crate) fn begin_at(&self, end: u64) {
         self.lock().next = end;
         self.durable.store(end, Ordering::Release);

@@ -14,8 +14,10 @@ mod archived;
 mod bucket;
 mod bucket_scan;
 mod identity;
+mod replica;
 mod scan;
 
+pub use bucket::{FollowStep, LogFollower};
 pub(crate) use bucket_scan::BucketScan;
 pub(crate) use identity::{read_identity, write_identity};
 
@@ -152,7 +154,7 @@ impl Log {
     ) -> Result<OpenLog, OpenError> {
         match location.into() {
             Location::Folder(medium) => open_folder(medium, (options, callbacks), replay),
-            Location::Bucket(bucket) => bucket::open(&bucket, (options, callbacks), replay),
+            Location::Bucket(bucket) => bucket::open(bucket, (options, callbacks), replay),
             Location::Archived(medium, bucket) => {
                 archived::open(medium, &bucket, (options, callbacks), replay)
             }

@@ -26,14 +26,14 @@ use std::sync::Arc;
 
 /// How a log uses its bucket.
 pub(crate) enum Remote {
-    Leader(Arc<SlotStore>),
+    Log(Arc<SlotStore>),
     Archive(Archive),
 }
 
 impl Remote {
     pub(crate) fn epoch(&self) -> &Epoch {
         match self {
-            Remote::Leader(store) => &store.epoch,
+            Remote::Log(store) => &store.epoch,
             Remote::Archive(archive) => &archive.epoch,
         }
     }

@@ -11,6 +11,7 @@ mod catalog;
 mod consumer_group;
 mod delegation_token;
 mod group;
+mod node;
 mod offsets;
 mod partition;
 mod quota;
@@ -30,6 +31,7 @@ pub use consumer_group::{
 };
 pub use delegation_token::{DelegationToken, DelegationTokenRecord, DelegationTokensRemoved};
 pub use group::{ClassicGroupUpdated, ClassicMember, GroupDeleted, GroupRecord};
+pub use node::{Node, NodeAddress, NodeRecord};
 pub use offsets::{
     CommittedOffset, OffsetRecord, OffsetsCommitted, OffsetsDeleted, OffsetsRestored, OffsetsStaged,
     StagedRestored,
@@ -75,6 +77,8 @@ pub enum LogRecord {
     Quotas(QuotaRecord),
     /// Of delegation tokens.
     DelegationTokens(DelegationTokenRecord),
+    /// Of the nodes of a cluster.
+    Nodes(NodeRecord),
     /// Snapshot row: the last unit that the snapshot contained when its next piece was taken.
     SnapshotReached(SnapshotReached),
 }
@@ -159,5 +163,8 @@ records! {
     DelegationTokens(DelegationTokenRecord) {
         Stored(DelegationToken),
         Removed(DelegationTokensRemoved),
+    }
+    Nodes(NodeRecord) {
+        Updated(Node),
     }
 }

@@ -51,7 +51,10 @@ impl App {
         let token = format!("{:032x}", u128::from_be_bytes(random));
         let secured = "the broker has TLS, SASL or an authorizer, and the pages have no login";
         Ok(App {
-            read_only: broker.is_secured().then_some(secured),
+            read_only: broker
+                .is_secured()
+                .then_some(secured)
+                .or(broker.is_replica().then_some("this node is a replica")),
             without_unit: |_, value| value.to_owned(),
             history: History::default(),
             search_slots: Arc::new(Semaphore::new(SEARCH_THREADS)),

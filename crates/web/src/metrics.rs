@@ -84,7 +84,9 @@ impl Collector for Scrape {
         clients::write(self.app.broker.telemetry(), &mut encoder)?;
         process::write(&mut encoder)?;
         let Some(shard) = &self.shard else { return Ok(()) };
-        topics_and_groups::replicas(shard, self.app.broker.node_id(), &mut encoder)?;
+        let leader = self.app.broker.nodes().into_iter().find(|node| node.internal.is_some());
+        let leader_id = leader.map_or(self.app.broker.node_id(), |node| node.id);
+        topics_and_groups::replicas(shard, leader_id, &mut encoder)?;
         topics_and_groups::write(shard, self.app.broker.metrics(), &mut encoder)
     }
 }

@@ -6,6 +6,7 @@ use super::subject::Partition;
 use crate::authorizer::Rights;
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
+use crate::session::Session;
 use crate::share_session::{FINAL_EPOCH, ShareSessionError, ShareSessionKey};
 use ottla_core::groups::share::{Acknowledge, AcknowledgeError, AcknowledgeType, Acknowledgement};
 use ottla_types::acl::Operation;
@@ -21,6 +22,7 @@ pub(super) type ShareFailure = (ErrorCode, String);
 
 /// G-110.
 pub(super) fn session_key(
+    session: &Session,
     group_id: Option<&Text>,
     member_id: Option<&Text>,
 ) -> Result<ShareSessionKey, ShareFailure> {
@@ -28,7 +30,11 @@ pub(super) fn session_key(
     let member_id = member_id
         .filter(|id| is_share_member_id(id))
         .ok_or_else(|| invalid("MemberId needs 1 to 36 characters"))?;
-    Ok(ShareSessionKey { group_id: group_id.into(), member_id: member_id.into() })
+    Ok(ShareSessionKey {
+        group_id: group_id.into(),
+        member_id: member_id.into(),
+        replica_id: session.replica_id(),
+    })
 }
 
 pub(super) fn invalid(why: &str) -> ShareFailure {
@@ -112,9 +118,9 @@ impl Acknowledgements {
         let mut partitions: BTreeMap<_, _> = denied.map(|(at, _)| (at, Some(topic_denied()))).collect();
         partitions
             .extend(self.partitions.extract_if(.., |_, list| list.is_empty()).map(|(at, _)| (at, None)));
-        let ShareSessionKey { group_id, member_id } = key.clone();
-        let command =
-            Acknowledge { group_id, member_id, partitions: self.partitions, is_final: epoch == FINAL_EPOCH };
+        let ShareSessionKey { group_id, member_id, .. } = key.clone();
+        let is_final = epoch == FINAL_EPOCH && !ctx.share_sessions.has_other_session(key);
+        let command = Acknowledge { group_id, member_id, partitions: self.partitions, is_final };
         let reply = ctx.shards.of_group(&key.group_id).submit(command).await?;
         for (at, result) in reply.results {
             let failure = result.err().map(|rejection| {

@@ -214,6 +214,10 @@ async fn alter(
         }
         results.push(ResourceResult::new(resource, result));
     }
+    // A replica changes its own log levels, and takes no commands.
+    if changes.is_empty() {
+        return Ok(results);
+    }
     let judged = ctx.shards.catalog().submit(AlterConfigs { changes, validate_only }).await?;
     for (resource, result) in resources.into_iter().zip(judged) {
         let result = result.map_err(|error| rejection(resource.0, error));
@@ -242,7 +246,7 @@ fn rejection(resource_type: i8, error: TopicError) -> Rejection {
 fn parse(ctx: &Context, asked: ResourceChange) -> Result<Alteration, Rejection> {
     let ResourceChange { resource_type, resource_name, replace, ops } = asked;
     let name = String::from(&resource_name);
-    config_rows::check_name(ctx.node_id, resource_type, &name).map_err(invalid_request)?;
+    config_rows::check_name(ctx, resource_type, &name).map_err(invalid_request)?;
     let ops = parse_ops(ops).map_err(invalid_request)?;
     match resource_type {
         TOPIC if name.is_empty() => Err(invalid_request("a topic's configuration needs the topic's name")),

@@ -48,7 +48,7 @@ pub(crate) async fn answer(
     let mut found = partition_lookup::find(ctx, named.collect()).await?.into_iter();
     let responses = request.topics.iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|asked| {
-            let (code, why) = judge(ctx.node_id, asked, found.next().flatten().is_some());
+            let (code, why) = judge(ctx, asked, found.next().flatten().is_some());
             row(asked, code, &why)
         });
         ReassignableTopicResponse {
@@ -66,15 +66,15 @@ pub(crate) async fn answer(
 }
 
 /// what is wrong with the assignment of one partition.
-fn judge(node_id: i32, asked: &ReassignablePartition, is_known: bool) -> (ErrorCode, String) {
+fn judge(ctx: &Context, asked: &ReassignablePartition, is_known: bool) -> (ErrorCode, String) {
     if !is_known {
         return (ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "there is no such partition".to_owned());
     }
     match asked.replicas.as_ref().map(|replicas| replicas.to_vec()) {
         None => (ErrorCode::NO_REASSIGNMENT_IN_PROGRESS, "no reassignment is in progress".to_owned()),
-        Some(replicas) if replicas == [node_id] => (ErrorCode::NONE, String::new()),
+        Some(replicas) if ctx.is_assignment(&replicas) => (ErrorCode::NONE, String::new()),
         Some(replicas) => {
-            let why = format!("the only broker is {node_id}, replicas cannot be {replicas:?}");
+            let why = format!("replicas must be live brokers, each at most once, and cannot be {replicas:?}");
             (ErrorCode::INVALID_REPLICA_ASSIGNMENT, why)
         }
     }

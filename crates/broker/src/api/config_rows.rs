@@ -1,6 +1,7 @@
 //! Configuration as clients see it: each key with its value, the source of the value, and its synonyms.
 
 use crate::authorizer::{Resource, Rights};
+use crate::context::Context;
 use crate::loggers::Loggers;
 use ottla_core::Shard;
 use ottla_core::config::{
@@ -19,11 +20,13 @@ pub(super) const CLIENT_METRICS: i8 = 16;
 pub(super) const GROUP: i8 = 32;
 
 /// Checks the name of a resource that is not a topic. The error is a text for the client.
-pub(super) fn check_name(node_id: i32, resource_type: i8, name: &str) -> Result<(), String> {
+pub(super) fn check_name(ctx: &Context, resource_type: i8, name: &str) -> Result<(), String> {
     match resource_type {
         BROKER if name.is_empty() => Ok(()),
-        BROKER | BROKER_LOGGER if name.parse() != Ok(node_id) => {
-            Err(format!("the only broker here is {node_id}, not '{name}'"))
+        // The dynamic configuration of brokers is the same for all nodes.
+        BROKER if name.parse().is_ok_and(|id| ctx.has_node(id)) => Ok(()),
+        BROKER | BROKER_LOGGER if name.parse() != Ok(ctx.node_id) => {
+            Err(format!("the broker that answers is {}, not '{name}'", ctx.node_id))
         }
         CLIENT_METRICS if name.is_empty() => Err("a subscription to client metrics needs a name".to_owned()),
         GROUP if name.is_empty() => Err("a group's configuration needs the group id".to_owned()),

@@ -104,10 +104,9 @@ async fn check_assignments(
         let why = format!("{added} partitions are added, but {given} are assigned to brokers");
         return Ok(Err(TopicError::BadAssignment(why)));
     }
-    let node = ctx.node_id;
-    let elsewhere = assignments.iter().any(|one| one.broker_ids.to_vec() != [node]);
+    let elsewhere = assignments.iter().any(|one| !ctx.is_assignment(&one.broker_ids.to_vec()));
     Ok(if elsewhere {
-        let why = format!("partitions must be assigned to broker {node} alone, the only one here");
+        let why = "partitions must be assigned to live brokers, and to each at most once".to_owned();
         Err(TopicError::BadAssignment(why))
     } else {
         Ok(())

@@ -5,7 +5,6 @@ use super::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, take_de
 use super::config_rows::{Layers, Row};
 use super::subject::{Reason, Topic};
 use super::{AnswerError, named_once, take_over_quota, topic_error};
-use crate::Randomness;
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, random_topic_id, to_uuid};
 use crate::session::Session;
@@ -69,7 +68,7 @@ pub(crate) async fn answer(
     let (mut asked, twice) = named_once(request.topics, |topic| topic.name.clone());
     let mut topics = Vec::with_capacity(asked.len());
     for topic in &asked {
-        topics.push(new_topic(topic, &ctx.randomness)?);
+        topics.push(new_topic(ctx, topic)?);
     }
     let mutations = ctx.mutations(session, version >= STRICT_FROM);
     let mut over_quota = Vec::new();
@@ -109,15 +108,18 @@ pub(crate) async fn answer(
     Ok(CreateTopicsResponse { topics, throttle_time_ms, ..Default::default() })
 }
 
-fn new_topic(topic: &CreatableTopic, randomness: &Randomness) -> Result<NewTopic, AnswerError> {
+fn new_topic(ctx: &Context, topic: &CreatableTopic) -> Result<NewTopic, AnswerError> {
+    // Every node serves every partition, so all valid assignments mean the same. The core knows only `node.id`.
+    let brokers =
+        |ids: Vec<i32>| if ctx.is_assignment(&ids) { vec![ctx.given_settings.node_id] } else { ids };
     let assigned = topic.assignments.iter();
     let configs = topic.configs.iter();
     Ok(NewTopic {
         name: String::from(&topic.name),
-        id: random_topic_id(randomness)?,
+        id: random_topic_id(&ctx.randomness)?,
         partitions: topic.num_partitions,
         replication_factor: topic.replication_factor,
-        assignments: assigned.map(|one| (one.partition_index, one.broker_ids.to_vec())).collect(),
+        assignments: assigned.map(|one| (one.partition_index, brokers(one.broker_ids.to_vec()))).collect(),
         configs: configs.map(|one| (String::from(&one.name), one.value.as_ref().map(String::from))).collect(),
     })
 }

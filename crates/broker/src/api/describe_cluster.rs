@@ -1,8 +1,9 @@
-//! DescribeCluster 0-2: the only broker, which is the controller. A request for controllers (KIP-919) is
-//! MISMATCHED_ENDPOINT_TYPE. Left out: racks; no broker is ever fenced.
+//! DescribeCluster 0-2: the live brokers. The leader of the log is the controller. A request for controllers
+//! (KIP-919) is MISMATCHED_ENDPOINT_TYPE. Left out: fenced brokers; a node that has left is not shown.
 
 use crate::authorizer::Resource;
 use crate::context::Context;
+use crate::routing::BrokerEndpoint;
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::ErrorCode;
@@ -33,16 +34,18 @@ pub(crate) async fn answer(
 }
 
 fn cluster(ctx: &Context, session: &Session, request: &DescribeClusterRequest) -> DescribeClusterResponse {
-    let broker = DescribeClusterBroker {
-        broker_id: ctx.node_id,
-        host: session.advertised().host.as_str().into(),
-        port: session.advertised().port.into(),
+    let brokers = ctx.brokers(session);
+    let broker = |BrokerEndpoint { id, host, port, rack }| DescribeClusterBroker {
+        broker_id: id,
+        host,
+        port: port.into(),
+        rack,
         ..Default::default()
     };
     let mut response = DescribeClusterResponse {
         cluster_id: ctx.cluster_id.clone(),
-        controller_id: ctx.node_id,
-        brokers: vec![broker],
+        controller_id: brokers.controller_id,
+        brokers: brokers.all.into_iter().map(broker).collect(),
         ..Default::default()
     };
     if request.include_cluster_authorized_operations {

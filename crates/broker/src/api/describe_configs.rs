@@ -93,7 +93,7 @@ fn rows(
     resource: &DescribeConfigsResource,
 ) -> Result<Vec<Row>, (ErrorCode, String)> {
     let name = &resource.resource_name[..];
-    config_rows::check_name(ctx.node_id, resource.resource_type, name)
+    config_rows::check_name(ctx, resource.resource_type, name)
         .map_err(|why| (ErrorCode::INVALID_REQUEST, why))?;
     let own = own.get(&(resource.resource_type, resource.resource_name.clone()));
     match resource.resource_type {
@@ -122,11 +122,15 @@ fn fixed_rows(ctx: &Context) -> Vec<Row> {
     let (list, id) = (Kind::List(&[]), Kind::Int(0, i32::MAX));
     let listeners: Vec<String> =
         ctx.listeners.iter().map(|served| format!("{}://{}", served.name(), served.advertised())).collect();
-    vec![
+    let mut rows = vec![
         row("advertised.listeners", list, listeners.join(","), "the addresses that clients connect to"),
         row("broker.id", id, ctx.node_id.to_string(), "another name of node.id"),
         row("log.dirs", list, ctx.data_folder.clone(), "the data folder"),
-    ]
+    ];
+    if ctx.node_id != ctx.given_settings.node_id {
+        rows.push(row("node.id", id, ctx.node_id.to_string(), "the id that the cluster has given this node"));
+    }
+    rows
 }
 
 fn found(resource: DescribeConfigsResource, rows: Vec<Row>, detail: Detail) -> DescribeConfigsResult {

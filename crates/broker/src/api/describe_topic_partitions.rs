@@ -4,6 +4,7 @@ use super::authorization::{Verdict, take_denied};
 use super::{AnswerError, topic_error};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_uuid};
+use crate::routing::Brokers;
 use crate::session::Session;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::catalog::{Catalog, TopicError};
@@ -80,7 +81,8 @@ pub(crate) async fn answer(
         partition_index,
         ..Default::default()
     });
-    let topics = page.entries.into_iter().map(|entry| topic(ctx, session, entry)).collect();
+    let brokers = ctx.brokers(session);
+    let topics = page.entries.into_iter().map(|entry| topic(ctx, session, &brokers, entry)).collect();
     Ok(DescribeTopicPartitionsResponse { topics, next_cursor, ..Default::default() })
 }
 
@@ -119,18 +121,25 @@ fn page(catalog: &Catalog, names: BTreeSet<String>, from: Option<(String, i32)>,
     Page { entries, next: None }
 }
 
-fn topic(ctx: &Context, session: &Session, entry: Entry) -> DescribeTopicPartitionsResponseTopic {
-    let only: Numbers<i32> = [ctx.node_id].into_iter().collect();
+fn topic(
+    ctx: &Context,
+    session: &Session,
+    brokers: &Brokers,
+    entry: Entry,
+) -> DescribeTopicPartitionsResponseTopic {
     let none = || Some([].into_iter().collect());
-    let partition = |partition_index| DescribeTopicPartitionsResponsePartition {
-        partition_index,
-        leader_id: ctx.node_id,
-        leader_epoch: LEADER_EPOCH,
-        replica_nodes: only.clone(),
-        isr_nodes: only.clone(),
-        eligible_leader_replicas: none(),
-        last_known_elr: none(),
-        ..Default::default()
+    let partition = |partition_index, leader_id| {
+        let replicas: Numbers<i32> = [leader_id].into_iter().collect();
+        DescribeTopicPartitionsResponsePartition {
+            partition_index,
+            leader_id,
+            leader_epoch: LEADER_EPOCH,
+            replica_nodes: replicas.clone(),
+            isr_nodes: replicas,
+            eligible_leader_replicas: none(),
+            last_known_elr: none(),
+            ..Default::default()
+        }
     };
     let name = match &entry {
         Entry::Topic { name, .. } | Entry::Missing(_, name) => name,
@@ -143,7 +152,8 @@ fn topic(ctx: &Context, session: &Session, entry: Entry) -> DescribeTopicPartiti
         Entry::Topic { name, id, partitions } => {
             topic.name = Some(name.into());
             topic.topic_id = to_uuid(id);
-            topic.partitions = partitions.map(partition).collect();
+            topic.partitions =
+                partitions.map(|index| partition(index, brokers.leader_of(id, index))).collect();
         }
         Entry::Missing(error, name) => {
             topic.name = Some(name.into());

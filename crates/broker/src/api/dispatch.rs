@@ -2,6 +2,7 @@
 //! authorization, answers, counts, and charges the response budget.
 
 mod local;
+mod replica;
 
 pub use local::{LocalRequestError, answer_locally};
 
@@ -11,6 +12,7 @@ use super::{
 };
 use crate::ApiMetrics;
 use crate::context::Context;
+use crate::forwarding::ForwardedClient;
 use crate::login::Inadmissible;
 use crate::metrics::with_wait_timer;
 use crate::net::{
@@ -40,11 +42,27 @@ pub(super) struct ApiRow {
     repeat: Repeat,
     order: Order,
     begin: fn(Call, Reader) -> Result<ReplyFuture, DecodeError>,
+    begin_on_replica: fn(Call, Bytes, Reader) -> Result<ReplyFuture, DecodeError>,
 }
 
 impl ApiRow {
     pub(super) const fn of<A: Api>() -> ApiRow {
-        ApiRow { key: A::KEY, repeat: A::REPEAT, order: A::ORDER, begin: begin::<A> }
+        ApiRow {
+            key: A::KEY,
+            repeat: A::REPEAT,
+            order: A::ORDER,
+            begin: begin::<A>,
+            begin_on_replica: replica::begin::<A>,
+        }
+    }
+
+    /// Decodes a request. `frame` is the whole request without its length prefix, and `body` its part after the header.
+    fn begin(&self, call: Call, frame: Bytes, body: Reader) -> Result<ReplyFuture, DecodeError> {
+        if call.ctx.is_replica() {
+            (self.begin_on_replica)(call, frame, body)
+        } else {
+            (self.begin)(call, body)
+        }
     }
 
     pub(super) fn find(key: ApiKey) -> Option<&'static ApiRow> {
@@ -294,12 +312,17 @@ pub(crate) struct Dispatch {
     context: Arc<Context>,
     /// The listener whose connections are answered.
     listener: Arc<Listener>,
+    /// The client of a replica, if this dispatch serves only its connection.
+    origin: Option<Arc<ForwardedClient>>,
 }
 
 impl RequestHandler for Dispatch {
     type Session = Arc<Session>;
 
     fn open(&self, info: &ConnectionInfo, bounds: &Arc<FrameBounds>) -> Arc<Session> {
+        if let Some(client) = &self.origin {
+            return Arc::new(Session::forwarded(Arc::clone(&self.listener), Arc::clone(client)));
+        }
         let mut session = Session::before_login(Arc::clone(&self.listener), info.peer, bounds);
         if let Some(name) = &info.certificate_name {
             session.set_principal(&format!("User:{name}"));
@@ -395,7 +418,12 @@ impl Dispatch {
     /// Answers requests with this context, and starts to count them.
     pub(crate) fn new(context: Arc<Context>, listener: Arc<Listener>) -> Dispatch {
         context.metrics().serve(APIS.iter().map(|api| api.key));
-        Dispatch { context, listener }
+        Dispatch { context, listener, origin: None }
+    }
+
+    /// Answers the requests that a replica forwards for one client.
+    pub(crate) fn for_client(self, client: ForwardedClient) -> Dispatch {
+        Dispatch { origin: Some(Arc::new(client)), ..self }
     }
 
     /// Charges a response to the response budget. If it has to wait, the response of a request that may be repeated is
@@ -483,7 +511,7 @@ impl Dispatch {
             version,
             correlation_id,
         };
-        (row.begin)(call, body.with_memory_limit(memory)).map_err(|error| match error.problem() {
+        row.begin(call, frame, body.with_memory_limit(memory)).map_err(|error| match error.problem() {
             DecodeProblem::MemoryLimit(_) if memory < MOST_MEMORY => BeginError::NeedsMemory,
             _ => BeginError::Malformed(log_line(session, key, version, error)),
         })

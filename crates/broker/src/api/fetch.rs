@@ -147,8 +147,14 @@ impl FetchAccess<'_> {
         deadline: Instant,
     ) -> Result<(Vec<PartitionData>, ResponseCharge), AnswerError> {
         let ctx = self.ctx;
-        let acl_changes = ctx.shards.settings().access().acl_changes();
-        let may_read = self.may_read(reads);
+        let mut acl_changes = ctx.shards.settings().access().acl_changes();
+        let mut may_read = self.may_read(reads);
+        if ctx.is_replica() && may_read.contains(&false) {
+            // The ACL that allows it may not be replayed yet (C-19).
+            ctx.shards.catalog().settled().await?;
+            acl_changes = ctx.shards.settings().access().acl_changes();
+            may_read = self.may_read(reads);
+        }
         let allowed = if may_read.iter().all(|may| *may) {
             Arc::clone(reads)
         } else {
@@ -157,7 +163,8 @@ impl FetchAccess<'_> {
         };
         let deadline = if allowed.is_empty() && !reads.is_empty() { Instant::now() } else { deadline };
         let (results, charge) = ctx.record_reader().read(&allowed, bounds, deadline).await?;
-        let unchanged = acl_changes == ctx.shards.settings().access().acl_changes();
+        // A replica may have learned the name of a topic id only during the read.
+        let unchanged = !ctx.is_replica() && acl_changes == ctx.shards.settings().access().acl_changes();
         let still = if unchanged { None } else { Some(self.may_read(reads)) };
         let mut results = results.into_iter();
         let rows = reads.iter().enumerate().map(|(at, read)| {

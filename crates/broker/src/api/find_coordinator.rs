@@ -1,8 +1,9 @@
-//! FindCoordinator 0-6: this broker coordinates every group, transactional id and share partition.
+//! FindCoordinator 0-6: the leader of the log coordinates every group, transactional id and share partition.
 
 use super::authorization::{Verdict, take_denied};
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
+use crate::routing::BrokerEndpoint;
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::find_coordinator_response::Coordinator;
@@ -38,15 +39,15 @@ pub(crate) fn authorize(
     if version < 4 {
         let allowed = allows(&request.key);
         let why = Text::from_static(code.meaning());
-        return Verdict::when(allowed, || one(denied(request.key.clone(), code, why)));
+        return Verdict::when(allowed, || one(refusal(request.key.clone(), code, why)));
     }
     let keys = take_denied(&mut request.coordinator_keys, allows);
     Verdict::without(keys, move |response: &mut FindCoordinatorResponse, keys| {
-        response.coordinators.extend(keys.into_iter().map(|key| denied(key, code, Text::default())));
+        response.coordinators.extend(keys.into_iter().map(|key| refusal(key, code, Text::default())));
     })
 }
 
-fn denied(key: Text, code: ErrorCode, why: Text) -> Coordinator {
+fn refusal(key: Text, code: ErrorCode, why: Text) -> Coordinator {
     let error_message = Some(why);
     Coordinator { key, node_id: -1, port: -1, error_code: code.0, error_message, ..Default::default() }
 }
@@ -57,10 +58,11 @@ pub(crate) async fn answer(
     request: FindCoordinatorRequest,
     version: i16,
 ) -> FindCoordinatorResponse {
+    let brokers = ctx.brokers(session);
     let find = |key: Text| {
         let served = matches!(request.key_type, GROUP | TRANSACTION)
             || (request.key_type == SHARE && version >= 6 && is_share_key(&key));
-        find(ctx, session, key, served)
+        find(brokers.controller(), key, served)
     };
     if version < 4 {
         return one(find(request.key));
@@ -76,7 +78,7 @@ fn is_share_key(key: &str) -> bool {
     partition.parse::<i32>().is_ok() && topic.parse::<Uuid>().is_ok() && !group.trim().is_empty()
 }
 
-fn find(ctx: &Context, session: &Session, key: Text, served: bool) -> Coordinator {
+fn find(leader: Option<&BrokerEndpoint>, key: Text, served: bool) -> Coordinator {
     if !served {
         let why = "the key is not a group (type 0), a transactional id (1) or group:topicId:partition (2)";
         return Coordinator {
@@ -88,13 +90,10 @@ fn find(ctx: &Context, session: &Session, key: Text, served: bool) -> Coordinato
             ..Default::default()
         };
     }
-    Coordinator {
-        key,
-        node_id: ctx.node_id,
-        host: session.advertised().host.as_str().into(),
-        port: session.advertised().port.into(),
-        ..Default::default()
-    }
+    let Some(BrokerEndpoint { id, host, port, .. }) = leader else {
+        return refusal(key, ErrorCode::COORDINATOR_NOT_AVAILABLE, Text::default());
+    };
+    Coordinator { key, node_id: *id, host: host.clone(), port: (*port).into(), ..Default::default() }
 }
 
 /// Before version 4 there is one key, and its row is the response.

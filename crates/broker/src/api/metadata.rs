@@ -1,5 +1,5 @@
-//! Metadata 0-13: the broker, and topics with their partitions. Creates topics that are named and missing, if
-//! configured. Left out: racks. There is one broker: it leads every partition and is the controller.
+//! Metadata 0-13: the brokers, and topics with their partitions. Creates topics that are named and missing, if
+//! configured. A partition has one replica, which is the broker that this client should use for it.
 
 use super::authorization::{TopicChecks, Verdict, take_denied};
 use super::describe_cluster::visible_operations;
@@ -7,6 +7,7 @@ use super::{AnswerError, topic_error};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, random_topic_id, to_topic_id, to_uuid};
 use crate::host::HostGone;
+use crate::routing::{BrokerEndpoint, Brokers};
 use crate::session::Session;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::catalog::{
@@ -76,11 +77,12 @@ pub(crate) async fn answer(
     version: i16,
 ) -> Result<MetadataResponse, AnswerError> {
     let Some(selection) = selection(&request, version) else { return Ok(refused(&request)) };
+    let brokers = ctx.brokers(session);
     let mut topics = match selection {
-        TopicSelection::All => all(ctx, session).await?,
-        TopicSelection::Ids(ids) => by_id(ctx, ids).await?,
+        TopicSelection::All => all(ctx, session, &brokers).await?,
+        TopicSelection::Ids(ids) => by_id(ctx, &brokers, ids).await?,
         TopicSelection::Names(names) => {
-            by_name(ctx, session, names, request.allow_auto_topic_creation).await?
+            by_name(ctx, session, &brokers, names, request.allow_auto_topic_creation).await?
         }
     };
     if request.include_topic_authorized_operations {
@@ -95,9 +97,9 @@ pub(crate) async fn answer(
         if request.allow_auto_topic_creation { ctx.mutations(session, false).throttle_millis() } else { 0 };
     let mut response = MetadataResponse {
         throttle_time_ms,
-        brokers: vec![broker(ctx, session)],
+        brokers: brokers.all.into_iter().map(broker).collect(),
         cluster_id: Some(ctx.cluster_id.clone()),
-        controller_id: ctx.node_id,
+        controller_id: brokers.controller_id,
         topics,
         ..Default::default()
     };
@@ -130,7 +132,11 @@ fn once<T: Ord + Clone>(items: impl Iterator<Item = T>) -> Vec<T> {
 }
 
 /// All topics that the client may describe (S-309).
-async fn all(ctx: &Context, session: &Session) -> Result<Vec<MetadataResponseTopic>, HostGone> {
+async fn all(
+    ctx: &Context,
+    session: &Session,
+    brokers: &Brokers,
+) -> Result<Vec<MetadataResponseTopic>, HostGone> {
     let mut views: Vec<TopicView> = ctx
         .shards
         .catalog()
@@ -138,16 +144,20 @@ async fn all(ctx: &Context, session: &Session) -> Result<Vec<MetadataResponseTop
         .await?;
     let rights = ctx.rights(session);
     views.retain(|topic| rights.probes(Operation::Describe, Resource::Topic(&topic.name)));
-    Ok(views.into_iter().map(|topic| present(ctx, topic)).collect())
+    Ok(views.into_iter().map(|topic| present(brokers, topic)).collect())
 }
 
-async fn by_id(ctx: &Context, ids: Vec<TopicId>) -> Result<Vec<MetadataResponseTopic>, HostGone> {
+async fn by_id(
+    ctx: &Context,
+    brokers: &Brokers,
+    ids: Vec<TopicId>,
+) -> Result<Vec<MetadataResponseTopic>, HostGone> {
     let look = ctx.shards.catalog().read(|shard, _| {
         let find = |id| (id, shard.catalog().topic(id).map(TopicView::from));
         ids.into_iter().map(find).collect::<Vec<_>>()
     });
     let topics = look.await?.into_iter().map(|(id, found)| match found {
-        Some(topic) => present(ctx, topic),
+        Some(topic) => present(brokers, topic),
         None => absent(None, to_uuid(id), ErrorCode::UNKNOWN_TOPIC_ID),
     });
     Ok(topics.collect())
@@ -156,6 +166,7 @@ async fn by_id(ctx: &Context, ids: Vec<TopicId>) -> Result<Vec<MetadataResponseT
 async fn by_name(
     ctx: &Context,
     session: &Session,
+    brokers: &Brokers,
     names: Vec<String>,
     may_create: bool,
 ) -> Result<Vec<MetadataResponseTopic>, AnswerError> {
@@ -177,7 +188,7 @@ async fn by_name(
         found.append(&mut look_up(ctx, visible).await?.0);
     }
     let topic = |name: String| match found.remove(&name) {
-        Some(topic) => present(ctx, topic),
+        Some(topic) => present(brokers, topic),
         None if denied.contains(&name) => {
             absent(Some(name.into()), Uuid::ZERO, ErrorCode::TOPIC_AUTHORIZATION_FAILED)
         }
@@ -243,24 +254,22 @@ async fn create(
     Ok(names.into_iter().zip(results).filter_map(|(name, result)| Some((name, result.err()?))).collect())
 }
 
-fn broker(ctx: &Context, session: &Session) -> MetadataResponseBroker {
-    MetadataResponseBroker {
-        node_id: ctx.node_id,
-        host: session.advertised().host.as_str().into(),
-        port: session.advertised().port.into(),
-        ..Default::default()
-    }
+fn broker(BrokerEndpoint { id, host, port, rack }: BrokerEndpoint) -> MetadataResponseBroker {
+    MetadataResponseBroker { node_id: id, host, port: port.into(), rack, ..Default::default() }
 }
 
-fn present(ctx: &Context, topic: TopicView) -> MetadataResponseTopic {
-    let only: Numbers<i32> = [ctx.node_id].into_iter().collect();
-    let partition = |partition_index| MetadataResponsePartition {
-        partition_index,
-        leader_id: ctx.node_id,
-        leader_epoch: LEADER_EPOCH,
-        replica_nodes: only.clone(),
-        isr_nodes: only.clone(),
-        ..Default::default()
+fn present(brokers: &Brokers, topic: TopicView) -> MetadataResponseTopic {
+    let partition = |partition_index| {
+        let leader_id = brokers.leader_of(topic.id, partition_index);
+        let replicas: Numbers<i32> = [leader_id].into_iter().collect();
+        MetadataResponsePartition {
+            partition_index,
+            leader_id,
+            leader_epoch: LEADER_EPOCH,
+            replica_nodes: replicas.clone(),
+            isr_nodes: replicas,
+            ..Default::default()
+        }
     };
     MetadataResponseTopic {
         is_internal: is_internal(&topic.name),

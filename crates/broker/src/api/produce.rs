@@ -8,7 +8,7 @@ mod check;
 
 use super::authorization::{TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied};
 use super::subject::{Partition, Reason};
-use crate::api::{AnswerError, Outcome};
+use crate::api::{AnswerError, OnReplica, Outcome};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_topic_id};
 use crate::host::{BatchRule, LiveSettings, NoRoom, ProduceOutcome};
@@ -88,6 +88,11 @@ fn is_transactional(partition: &PartitionProduceData) -> bool {
     const TRANSACTIONAL: u8 = 1 << 4;
     let first = partition.records.as_ref().and_then(|records| records.chunks().first());
     first.and_then(|chunk| chunk.get(ATTRIBUTES_AT)).is_some_and(|low| low & TRANSACTIONAL != 0)
+}
+
+/// Only the leader appends.
+pub(crate) fn on_replica(request: &ProduceRequest) -> OnReplica {
+    if request.acks == 0 { OnReplica::ForwardedOneWay } else { OnReplica::Forwarded }
 }
 
 pub(crate) async fn answer(

@@ -32,7 +32,7 @@ pub(crate) async fn answer(
     version: i16,
 ) -> Result<ShareAcknowledgeResponse, HostGone> {
     let epoch = request.share_session_epoch;
-    let key = session_key(request.group_id.as_ref(), request.member_id.as_ref());
+    let key = session_key(session, request.group_id.as_ref(), request.member_id.as_ref());
     let key = match key
         .and_then(|key| ctx.share_sessions.advance(&key, epoch).map(|()| key).map_err(session_failure))
     {

@@ -94,7 +94,7 @@ fn begin(
     session: &Session,
     request: &ShareFetchRequest,
 ) -> Result<(ShareSessionKey, Acknowledgements, Vec<TopicPartition>), ShareFailure> {
-    let key = session_key(request.group_id.as_ref(), request.member_id.as_ref())?;
+    let key = session_key(session, request.group_id.as_ref(), request.member_id.as_ref())?;
     if request.is_renew_ack
         && [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms] != [0; 4]
     {

@@ -18,7 +18,7 @@ pub(super) fn check_connection(session: &Session) -> Result<(), ErrorCode> {
         SecurityProtocol::Ssl => session.principal() == ANONYMOUS,
         SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl => false,
     };
-    if is_anonymous || session.login().is_some_and(|login| login.is_by_token()) {
+    if is_anonymous || session.has_token_login() {
         return Err(ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
     }
     Ok(())

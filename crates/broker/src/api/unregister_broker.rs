@@ -1,4 +1,4 @@
-//! UnregisterBroker 0: the one broker cannot be unregistered while it runs, and there is no other.
+//! UnregisterBroker 0: a broker cannot be unregistered while it runs, and unregisters itself when it stops.
 
 use super::authorization::Verdict;
 use crate::authorizer::{Resource, Rights};
@@ -24,8 +24,8 @@ pub(crate) async fn answer(
     request: UnregisterBrokerRequest,
     _version: i16,
 ) -> UnregisterBrokerResponse {
-    if request.broker_id == ctx.node_id {
-        return refused(ErrorCode::INVALID_REQUEST, "the broker that answers cannot be unregistered");
+    if ctx.has_node(request.broker_id) {
+        return refused(ErrorCode::INVALID_REQUEST, "a broker that runs cannot be unregistered");
     }
     refused(ErrorCode::BROKER_ID_NOT_REGISTERED, "there is no broker with this id")
 }

@@ -1,7 +1,7 @@
 //! A host without threads, for simulation: its caller decides what time it is, when the state machine runs and when the
 //! log writes. If the medium, the clock and the network follow from a seed, so does the whole run.
 
-use super::machine::{Machine, Ready, prepare};
+use super::machine::{Machine, Ready, open_at, prepare};
 use super::mailbox::Wakeup;
 use super::{Host, HostOptions};
 use ottla_core::Shard;
@@ -37,8 +37,9 @@ pub fn drive(
 ) -> Result<DrivenHost, OpenError> {
     let wake = Arc::new(Notify::new());
     let options = HostOptions { log: Options { threads: false, ..options.log }, ..options };
+    let (shard, open) = (Shard::new(options.settings.clone()), open_at(location.into(), options.log));
     let Ready { machine, host, failure, recovered } =
-        prepare(location.into(), options, &|| now, Wakeup::Driver(Arc::clone(&wake)))?;
+        prepare(shard, open, options, &|| now, Wakeup::Driver(Arc::clone(&wake)))?;
     Ok(DrivenHost { machine, host, wake, failure, recovered })
 }
 

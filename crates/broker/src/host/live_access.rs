@@ -62,6 +62,7 @@ impl LiveAccess {
             | LogRecord::Groups(_)
             | LogRecord::Offsets(_)
             | LogRecord::Quotas(_)
+            | LogRecord::Nodes(_)
             | LogRecord::SnapshotReached(_) => {}
         }
     }

@@ -8,13 +8,13 @@ use crate::telemetry::Telemetry;
 use ottla_core::Shard;
 use ottla_core::catalog::{OFFSETS_TOPIC, TopicRef};
 use ottla_core::config::{TopicCompression, TopicSettings, keys_without_effect};
-use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord};
+use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, Node};
 use ottla_types::{Millis, TimestampType, TopicId};
 use ottla_wire::codec::{Compression, Level};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 /// The requirements of a topic on the bytes of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,6 +66,7 @@ pub(crate) struct LiveSettings {
     access: LiveAccess,
     quotas: ClientQuotas,
     telemetry: Telemetry,
+    nodes: watch::Sender<Vec<Node>>,
     /// Notified when records of a share group are due for its dead-letter queue.
     pub(crate) dead_letters_due: Notify,
     /// Notified when `__consumer_offsets` is created.
@@ -93,6 +94,7 @@ impl LiveSettings {
             forgot_producers: AtomicBool::new(false),
             access: LiveAccess::of_shard(shard),
             telemetry: Telemetry::new(shard.catalog()),
+            nodes: watch::Sender::new(shard.nodes().live().cloned().collect()),
             quotas: ClientQuotas::new(shard.quotas(), shard.catalog().settings()),
         };
         settings.read_broker(shard);
@@ -109,6 +111,9 @@ impl LiveSettings {
         self.access.applied(record);
         if let LogRecord::Quotas(record) = record {
             self.quotas.applied(record);
+        }
+        if let LogRecord::Nodes(_) = record {
+            self.nodes.send_replace(shard.nodes().live().cloned().collect());
         }
         if let LogRecord::Groups(GroupRecord::DeliveriesUpdated(updated)) = record
             && updated
@@ -170,6 +175,11 @@ impl LiveSettings {
     /// The subscriptions to client metrics, and the metrics.
     pub(crate) fn telemetry(&self) -> &Telemetry {
         &self.telemetry
+    }
+
+    /// The live nodes that the log names, by id.
+    pub(crate) fn nodes(&self) -> watch::Receiver<Vec<Node>> {
+        self.nodes.subscribe()
     }
 
     /// The limits of connections.

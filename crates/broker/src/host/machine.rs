@@ -8,20 +8,20 @@ use super::live_settings::LiveSettings;
 use super::lock::{self, MachineLock, Run};
 use super::mailbox::{Inbox, Wakeup, mailbox};
 use super::refused_batches::RefusedBatches;
+use super::replica::{record_position, replay};
 use super::rewrite::Rewriter;
 use super::snapshots::Snapshots;
 use super::space::Space;
 use super::submission::Pending;
 use super::tail::Throttle;
 use super::waiting::WaitingProduces;
-use super::{Deliver, Host, Message, TraceNotes, Watchers, reach};
+use super::{Backend, Deliver, Host, Message, TraceNotes, Watchers, reach};
 use crate::Metrics;
 use crate::trace::Stage;
 use ottla_core::config::Settings;
-use ottla_core::{Effect, Effects, Input, RecordPosition, Reply, Shard, TicketId};
+use ottla_core::{Effect, Effects, Input, Reply, Shard, TicketId};
 use ottla_store::{
-    AppendError, Callbacks, EntryRange, Location, Log, LogReader, OpenError, OpenLog, Options,
-    RecoveryReport, ReplayItem,
+    AppendError, Callbacks, Location, Log, LogReader, OpenError, OpenLog, Options, RecoveryReport,
 };
 use ottla_types::record::{CatalogRecord, ClusterCreated, LogRecord};
 use ottla_types::{LogPosition, Millis};
@@ -67,7 +67,7 @@ pub enum StartError {
 
 /// A host that runs, with what belongs to it.
 #[derive(Debug)]
-pub struct RunningHost {
+pub struct RunningHost<T = ()> {
     /// The handle.
     pub host: Host,
     /// Reads batches from the log.
@@ -79,7 +79,7 @@ pub struct RunningHost {
     /// The log and its medium, in a few words.
     pub description: String,
     /// The thread, which ends after [`Host::stop`].
-    pub thread: JoinHandle<()>,
+    pub thread: JoinHandle<T>,
 }
 
 /// Replays the log, then starts the host's thread. On a bucket, it waits for as long as another node leads.
@@ -99,10 +99,32 @@ pub fn start_ahead(
     options: HostOptions,
     skipped: SkippedTime,
 ) -> Result<RunningHost, StartError> {
+    launch(Shard::new(options.settings.clone()), open_at(location, options.log), options, skipped)
+}
+
+/// Opens the log at a location and replays it into a shard.
+pub(super) fn open_at(location: Location, options: Options) -> impl OpenLogFn {
+    move |shard: &mut Shard, callbacks| {
+        Log::open(location, options, callbacks, &mut |one| replay(shard, &one))
+    }
+}
+
+/// Opens a log for appending, and brings the shard to the state at its end.
+pub(super) trait OpenLogFn: FnOnce(&mut Shard, Callbacks) -> Result<OpenLog, OpenError> {}
+
+impl<F: FnOnce(&mut Shard, Callbacks) -> Result<OpenLog, OpenError>> OpenLogFn for F {}
+
+/// Opens the log, and starts the host's thread.
+pub(super) fn launch(
+    shard: Shard,
+    open: impl OpenLogFn,
+    options: HostOptions,
+    skipped: SkippedTime,
+) -> Result<RunningHost, StartError> {
     let clock = Clock::start(skipped);
     let lock = Arc::new(MachineLock::new(RUNS_IN_A_ROW));
     let wakeup = Wakeup::Lock(Arc::clone(&lock));
-    let Ready { machine, host, failure, recovered } = prepare(location, options, &|| clock.now(), wakeup)?;
+    let Ready { machine, host, failure, recovered } = prepare(shard, open, options, &|| clock.now(), wakeup)?;
     let (reader, description) = (machine.log.reader(), machine.log.describe());
     lock.install(Box::new(ClockedMachine { machine, clock }));
     let thread =
@@ -146,22 +168,21 @@ pub(super) struct Ready {
     pub(super) recovered: RecoveryReport,
 }
 
-/// Replays the log. `wakeup` runs the machine when there are messages.
+/// Opens the log. `wakeup` runs the machine when there are messages.
 pub(super) fn prepare(
-    location: Location,
+    mut shard: Shard,
+    open: impl OpenLogFn,
     options: HostOptions,
     now: &dyn Fn() -> Millis,
     wakeup: Wakeup,
 ) -> Result<Ready, OpenError> {
     let (mailbox, inbox) = mailbox(wakeup);
-    let mut shard = Shard::new(options.settings);
     let (durable, failed) = (mailbox.clone(), mailbox.clone());
     let hooks = Callbacks {
         on_durable: Box::new(move |position| durable.report(Message::Durable(position))),
         on_failure: Box::new(move |why| failed.report(Message::LogFailed(why.to_string()))),
     };
-    let OpenLog { log, recovery: recovered } =
-        Log::open(location, options.log, hooks, &mut |one| replay(&mut shard, &one))?;
+    let OpenLog { log, recovery: recovered } = open(&mut shard, hooks)?;
     let (failure, failure_seen) = watch::channel(None);
     let metrics = Arc::new(Metrics::new());
     let threads = options.log.threads;
@@ -191,20 +212,8 @@ pub(super) fn prepare(
         failed: false,
     };
     machine.begin(now(), options.cluster_id);
-    let host = Host { mailbox, metrics, settings, traced: None };
+    let host = Host { backend: Backend::Leader(mailbox), metrics, settings, traced: None };
     Ok(Ready { machine, host, failure: failure_seen, recovered })
-}
-
-/// Applies a row of a snapshot or a record of the log.
-pub fn replay(shard: &mut Shard, one: &ReplayItem) {
-    match one {
-        ReplayItem::Snapshot(row) => shard.restore(row),
-        ReplayItem::Entry(at, record) => shard.apply(applied(*at), record),
-    }
-}
-
-fn applied(at: EntryRange) -> RecordPosition {
-    RecordPosition { position: at.position, payload: at.payload.unwrap_or(at.position) }
 }
 
 /// Bytes of requests that may wait for room: a quarter of the budget of all requests, so that other requests find
@@ -413,7 +422,7 @@ impl Machine {
         match self.log.append(record) {
             Ok(at) => {
                 self.events.log(&self.shard, record);
-                self.shard.apply(applied(at), record);
+                self.shard.apply(record_position(at), record);
                 self.housekeeping.applied(record);
                 self.rewriter.applied(record);
                 self.metrics.appended(record);
@@ -459,6 +468,7 @@ impl Machine {
         }
         self.durable = position;
         self.step(now, Input::Durable(position));
+        self.watchers.log_advanced();
         self.release();
     }
 

@@ -19,13 +19,15 @@ impl Watch {
 /// The readers that wait for each partition. Dropped watches are cleaned up later.
 #[derive(Default)]
 pub struct Watchers {
-    waiting: HashMap<TopicPartition, PartitionReaders>,
+    waiting: HashMap<TopicPartition, WaitList>,
+    /// The replicas that wait for the next durable group.
+    of_log: WaitList,
     /// The broker stops: no reader waits any more.
     closed: bool,
 }
 
 #[derive(Default)]
-struct PartitionReaders {
+struct WaitList {
     readers: Vec<Weak<Notify>>,
     /// Clean up when the list reaches this length.
     clean_at: usize,
@@ -40,14 +42,22 @@ impl Watchers {
         }
         let notify = Arc::new(Notify::new());
         for partition in partitions {
-            let waiting = self.waiting.entry(partition).or_default();
-            if waiting.readers.len() >= waiting.clean_at {
-                waiting.readers.retain(|reader| reader.strong_count() > 0);
-                waiting.clean_at = 2 * waiting.readers.len() + 8;
-            }
-            waiting.readers.push(Arc::downgrade(&notify));
+            self.waiting.entry(partition).or_default().add(&notify);
         }
         Some(Watch(notify))
+    }
+
+    /// Registers a wait that ends when more of the log is durable.
+    pub(crate) fn watch_log(&mut self) -> Watch {
+        let notify = Arc::new(Notify::new());
+        self.of_log.add(&notify);
+        Watch(notify)
+    }
+
+    pub(super) fn log_advanced(&mut self) {
+        if !self.of_log.readers.is_empty() {
+            std::mem::take(&mut self.of_log).notify();
+        }
     }
 
     /// Ends all waits: the broker stops.
@@ -76,6 +86,7 @@ impl Watchers {
             | LogRecord::Acls(_)
             | LogRecord::Users(_)
             | LogRecord::Quotas(_)
+            | LogRecord::Nodes(_)
             | LogRecord::DelegationTokens(_)
             | LogRecord::SnapshotReached(_) => {}
         }
@@ -87,7 +98,15 @@ impl Watchers {
     }
 }
 
-impl PartitionReaders {
+impl WaitList {
+    fn add(&mut self, reader: &Arc<Notify>) {
+        if self.readers.len() >= self.clean_at {
+            self.readers.retain(|reader| reader.strong_count() > 0);
+            self.clean_at = 2 * self.readers.len() + 8;
+        }
+        self.readers.push(Arc::downgrade(reader));
+    }
+
     fn notify(self) {
         for reader in self.readers.iter().filter_map(Weak::upgrade) {
             reader.notify_one();

@@ -134,7 +134,7 @@ impl Catalog {
             }
             if brokers.as_slice() != [node] {
                 let why = format!(
-                    "partition {partition} must be assigned to broker {node} alone, the only one here"
+                    "partition {partition} must be assigned to live brokers, and to each at most once"
                 );
                 return Err(TopicError::BadAssignment(why));
             }

@@ -167,7 +167,7 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "ottla.bucket.heartbeat.ms",
         Kind::Int(0, 1500),
         "1000",
-        "how often an idle leader writes to the bucket, so that no standby takes over; 0 for a single node",
+        "how often an idle leader writes to the bucket, so that no replica takes over; 0 for a single node",
     ),
     fixed(
         "ottla.bucket.puts.per.second",

@@ -114,6 +114,7 @@ impl Shard {
                 self.users.snapshot(rows);
                 self.quotas.snapshot(rows);
                 self.delegation_tokens.snapshot(rows);
+                self.nodes.snapshot(rows);
             }
             SnapshotUnit::Topic(id) => self.catalog.snapshot_topic(*id, rows),
             SnapshotUnit::Partition(at) => self.partitions.snapshot_of(*at, rows),
@@ -130,6 +131,7 @@ fn weight(row: &LogRecord) -> usize {
     match row {
         LogRecord::Catalog(_)
         | LogRecord::Quotas(_)
+        | LogRecord::Nodes(_)
         | LogRecord::DelegationTokens(_)
         | LogRecord::SnapshotReached(_) => 0,
         LogRecord::Acls(AclRecord::AclsChanged(row)) => row.added.len(),

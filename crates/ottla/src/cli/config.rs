@@ -134,7 +134,7 @@ fn folder_row(config: &Config) -> KeyRow {
     let key =
         BrokerKey { name, kind: Kind::Text, default: "./ottla-data", has_effect: true, doc, dynamic: false };
     let (value, source) = match &config.storage {
-        Storage::Folder(folder) if !config.can_stand_by() => {
+        Storage::Folder(folder) if !config.is_cluster() => {
             (folder.display().to_string(), source(config, name))
         }
         Storage::Folder(_) | Storage::Memory => (String::new(), None),

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 /// How to reach a cluster with TLS.
 #[derive(Args)]
 pub(super) struct TlsFlags {
-    /// Client properties under Kafka's names: bootstrap.servers, security.protocol, sasl.*, ssl.* (PEM only).
+    /// Kafka's client properties: bootstrap.servers, client.id, security.protocol, sasl.*, ssl.* (PEM only).
     #[arg(long, global = true, value_name = "FILE", env = "OTTLA_COMMAND_CONFIG", help_heading = "Security")]
     command_config: Option<PathBuf>,
     /// Use TLS, and trust brokers whose certificates these sign (PEM).

@@ -35,13 +35,16 @@ impl Config {
                 "bucket" => self.bucket = Some(string(source, &key, &value)?),
                 "bucket_endpoint" => self.bucket_endpoint = Some(string(source, &key, &value)?),
                 "archive" => self.archive = boolean(source, &key, &value)?,
+                "zone" => self.zone = Some(string(source, &key, &value)?),
+                "listen_internal" => self.listen_internal = Some(string(source, &key, &value)?),
+                "advertise_internal" => self.advertise_internal = Some(string(source, &key, &value)?),
                 "data" => self.set_folder(source, string(source, &key, &value)?.into()),
                 "memory" => self.merge_memory(source, &value)?,
                 "durability" => self.durability = durability(source, &string(source, &key, &value)?)?,
                 "broker" => self.merge_broker(source, "", value)?,
                 _ => {
                     let known = "listen, advertise, http, http_read_only, data, memory, bucket, bucket_endpoint, \
-                                 archive, durability and the table [broker]";
+                                 archive, zone, listen_internal, advertise_internal, durability and the table [broker]";
                     return Err(BadConfig::new(source, format!("unknown key '{key}'; there are {known}")));
                 }
             }

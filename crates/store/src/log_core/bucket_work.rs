@@ -10,7 +10,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 impl LogCore {
     /// The group store, if it is a bucket.
     pub(crate) fn slot_store(&self) -> Option<&SlotStore> {
-        if let Some(Remote::Leader(store)) = &self.remote { Some(store) } else { None }
+        if let Some(Remote::Log(store)) = &self.remote { Some(store) } else { None }
     }
 
     pub(crate) fn archive(&self) -> Option<&Archive> {

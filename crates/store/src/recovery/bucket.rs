@@ -2,87 +2,180 @@
 
 use super::bucket_scan::BucketScan;
 use super::identity::choose_identity;
+use super::replica::ReplicaLog;
 use super::{OpenLog, RecoveryReport, ReplayItem, snapshot_state, start, storage};
 use crate::blob::BlobStore;
 use crate::error::OpenError;
 use crate::names::Listing;
 use crate::options::{BucketOptions, Callbacks, Options};
+use crate::reader::LogReader;
 use crate::remote::{BucketBlobs, BucketIdentity, Epoch, Remote, SlotStore, Usage};
 use crate::stats::LogStats;
+use ottla_layout::Identity;
 use ottla_layout::slots::{Event, TAKEOVER_AFTER};
+use ottla_types::LogPosition;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// A state that only replays also collects work for its first step. A new start from a snapshot limits that memory.
-const MAX_FOLLOWED_RECORDS: u64 = 2_000_000;
 
+/// Reads the log that another node writes to a bucket, and claims it when that node has become silent.
+pub struct LogFollower {
+    bucket: BucketOptions,
+    options: Options,
+    identity: Identity,
+    scan: BucketScan,
+    /// The time on the bucket's clock at which the last slot was read.
+    last_slot_read: Duration,
+    /// The position of the last seal that was read, or 0.
+    epoch_start: LogPosition,
+    /// Exists from the first call of [`LogFollower::reader`].
+    replica: Option<ReplicaLog>,
+}
+
+impl std::fmt::Debug for LogFollower {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("LogFollower").field("slot", &self.scan.follower.slot()).finish_non_exhaustive()
+    }
+}
+
+/// The outcome of [`LogFollower::read_next`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FollowStep {
+    /// A slot was read.
+    Advanced,
+    /// The next slot is free, and its leader may still write it.
+    AtEnd,
+    /// This node has sealed the log: call [`LogFollower::lead`].
+    Claimed,
+}
+
+impl LogFollower {
+    /// Begins at the newest snapshot. Makes the log if the bucket is empty.
+    pub fn open(bucket: BucketOptions, options: Options) -> Result<LogFollower, OpenError> {
+        let client = &bucket.client;
+        let found @ BucketIdentity { identity, usage } = match BucketIdentity::read(client)? {
+            Some(found) => found,
+            None => {
+                BucketIdentity { identity: choose_identity(&options)?, usage: Usage::Log }.create(client)?
+            }
+        };
+        if usage == Usage::Archive {
+            return Err(OpenError::Refused(
+                "the bucket is the archive of a data folder: add --archive and --data, or use `ottla restore` if the folder is lost",
+            ));
+        }
+        let (scan, last_slot_read) = (BucketScan::new(client, found)?, client.clock.now());
+        Ok(LogFollower {
+            bucket,
+            options,
+            identity,
+            scan,
+            last_slot_read,
+            epoch_start: LogPosition(0),
+            replica: None,
+        })
+    }
+
+    /// Reads the next slot and passes its records to `replay`. All of them are durable (C-20). If the slot is free and
+    /// the leader's lease has ended, tries to seal it (C-17). After an error, discard the state that `replay` built.
+    pub fn read_next(&mut self, replay: &mut dyn FnMut(ReplayItem)) -> Result<FollowStep, OpenError> {
+        loop {
+            let slot = self.scan.follower.slot();
+            let event = self.scan.next_event(&mut |item| {
+                self.replica.iter().for_each(|replica| replica.add_runs_of(&item));
+                replay(item);
+            })?;
+            match event {
+                Event::Absent if self.time_until_claim().is_zero() => self.scan.follower.confirm_end(),
+                Event::Absent if self.scan.has_whole_snapshot() => return Ok(FollowStep::AtEnd),
+                Event::Absent => self.bucket.client.clock.sleep(POLL_INTERVAL),
+                Event::End => self.scan.follower.claim(self.bucket.nonce.wrapping_add(slot.position)),
+                Event::Leader => return Ok(FollowStep::Claimed),
+                Event::Groups(_) | Event::NewEpoch | Event::Outdated => {
+                    if let (Some(replica), Event::Groups(bytes)) = (&self.replica, &event) {
+                        replica.add_groups(slot, bytes);
+                    }
+                    if event == Event::NewEpoch {
+                        self.epoch_start = self.end();
+                    }
+                    self.last_slot_read = self.bucket.client.clock.now();
+                    return Ok(FollowStep::Advanced);
+                }
+            }
+        }
+    }
+
+    /// The position after everything that was read.
+    pub fn end(&self) -> LogPosition {
+        LogPosition(self.scan.follower.slot().position)
+    }
+
+    /// Whether everything was read that a leader has reported as durable. The report of a leader whose epoch is sealed
+    /// does not count, because its successor may have written more.
+    pub fn has_reached(&self, reported: LogPosition) -> bool {
+        self.epoch_start < reported && reported <= self.end()
+    }
+
+    /// How long the leader may remain silent before this node claims the log.
+    pub fn time_until_claim(&self) -> Duration {
+        if !self.scan.follower.has_leader() {
+            return Duration::ZERO;
+        }
+        (self.last_slot_read + TAKEOVER_AFTER).saturating_sub(self.bucket.client.clock.now())
+    }
+
+    /// Call this when the leader has reported that the log ends here. The follower then lists no slots to read ahead.
+    pub fn note_end(&mut self) {
+        self.scan.note_end();
+    }
+
+    /// A reader of the batches that were replayed so far, and of all later ones.
+    pub fn reader(&mut self) -> Result<LogReader, OpenError> {
+        let replica = match self.replica.take() {
+            Some(replica) => replica,
+            None => ReplicaLog::open(&self.bucket, self.options, self.identity, self.scan.follower.slot())?,
+        };
+        Ok(self.replica.insert(replica).reader())
+    }
+
+    /// Makes the reader forget the runs that are not in `runs`, and the ranges of the log that are not needed.
+    pub fn retain(&self, runs: &BTreeSet<u64>, is_needed: &dyn Fn(LogPosition, LogPosition) -> bool) {
+        self.replica.iter().for_each(|replica| replica.retain(runs, is_needed));
+    }
+
+    /// After [`FollowStep::Claimed`]: writes the opening group, and returns the log for appending.
+    pub fn lead(self, callbacks: Callbacks) -> Result<OpenLog, OpenError> {
+        let LogFollower { bucket, options, identity, scan, .. } = self;
+        let epoch = Arc::new(Epoch::new(&bucket, identity, scan.follower.slot()));
+        let blobs = BucketBlobs::load(&bucket.client, Some(Arc::clone(&epoch)))?;
+        let (listing, stats) = (Listing::of(blobs.list()?), Arc::new(LogStats::new()));
+        let store =
+            Arc::new(SlotStore::new(Arc::clone(&epoch), &bucket, options.threads, Arc::clone(&stats)));
+        let groups = Arc::new(Arc::clone(&store));
+        let storage = storage(identity, &listing, groups, Arc::new(blobs), Some(Remote::Log(store)));
+        let (chain, skipped) = (scan.follower.chain(), &scan.snapshots.skipped);
+        let log =
+            start((options, callbacks), (identity, stats), storage, chain, snapshot_state(&listing, skipped));
+        let log = log.map_err(|error| if epoch.is_deposed() { OpenError::Outdated } else { error })?;
+        Ok(OpenLog { log, recovery: RecoveryReport::new(scan.snapshot, skipped, scan.records, chain) })
+    }
+}
+
+/// Follows the log without serving it, until this node leads.
 pub(super) fn open(
-    bucket: &BucketOptions,
+    bucket: BucketOptions,
     (options, callbacks): (Options, Callbacks),
     replay: &mut dyn FnMut(ReplayItem),
 ) -> Result<OpenLog, OpenError> {
-    let client = &bucket.client;
-    let found @ BucketIdentity { identity, usage } = match BucketIdentity::read(client)? {
-        Some(found) => found,
-        None => BucketIdentity { identity: choose_identity(&options)?, usage: Usage::Log }.create(client)?,
-    };
-    if usage == Usage::Archive {
-        return Err(OpenError::Refused(
-            "the bucket is the archive of a data folder: add --archive and --data, or use `ottla restore` if the folder is lost",
-        ));
-    }
-    let mut scan = BucketScan::new(client, found)?;
-    follow_and_claim(&mut scan, bucket, replay)?;
-
-    let epoch = Arc::new(Epoch::new(bucket, identity, scan.follower.slot()));
-    let blobs = BucketBlobs::load(client, Some(Arc::clone(&epoch)))?;
-    let (listing, stats) = (Listing::of(blobs.list()?), Arc::new(LogStats::new()));
-    let store = Arc::new(SlotStore::new(Arc::clone(&epoch), bucket, options.threads, Arc::clone(&stats)));
-    let storage = storage(
-        identity,
-        &listing,
-        Arc::new(Arc::clone(&store)),
-        Arc::new(blobs),
-        Some(Remote::Leader(store)),
-    );
-    let (chain, skipped) = (scan.follower.chain(), &scan.snapshots.skipped);
-    let log =
-        start((options, callbacks), (identity, stats), storage, chain, snapshot_state(&listing, skipped));
-    let log = log.map_err(|error| if epoch.is_deposed() { OpenError::Outdated } else { error })?;
-    Ok(OpenLog { log, recovery: RecoveryReport::new(scan.snapshot, skipped, scan.records, chain) })
-}
-
-fn follow_and_claim(
-    scan: &mut BucketScan,
-    bucket: &BucketOptions,
-    replay: &mut dyn FnMut(ReplayItem),
-) -> Result<(), OpenError> {
-    let clock = &bucket.client.clock;
-    let (mut last_slot_read, mut records_at_start) = (clock.now(), None);
+    let clock = Arc::clone(&bucket.client.clock);
+    let mut follower = LogFollower::open(bucket, options)?;
     loop {
-        match scan.next_event(replay)? {
-            Event::Absent => {
-                let remaining = (last_slot_read + TAKEOVER_AFTER).saturating_sub(clock.now());
-                if remaining.is_zero() || !scan.follower.has_leader() {
-                    scan.follower.confirm_end();
-                    continue;
-                }
-                let first = *records_at_start.get_or_insert_with(|| {
-                    tracing::info!(
-                        epoch = scan.follower.slot().claim.epoch,
-                        "standing by for as long as the leader writes to the bucket"
-                    );
-                    scan.records
-                });
-                if scan.records - first > MAX_FOLLOWED_RECORDS {
-                    return Err(OpenError::Outdated);
-                }
-                clock.sleep(remaining.min(POLL_INTERVAL));
-            }
-            Event::End => scan.follower.claim(bucket.nonce.wrapping_add(scan.follower.slot().position)),
-            Event::Leader => return Ok(()),
-            Event::Groups(_) | Event::NewEpoch | Event::Outdated => last_slot_read = clock.now(),
+        match follower.read_next(replay)? {
+            FollowStep::Advanced => {}
+            FollowStep::AtEnd => clock.sleep(follower.time_until_claim().min(POLL_INTERVAL)),
+            FollowStep::Claimed => return follower.lead(callbacks),
         }
     }
 }

@@ -111,6 +111,15 @@ impl BucketScan {
         Ok(event)
     }
 
+    /// Whether the log was read up to the last piece of the snapshot. Before that, the state lacks some units.
+    pub(crate) fn has_whole_snapshot(&self) -> bool {
+        self.follower.slot().position >= self.proven
+    }
+
+    pub(crate) fn note_end(&mut self) {
+        self.slots_in_a_row = 0;
+    }
+
     /// Replays up to the end that the log has at some moment during the call.
     pub(crate) fn replay_to_end(&mut self, replay: &mut dyn FnMut(ReplayItem)) -> Result<(), OpenError> {
         loop {

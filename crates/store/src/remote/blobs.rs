@@ -55,6 +55,14 @@ impl BucketBlobs {
         self.epoch.as_deref().ok_or_else(|| io::ErrorKind::ReadOnlyFilesystem.into())
     }
 
+    /// Looks for a run that the leader has written after the listing.
+    fn find_run(&self, number: u64) -> io::Result<Option<Object>> {
+        let later = self.client.list(RUN_FOLDER, &run_key(number.saturating_sub(1)))?;
+        let found = later.into_iter().find(|object| object.key == run_key(number));
+        lock(&self.objects).extend(found.clone().map(|object| (run_name(number), object)));
+        Ok(found)
+    }
+
     /// A snapshot is read twice and in small pieces, so it is downloaded.
     fn open_object(&self, object: Object) -> io::Result<Arc<dyn Blob>> {
         let content = object
@@ -66,6 +74,10 @@ impl BucketBlobs {
     }
 }
 
+fn run_key(number: u64) -> String {
+    format!("{RUN_FOLDER}{number:020}")
+}
+
 impl BlobStore for BucketBlobs {
     fn list(&self) -> io::Result<Vec<String>> {
         Ok(lock(&self.objects).keys().cloned().collect())
@@ -74,7 +86,7 @@ impl BlobStore for BucketBlobs {
     fn create(&self, name: &str) -> io::Result<Box<dyn BlobWriter>> {
         let key = match snapshot_position(name) {
             Some(position) => self.epoch()?.first.claim.snapshot_key(position),
-            None => format!("{RUN_FOLDER}{:020}", run_number(name).ok_or(io::ErrorKind::InvalidFilename)?),
+            None => run_key(run_number(name).ok_or(io::ErrorKind::InvalidFilename)?),
         };
         let (blobs, name) = (self.clone(), name.to_owned());
         Ok(Box::new(ObjectWriter {
@@ -87,12 +99,20 @@ impl BlobStore for BucketBlobs {
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn Blob>> {
-        let object = lock(&self.objects).get(name).cloned();
+        let known = lock(&self.objects).get(name).cloned();
+        let object = match (known, run_number(name)) {
+            (None, Some(number)) if self.epoch.is_none() => self.find_run(number)?,
+            (known, _) => known,
+        };
         self.open_object(object.ok_or_else(|| not_found(name))?)
     }
 
     fn delete(&self, name: &str) -> io::Result<()> {
-        self.epoch()?.delete_later(lock(&self.objects).remove(name).map(|object| object.key));
+        let object = lock(&self.objects).remove(name);
+        // A replica only forgets the object (C-27).
+        if let Some(epoch) = &self.epoch {
+            epoch.delete_later(object.map(|object| object.key));
+        }
         Ok(())
     }
 

@@ -1,4 +1,5 @@
-//! An epoch that this node leads: writes slots, finds the objects of log positions, and deletes objects.
+//! An epoch that this node leads: writes slots, finds the objects of log positions, and deletes objects. A replica
+//! uses it only to find objects.
 
 use super::requests::{execute, list_slots};
 use crate::error::LogFailure;
@@ -120,7 +121,7 @@ impl Epoch {
         }
     }
 
-    fn add(&self, objects: impl IntoIterator<Item = SlotObject>) {
+    pub(crate) fn add(&self, objects: impl IntoIterator<Item = SlotObject>) {
         lock(&self.index)
             .extend(objects.into_iter().map(|object| (object.start(self.identity.geometry), object)));
     }
@@ -194,10 +195,13 @@ impl Epoch {
     }
 
     pub(crate) fn free_segment(&self, segment: u64) {
+        self.delete_later(self.forget_segment(segment).into_iter().map(Slot::key));
+    }
+
+    /// Takes the objects of a segment out of the index, and returns their slots.
+    pub(crate) fn forget_segment(&self, segment: u64) -> Vec<Slot> {
         let range = self.identity.geometry.start_of(segment)..self.identity.geometry.end_of(segment);
-        let keys: Vec<_> =
-            lock(&self.index).extract_if(range, |_, _| true).map(|(_, object)| object.slot.key()).collect();
-        self.delete_later(keys);
+        lock(&self.index).extract_if(range, |_, _| true).map(|(_, object)| object.slot).collect()
     }
 
     /// The delay lets reads finish that have begun, here or in `ottla restore` (C-29).

@@ -1,11 +1,15 @@
-//! The object that binds a prefix of a bucket to one log (C-33): the log's identity, and a byte for the [`Usage`].
+//! The objects that bind a prefix of a bucket to one cluster (C-33): the log's identity with a byte for the [`Usage`],
+//! and the secret of the nodes.
 
 use crate::error::OpenError;
 use crate::names::IDENTITY;
+use crate::options::BucketOptions;
 use ottla_bucket::Client;
 use ottla_layout::slots::LOG_FOLDER;
 use ottla_layout::{Identity, IdentityError};
 use std::io;
+
+const SECRET: &str = "secret";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Usage {
@@ -18,6 +22,24 @@ pub(crate) enum Usage {
 pub(crate) struct BucketIdentity {
     pub(crate) identity: Identity,
     pub(crate) usage: Usage,
+}
+
+impl BucketOptions {
+    /// The bytes with which the nodes of the cluster authenticate each other. The first node stores its `new` ones.
+    pub fn cluster_secret(&self, new: [u8; 32]) -> Result<[u8; 32], OpenError> {
+        let stored = self.client.retry(|bucket| match bucket.get(SECRET, None)? {
+            Some(stored) => Ok(stored),
+            None => {
+                bucket.create(SECRET, &new.to_vec().into())?;
+                bucket
+                    .get(SECRET, None)?
+                    .ok_or_else(|| io::Error::other("the object `secret` cannot be created"))
+            }
+        })?;
+        let damaged =
+            "the object `secret` is damaged: stop all nodes and delete it; the next start makes a new one";
+        stored[..].try_into().map_err(|_| OpenError::Refused(damaged))
+    }
 }
 
 impl BucketIdentity {

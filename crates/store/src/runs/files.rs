@@ -103,6 +103,11 @@ impl RunFiles {
         }
     }
 
+    /// Makes a run live that another node has written.
+    pub(crate) fn add(&self, number: u64) {
+        self.table().live.entry(number).or_default();
+    }
+
     /// Opens a run and checks its header and footer.
     pub(crate) fn open(&self, number: u64) -> Result<OpenRun, RunError> {
         {

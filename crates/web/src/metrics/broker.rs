@@ -28,7 +28,9 @@ pub(super) fn process(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Resul
         "The advertised address and the id of a broker",
         [(labels, 1_u32)],
     )?;
-    encoder.gauge("kafka_brokers", "Brokers in the cluster", 1_u32)
+    let is_leader = u32::from(!app.broker.is_replica());
+    encoder.gauge("ottla_is_leader", "1 if this node writes the log, 0 on a replica", is_leader)?;
+    encoder.gauge("kafka_brokers", "Brokers in the cluster", app.broker.nodes().len().max(1) as u32)
 }
 
 pub(super) fn requests(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {

@@ -156,7 +156,7 @@ fn write_sums(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt::
     encoder.gauges("ottla_consumergroup_uncommitted_lag", help, sums(|one| one.uncommitted))
 }
 
-/// The exporter's series about replicas. They are constant on one node, and common alert rules need them.
+/// The exporter's series about replicas. Common alert rules need them. `node_id` is the node that writes the log.
 pub(super) fn replicas(
     figures: &ShardFigures,
     node_id: i32,

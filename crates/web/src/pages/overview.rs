@@ -9,7 +9,8 @@ use crate::layout::Layout;
 use crate::request::PageRequest;
 use crate::shard::summary::{Summary, summary};
 use askama::Template;
-use ottla_broker::ApiMetrics;
+use ottla_broker::{AdvertisedAddress, ApiMetrics};
+use ottla_types::record::{Node, NodeAddress};
 use ottla_wire::ApiKey;
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -25,6 +26,8 @@ pub(crate) struct Overview {
     cluster_id: String,
     node_id: i32,
     advertised: String,
+    /// The live nodes of the cluster; empty for a broker on a disk or in memory.
+    nodes: Vec<NodeRow>,
     /// The data folder, or "memory".
     data: String,
     ready: bool,
@@ -51,6 +54,29 @@ struct ApiRow {
     median_ms: f64,
     p99_ms: f64,
     errors: BTreeMap<&'static str, u64>,
+}
+
+#[derive(Serialize)]
+struct NodeRow {
+    id: i32,
+    role: &'static str,
+    zone: Option<String>,
+    /// `LISTENER://host:port`.
+    listeners: Vec<String>,
+}
+
+impl NodeRow {
+    fn of(node: Node) -> NodeRow {
+        let listener =
+            |(name, NodeAddress { host, port })| format!("{name}://{}", AdvertisedAddress { host, port });
+        let role = if node.internal.is_some() { "leader" } else { "replica" };
+        NodeRow {
+            id: node.id,
+            role,
+            zone: node.zone,
+            listeners: node.listeners.into_iter().map(listener).collect(),
+        }
+    }
 }
 
 impl ApiRow {
@@ -84,6 +110,7 @@ pub(crate) async fn overview(request: PageRequest) -> Result<Overview, HttpError
         cluster_id: broker.cluster_id().to_owned(),
         node_id: broker.node_id(),
         advertised: broker.advertised().to_string(),
+        nodes: broker.nodes().into_iter().map(NodeRow::of).collect(),
         data: broker.data_folder().to_owned(),
         ready: why_not.is_none(),
         why_not,

@@ -20,6 +20,11 @@ pub(super) async fn alter(
 ) -> Result<Result<(), Rejection>, HostGone> {
     let listeners = match affected_listeners(ctx, &change) {
         Ok(listeners) if listeners.is_empty() => return submit(ctx, change, validate_only).await,
+        Ok(_) if ctx.nodes().len() > 1 => {
+            let why =
+                "a cluster cannot change keystores or truststores this way: replace the files on each node";
+            return Ok(Err(invalid_request(why)));
+        }
         Ok(listeners) => listeners,
         Err(rejection) => return Ok(Err(rejection)),
     };

@@ -41,11 +41,18 @@ pub async fn answer_locally<R: Request>(
     if let Some(metrics) = ctx.metrics().api(R::KEY) {
         metrics.bytes_in.add(bytes.len() as u64);
     }
-    let (_, body) = frame::read_request_header(&bytes.slice(PREFIX as usize..))?;
+    let bytes = bytes.slice(PREFIX as usize..);
+    let (_, body) = frame::read_request_header(&bytes)?;
     let session =
         Arc::new(Session::new(Arc::clone(&ctx.listener), SocketAddr::from((Ipv4Addr::LOCALHOST, 0))));
-    let call = Call { begun: Instant::now(), ctx: Arc::clone(ctx), session, version, correlation_id: 0 };
-    let mut reply = (row.begin)(call, body)?.await;
+    let call = Call {
+        begun: Instant::now(),
+        ctx: Arc::clone(ctx),
+        session: Arc::clone(&session),
+        version,
+        correlation_id: 0,
+    };
+    let mut reply = row.begin(call, bytes, body)?.await;
     let response = loop {
         match reply {
             Reply::Send(chunks, _) | Reply::SendAndClose(chunks, _) => break Bytes::from(chunks.concat()),

@@ -149,7 +149,7 @@ impl Acquisition<'_> {
             }
         }
         self.forget_failed();
-        let ShareSessionKey { group_id, member_id } = self.key.clone();
+        let ShareSessionKey { group_id, member_id, .. } = self.key.clone();
         let command = Acquire { group_id, member_id, limits: self.bounds.limits, partitions };
         let acquired = self.ctx.shards.of_group(&self.key.group_id).submit(command).await?;
         if acquired.iter().all(Vec::is_empty) {

@@ -1,0 +1,117 @@
+//! The membership of a node in a cluster. The log names the live nodes and the leader's internal address. A replica
+//! keeps a session with the leader, and the leader appends a record when a session begins or ends.
+//! [`crate::peer`] lists the requests, and docs/internals/bucket.md explains the whole.
+
+mod leader;
+mod replica;
+
+use crate::context::{Context, Role};
+use crate::forwarding::LeaderRoute;
+use crate::host::{Host, HostGone};
+use crate::listeners::ServedListener;
+use crate::peer_tls::ClusterKey;
+use crate::session::AdvertisedAddress;
+use ottla_core::nodes::RegisterNode;
+use ottla_types::record::NodeAddress;
+use std::sync::Arc;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+/// How a node takes part in a cluster.
+#[derive(Clone, Debug)]
+pub struct NodeOptions {
+    /// Proves to the other nodes that this one can read the bucket.
+    pub key: ClusterKey,
+    /// The availability zone.
+    pub zone: Option<String>,
+    /// The listeners for clients. The advertised address of the first one identifies the node.
+    pub listeners: Vec<ServedListener>,
+    /// The address at which other nodes reach this one while it leads.
+    pub internal: AdvertisedAddress,
+}
+
+/// A node that the log names as live. Dropping it closes its connections to other nodes.
+#[derive(Debug)]
+pub struct Membership {
+    node_id: i32,
+    role: Role,
+    /// Only the leader accepts other nodes, once it has a context.
+    listener: Option<(TcpListener, ClusterKey)>,
+    tasks: JoinSet<()>,
+    stop: watch::Sender<bool>,
+    is_isolated: watch::Sender<bool>,
+}
+
+impl Membership {
+    /// Registers the node. A replica tries until the leader admits it, and returns when it has caught up. The leader
+    /// accepts other nodes on `socket`.
+    ///
+    /// # Errors
+    /// The host is gone.
+    pub async fn join(
+        host: &Host,
+        options: NodeOptions,
+        socket: TcpListener,
+    ) -> Result<Membership, HostGone> {
+        let NodeOptions { key, zone, listeners, internal } = options;
+        let listeners =
+            listeners.iter().map(|one| (one.name().to_owned(), node_address(one.advertised()))).collect();
+        let registration = RegisterNode { zone, listeners, internal: None };
+        let (mut tasks, stop, is_isolated) =
+            (JoinSet::new(), watch::Sender::new(false), watch::Sender::new(false));
+        if host.replica().is_none() {
+            let node_id =
+                host.submit(RegisterNode { internal: Some(node_address(&internal)), ..registration }).await?;
+            return Ok(Membership {
+                node_id,
+                role: Role::Leader,
+                listener: Some((socket, key)),
+                tasks,
+                stop,
+                is_isolated,
+            });
+        }
+        let route = Arc::new(LeaderRoute { key, nodes: host.settings().nodes() });
+        let (joined, mut node_id) = watch::channel(None);
+        tasks.spawn(replica::keep_session(host.clone(), Arc::clone(&route), registration, joined));
+        let node_id = node_id.wait_for(Option::is_some).await.ok().and_then(|id| *id).ok_or(HostGone)?;
+        Ok(Membership { node_id, role: Role::Replica(route), listener: None, tasks, stop, is_isolated })
+    }
+
+    pub(crate) fn isolation(&self) -> watch::Receiver<bool> {
+        self.is_isolated.subscribe()
+    }
+
+    /// The context of this node.
+    pub(crate) fn complete(&self, context: Context) -> Context {
+        Context { node_id: self.node_id, role: self.role.clone(), ..context }
+    }
+
+    /// Begins to accept other nodes, if this one leads.
+    pub(crate) fn serve(&mut self, context: &Arc<Context>) {
+        if let Some((socket, key)) = self.listener.take() {
+            self.tasks.spawn(leader::accept_nodes(
+                socket,
+                key,
+                Arc::clone(context),
+                self.stop.subscribe(),
+                self.is_isolated.clone(),
+            ));
+        }
+    }
+
+    /// A replica ends its session, so that the leader takes it out of Metadata. The leader lets the responses to
+    /// forwarded requests leave.
+    pub(crate) async fn leave(mut self) {
+        self.stop.send_replace(true);
+        if let Role::Replica(_) = self.role {
+            self.tasks.abort_all();
+        }
+        while self.tasks.join_next().await.is_some() {}
+    }
+}
+
+fn node_address(address: &AdvertisedAddress) -> NodeAddress {
+    NodeAddress { host: address.host.clone(), port: address.port }
+}

@@ -1,0 +1,146 @@
+//! The session of a replica with the leader.
+//!
+//! ```text
+//!   connect ──▶ register ──▶ catch up ──▶ in session: asks for news of the log, and for read indexes
+//!      ▲                                      │ an error, a timeout, or the log names another leader
+//!      └──────────────── pause ◀──────────────┘
+//!                          └── no session for MAX_ISOLATION after there was one ──▶ the replica ends
+//! ```
+
+use crate::forwarding::{LeaderRoute, RECONNECT_PAUSE};
+use crate::host::{Host, Replica};
+use crate::peer::{self, in_time};
+use crate::peer_tls::PeerStream;
+use ottla_core::nodes::RegisterNode;
+use ottla_types::LogPosition;
+use ottla_types::record::NodeAddress;
+use ottla_wire::messages::BrokerRegistrationRequest;
+use ottla_wire::messages::broker_registration_request::Listener;
+use ottla_wire::{ErrorCode, Text};
+use std::convert::Infallible;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+
+/// How long the leader holds a request for news. Each request is also a heartbeat.
+const NEWS_WAIT: Duration = Duration::from_secs(1);
+/// How long a replica serves clients without a session. It covers a takeover.
+const MAX_ISOLATION: Duration = Duration::from_secs(10);
+/// A node that is not admitted logs the reason after this time, and then once a minute. It also tries less often.
+const FIRST_WARNING: Duration = Duration::from_secs(4);
+
+struct Session<'a> {
+    replica: &'a Replica,
+    route: &'a LeaderRoute,
+    registration: RegisterNode,
+    /// Receives the id of the node.
+    joined: watch::Sender<Option<i32>>,
+    /// When the leader has last answered within a session, or when the first attempt began.
+    last_contact: Instant,
+}
+
+/// Runs until it is dropped, or stops the replica.
+pub(super) async fn keep_session(
+    host: Host,
+    route: Arc<LeaderRoute>,
+    registration: RegisterNode,
+    joined: watch::Sender<Option<i32>>,
+) {
+    let Some(replica) = host.replica() else { return };
+    let mut session = Session { replica, route: &route, registration, joined, last_contact: Instant::now() };
+    let mut next_warning = Instant::now() + FIRST_WARNING;
+    loop {
+        let Err(error) = session.attempt().await;
+        replica.lose_leader();
+        let (has_joined, isolation) = (session.joined.borrow().is_some(), session.last_contact.elapsed());
+        if has_joined && isolation > MAX_ISOLATION {
+            tracing::warn!(%error, "the leader cannot be reached; this node stops serving clients");
+            return host.stop();
+        }
+        if !has_joined && Instant::now() >= next_warning {
+            tracing::warn!(%error, "this node only stands by, because it cannot join the cluster");
+            next_warning = Instant::now() + Duration::from_secs(60);
+        }
+        sleep(if isolation > FIRST_WARNING { 10 * RECONNECT_PAUSE } else { RECONNECT_PAUSE }).await;
+    }
+}
+
+impl Session<'_> {
+    async fn attempt(&mut self) -> io::Result<Infallible> {
+        let nodes = self.route.nodes.clone();
+        let leader = peer::leader_address(&nodes.borrow())
+            .ok_or_else(|| io::Error::other("the log names no leader"))?;
+        let error = tokio::select! {
+            error = peer::leader_change(nodes, &leader) => error,
+            Err(error) = self.run(&leader) => error,
+        };
+        Err(io::Error::other(format!("the leader at {}:{}: {error}", leader.host, leader.port)))
+    }
+
+    async fn run(&mut self, leader: &NodeAddress) -> io::Result<Infallible> {
+        let (replica, key) = (self.replica, &self.route.key);
+        let (mut news, indexes) = tokio::try_join!(peer::connect(key, leader), peer::connect(key, leader))?;
+        let registered_at = self.register(&mut news).await?;
+        catch_up(replica, registered_at).await?;
+        let listeners = &self.registration.listeners;
+        let id =
+            self.route.nodes.borrow().iter().find(|node| node.listeners == *listeners).map(|node| node.id);
+        self.joined.send_replace(Some(id.ok_or_else(|| io::Error::other("it has ended the session"))?));
+        tracing::info!(id, "joined the cluster as a replica");
+        let follow = async {
+            loop {
+                self.last_contact = Instant::now();
+                catch_up(replica, peer::fetch_end(&mut news, replica.applied(), NEWS_WAIT).await?).await?;
+            }
+        };
+        tokio::select! {
+            result = follow => result,
+            result = ask_for_read_indexes(replica, indexes) => result,
+        }
+    }
+
+    /// Returns a position after the record that names this node as live.
+    async fn register(&self, stream: &mut PeerStream) -> io::Result<LogPosition> {
+        let listener = |(name, address): &(String, NodeAddress)| Listener {
+            name: name.as_str().into(),
+            host: address.host.as_str().into(),
+            port: address.port,
+            ..Default::default()
+        };
+        let request = BrokerRegistrationRequest {
+            broker_id: -1,
+            listeners: self.registration.listeners.iter().map(listener).collect(),
+            rack: self.registration.zone.as_deref().map(Text::from),
+            ..Default::default()
+        };
+        let response = peer::call(stream, None, &request, 0).await?;
+        Err(io::Error::other(match ErrorCode(response.error_code) {
+            ErrorCode::NONE => return Ok(LogPosition(response.broker_epoch.cast_unsigned())),
+            ErrorCode::DUPLICATE_BROKER_REGISTRATION => {
+                "a live node advertises the same address; give each node its own with --advertise"
+            }
+            ErrorCode::INVALID_REGISTRATION => "its listeners have other names than those of this node",
+            other => other.meaning(),
+        }))
+    }
+}
+
+async fn catch_up(replica: &Replica, end: LogPosition) -> io::Result<()> {
+    let reading = async {
+        replica.catch_up(end).await;
+        Ok(())
+    };
+    in_time(reading).await.map_err(|_| io::Error::other("its log cannot be read from the bucket in time"))
+}
+
+/// One request is in flight for all reads that wait (C-18).
+async fn ask_for_read_indexes(replica: &Replica, mut stream: PeerStream) -> io::Result<Infallible> {
+    let mut count = 0;
+    loop {
+        replica.set_read_index(count, peer::fetch_end(&mut stream, replica.applied(), Duration::ZERO).await?);
+        // The leader closes a connection that is silent.
+        count = timeout(super::leader::IDLE_TIMEOUT / 2, replica.unindexed_reads()).await.unwrap_or(0);
+    }
+}

@@ -1,0 +1,125 @@
+//! Starts the host of a node on a bucket: as the leader if no other node leads, and otherwise as a replica, whose
+//! thread reads the log until the node takes over.
+
+use super::clock::{Clock, SkippedTime};
+use super::machine::{HostOptions, RunningHost, StartError, launch};
+use super::replica::{Replica, replay};
+use super::{Backend, Host};
+use ottla_core::Shard;
+use ottla_store::{BucketOptions, FollowStep, LogFollower, RecoveryReport};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// How often a replica without a session looks for the next slot.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// After this many slots, a replica forgets the objects that its state no longer refers to.
+const SLOTS_BETWEEN_CLEANUPS: u32 = 256;
+
+/// The host of a replica. [`RunningHost::failure`] holds a message when the replica has ended. Its thread returns the
+/// host of the leader if the node has taken over, and none after [`Host::stop`].
+pub type ReplicaHost = RunningHost<Result<Option<RunningHost>, StartError>>;
+
+/// The role in which a node on a bucket has started.
+#[derive(Debug)]
+pub enum ClusterHost {
+    /// The node writes the log.
+    Leader(RunningHost),
+    /// Another node writes the log.
+    Replica(ReplicaHost),
+}
+
+/// Replays the log in a bucket to its end, and starts the host.
+///
+/// # Errors
+/// The log cannot be opened, or the system gives no thread.
+pub fn start_on_bucket(
+    bucket: BucketOptions,
+    options: HostOptions,
+    skipped: SkippedTime,
+) -> Result<ClusterHost, StartError> {
+    let description = format!("a replica of {}", bucket.client.bucket.url());
+    let (mut follower, mut shard) =
+        (LogFollower::open(bucket, options.log)?, Shard::new(options.settings.clone()));
+    loop {
+        match follower.read_next(&mut |item| replay(&mut shard, &item))? {
+            FollowStep::Advanced => {}
+            FollowStep::AtEnd => break,
+            FollowStep::Claimed => return lead(follower, shard, options, skipped).map(ClusterHost::Leader),
+        }
+    }
+    let (reader, end) = (follower.reader()?, follower.end());
+    let replica = Arc::new(Replica::new(shard, end, Clock::start(skipped.clone())));
+    let (metrics, settings) = (Arc::clone(&replica.metrics), Arc::clone(&replica.settings));
+    let host = Host { backend: Backend::Replica(Arc::clone(&replica)), metrics, settings, traced: None };
+    let (ended, failure) = watch::channel(None);
+    let thread = std::thread::Builder::new().name("ottla-follow".to_owned()).spawn(move || {
+        let end = ReplicaEnd { replica, ended };
+        let has_claimed = follow(&mut follower, &end.replica)?;
+        let shard = end.replica.take_shard().filter(|_| has_claimed);
+        drop(end);
+        shard.map(|shard| lead(follower, shard, options, skipped)).transpose()
+    })?;
+    let recovered = RecoveryReport { end, ..RecoveryReport::default() };
+    Ok(ClusterHost::Replica(RunningHost { host, reader, failure, recovered, description, thread }))
+}
+
+/// Ends the replica when its thread stops following, also after an error or a panic.
+struct ReplicaEnd {
+    replica: Arc<Replica>,
+    ended: watch::Sender<Option<String>>,
+}
+
+impl Drop for ReplicaEnd {
+    fn drop(&mut self) {
+        self.replica.take_shard();
+        self.ended.send_replace(Some("the node has stopped following the leader".to_owned()));
+    }
+}
+
+fn lead(
+    follower: LogFollower,
+    shard: Shard,
+    options: HostOptions,
+    skipped: SkippedTime,
+) -> Result<RunningHost, StartError> {
+    launch(shard, |_, callbacks| follower.lead(callbacks), options, skipped)
+}
+
+/// Applies slot after slot. Returns true when the node has claimed the log, and false when it was stopped.
+///
+/// With a session, the follower reads a slot when the leader has reported it, so it sends no request for a free slot
+/// unless the leader is silent.
+fn follow(follower: &mut LogFollower, replica: &Replica) -> Result<bool, StartError> {
+    let (mut items, mut slots, mut step) = (Vec::new(), 0, FollowStep::AtEnd);
+    loop {
+        let news = replica.news();
+        if news.is_stopped {
+            return Ok(false);
+        }
+        let until_claim = follower.time_until_claim();
+        if news.end.is_some_and(|end| follower.has_reached(end)) && !until_claim.is_zero() {
+            follower.note_end();
+            replica.wait_for_news(news, until_claim);
+            continue;
+        }
+        if step == FollowStep::AtEnd {
+            replica.wait_for_news(news, until_claim.min(POLL_INTERVAL));
+        }
+        step = follower.read_next(&mut |item| items.push(item))?;
+        match step {
+            FollowStep::Advanced if !replica.apply(&items, follower.end()) => return Ok(false),
+            FollowStep::Advanced => slots += 1,
+            FollowStep::AtEnd => {}
+            FollowStep::Claimed => return Ok(true),
+        }
+        items.clear();
+        if slots == SLOTS_BETWEEN_CLEANUPS {
+            slots = 0;
+            replica.with_shard(|shard| {
+                let runs = shard.partitions().runs().map(|(run, _)| run).collect();
+                follower.retain(&runs, &|start, end| shard.partitions().needs_log(start, end));
+            });
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! The state machine of a node that follows the leader: it applies the log, and decides nothing (C-18 to C-20).
+//!
+//! ```text
+//!   peek ─────────────────────────────────────────────────────────────────────────▶ runs at once
+//!   read ──▶ waits for a read index ──set_read_index──▶ waits for the log up to there ──apply──▶ runs
+//!   command ──▶ dropped: the caller sees that the host is gone
+//! ```
+//! The *read index* is the durable end of the leader's log at a moment after the read was submitted. So a read on a
+//! replica sees everything that was acknowledged before it, as on the leader.
+
+use super::clock::Clock;
+use super::live_settings::LiveSettings;
+use super::watch::Watchers;
+use super::{HostGone, Message, ReadShard};
+use crate::Metrics;
+use ottla_core::{Effect, Effects, Input, RecordPosition, Shard};
+use ottla_store::{EntryRange, ReplayItem};
+use ottla_types::LogPosition;
+use ottla_types::record::{CatalogRecord, LogRecord};
+use std::collections::VecDeque;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+
+/// What connections, the follower thread and the session with the leader share.
+pub(crate) struct Replica {
+    /// None after the end.
+    state: Mutex<Option<State>>,
+    clock: Clock,
+    pub(super) settings: Arc<LiveSettings>,
+    pub(super) metrics: Arc<Metrics>,
+    /// The position up to which the log was applied.
+    applied: watch::Sender<LogPosition>,
+    needs_read_index: Notify,
+    news: Mutex<LeaderNews>,
+    has_news: Condvar,
+}
+
+struct State {
+    shard: Shard,
+    watchers: Watchers,
+    /// Reads without a read index, oldest first.
+    unindexed: VecDeque<ReadShard>,
+    indexed: Vec<(LogPosition, ReadShard)>,
+}
+
+/// What the follower thread waits for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct LeaderNews {
+    /// The durable end that the leader has reported last. None without a session.
+    pub(super) end: Option<LogPosition>,
+    pub(super) is_stopped: bool,
+}
+
+impl std::fmt::Debug for Replica {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Replica").field("applied", &self.applied()).finish_non_exhaustive()
+    }
+}
+
+/// Applies a row of a snapshot or a record of the log.
+pub fn replay(shard: &mut Shard, one: &ReplayItem) {
+    match one {
+        ReplayItem::Snapshot(row) => shard.restore(row),
+        ReplayItem::Entry(at, record) => shard.apply(record_position(*at), record),
+    }
+}
+
+pub(super) fn record_position(at: EntryRange) -> RecordPosition {
+    RecordPosition { position: at.position, payload: at.payload.unwrap_or(at.position) }
+}
+
+impl Replica {
+    /// `shard` has the whole snapshot, and the log up to `end`.
+    pub(super) fn new(shard: Shard, end: LogPosition, clock: Clock) -> Replica {
+        let settings = Arc::new(LiveSettings::new(&shard));
+        let state =
+            State { shard, watchers: Watchers::default(), unindexed: VecDeque::new(), indexed: Vec::new() };
+        let replica = Replica {
+            state: Mutex::new(Some(state)),
+            clock,
+            settings,
+            metrics: Arc::new(Metrics::new()),
+            applied: watch::Sender::new(end),
+            needs_read_index: Notify::new(),
+            news: Mutex::default(),
+            has_news: Condvar::new(),
+        };
+        replica.apply(&[], end);
+        replica
+    }
+
+    /// After a panic the state is unknown, so the replica has ended.
+    fn state(&self) -> MutexGuard<'_, Option<State>> {
+        self.state.lock().unwrap_or_else(|poisoned| {
+            let mut state = poisoned.into_inner();
+            *state = None;
+            state
+        })
+    }
+
+    pub(super) fn handle(&self, message: Message) -> Result<(), HostGone> {
+        match message {
+            Message::Stop => self.change_news(|news| news.is_stopped = true),
+            Message::Peek(look) => {
+                let mut state = self.state();
+                let State { shard, watchers, .. } = state.as_mut().ok_or(HostGone)?;
+                look(shard, self.clock.now(), watchers);
+            }
+            Message::Read(look, _) => {
+                self.state().as_mut().ok_or(HostGone)?.unindexed.push_back(look);
+                self.needs_read_index.notify_one();
+            }
+            _ => return Err(HostGone),
+        }
+        Ok(())
+    }
+
+    /// Applies the records of a slot, which ends at `end`. Returns false if the replica has ended.
+    pub(super) fn apply(&self, items: &[ReplayItem], end: LogPosition) -> bool {
+        let (mut guard, now) = (self.state(), self.clock.now());
+        let Some(state) = guard.as_mut() else { return false };
+        for item in items {
+            replay(&mut state.shard, item);
+            let (ReplayItem::Entry(_, record) | ReplayItem::Snapshot(record)) = item;
+            self.settings.applied(&state.shard, record);
+            state.watchers.applied(record);
+            // Only the leader counts what is produced, so that the sum over all nodes is right.
+            if let LogRecord::Catalog(CatalogRecord::TopicDeleted(_)) = record {
+                self.metrics.appended(record);
+            }
+        }
+        let mut effects = Effects::default();
+        state.shard.step(now, Input::Durable(end), &mut effects);
+        for effect in effects.drain() {
+            if let Effect::Advanced(partition) = effect {
+                state.watchers.advanced(partition);
+            }
+        }
+        self.settings.ran_at(now.after(self.clock.wall_offset(now)));
+        self.applied.send_replace(end);
+        self.run_reads(state);
+        true
+    }
+
+    fn run_reads(&self, state: &mut State) {
+        let (applied, now) = (self.applied(), self.clock.now());
+        for (_, look) in state.indexed.extract_if(.., |(index, _)| *index <= applied) {
+            look(&state.shard, now)();
+        }
+    }
+
+    pub(super) fn with_shard(&self, look: impl FnOnce(&Shard)) {
+        if let Some(state) = self.state().as_ref() {
+            look(&state.shard);
+        }
+    }
+
+    /// Ends the replica. Reads that wait see that the host is gone.
+    pub(super) fn take_shard(&self) -> Option<Shard> {
+        let mut state = self.state().take()?;
+        state.watchers.close();
+        Some(state.shard)
+    }
+
+    /// The position up to which the log was applied.
+    pub(crate) fn applied(&self) -> LogPosition {
+        *self.applied.borrow()
+    }
+
+    /// Makes the follower read up to the end that the leader has reported, and waits until it has.
+    pub(crate) async fn catch_up(&self, end: LogPosition) {
+        self.change_news(|news| news.end = news.end.max(Some(end)));
+        // The sender is in `self`, so the wait cannot fail.
+        let _ = self.applied.subscribe().wait_for(|applied| *applied >= end).await;
+    }
+
+    /// The session with the leader has ended: the follower polls the bucket from now on.
+    pub(crate) fn lose_leader(&self) {
+        self.change_news(|news| news.end = None);
+    }
+
+    /// Waits until reads need a read index, and returns their number.
+    pub(crate) async fn unindexed_reads(&self) -> usize {
+        loop {
+            let count = self.state().as_ref().map_or(0, |state| state.unindexed.len());
+            if count > 0 {
+                return count;
+            }
+            self.needs_read_index.notified().await;
+        }
+    }
+
+    /// Gives the oldest `count` reads their read index. The leader was asked after all of them were submitted.
+    pub(crate) fn set_read_index(&self, count: usize, index: LogPosition) {
+        self.change_news(|news| news.end = news.end.max(Some(index)));
+        if let Some(state) = self.state().as_mut() {
+            let reads = state.unindexed.drain(..count.min(state.unindexed.len()));
+            state.indexed.extend(reads.map(|look| (index, look)));
+            self.run_reads(state);
+        }
+    }
+
+    fn change_news(&self, change: impl FnOnce(&mut LeaderNews)) {
+        change(&mut self.news.lock().unwrap_or_else(PoisonError::into_inner));
+        self.has_news.notify_one();
+    }
+
+    pub(super) fn news(&self) -> LeaderNews {
+        *self.news.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Blocks until the news differ from `known`, or for `limit`.
+    pub(super) fn wait_for_news(&self, known: LeaderNews, limit: Duration) {
+        let news = self.news.lock().unwrap_or_else(PoisonError::into_inner);
+        drop(self.has_news.wait_timeout_while(news, limit, |news| *news == known));
+    }
+}

@@ -1,0 +1,146 @@
+//! Requests between nodes. They are Kafka's own messages, so the codec and the microscope know them. The first request
+//! of a connection says what the connection is for:
+//!
+//! | first request | then | purpose |
+//! | --- | --- | --- |
+//! | BrokerRegistration | Fetch, with a wait | the session of a replica, and news of the durable end of the log |
+//! | Fetch | Fetch, without a wait | read indexes |
+//! | Envelope | the frames of one client | requests that only the leader can answer |
+
+use crate::peer_tls::{ClusterKey, PeerStream};
+use bytes::{BufMut, Bytes, BytesMut};
+use ottla_types::LogPosition;
+use ottla_types::record::{Node, NodeAddress};
+use ottla_wire::frame::{self, Frame, RequestHeader};
+use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use ottla_wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+use ottla_wire::messages::{FetchRequest, FetchResponse};
+use ottla_wire::{Message, Reader, Request, Response, Text};
+use std::io;
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+
+/// The longest time for a handshake, or between two requests of a session. After it, the other node counts as lost.
+pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Bytes of the length prefix of a frame.
+const PREFIX: usize = 4;
+/// The last version of Fetch that names topics.
+const FETCH_VERSION: i16 = 12;
+/// The name of the log in a Fetch. Offsets are log positions, and no records are sent: a replica reads the bucket.
+const LOG_TOPIC: Text = Text::from_static("__cluster_metadata");
+
+/// The internal address of the leader that the log names.
+pub(crate) fn leader_address(nodes: &[Node]) -> Option<NodeAddress> {
+    nodes.iter().find_map(|node| node.internal.clone())
+}
+
+/// Waits until the log names another leader, and returns that as an error.
+pub(crate) async fn leader_change(mut nodes: watch::Receiver<Vec<Node>>, leader: &NodeAddress) -> io::Error {
+    let _ = nodes.wait_for(|nodes| leader_address(nodes).as_ref() != Some(leader)).await;
+    io::Error::other("another node has taken over")
+}
+
+/// Limits work to [`PEER_TIMEOUT`].
+pub(crate) async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    tokio::time::timeout(PEER_TIMEOUT, work).await?
+}
+
+pub(crate) async fn connect(
+    key: &ClusterKey,
+    NodeAddress { host, port }: &NodeAddress,
+) -> io::Result<PeerStream> {
+    let socket = in_time(TcpStream::connect((host.as_str(), *port))).await?;
+    socket.set_nodelay(true)?;
+    in_time(key.connect(socket)).await
+}
+
+/// Reads a frame, with its length prefix. The other node is authenticated, so the length is trusted.
+async fn read_frame(source: &mut (impl AsyncRead + Unpin)) -> io::Result<Bytes> {
+    let len = source.read_u32().await?;
+    read_frame_of(source, len).await
+}
+
+/// As [`read_frame`], when the length prefix has been read.
+pub(crate) async fn read_frame_of(source: &mut (impl AsyncRead + Unpin), len: u32) -> io::Result<Bytes> {
+    let mut frame = BytesMut::with_capacity(PREFIX + len as usize);
+    frame.put_u32(len);
+    frame.resize(PREFIX + len as usize, 0);
+    source.read_exact(&mut frame[PREFIX..]).await?;
+    Ok(frame.freeze())
+}
+
+async fn write_frame(stream: &mut PeerStream, frame: Frame) -> io::Result<()> {
+    stream.write_all(&frame.to_bytes()).await?;
+    stream.flush().await
+}
+
+/// Sends a request and reads its response.
+pub(crate) async fn call<R: Request>(
+    stream: &mut PeerStream,
+    client_id: Option<&Text>,
+    request: &R,
+    version: i16,
+) -> io::Result<R::Response> {
+    write_frame(stream, frame::request(0, client_id, request, version).map_err(io::Error::other)?).await?;
+    let response = in_time(read_frame(stream)).await?.slice(PREFIX..);
+    let (_, mut body) = frame::read_response_header(&response, R::KEY, version).map_err(io::Error::other)?;
+    R::Response::decode(&mut body, version).map_err(io::Error::other)
+}
+
+/// A request of another node, whose body is not decoded yet.
+pub(crate) struct PeerRequest {
+    pub(crate) header: RequestHeader,
+    body: Reader,
+}
+
+impl PeerRequest {
+    pub(crate) async fn read(stream: &mut PeerStream) -> io::Result<PeerRequest> {
+        let frame = read_frame(stream).await?.slice(PREFIX..);
+        let (header, body) = frame::read_request_header(&frame).map_err(io::Error::other)?;
+        Ok(PeerRequest { header, body })
+    }
+
+    pub(crate) fn decode<R: Request>(&mut self) -> io::Result<R> {
+        if self.header.api_key != R::KEY {
+            return Err(io::Error::other(format!("{} was sent in place of {}", self.header.api_key, R::KEY)));
+        }
+        R::decode(&mut self.body, self.header.api_version).map_err(io::Error::other)
+    }
+
+    pub(crate) async fn respond(self, stream: &mut PeerStream, response: &impl Response) -> io::Result<()> {
+        let frame = frame::response(self.header.correlation_id, response, self.header.api_version);
+        write_frame(stream, frame.map_err(io::Error::other)?).await
+    }
+}
+
+/// Asks for the durable end of the leader's log. The leader answers when that is after `known`, or after `wait`.
+/// Without a wait, the answer is a read index (C-18).
+pub(crate) async fn fetch_end(
+    stream: &mut PeerStream,
+    known: LogPosition,
+    wait: Duration,
+) -> io::Result<LogPosition> {
+    let partitions = vec![FetchPartition { fetch_offset: known.0.cast_signed(), ..Default::default() }];
+    let topics = vec![FetchTopic { topic: LOG_TOPIC, partitions, ..Default::default() }];
+    let request = FetchRequest { max_wait_ms: wait.as_millis() as i32, topics, ..Default::default() };
+    let response = call(stream, None, &request, FETCH_VERSION).await?;
+    let log = response.responses.iter().flat_map(|topic| &topic.partitions).next();
+    log.map(|log| LogPosition(log.high_watermark.cast_unsigned()))
+        .ok_or_else(|| io::ErrorKind::InvalidData.into())
+}
+
+/// The arguments of [`fetch_end`], on the leader.
+pub(crate) fn fetch_arguments(request: &FetchRequest) -> (LogPosition, Duration) {
+    let log = request.topics.iter().flat_map(|topic| &topic.partitions).next();
+    let known = LogPosition(log.map_or(0, |log| log.fetch_offset.cast_unsigned()));
+    (known, Duration::from_millis(request.max_wait_ms.unsigned_abs().into()))
+}
+
+/// The response to [`fetch_end`].
+pub(crate) fn fetch_response(end: LogPosition) -> FetchResponse {
+    let partitions = vec![PartitionData { high_watermark: end.0.cast_signed(), ..Default::default() }];
+    let responses = vec![FetchableTopicResponse { topic: LOG_TOPIC, partitions, ..Default::default() }];
+    FetchResponse { responses, ..Default::default() }
+}

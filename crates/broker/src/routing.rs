@@ -1,0 +1,130 @@
+//! The brokers that a client sees, and which of them it uses for a partition.
+//!
+//! Every node can serve every partition, so the choice only spreads the load. It is a rendezvous hash: all nodes
+//! compute the same result without any state, and a node that joins or leaves moves only its own share. A client that
+//! names its zone is sent to the nodes of that zone.
+
+use ottla_types::TopicId;
+use ottla_types::record::Node;
+use ottla_wire::Text;
+
+/// A broker at the listener of one client.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct BrokerEndpoint {
+    pub(crate) id: i32,
+    pub(crate) host: Text,
+    pub(crate) port: u16,
+    pub(crate) rack: Option<Text>,
+}
+
+/// The cluster as one client sees it.
+#[derive(Debug)]
+pub(crate) struct Brokers {
+    /// By id.
+    pub(crate) all: Vec<BrokerEndpoint>,
+    /// The leader of the log, which is the controller and the coordinator of all groups and transactions; -1 if the
+    /// log names none.
+    pub(crate) controller_id: i32,
+    /// The ids that partitions are spread over.
+    candidates: Vec<i32>,
+}
+
+impl Brokers {
+    pub(crate) fn single(broker: BrokerEndpoint) -> Brokers {
+        Brokers { controller_id: broker.id, candidates: vec![broker.id], all: vec![broker] }
+    }
+
+    pub(crate) fn of(nodes: &[Node], listener: &str, client_id: &str) -> Brokers {
+        let endpoint = |node: &Node| {
+            let (_, address) = node.listeners.iter().find(|(name, _)| name == listener)?;
+            let rack = node.zone.as_deref().map(Text::from);
+            Some(BrokerEndpoint { id: node.id, host: address.host.as_str().into(), port: address.port, rack })
+        };
+        let all: Vec<BrokerEndpoint> = nodes.iter().filter_map(endpoint).collect();
+        let zone = zone_of(client_id).filter(|zone| all.iter().any(|one| one.rack.as_deref() == Some(zone)));
+        let candidates = all.iter().filter(|one| zone.is_none() || one.rack.as_deref() == zone);
+        let controller_id = nodes.iter().find(|node| node.internal.is_some()).map_or(-1, |leader| leader.id);
+        Brokers { candidates: candidates.map(|one| one.id).collect(), all, controller_id }
+    }
+
+    pub(crate) fn controller(&self) -> Option<&BrokerEndpoint> {
+        self.all.iter().find(|broker| broker.id == self.controller_id)
+    }
+
+    /// The broker that the client sends the requests for a partition to; -1 if there is none.
+    pub(crate) fn leader_of(&self, topic: TopicId, partition: i32) -> i32 {
+        let key = topic
+            .0
+            .as_chunks()
+            .0
+            .iter()
+            .fold(partition as u64, |key, word| mix(key ^ u64::from_le_bytes(*word)));
+        self.candidates.iter().copied().max_by_key(|id| mix(key ^ mix(*id as u64))).unwrap_or(-1)
+    }
+}
+
+/// The finalizer of SplitMix64. Nodes of different versions must agree on it.
+fn mix(value: u64) -> u64 {
+    let value = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let value = (value ^ (value >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    value ^ (value >> 31)
+}
+
+/// The zone in a client id such as `orders,zone=eu-west-1a`. Keys that end with `_az` are those of other brokers. Some
+/// clients append a suffix to the id that the application has given, so a comma may end the zone.
+fn zone_of(client_id: &str) -> Option<&str> {
+    let mut pairs = client_id.split([',', ';', '&', ' ']).filter_map(|pair| pair.split_once('='));
+    pairs.find(|(key, _)| *key == "zone" || key.ends_with("_az")).map(|(_, zone)| zone)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ottla_types::record::NodeAddress;
+
+    fn node(id: i32, zone: &str) -> Node {
+        let address = NodeAddress { host: format!("node{id}"), port: 9092 };
+        let internal = (id == 2).then(|| address.clone());
+        Node {
+            id,
+            is_live: true,
+            zone: Some(zone.to_owned()),
+            listeners: vec![("SSL".to_owned(), address)],
+            internal,
+        }
+    }
+
+    fn leaders(nodes: &[Node], client_id: &str) -> Vec<i32> {
+        let brokers = Brokers::of(nodes, "SSL", client_id);
+        (0..3000).map(|partition| brokers.leader_of(TopicId([7; 16]), partition)).collect()
+    }
+
+    #[test]
+    fn partitions_are_spread_evenly_and_only_those_of_a_node_that_leaves_move() {
+        let nodes = [node(1, "a"), node(2, "a"), node(3, "b")];
+        let (before, after) = (leaders(&nodes, ""), leaders(&nodes[..2], ""));
+        for id in 1..=3 {
+            let share = before.iter().filter(|leader| **leader == id).count();
+            assert!((900..1100).contains(&share), "node {id} has {share} of 3000 partitions");
+        }
+        assert!(before.iter().zip(after).all(|(before, after)| *before == after || *before == 3));
+    }
+
+    #[test]
+    fn a_client_stays_in_its_zone_if_a_node_is_there() {
+        let nodes = [node(1, "a"), node(2, "a"), node(3, "b")];
+        for client_id in ["zone=b", "shop,zone=b,-consumer-1", "ws_az=b"] {
+            assert_eq!(leaders(&nodes, client_id), [3; 3000], "{client_id}");
+        }
+        assert_eq!(leaders(&nodes, "zone=a"), leaders(&nodes[..2], ""));
+        assert_eq!(leaders(&nodes, "zone=c"), leaders(&nodes, "timezone=b"));
+    }
+
+    #[test]
+    fn a_client_sees_only_the_addresses_of_its_listener() {
+        let nodes = [node(1, "a"), node(2, "a")];
+        assert_eq!(Brokers::of(&nodes, "SSL", "").controller().map(|one| &*one.host), Some("node2"));
+        let other = Brokers::of(&nodes, "PLAINTEXT", "");
+        assert_eq!((other.controller(), other.leader_of(TopicId([7; 16]), 0)), (None, -1));
+    }
+}

@@ -1,0 +1,38 @@
+//! The nodes of a cluster.
+
+use super::field::fields;
+use ottla_types::record::{Node, NodeAddress};
+
+fields! {
+    NodeAddress { host, port }
+    Node { id, is_live, zone, listeners, internal }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::record::generators::{few, round_trip};
+    use ottla_types::record::LogRecord;
+    use proptest::option;
+    use proptest::prelude::*;
+
+    fn any_address() -> impl Strategy<Value = NodeAddress> {
+        (".{0,8}", any::<u16>()).prop_map(|(host, port)| NodeAddress { host, port })
+    }
+
+    pub(crate) fn any_record() -> impl Strategy<Value = LogRecord> {
+        let addresses = (few((".{0,8}", any_address())), option::of(any_address()));
+        (any::<i32>(), any::<bool>(), option::of(".{0,8}"), addresses).prop_map(
+            |(id, is_live, zone, (listeners, internal))| {
+                Node { id, is_live, zone, listeners, internal }.into()
+            },
+        )
+    }
+
+    proptest! {
+        #[test]
+        fn is_read_as_written(record in any_record()) {
+            round_trip(&record)?;
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! Requests that a replica does not answer from its own state.
+
+use crate::requests::{TOPIC, create, end_offset, fetch, fetched, produce, produced};
+use crate::world::Cluster;
+use ottla_wire::ErrorCode;
+use ottla_wire::messages::create_acls_request::AclCreation;
+use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use ottla_wire::messages::share_acknowledge_request::{
+    AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch,
+};
+use ottla_wire::messages::share_fetch_request::{FetchPartition, FetchTopic};
+use ottla_wire::messages::{
+    CreateAclsRequest, EndTxnRequest, FetchRequest, ListGroupsRequest, OffsetCommitRequest, ProduceRequest,
+    SaslHandshakeRequest, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
+};
+
+#[tokio::test]
+async fn pipelined_produce_requests_keep_their_order_with_and_without_responses() {
+    let cluster = Cluster::new(&[]);
+    let (_leader, replica) = (cluster.node().await, cluster.node().await);
+    let mut peer = replica.connect().await;
+    create(&mut peer).await;
+    for number in 0..30 {
+        peer.send(&ProduceRequest { acks: number % 3 - 1, ..produce(1 << (number % 18)) }, 9).await;
+    }
+    for offset in (0..30).filter(|number| number % 3 != 1) {
+        assert_eq!(produced(&peer.receive::<ProduceRequest>(9).await.unwrap()), Ok(offset));
+    }
+    assert_eq!(end_offset(&mut peer).await, 30);
+}
+
+#[tokio::test]
+async fn only_the_leader_is_a_coordinator_and_lists_groups() {
+    let cluster = Cluster::new(&[]);
+    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    create(&mut leader.connect().await).await;
+    let partitions = vec![OffsetCommitRequestPartition::default()];
+    let topics = vec![OffsetCommitRequestTopic { name: TOPIC.into(), partitions, ..Default::default() }];
+    let commit = OffsetCommitRequest { group_id: "g".into(), topics, ..Default::default() };
+    for (node, code, groups) in [(&leader, ErrorCode::NONE, 1), (&replica, ErrorCode::NOT_COORDINATOR, 0)] {
+        let mut peer = node.connect().await;
+        assert_eq!(peer.call(&commit, 8).await.topics[0].partitions[0].error_code, code.0);
+        assert_eq!(peer.call(&ListGroupsRequest::default(), 4).await.groups.len(), groups);
+    }
+    let end = EndTxnRequest { transactional_id: "t".into(), ..Default::default() };
+    assert_eq!(replica.connect().await.call(&end, 5).await.error_code, ErrorCode::NOT_COORDINATOR.0);
+}
+
+fn secured() -> Cluster {
+    Cluster::new(&[
+        ("listeners", "SASL_PLAINTEXT://127.0.0.1:0"),
+        ("sasl.enabled.mechanisms", "PLAIN"),
+        (
+            "listener.name.sasl_plaintext.plain.sasl.jaas.config",
+            "org.apache.kafka.common.security.plain.PlainLoginModule required user_admin=\"admin\" user_alice=\"alice\";",
+        ),
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:admin"),
+    ])
+}
+
+const READ: i8 = 3;
+const WRITE: i8 = 4;
+
+fn allow_alice(operation: i8) -> CreateAclsRequest {
+    let on_topic = AclCreation {
+        resource_type: 2,
+        resource_name: TOPIC.into(),
+        resource_pattern_type: 3,
+        principal: "User:alice".into(),
+        host: "127.0.0.1".into(),
+        operation,
+        permission_type: 3,
+        ..Default::default()
+    };
+    CreateAclsRequest { creations: vec![on_topic], ..Default::default() }
+}
+
+#[tokio::test]
+async fn the_leader_authorizes_a_forwarded_request_by_the_clients_principal() {
+    let cluster = secured();
+    let (_leader, replica) = (cluster.node().await, cluster.node().await);
+    let (mut admin, mut alice) = (replica.log_in("admin").await, replica.log_in("alice").await);
+    create(&mut admin).await;
+    assert_eq!(produced(&alice.call(&produce(1), 9).await), Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED));
+    admin.call(&allow_alice(WRITE), 2).await;
+    assert_eq!(produced(&alice.call(&produce(1), 9).await), Ok(0));
+
+    let mut anonymous = replica.connect().await;
+    anonymous.send(&produce(1), 9).await;
+    let response = anonymous.receive::<ProduceRequest>(9).await;
+    assert!(response.iter().all(|response| produced(response).is_err()));
+    assert_eq!(end_offset(&mut admin).await, 1);
+}
+
+#[tokio::test]
+async fn c_19_a_replica_that_lags_authorizes_by_the_current_topics_acls_and_users() {
+    let cluster = secured();
+    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    let (mut admin, mut alice) = (leader.log_in("admin").await, replica.log_in("alice").await);
+    replica.gate.close();
+    let topic = create(&mut admin).await;
+    admin.call(&produce(1), 9).await;
+    alice.send(&fetch(topic, 0), 13).await;
+    alice.assert_silent().await;
+    replica.gate.open();
+    assert_eq!(
+        fetched(&alice.receive::<FetchRequest>(13).await.unwrap()),
+        Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
+    );
+
+    replica.gate.close();
+    admin.call(&allow_alice(READ), 2).await;
+    alice.send(&fetch(topic, 0), 13).await;
+    let mut newcomer = replica.connect().await;
+    newcomer.send(&SaslHandshakeRequest { mechanism: "PLAIN".into(), ..Default::default() }, 1).await;
+    alice.assert_silent().await;
+    newcomer.assert_silent().await;
+    replica.gate.open();
+    assert_eq!(fetched(&alice.receive::<FetchRequest>(13).await.unwrap()), Ok(vec![0]));
+    assert_eq!(newcomer.receive::<SaslHandshakeRequest>(1).await.unwrap().error_code, 0);
+}
+
+#[tokio::test]
+async fn g_112_closing_one_share_session_keeps_the_records_that_the_member_has_from_another_node() {
+    let cluster = Cluster::new(&[]);
+    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    let (mut near, mut far) = (leader.connect().await, replica.connect().await);
+    let topic_id = create(&mut near).await;
+    let subscribed_topic_names = Some(vec![TOPIC.into()]);
+    let join = ShareGroupHeartbeatRequest {
+        group_id: "g".into(),
+        member_id: "m".into(),
+        subscribed_topic_names,
+        ..Default::default()
+    };
+    assert_eq!(near.call(&join, 1).await.error_code, 0);
+    let (group_id, member_id) = (Some("g".into()), Some("m".into()));
+    let open = ShareFetchRequest {
+        group_id: group_id.clone(),
+        member_id: member_id.clone(),
+        max_records: 1,
+        ..Default::default()
+    };
+    let topics =
+        vec![FetchTopic { topic_id, partitions: vec![FetchPartition::default()], ..Default::default() }];
+    assert_eq!(near.call(&open, 1).await.error_code, 0);
+    assert_eq!(far.call(&ShareFetchRequest { topics, ..open.clone() }, 1).await.error_code, 0);
+    near.call(&produce(1), 9).await;
+    let acquired = far.call(&ShareFetchRequest { share_session_epoch: 1, ..open }, 1).await;
+    assert_eq!(acquired.responses[0].partitions[0].acquired_records.len(), 1);
+
+    let close =
+        ShareAcknowledgeRequest { group_id, member_id, share_session_epoch: -1, ..Default::default() };
+    assert_eq!(near.call(&close, 1).await.error_code, 0);
+    let accept = AcknowledgementBatch { acknowledge_types: [1].into_iter().collect(), ..Default::default() };
+    let partitions =
+        vec![AcknowledgePartition { acknowledgement_batches: vec![accept], ..Default::default() }];
+    let topics = vec![AcknowledgeTopic { topic_id, partitions, ..Default::default() }];
+    let accepted = far.call(&ShareAcknowledgeRequest { topics, ..close }, 1).await;
+    assert_eq!(accepted.responses[0].partitions[0].error_code, 0);
+}

@@ -1,0 +1,9 @@
+//! Several nodes on one bucket. A test holds back a node's requests to the bucket to make it lag.
+//! e2e/bucket/check.py and `cargo xtask eos --against ottla-bucket` use processes and real stores.
+#![cfg(test)]
+
+mod forwarding;
+mod membership;
+mod reading;
+mod requests;
+mod world;

@@ -1,0 +1,51 @@
+//! Nodes join, leave and take over.
+
+use crate::requests::{create, end_offset, produce, produced};
+use crate::world::{Cluster, MOMENT};
+use ottla_wire::messages::{FindCoordinatorRequest, ProduceRequest};
+use tokio::time::timeout;
+
+#[tokio::test]
+async fn c_23_c_24_a_node_is_in_metadata_during_its_session_and_keeps_its_id() {
+    let cluster = Cluster::new(&[]);
+    let (leader, second, third) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    assert_eq!(third.wait_for_brokers(&[1, 2, 3]).await, 1);
+    let found = second
+        .connect()
+        .await
+        .call(&FindCoordinatorRequest { key: "g".into(), ..Default::default() }, 3)
+        .await;
+    assert_eq!((found.node_id, found.port), (1, leader.address.port().into()));
+
+    for taken in [leader.address, second.address] {
+        assert!(timeout(MOMENT, cluster.node_at(Some(taken))).await.is_err(), "two nodes advertise {taken}");
+    }
+    let address = second.address;
+    drop(second);
+    third.wait_for_brokers(&[1, 3]).await;
+    let (_fourth, _second) = (cluster.node().await, cluster.node_at(Some(address)).await);
+    leader.wait_for_brokers(&[1, 2, 3, 4]).await;
+}
+
+#[tokio::test]
+async fn c_15_c_25_a_takeover_repeats_no_forwarded_request_and_keeps_idle_connections() {
+    let cluster = Cluster::new(&[]);
+    let (leader, mut successor, replica) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    let (mut idle, mut busy) = (replica.connect().await, replica.connect().await);
+    create(&mut idle).await;
+    assert_eq!(produced(&idle.call(&produce(1), 9).await), Ok(0));
+
+    // The leader continues to run, but its slot with the second record never reaches the bucket in time.
+    leader.gate.close();
+    busy.send(&produce(1), 9).await;
+    busy.assert_silent().await;
+    replica.gate.close();
+    cluster.promote(&mut successor).await;
+    replica.gate.open();
+
+    assert!(busy.receive::<ProduceRequest>(9).await.is_err(), "the outcome is unknown to the replica");
+    leader.gate.open();
+    assert_eq!(produced(&idle.call(&produce(1), 9).await), Ok(1));
+    assert_eq!(end_offset(&mut idle).await, 2);
+    assert_eq!(replica.wait_for_brokers(&[2, 3]).await, 2);
+}

@@ -1,0 +1,205 @@
+//! Nodes in this process on a bucket in memory, and connections for typed requests.
+//!
+//! The clock of the bucket stands still, so a lease ends only when a test advances it.
+
+use ottla_broker::host::{self, ClusterHost, Host, HostOptions, RunningHost, SkippedTime, Snapshots};
+use ottla_broker::{
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, ListenerConfig, Membership, NodeOptions, Server,
+};
+use ottla_bucket::{Clock, MemoryBucket};
+use ottla_core::config::Settings;
+use ottla_store::{BucketOptions, LogReader, Options};
+use ottla_wire::messages::{MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
+use ottla_wire::{Message, Request, Text, frame};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Condvar, Mutex};
+use std::thread::JoinHandle;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::{sleep, timeout};
+
+/// Only a failing test waits this long.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// How long a test looks for a response that must not arrive yet.
+pub(crate) const MOMENT: Duration = Duration::from_millis(200);
+
+pub(crate) struct Cluster {
+    pub(crate) bucket: MemoryBucket,
+    settings: Vec<(&'static str, &'static str)>,
+}
+
+/// Holds back the requests of one node to the bucket.
+#[derive(Default)]
+pub(crate) struct Gate {
+    is_closed: Mutex<bool>,
+    opened: Condvar,
+}
+
+impl Gate {
+    pub(crate) fn close(&self) {
+        *self.is_closed.lock().unwrap() = true;
+    }
+
+    pub(crate) fn open(&self) {
+        *self.is_closed.lock().unwrap() = false;
+        self.opened.notify_all();
+    }
+
+    fn pass(&self) {
+        drop(self.opened.wait_while(self.is_closed.lock().unwrap(), |is_closed| *is_closed));
+    }
+}
+
+pub(crate) struct Node {
+    pub(crate) server: Option<Server>,
+    pub(crate) address: SocketAddr,
+    pub(crate) gate: Arc<Gate>,
+    pub(crate) host: Host,
+    follower: Option<JoinHandle<Result<Option<RunningHost>, host::StartError>>>,
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        self.gate.open();
+        self.host.stop();
+    }
+}
+
+impl Cluster {
+    pub(crate) fn new(settings: &[(&'static str, &'static str)]) -> Cluster {
+        Cluster { bucket: MemoryBucket::new(1), settings: settings.to_vec() }
+    }
+
+    fn settings(&self) -> Settings {
+        let given = self.settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+        Settings::from_configs(&given.collect()).unwrap()
+    }
+
+    pub(crate) async fn node(&self) -> Node {
+        timeout(PATIENCE, self.node_at(None)).await.unwrap()
+    }
+
+    /// `advertised` replaces the node's own address.
+    pub(crate) async fn node_at(&self, advertised: Option<SocketAddr>) -> Node {
+        static NONCE: AtomicU64 = AtomicU64::new(1);
+        let gate = Arc::new(Gate::default());
+        let own = Arc::clone(&gate);
+        let bucket = BucketOptions::new(
+            self.bucket.connect(move |_| own.pass()).client(),
+            NONCE.fetch_add(1 << 32, Relaxed),
+        );
+        let log = Options { segment_size: 1 << 20, recent: 0, ..Options::disk() };
+        let snapshots = Snapshots::every(1 << 20);
+        let options = HostOptions { settings: self.settings(), log, cluster_id: "A".repeat(22), snapshots };
+        let (host, reader, follower) =
+            match host::start_on_bucket(bucket, options, SkippedTime::default()).unwrap() {
+                ClusterHost::Leader(running) => (running.host, running.reader, None),
+                ClusterHost::Replica(running) => (running.host, running.reader, Some(running.thread)),
+            };
+        let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut node = Node { server: None, address: socket.local_addr().unwrap(), gate, host, follower };
+        self.serve(&mut node, reader, socket, advertised).await;
+        node
+    }
+
+    async fn serve(
+        &self,
+        node: &mut Node,
+        reader: LogReader,
+        socket: TcpListener,
+        advertised: Option<SocketAddr>,
+    ) {
+        let (settings, internal) = (self.settings(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let listener = ListenerConfig::all(&settings, "127.0.0.1:0").unwrap().remove(0);
+        let served = listener.serve(&settings, advertised.unwrap_or(node.address)).unwrap();
+        let options = NodeOptions {
+            key: ClusterKey::new(&[7; 32]).unwrap(),
+            zone: None,
+            listeners: vec![served.clone()],
+            internal: AdvertisedAddress {
+                host: "127.0.0.1".to_owned(),
+                port: internal.local_addr().unwrap().port(),
+            },
+        };
+        let membership = Membership::join(&node.host, options, internal).await.unwrap();
+        let options = ContextOptions::new(served.advertised().clone(), "bucket");
+        let context = Context::new(node.host.clone(), reader, options).await.unwrap();
+        node.server = Some(Server::bind_node(vec![(socket, served)], context, membership).unwrap());
+    }
+
+    /// Lets the leader's lease end, and serves the replica as the leader. No other replica may reach the bucket.
+    pub(crate) async fn promote(&self, node: &mut Node) {
+        let follower = node.follower.take().unwrap();
+        while !follower.is_finished() {
+            self.bucket.sleep(Duration::from_secs(3));
+            sleep(Duration::from_millis(20)).await;
+        }
+        let running = follower.join().unwrap().unwrap().unwrap();
+        node.server.take().unwrap().stop().await;
+        node.host = running.host;
+        let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let name = std::mem::replace(&mut node.address, socket.local_addr().unwrap());
+        self.serve(node, running.reader, socket, Some(name)).await;
+    }
+}
+
+impl Node {
+    pub(crate) async fn connect(&self) -> Peer {
+        Peer(TcpStream::connect(self.address).await.unwrap())
+    }
+
+    /// The password of a user is its name.
+    pub(crate) async fn log_in(&self, user: &str) -> Peer {
+        let mut peer = self.connect().await;
+        peer.call(&SaslHandshakeRequest { mechanism: "PLAIN".into(), ..Default::default() }, 1).await;
+        let login =
+            SaslAuthenticateRequest { auth_bytes: format!("\0{user}\0{user}").into(), ..Default::default() };
+        assert_eq!(peer.call(&login, 1).await.error_code, 0);
+        peer
+    }
+
+    /// Waits until Metadata names these brokers, and returns the controller.
+    pub(crate) async fn wait_for_brokers(&self, ids: &[i32]) -> i32 {
+        let mut peer = self.connect().await;
+        let look = async {
+            loop {
+                let metadata =
+                    peer.call(&MetadataRequest { topics: Some(Vec::new()), ..Default::default() }, 12).await;
+                if metadata.brokers.iter().map(|broker| broker.node_id).eq(ids.iter().copied()) {
+                    return metadata.controller_id;
+                }
+                sleep(Duration::from_millis(20)).await;
+            }
+        };
+        timeout(PATIENCE, look).await.unwrap()
+    }
+}
+
+pub(crate) struct Peer(TcpStream);
+
+impl Peer {
+    pub(crate) async fn send<R: Request>(&mut self, request: &R, version: i16) {
+        let frame = frame::request(1, Some(&Text::from_static("test")), request, version).unwrap();
+        self.0.write_all(&frame.to_bytes()).await.unwrap();
+    }
+
+    /// An error if the node has closed the connection.
+    pub(crate) async fn receive<R: Request>(&mut self, version: i16) -> io::Result<R::Response> {
+        let mut frame = vec![0; timeout(PATIENCE, self.0.read_u32()).await.unwrap()? as usize];
+        self.0.read_exact(&mut frame).await?;
+        let (_, mut body) = frame::read_response_header(&frame.into(), R::KEY, version).unwrap();
+        Ok(R::Response::decode(&mut body, version).unwrap())
+    }
+
+    pub(crate) async fn call<R: Request>(&mut self, request: &R, version: i16) -> R::Response {
+        self.send(request, version).await;
+        self.receive::<R>(version).await.unwrap()
+    }
+
+    pub(crate) async fn assert_silent(&self) {
+        assert!(timeout(MOMENT, self.0.peek(&mut [0])).await.is_err(), "the node has answered");
+    }
+}

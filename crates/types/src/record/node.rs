@@ -1,0 +1,39 @@
+//! The records of the nodes that share a log in a bucket.
+
+/// A record of the nodes of a cluster.
+#[derive(Clone, Debug, PartialEq)]
+pub enum NodeRecord {
+    /// A node has joined, has left, or has begun to lead. The record replaces everything known of the node.
+    Updated(Node),
+}
+
+/// A node of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Node {
+    /// The broker id that clients see. It belongs to the node's [`Node::address`] permanently.
+    pub id: i32,
+    /// Whether clients are sent to the node.
+    pub is_live: bool,
+    /// Its availability zone, which clients see as its rack.
+    pub zone: Option<String>,
+    /// The name and the advertised address of each listener.
+    pub listeners: Vec<(String, NodeAddress)>,
+    /// The address that other nodes connect to. Only the leader has one.
+    pub internal: Option<NodeAddress>,
+}
+
+impl Node {
+    /// The address of its first listener, which identifies the node.
+    pub fn address(&self) -> Option<&NodeAddress> {
+        self.listeners.first().map(|(_, address)| address)
+    }
+}
+
+/// A TCP address.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct NodeAddress {
+    /// A host name or an IP address.
+    pub host: String,
+    /// The port.
+    pub port: u16,
+}
