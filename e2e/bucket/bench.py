@@ -71,7 +71,7 @@ def takeovers(world, count):
     for event in [signal.SIGKILL, signal.SIGTERM]:
         seconds = []
         for _ in range(count):
-            wait_until(lambda: sum(node.stands_by() for node in nodes) == 2, "two nodes stand by")
+            wait_until(lambda: sum(node.is_replica() for node in nodes) == 2, "two replicas have joined")
             send([client], 1)
             leader, begun = leader_of(*nodes), time.monotonic()
             leader.process.send_signal(event)
@@ -80,7 +80,7 @@ def takeovers(world, count):
             seconds.append(time.monotonic() - begun)
             leader.start()
         report(f"K5 seconds from {event.name} to the next acknowledgement", seconds)
-    wait_until(leader.stands_by, "the node stands by")
+    wait_until(leader.is_replica, "the node has joined")
     idle(world, "three nodes")
 
 

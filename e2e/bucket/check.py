@@ -3,6 +3,7 @@
     python3 e2e/bucket/check.py versitygw|moto [CHECK...]
 """
 
+import json
 import pathlib
 import shutil
 import signal
@@ -44,6 +45,7 @@ def refusals(world):
     refused("is not s3://", "--bucket events")
     refused("is not an endpoint", f"--bucket {URL} --bucket-endpoint localhost:9000")
     refused("add --archive", f"--bucket {URL} --data data")
+    refused("nodes of a cluster", "--zone a")
     refused("does not exist", "--bucket s3://missing")
     if world.store != "moto":  # It accepts any credentials.
         refused("access is denied", AWS_SECRET_ACCESS_KEY="wrong")
@@ -78,9 +80,9 @@ def takeovers(world):
     leader = leader_of(*nodes)
     topic = Topic(world, leader)
     for event in [signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM]:
-        topic.produce(leader, 100)
         old, others = leader, [node for node in nodes if node is not leader]
-        wait_until(lambda: all(node.stands_by() for node in others), "the others stand by")
+        wait_until(lambda: all(node.is_replica() for node in others), "the others have joined")
+        topic.produce(others[0], 100)
         old.process.send_signal(event)
         leader = leader_of(*others)
         topic.check(leader)
@@ -89,9 +91,45 @@ def takeovers(world):
         else:
             assert old.process.wait(30) == (0 if event == signal.SIGTERM else -event)
             old.start()
-        wait_until(old.stands_by, "the old leader stands by")
+        wait_until(old.is_replica, "the old leader has joined")
     old.process.terminate()
     assert old.process.wait(30) == 0
+
+
+def zones(world):
+    """Each node serves the clients of its zone. A node with the address of another one only stands by."""
+    nodes = {zone: Node(world, f"--bucket {URL} --zone {zone}") for zone in "abc"}
+    wait_until(lambda: all(node.role() for node in nodes.values()), "all nodes serve")
+    cluster = json.loads(world.ottla(f"cluster describe -o json -b {nodes['c'].address}"))
+    assert sorted(broker["rack"] for broker in cluster["brokers"]) == list(nodes), cluster
+    topic = Topic(world, nodes["a"])
+    topic.produce(nodes["b"], 100)
+    for zone, node in nodes.items():
+        (world.folder / "client.properties").write_text(f"client.id=shop,zone={zone}")
+        read = world.ottla(f"consume orders --exit-at-end -b {nodes['a'].address} --command-config client.properties")
+        assert read == "".join(topic.lines)
+        assert node.metric("ottla_topic_fetched_records_total") == 100
+        assert (node.metric("kafka_brokers"), node.metric("ottla_is_leader")) == (3, node.leads())
+        assert all(f"PLAINTEXT://{other.address}" in node.page("/") for other in nodes.values())
+    clone = Node(world, f"--bucket {URL} --advertise {nodes['a'].address}")
+    wait_until(lambda: "advertises the same address" in clone.log.read_text(), "the clone is refused")
+
+
+def isolation(world):
+    """A leader that hears from no replica hands over. If no node takes over, it leads again."""
+    leader = leader_of(Node(world, f"--bucket {URL}"))
+    replicas = [Node(world, f"--bucket {URL}") for _ in range(2)]
+    wait_until(lambda: all(node.is_replica() for node in replicas), "the replicas have joined")
+    topic = Topic(world, leader)
+    topic.produce(leader, 10)
+    for node in replicas:
+        node.process.send_signal(signal.SIGSTOP)
+    wait_until(lambda: "most of the other nodes cannot be reached" in leader.log.read_text(), "the leader hands over")
+    for node in replicas:
+        node.process.send_signal(signal.SIGCONT)
+    wait_until(lambda: sum(node.is_replica() for node in [leader, *replicas]) == 2 and leader.role(), "all have joined")
+    topic.produce(leader, 10)
+    topic.check(leader)
 
 
 def faults_and_restore(world):
@@ -113,14 +151,14 @@ def outage(world):
     nodes = [Node(world, f"--bucket {URL}") for _ in range(2)]
     topic = Topic(world, leader := leader_of(*nodes))
     topic.produce(leader, 10)
-    standby = nodes[nodes[0] is leader]
-    wait_until(standby.stands_by, "a node stands by")
+    replica = nodes[nodes[0] is leader]
+    wait_until(replica.is_replica, "a replica has joined")
     world.proxy.is_down = True
     wait_until(lambda: "nothing is acknowledged" in leader.log.read_text(), "the leader warns")
     leader.process.terminate()
     assert leader.process.wait(60) == 1
     world.proxy.is_down = False
-    topic.check(leader_of(standby))
+    topic.check(leader_of(replica))
 
 
 def archive(world):
@@ -149,7 +187,7 @@ def archive(world):
     topic.check(leader_of(Node(world, "--data copy")))
 
 
-CHECKS = {check.__name__: check for check in [refusals, tls, takeovers, faults_and_restore, outage, archive]}
+CHECKS = {check.__name__: check for check in [refusals, tls, takeovers, zones, isolation, faults_and_restore, outage, archive]}
 
 if __name__ == "__main__":
     store, *names = sys.argv[1:] or sys.exit(__doc__)

@@ -15,7 +15,7 @@ import urllib.request
 
 HERE = pathlib.Path(__file__).resolve().parent
 OTTLA = os.environ.get("OTTLA_BINARY", HERE.parents[1] / "target/release/ottla")
-# Below the ports that the system gives to outgoing connections: a standby leaves its port unbound.
+# Below the ports that the system gives to outgoing connections: a node leaves its port unbound while it replays.
 PORTS = iter(random.sample(range(20_000, 30_000), 1000))
 
 
@@ -133,21 +133,31 @@ class Node:
 
     def start(self):
         addresses = ["--listen", self.address, "--http", f"127.0.0.1:{self.http}"]
+        self.log_start = self.log.stat().st_size if self.log.exists() else 0
         self.process = self.world.spawn(self.log, OTTLA, "serve", *addresses, *self.flags.split())
 
-    def leads(self):
+    def role(self):
+        """The line with which the process has announced its present role, or an empty text."""
         assert self.process.poll() is None, "a node has ended"
-        return listens(self.port)
+        _, found, rest = self.log.read_bytes()[self.log_start :].decode().rpartition("Ottla serves")
+        return rest.partition("\n")[0] if found and "the role of this node has ended" not in rest else ""
 
-    def stands_by(self):
-        return "standing by" in self.log.read_text().rpartition("Ottla serves")[2]
+    def leads(self):
+        role = self.role()
+        return bool(role) and "a replica of" not in role
+
+    def is_replica(self):
+        return "a replica of" in self.role()
 
     def kill(self):
         self.process.kill()
         self.process.wait()
 
+    def page(self, path):
+        return urllib.request.urlopen(f"http://127.0.0.1:{self.http}{path}").read().decode()
+
     def metric(self, name):
-        lines = urllib.request.urlopen(f"http://127.0.0.1:{self.http}/metrics").read().decode().splitlines()
+        lines = self.page("/metrics").splitlines()
         values = [float(line.split()[-1]) for line in lines if line.startswith((f"{name} ", f"{name}{{"))]
         assert values, f"no metric {name}"
         return sum(values)

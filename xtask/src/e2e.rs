@@ -43,8 +43,8 @@ const SCENARIOS: [&str; 15] = [
 /// What to run.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// The broker under test: ottla, ottla-secured (SASL_SSL), ottla-mtls (client certificates), ottla-bucket, kafka,
-    /// or HOST:PORT of one that runs; may be given more than once.
+    /// The broker under test: ottla, ottla-secured (SASL_SSL), ottla-mtls (client certificates), ottla-bucket (three
+    /// nodes), kafka, or HOST:PORT of one that runs; may be given more than once.
     #[arg(long, default_value = "ottla")]
     against: Vec<String>,
     /// Only this client; may be given more than once.

@@ -45,7 +45,7 @@ pub(crate) struct Broker {
 enum Running {
     Kafka(#[expect(dead_code, reason = "held for its drop")] kafka::Node),
     Ottla(#[expect(dead_code, reason = "held for its drop")] Guard),
-    OnBucket(#[expect(dead_code, reason = "held for its drop")] (Guard, Store)),
+    OnBucket(#[expect(dead_code, reason = "held for its drop")] (Vec<Guard>, Store)),
 }
 
 /// Starts Ottla, from this binary if one is given, or Kafka, or takes the broker at `HOST:PORT`.
@@ -111,17 +111,24 @@ fn start_ottla(binary: &Path) -> Result<Broker, String> {
     Ok(behind(&proxy, "Ottla".to_owned(), Running::Ottla(guard)))
 }
 
+/// Three nodes. Clients bootstrap at the last one, which is a replica.
 fn start_on_bucket(binary: &Path) -> Result<Broker, String> {
     let port = process::free_port()?;
     let (proxy, data) = (Proxy::start(process::local(port))?, fresh_data(&process::root(), port)?);
-    let (store, log) = (Store::start(&data)?, data.with_extension("log"));
-    let mut command = ottla(binary, port, proxy.port, &data, &log)?;
-    use_bucket(&mut command, store.port);
-    Ok(behind(
-        &proxy,
-        "Ottla on a bucket".to_owned(),
-        Running::OnBucket((wait_until_ready(command, port, &log)?, store)),
-    ))
+    let store = Store::start(&data)?;
+    let start = |port: u16, advertised| {
+        let log = data.with_extension(format!("{port}.log"));
+        let mut command = ottla(binary, port, advertised, &data, &log)?;
+        use_bucket(command.arg("--http=off"), store.port);
+        wait_until_ready(command, port, &log)
+    };
+    let mut nodes = Vec::new();
+    for _ in 0..2 {
+        let other = process::free_port()?;
+        nodes.push(start(other, proxy.add(process::local(other))?)?);
+    }
+    nodes.push(start(port, proxy.port)?);
+    Ok(behind(&proxy, "Ottla, three nodes on a bucket".to_owned(), Running::OnBucket((nodes, store))))
 }
 
 fn start_secured(binary: &Path, credential: Credential) -> Result<Broker, String> {

@@ -13,6 +13,7 @@ pub(crate) struct Proxy {
     pub(crate) port: u16,
     /// Where client programs send control words.
     pub(crate) control: u16,
+    state: Arc<State>,
 }
 
 #[derive(Default)]
@@ -66,16 +67,9 @@ impl State {
 impl Proxy {
     /// Listens on two free ports; connections to the first are passed to `broker`.
     pub(crate) fn start(broker: SocketAddr) -> Result<Proxy, String> {
-        let clients = listen()?;
-        let control = listen()?;
-        let state = Arc::new(State::default());
-        let proxy = Proxy { port: port_of(&clients)?, control: port_of(&control)? };
-        let shared = Arc::clone(&state);
-        thread::spawn(move || {
-            for client in clients.incoming().flatten() {
-                link(&shared, client, broker);
-            }
-        });
+        let (control, state) = (listen()?, Arc::new(State::default()));
+        let proxy =
+            Proxy { port: relay(&state, broker)?, control: port_of(&control)?, state: Arc::clone(&state) };
         thread::spawn(move || {
             for stream in control.incoming().flatten() {
                 let state = Arc::clone(&state);
@@ -84,6 +78,18 @@ impl Proxy {
         });
         Ok(proxy)
     }
+
+    /// Returns the port for another broker of the cluster. Control words apply to the connections of all brokers.
+    pub(crate) fn add(&self, broker: SocketAddr) -> Result<u16, String> {
+        relay(&self.state, broker)
+    }
+}
+
+fn relay(state: &Arc<State>, broker: SocketAddr) -> Result<u16, String> {
+    let (clients, state) = (listen()?, Arc::clone(state));
+    let port = port_of(&clients)?;
+    thread::spawn(move || clients.incoming().flatten().for_each(|client| link(&state, client, broker)));
+    Ok(port)
 }
 
 fn listen() -> Result<TcpListener, String> {

@@ -20,6 +20,7 @@ pub(super) struct Cluster {
     store: Store,
     binary: PathBuf,
     folder: PathBuf,
+    kills: usize,
     pauses: usize,
 }
 
@@ -29,43 +30,62 @@ struct Node {
     /// Locked while the node is cut off from the store.
     gate: Arc<RwLock<()>>,
     guard: Option<Guard>,
+    /// Bytes of its log file when the process started.
+    log_start: usize,
 }
 
 impl Cluster {
     /// Starts the store, but no node.
     pub(super) fn new(binary: PathBuf, folder: PathBuf) -> Result<Cluster, String> {
         let store = Store::start(&folder)?;
-        // A standby leaves its port unbound, so the system must not give that port to a connection.
+        // A node leaves its port unbound while it replays, so the system must not give that port to a connection.
         let ports =
             (fastrand::u16(10_000..19_000)..).filter(|port| TcpListener::bind(process::local(*port)).is_ok());
         let nodes = ports.take(NODES).map(|port| {
             let gate = Arc::default();
             let relay_port = relay(store.port, Arc::clone(&gate)).map_err(|error| error.to_string())?;
-            Ok(Node { port, relay_port, gate, guard: None })
+            Ok(Node { port, relay_port, gate, guard: None, log_start: 0 })
         });
-        Ok(Cluster { nodes: nodes.collect::<Result<_, String>>()?, store, binary, folder, pauses: 0 })
+        Ok(Cluster {
+            nodes: nodes.collect::<Result<_, String>>()?,
+            store,
+            binary,
+            folder,
+            kills: 0,
+            pauses: 0,
+        })
     }
 
     pub(super) fn bootstrap(&self) -> String {
         self.nodes.iter().map(|node| process::local(node.port).to_string()).collect::<Vec<_>>().join(",")
     }
 
+    /// The running node that has announced the highest epoch.
     fn leader(&self) -> Option<usize> {
-        self.nodes.iter().position(|node| TcpStream::connect(process::local(node.port)).is_ok())
+        let epochs = self
+            .nodes
+            .iter()
+            .enumerate()
+            .filter_map(|(index, node)| Some((node.epoch(&self.folder)?, index)));
+        epochs.max().map(|(_, index)| index)
     }
 
-    /// Kills the leader, or any node during a takeover. Returns whether one was running.
+    /// Kills the leader twice and then a replica; during a takeover any node. Returns whether one was running.
     pub(super) fn kill(&mut self) -> bool {
-        let victim = self.leader().or_else(|| self.nodes.iter().position(|node| node.guard.is_some()));
+        self.kills += 1;
+        let victim = self.leader().map(|leader| (leader + usize::from(self.kills.is_multiple_of(3))) % NODES);
+        let victim = victim.filter(|victim| self.nodes[*victim].guard.is_some());
+        let victim = victim.or_else(|| self.nodes.iter().position(|node| node.guard.is_some()));
         victim.and_then(|victim| self.nodes[victim].guard.take()).map(Guard::kill).is_some()
     }
 
-    /// In turn: pauses the leader, cuts it off from the store, pauses the store.
+    /// In turn: pauses the leader, cuts it off from the store, does both to a replica, and pauses the store.
     pub(super) fn pause(&mut self, time: Duration) {
+        let turn = self.pauses % 5;
         self.pauses += 1;
-        let leader = &self.nodes[self.leader().unwrap_or(0)];
-        let paused = [Some(&self.store.guard), leader.guard.as_ref(), None][self.pauses % 3];
-        let _cut = paused.is_none().then(|| leader.gate.write());
+        let node = &self.nodes[(self.leader().unwrap_or(0) + turn / 2) % NODES];
+        let paused = [node.guard.as_ref(), None, node.guard.as_ref(), None, Some(&self.store.guard)][turn];
+        let _cut = paused.is_none().then(|| node.gate.write());
         paused.into_iter().for_each(Guard::pause);
         sleep(time);
         paused.into_iter().for_each(Guard::resume);
@@ -74,6 +94,7 @@ impl Cluster {
     /// Starts the nodes that do not run, and waits for a leader.
     pub(super) fn restart(&mut self) -> Result<(), String> {
         for node in self.nodes.iter_mut().filter(|node| node.guard.is_none()) {
+            node.log_start = std::fs::read(node.log(&self.folder)).map_or(0, |log| log.len());
             let mut command =
                 broker::ottla(&self.binary, node.port, node.port, &self.folder, &node.log(&self.folder))?;
             command.arg("--http=off").args(SETTINGS.map(|setting| format!("--set={setting}")));
@@ -102,6 +123,14 @@ impl Cluster {
 }
 
 impl Node {
+    /// The epoch that the process leads, by its last line "Ottla serves on …".
+    fn epoch(&self, folder: &Path) -> Option<u32> {
+        let log = std::fs::read(self.log(folder)).ok().filter(|_| self.guard.is_some())?;
+        let log = String::from_utf8_lossy(log.get(self.log_start..)?);
+        let line = log.lines().rfind(|line| line.starts_with("Ottla serves"))?;
+        line.split_once(", epoch ")?.1.split(',').next()?.parse().ok()
+    }
+
     fn log(&self, folder: &Path) -> PathBuf {
         folder.with_file_name(format!("node-{}.log", self.port))
     }
