@@ -1,6 +1,6 @@
 """Measures a broker on a bucket next to the store alone: versitygw behind a proxy that adds a delay to each request.
 
-    python3 e2e/bucket/bench.py [DELAY_MS] [TAKEOVERS]
+    python3 e2e/bucket/bench.py [DELAY_MS] [TAKEOVERS] [speed|single_node|takeovers]
 
 It needs the package confluent-kafka.
 """
@@ -82,12 +82,14 @@ def takeovers(world, count):
         report(f"K5 seconds from {event.name} to the next acknowledgement", seconds)
     wait_until(leader.is_replica, "the node has joined")
     idle(world, "three nodes")
+    for node in nodes:
+        node.kill()
 
 
 if __name__ == "__main__":
-    delay_ms, count = map(int, sys.argv[1:] + ["60", "20"][len(sys.argv) - 1 :])
+    delay_ms, count = map(int, sys.argv[1:3] + ["60", "20"][len(sys.argv) - 1 :])
     with tempfile.TemporaryDirectory() as folder, World("versitygw", pathlib.Path(folder)) as world:
         world.proxy.delay = delay_ms / 1000
-        speed(world)
-        single_node(world)
-        takeovers(world, count)
+        parts = {"speed": speed, "single_node": single_node, "takeovers": lambda world: takeovers(world, count)}
+        for name in sys.argv[3:] or parts:
+            parts[name](world)

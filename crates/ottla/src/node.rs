@@ -23,8 +23,9 @@ use tokio::task::JoinSet;
 const MAX_READER_THREADS: usize = 16;
 /// How long a stop waits for reads from the disk. They keep the data folder locked.
 const READS_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long new connections wait for a node that joins its cluster.
-const JOIN_PATIENCE: Duration = Duration::from_millis(500);
+/// How long new connections wait for a node that joins its cluster. It covers a takeover, because franz-go fails its
+/// records if a broker that Metadata names closes a new connection.
+const JOIN_PATIENCE: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 pub(crate) struct Node {
