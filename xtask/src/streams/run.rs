@@ -7,7 +7,7 @@ use crate::eos::broker::Broker;
 use crate::program::Running;
 use ottla_checker::streams::Evidence;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Instances by the name of their place: `dynamic` is a dynamic member, any other a static one.
@@ -186,6 +186,8 @@ impl<'a> Run<'a> {
         let slot = self.random.u64(..INSTANCES.len() as u64) as usize;
         self.instances.remove(slot).kill();
         std::thread::sleep(Duration::from_millis(self.random.u64(..500)));
+        remove_stores(&self.state(INSTANCES[slot]))
+            .map_err(|error| format!("cannot remove stores: {error}"))?;
         let next = self.instance(INSTANCES[slot], INSTANCES[slot])?;
         self.instances.insert(slot, next);
         Ok(())
@@ -297,4 +299,12 @@ fn await_said(scene: &Scene, kind: Kind, times: usize) -> Result<(), String> {
         std::thread::sleep(Duration::from_millis(5));
     }
     Ok(())
+}
+
+/// Removes the folders of the tasks, and keeps the file with the process id. Kafka Streams would discard these stores
+/// itself, but can lose records when it does (docs/internals/reliability.md).
+fn remove_stores(state: &Path) -> std::io::Result<()> {
+    // An instance that was killed early has no folder yet.
+    let Ok(entries) = fs::read_dir(state.join("shop")) else { return Ok(()) };
+    entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir()).try_for_each(fs::remove_dir_all)
 }

@@ -72,7 +72,7 @@ func (h *history) write(topic string, partition int32, value string, from *kgo.R
 }
 
 // Gives the client a record that the history has, and says where it landed once that is known.
-func (h *history) send(produce func(context.Context, *kgo.Record, func(*kgo.Record, error)), topic string, partition int32, value string, done func()) {
+func (h *history) send(produce func(context.Context, *kgo.Record, func(*kgo.Record, error)), topic string, partition int32, value string, done func(error)) {
 	op := h.op
 	r := &kgo.Record{Topic: topic, Partition: partition, Value: []byte(value)}
 	produce(context.Background(), r, func(r *kgo.Record, err error) {
@@ -81,6 +81,6 @@ func (h *history) send(produce func(context.Context, *kgo.Record, func(*kgo.Reco
 		} else {
 			h.sayOf(op, "ack", facts{"value": value, "offset": r.Offset})
 		}
-		done()
+		done(err)
 	})
 }

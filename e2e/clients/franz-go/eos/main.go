@@ -121,7 +121,7 @@ func fill(args []string) error {
 			return err
 		}
 		h.begin("send")
-		left := &atomic.Int64{}
+		left, failed := &atomic.Int64{}, &atomic.Bool{}
 		left.Store(int64(n))
 		op, values := h.op, make([]string, n)
 		for i := range values {
@@ -130,8 +130,17 @@ func fill(args []string) error {
 		}
 		flush()
 		for i, value := range values {
-			h.send(cl.Produce, args[1], int32((next+i)%partitions), value, func() {
-				if left.Add(-1) == 0 {
+			h.send(cl.Produce, args[1], int32((next+i)%partitions), value, func(err error) {
+				if err != nil {
+					failed.Store(true)
+				}
+				if left.Add(-1) > 0 {
+					return
+				}
+				// A record that the client has given up on may or may not be in the log.
+				if failed.Load() {
+					h.endOf(op, "info")
+				} else {
 					h.endOf(op, "ok")
 				}
 			})

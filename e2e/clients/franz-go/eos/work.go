@@ -131,7 +131,7 @@ func (w *worker) step(ctx context.Context, commit bool) error {
 	}
 	flush()
 	fetches.EachRecord(func(r *kgo.Record) {
-		w.history.send(w.session.Produce, w.target, int32(r.Offset%w.partitions), w.text[r], func() {})
+		w.history.send(w.session.Produce, w.target, int32(r.Offset%w.partitions), w.text[r], func(error) {})
 	})
 	committed, err := w.session.End(context.Background(), kgo.TransactionEndTry(commit))
 	if err != nil {
