@@ -16,7 +16,8 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let schemas = Path::new(&std::env::var("CARGO_MANIFEST_DIR")?).join("../../schemas");
+    // The crate has a link to the folder, so that its package contains it.
+    let schemas = Path::new(&std::env::var("CARGO_MANIFEST_DIR")?).join("schemas");
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
     println!("cargo::rerun-if-changed={}", schemas.display());
     let mut paths: Vec<PathBuf> =
