@@ -16,6 +16,8 @@ pub(crate) enum Bench {
     Start(start::Options),
     /// Produce and fetch beside Apache Kafka and beside a sink that is the limit, shape by shape.
     Data(data::Options),
+    /// The goals for large batches, latency, partitions, consumers and commands, section by section, and three plots.
+    Goals(data::suite::Options),
     /// Transactions per second and how long they take, with raw frames and stock clients.
     Txn(txn::Options),
 }
@@ -24,6 +26,7 @@ pub(crate) enum Bench {
 pub(crate) fn run(bench: &Bench) -> Result<(), String> {
     match bench {
         Bench::Data(options) => data::run(options),
+        Bench::Goals(options) => data::suite::run(options),
         Bench::Start(options) => start::run(options),
         Bench::Txn(options) => txn::run(options),
     }

@@ -1,6 +1,7 @@
 //! The load of `cargo xtask bench data`: one run of the program measures one cell, which NAME=VALUE words describe, and
 //! prints one line of figures.
 
+mod compaction;
 mod fetch;
 mod histogram;
 mod link;
@@ -28,7 +29,13 @@ pub(crate) fn single(words: &[&str]) -> Result<(), String> {
     single::run(&Settings::parse(words)?)
 }
 
-/// Creates a topic, or deletes it.
+/// Creates a topic, fills it with keyed records, compacts it, or deletes it.
 pub(crate) fn topic(words: &[&str]) -> Result<(), String> {
-    setup::topic(&Settings::parse(words)?)
+    let settings = Settings::parse(words)?;
+    let (broker, name) = (settings.text("broker")?, settings.text_or("topic", "load").into());
+    match settings.text("do")? {
+        "fill" => compaction::fill(broker, &name),
+        "compact" => compaction::compact(broker, &name),
+        _ => setup::topic(&settings),
+    }
 }

@@ -2,7 +2,7 @@
 //! rounds that interleave. Within a round each cell is measured on one side after the other, seconds apart, so that a
 //! slow minute affects all of them.
 
-use crate::{e2e, process};
+use crate::process;
 use cells::{Cell, Shape, Work};
 use figures::{Figure, Figures};
 use sides::{Running, Side};
@@ -20,6 +20,7 @@ mod report;
 mod secured;
 mod security_report;
 mod sides;
+pub(super) mod suite;
 
 /// How much to measure.
 #[derive(clap::Args)]
@@ -138,9 +139,7 @@ fn prepare(options: &Options, shapes: &[Shape]) -> Result<(), String> {
     if options.no_build {
         return Ok(());
     }
-    e2e::broker::build_ottla()?;
-    process::run(&process::root(), &["cargo", "build", "--release", "-p", "ottla-bench"])?;
-    Ok(())
+    super::peers::build()
 }
 
 impl Options {
@@ -201,9 +200,9 @@ impl Bench<'_> {
     fn start(&mut self, side: Side, others: &mut Vec<Running>) -> Result<(), String> {
         let other = self.options.other.as_deref();
         if !side.is_kafka() {
-            others.push(Running::start(side, other)?);
+            others.push(Running::start(side, other, &[])?);
         } else if self.kafkas.iter().all(|kafka| kafka.side != side) {
-            self.kafkas.push(warm(Running::start(side, other)?)?);
+            self.kafkas.push(warm(Running::start(side, other, &[])?)?);
         }
         Ok(())
     }

@@ -16,7 +16,8 @@ pub(super) struct Goal {
 }
 
 impl Goal {
-    fn row(&self) -> String {
+    /// `before` is empty, or the cell of a further column with its closing bar.
+    fn row(&self, before: &str) -> String {
         let (sign, bound) = match self.bound {
             Bound::AtLeast(bound) => ("at least", bound),
             Bound::AtMost(bound) => ("at most", bound),
@@ -28,14 +29,24 @@ impl Goal {
             _ => "**missed**",
         };
         let Goal { name, what, value, .. } = self;
-        format!("| {name} | {what} | {sign} {bound} | {} | {outcome} |\n", spread_of(*value, 2))
+        format!("| {name} | {what} | {sign} {bound} |{before} {} | {outcome} |\n", spread_of(*value, 2))
     }
 }
 
 pub(super) fn table(goals: &[Goal]) -> String {
     let mut text = "| | what | goal | value | |\n| --- | --- | --- | ---: | --- |\n".to_owned();
-    goals.iter().for_each(|goal| text.push_str(&goal.row()));
+    goals.iter().for_each(|goal| text.push_str(&goal.row("")));
     text
+}
+
+/// The first two lines of a table that also has the values of an older build.
+pub(super) const COMPARISON_HEAD: &str =
+    "| | what | goal | before | value | |\n| --- | --- | --- | ---: | ---: | --- |\n";
+
+/// The rows of such a table. `before` has the same goals in the same order.
+pub(super) fn comparison_rows(goals: &[Goal], before: &[Goal]) -> String {
+    let row = |(goal, before): (&Goal, &Goal)| goal.row(&format!(" {} |", spread_of(before.value, 2)));
+    goals.iter().zip(before).map(row).collect()
 }
 
 #[cfg(test)]

@@ -6,10 +6,30 @@ use std::fs;
 
 /// Puts a section, its title included, in the place of the one with the same title, or at the end.
 pub(super) fn write(title: &str, text: &str) -> Result<(), String> {
+    edit(|page| replaced(page, title, text))
+}
+
+/// Replaces the page by what `change` makes of it.
+pub(super) fn edit(change: impl FnOnce(&str) -> String) -> Result<(), String> {
     let path = process::root().join("docs/evidence/benchmarks.md");
     let told = |e: std::io::Error| format!("{}: {e}", path.display());
     let page = fs::read_to_string(&path).map_err(told)?;
-    fs::write(&path, replaced(&page, title, text)).map_err(told)
+    fs::write(&path, change(&page)).map_err(told)
+}
+
+/// The text of a section, without its title.
+pub(super) fn section<'a>(page: &'a str, title: &str) -> Option<&'a str> {
+    page.split_once(&format!("\n## {title}\n"))?.1.split("\n## ").next()
+}
+
+/// The page with that section. A new section goes in front of the first of `later` that the page has.
+pub(super) fn placed(page: &str, title: &str, text: &str, later: &[&str]) -> String {
+    let next = later.iter().find_map(|later| page.find(&format!("\n## {later}\n")));
+    let mut page = page.to_owned();
+    if let (None, Some(at)) = (section(&page, title), next) {
+        page.insert_str(at, &format!("\n## {title}\n"));
+    }
+    replaced(&page, title, text)
 }
 
 /// Where a section has room for text written by hand.
@@ -58,7 +78,14 @@ fn replaced(page: &str, title: &str, text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{by_hand, replaced};
+    use super::{by_hand, placed, replaced};
+
+    #[test]
+    fn a_new_section_goes_in_front_of_the_later_ones() {
+        let page = placed("# P\n\n## C\n\nc\n", "A", "a", &["B", "C"]);
+        assert_eq!(page, "# P\n\n## A\n\na\n\n## C\n\nc\n");
+        assert_eq!(placed(&page, "A", "a", &["B", "C"]), page);
+    }
 
     #[test]
     fn what_is_written_by_hand_stays() {

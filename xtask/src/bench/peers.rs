@@ -83,7 +83,7 @@ pub(super) fn build_kfake() -> Result<(), String> {
 }
 
 fn ottla_binary() -> PathBuf {
-    process::built("release/ottla")
+    std::env::var_os("OTTLA_BINARY").map_or_else(|| process::built("release/ottla"), PathBuf::from)
 }
 
 pub(super) fn kfake_binary() -> PathBuf {
@@ -113,12 +113,24 @@ pub(super) fn fresh(name: &str) -> Result<PathBuf, String> {
 
 /// The program with the raw client and the null broker.
 pub(super) fn raw_binary() -> PathBuf {
-    process::built("release/ottla-bench")
+    std::env::var_os(RAW_BINARY).map_or_else(|| process::built("release/ottla-bench"), PathBuf::from)
+}
+
+/// The variable that names a build of `ottla-bench` to use as it is.
+const RAW_BINARY: &str = "OTTLA_BENCH_BINARY";
+
+/// Builds Ottla and the load program, except those that a variable names.
+pub(super) fn build() -> Result<(), String> {
+    e2e::broker::build_ottla()?;
+    if std::env::var_os(RAW_BINARY).is_some() {
+        return Ok(());
+    }
+    process::run(&process::root(), &["cargo", "build", "--release", "-p", "ottla-bench"])
 }
 
 /// What keeps a broker running until it is dropped.
 pub(super) enum Alive {
-    Child(#[expect(dead_code, reason = "held for its drop")] Guard),
+    Child(Guard),
     Kafka(#[expect(dead_code, reason = "held for its drop")] kafka::Node),
 }
 
@@ -157,6 +169,14 @@ pub(super) fn cpu(process: u32) -> Result<Duration, String> {
         (Some(user), Some(system)) => Ok(Duration::from_millis(10 * (user + system))),
         _ => Err(format!("{path} is not understood")),
     }
+}
+
+/// Bytes that a process has sent to the disk, or has left in the page cache for it.
+pub(super) fn written_bytes(process: u32) -> Result<u64, String> {
+    let path = format!("/proc/{process}/io");
+    let io = fs::read_to_string(&path).map_err(|e| format!("{path}: {e}"))?;
+    let bytes = io.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse().ok());
+    bytes.ok_or_else(|| format!("{path} has no write_bytes"))
 }
 
 /// The resident memory of a process, in MiB.

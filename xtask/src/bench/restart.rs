@@ -95,20 +95,21 @@ fn fill(broker: std::net::SocketAddr) -> Result<(), String> {
 /// Milliseconds to read all segments from front to back, past the page cache, and nothing else.
 fn scan(folder: &Path) -> Result<f64, String> {
     let told = |e: io::Error| format!("scan of {}: {e}", folder.display());
-    let mut memory = vec![0; PIECE + ALIGN];
-    let start = memory.as_ptr().align_offset(ALIGN).min(ALIGN);
-    let piece = &mut memory[start..start + PIECE];
     let begun = Instant::now();
     for entry in fs::read_dir(folder).map_err(told)? {
         let path = entry.map_err(told)?.path();
         if path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("segment-")) {
-            read(&path, piece).map_err(told)?;
+            read_direct(&path).map_err(told)?;
         }
     }
     Ok(begun.elapsed().as_secs_f64() * 1e3)
 }
 
-fn read(path: &Path, piece: &mut [u8]) -> io::Result<()> {
+/// Reads a file from front to back, past the page cache.
+pub(super) fn read_direct(path: &Path) -> io::Result<()> {
+    let mut memory = vec![0; PIECE + ALIGN];
+    let start = memory.as_ptr().align_offset(ALIGN).min(ALIGN);
+    let piece = &mut memory[start..start + PIECE];
     let flags = rustix::fs::OFlags::DIRECT.bits() as i32;
     let file: File = OpenOptions::new().read(true).custom_flags(flags).open(path)?;
     let mut at = 0;

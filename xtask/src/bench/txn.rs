@@ -2,6 +2,7 @@
 //! interleave. All brokers stay up through the run; each cell of the table is measured on one after the other, seconds
 //! apart, so that a slow minute of the machine affects all of them.
 
+use super::peers;
 use brokers::{Running, Side};
 use figures::{Figures, Sample};
 use std::time::{Duration, Instant};
@@ -162,7 +163,7 @@ impl Clients {
             if !cell.is_for(broker.side) {
                 continue;
             }
-            match sample(worker, cell, broker, millis) {
+            match sample(worker, cell, (&broker.address, broker.process), millis) {
                 Ok(sample) => figures.add(cell, broker.side, round, sample),
                 Err(why) => {
                     eprintln!("bench: {}, {cell:?}: {why}", broker.side.title());
@@ -176,15 +177,26 @@ impl Clients {
     }
 }
 
+/// Runs transactions of one record with raw frames against an address and its process. Returns transactions per second.
+pub(super) fn raw_rate(broker: (&str, u32), version: u8, producers: u32, millis: u64) -> Result<f64, String> {
+    let cell = Cell { client: Client::Raw, version, producers, records: 1 };
+    Ok(sample(&mut Worker::start(Client::Raw)?, cell, broker, millis)?.rate())
+}
+
 /// One measurement: set up, then the time between `go` and `done`, with the CPU time of both ends.
-fn sample(worker: &mut Worker, cell: Cell, broker: &Running, millis: u64) -> Result<Sample, String> {
+fn sample(
+    worker: &mut Worker,
+    cell: Cell,
+    (address, process): (&str, u32),
+    millis: u64,
+) -> Result<Sample, String> {
     let patience = Duration::from_millis(millis) + Duration::from_secs(40);
     let Cell { version, producers, records, .. } = cell;
-    worker.say(&format!("cell {} {version} {producers} {records} {millis}", broker.address))?;
+    worker.say(&format!("cell {address} {version} {producers} {records} {millis}"))?;
     worker.hear("ready", patience)?;
-    let before = (broker.cpu()?, worker.cpu()?);
+    let before = (peers::cpu(process)?, worker.cpu()?);
     worker.say("go")?;
     let done = worker.hear("done ", patience)?;
-    let after = (broker.cpu()?, worker.cpu()?);
+    let after = (peers::cpu(process)?, worker.cpu()?);
     Sample::read(&done, after.0.saturating_sub(before.0), after.1.saturating_sub(before.1))
 }

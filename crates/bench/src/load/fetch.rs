@@ -59,13 +59,15 @@ pub(crate) fn run(settings: &Settings) -> Result<(), String> {
         follow: settings.number("follow", 0)? > 0,
         window,
     };
+    // With `shared=1` every connection reads all partitions.
+    let groups = if settings.number("shared", 0)? > 0 { 1 } else { count.max(1) };
     let process = settings.number("pid", 0)?;
     let (started, mark) = (Instant::now(), Mark::now(process));
     let (done, mark) = thread::scope(|scope| {
         let readers: Vec<_> = (0..count.max(1))
             .map(|number| {
                 let mut plan = plan.clone();
-                plan.partitions = targets.iter().copied().skip(number).step_by(count.max(1)).collect();
+                plan.partitions = targets.iter().copied().skip(number % groups).step_by(groups).collect();
                 scope.spawn(move || read(&plan))
             })
             .collect();
@@ -130,6 +132,24 @@ fn read(plan: &Plan) -> Result<FetchFigures, String> {
             return Ok(done);
         }
     }
+}
+
+/// The number of records in the batch of partition 0 that contains an offset.
+pub(super) fn records_at(broker: &str, topic: &Text, offset: i64) -> Result<u64, String> {
+    let plan = Plan {
+        broker: broker.to_owned(),
+        topic: topic.clone(),
+        partitions: vec![0],
+        from: offset,
+        max_bytes: 1,
+        partition_bytes: 1,
+        again: false,
+        follow: false,
+        window: None,
+    };
+    let mut places = [(0, offset)];
+    let answer = Connection::open(broker)?.exchange(&plan.request(&places), VERSION)?;
+    Ok(take(&answer, &mut places)?.1)
 }
 
 impl Plan {

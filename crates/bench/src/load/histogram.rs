@@ -34,6 +34,16 @@ impl Histogram {
         self.0.value_at_quantile(share).min(self.0.max()) as f64 / 1e3
     }
 
+    /// The counts as words `within_MICROSECONDS=COUNT`, in steps of 1 %, so that several runs can be pooled.
+    pub(crate) fn buckets(&self) -> String {
+        let steps = self.0.iter_log(10_000, 1.01).filter(|step| step.count_since_last_iteration() > 0);
+        let mut counts = std::collections::BTreeMap::<u64, u64>::new();
+        for step in steps {
+            *counts.entry(step.value_iterated_to() / 1000).or_default() += step.count_since_last_iteration();
+        }
+        counts.iter().map(|(micros, count)| format!(" within_{micros}={count}")).collect()
+    }
+
     /// The quantiles as words of a line of figures.
     pub(crate) fn figures(&self) -> String {
         let at = |share| self.quantile(share);

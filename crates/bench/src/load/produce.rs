@@ -82,8 +82,9 @@ pub(crate) fn run(settings: &Settings) -> Result<(), String> {
     let mark_at = settings.number("pid", 0)?;
     let (tally, mark, seconds) = drive(&mut links, &pace, window, most, mark_at)?;
     let requests = tally.answered;
+    let buckets = if interval.is_some() { tally.times.buckets() } else { String::new() };
     println!(
-        "seconds={seconds:.6} requests={requests} records={} bytes={} late={} samples={} {} {}",
+        "seconds={seconds:.6} requests={requests} records={} bytes={} late={} samples={} {} {}{buckets}",
         requests * records as u64,
         requests * batches as u64,
         tally.late,

@@ -54,8 +54,8 @@ fn create(connection: &mut Connection, name: &Text, settings: &Settings) -> Resu
             code => return Err(format!("creating {} answered error {code}", &**name)),
         }
     }
-    if partitions > AT_ONCE {
-        grow(connection, name, partitions)?;
+    for count in (AT_ONCE..partitions).step_by(AT_ONCE as usize) {
+        grow(connection, name, partitions.min(count + AT_ONCE))?;
     }
     await_leaders(connection, name, partitions)
 }

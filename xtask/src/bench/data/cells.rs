@@ -132,18 +132,22 @@ pub(super) fn rate_name(rate: u32) -> String {
 }
 
 const SMALL: Load = Load { record: 100, batch: 8 << 10, ..Load::ONE };
-const LARGE: Load = Load { batch: 1 << 20, in_flight: 4, ..Load::ONE };
+pub(super) const LARGE: Load = Load { batch: 1 << 20, in_flight: 4, ..Load::ONE };
 /// A paced client does not wait for answers: what is in flight is what a slow broker lets pile up.
-const PACED: Load = Load { in_flight: 1000, ..Load::ONE };
-const REQUEST: Load = Load { batch: 1024, in_flight: 1, ..Load::ONE };
+pub(super) const PACED: Load = Load { in_flight: 1000, ..Load::ONE };
+pub(super) const REQUEST: Load = Load { batch: 1024, in_flight: 1, ..Load::ONE };
 
 /// Sides for what is produced: synced, from the page cache, and the limits of both.
 const PRODUCE: [Side; 6] =
     [Side::Sink, Side::OttlaDisk, Side::KafkaFlush, Side::SinkDiscard, Side::OttlaOs, Side::KafkaCache];
 const PAIRS: [Side; 4] = [Side::OttlaDisk, Side::KafkaFlush, Side::OttlaOs, Side::KafkaCache];
 
+/// Each producer has its own partition.
+pub(super) fn several(load: Load, producers: u32) -> Load {
+    Load { producers, partitions: producers, ..load }
+}
+
 fn p2() -> Vec<Cell> {
-    let several = |load: Load, producers: u32| Load { partitions: producers, producers, ..load };
     [
         (LARGE_BATCHES, LARGE),
         ("1 MiB batches, 3 producers", several(LARGE, 3)),
@@ -206,7 +210,7 @@ fn p6() -> Vec<Cell> {
 
 fn fetch() -> Vec<Cell> {
     let brokers = |limit| [limit, Side::OttlaDisk, Side::KafkaCache];
-    let work = |preload: u64, cold| Work::Fetch { preload: preload << 20, cold };
+    let work = |preload: u64, cold| Work::Fetch { preload: preload << 20, cold, consumers: 1 };
     vec![
         Cell::new(TAIL, work(8, false), &brokers(Side::Sink)),
         Cell::new(WARM, work(256, false), &brokers(Side::SinkFile)),
@@ -221,7 +225,7 @@ fn security() -> Vec<Cell> {
         Cell::new(BATCHES, Work::Produce(Load::ONE), &sides),
         Cell::new(LARGE_BATCHES, Work::Produce(LARGE), &sides),
         Cell::new(SINGLES, Work::Produce(Load { in_flight: 64, ..REQUEST }), &sides),
-        Cell::new(WARM, Work::Fetch { preload: 256 << 20, cold: false }, &sides),
+        Cell::new(WARM, Work::Fetch { preload: 256 << 20, cold: false, consumers: 1 }, &sides),
     ]
 }
 
@@ -301,8 +305,8 @@ pub(super) enum Work {
     Produce(Load),
     /// Produce at a rate, whatever the answers, with consumers that follow.
     Paced { load: Load, rate: Rate, consumers: u32 },
-    /// Fetch so many bytes that were produced before, out of the page cache or off the disk.
-    Fetch { preload: u64, cold: bool },
+    /// Fetch so many bytes that were produced before, out of the page cache or off the disk. Each consumer reads all.
+    Fetch { preload: u64, cold: bool, consumers: u32 },
     /// Produce at a rate while a backlog is read off the disk, as fast as that goes.
     Backlog { load: Load, rate: Rate },
     /// One record after the other, from the producer to the consumer.

@@ -41,6 +41,7 @@ impl Sample {
             Figure::WholeCpuPerGigabyte => per("whole_cpu", "bytes", 1e9),
             Figure::CpuPerRequest => per("broker_cpu", "requests", 1e6),
             Figure::ClientPerGigabyte => per("client_cpu", "bytes", 1e9),
+            Figure::WrittenPerByte => per("written", "bytes", 1.0),
             Figure::Share => Some(of("requests")? / of("seconds")? / of("offered")?),
             Figure::Named(name) => of(name),
         }
@@ -61,6 +62,8 @@ pub(super) enum Figure {
     /// Microseconds of the broker's CPU time for a request.
     CpuPerRequest,
     ClientPerGigabyte,
+    /// Bytes that the broker wrote to the disk for each byte of batches.
+    WrittenPerByte,
     /// Of the requests that a rate asked for, those that were answered in time.
     Share,
     /// As the load program printed it.
@@ -148,6 +151,22 @@ impl Figures {
         spread(rounds.values().filter_map(|sample| sample.get(figure)).collect())
     }
 
+    /// The p99 of the requests of all rounds together, in microseconds. Only loads at a fixed rate report the counts
+    /// that this needs, as `within_MICROSECONDS=REQUESTS`.
+    pub(super) fn pooled_p99(&self, cell: &str, side: Side) -> Option<f64> {
+        let rounds = self.samples.get(&(cell.to_owned(), side))?;
+        let bucket =
+            |(name, count): (&String, &f64)| Some((name.strip_prefix("within_")?.parse().ok()?, *count));
+        let mut buckets: Vec<(u32, f64)> =
+            rounds.values().flat_map(|sample| &sample.0).filter_map(bucket).collect();
+        buckets.sort_by_key(|(micros, _)| *micros);
+        let mut remaining = 0.99 * buckets.iter().map(|(_, count)| count).sum::<f64>();
+        buckets.into_iter().find_map(|(micros, count)| {
+            remaining -= count;
+            (remaining <= 0.0).then_some(f64::from(micros))
+        })
+    }
+
     /// A figure of one side and cell by that of another, over the rounds in which both were measured.
     pub(super) fn ratio(&self, one: (&str, Side), by: (&str, Side), figure: Figure) -> Option<Spread> {
         let rounds = |(cell, side): (&str, Side)| self.samples.get(&(cell.to_owned(), side));
@@ -163,6 +182,16 @@ impl Figures {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_pooled_p99_counts_the_requests_of_all_rounds() {
+        let mut figures = Figures::default();
+        for (round, line) in ["within_90=97 within_5000=3", "within_90=290 within_200=10"].iter().enumerate()
+        {
+            figures.add("cell", Side::Sink, round, Sample::read(&format!("requests=1 {line}")).unwrap());
+        }
+        assert_eq!(figures.pooled_p99("cell", Side::Sink), Some(200.0));
+    }
 
     #[test]
     fn figures_are_medians_over_rounds_and_ratios_are_taken_round_by_round() {

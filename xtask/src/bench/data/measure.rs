@@ -33,18 +33,27 @@ pub(super) fn measure(
     pace: &Pace,
     before: &Figures,
 ) -> Result<Sample, String> {
+    with_topic(broker, pace, |case| case.work(&cell.work, before))
+}
+
+/// Runs a measurement that creates the topic of its case, and deletes that topic afterwards.
+pub(super) fn with_topic(
+    broker: &Running,
+    pace: &Pace,
+    work: impl FnOnce(&Case<'_>) -> Result<Sample, String>,
+) -> Result<Sample, String> {
     let case = Case { broker, pace, topic: fresh_topic() };
-    let outcome = case.work(&cell.work, before);
-    broker.delete(&case.topic)?;
+    let outcome = work(&case);
+    let deleted = broker.delete(&case.topic);
     if broker.side.leaves_dirty_pages() {
         // What the system still has to write would slow down the side that comes next.
         rustix::fs::sync();
     }
-    outcome
+    outcome.and_then(|sample| deleted.map(|()| sample))
 }
 
 impl Case<'_> {
-    fn work(&self, work: &Work, before: &Figures) -> Result<Sample, String> {
+    pub(super) fn work(&self, work: &Work, before: &Figures) -> Result<Sample, String> {
         let partitions = match work {
             Work::Produce(load) | Work::Paced { load, .. } | Work::Backlog { load, .. } => load.partitions,
             _ => 1,
@@ -60,7 +69,7 @@ impl Case<'_> {
         match work {
             Work::Produce(load) => finish(&mut self.produce(load), self.pace),
             Work::Paced { load, rate, consumers } => self.paced(load, *rate, *consumers, before),
-            Work::Fetch { preload, cold } => self.fetch(*preload, *cold),
+            Work::Fetch { preload, cold, consumers } => self.fetch(*preload, *cold, *consumers),
             Work::Backlog { load, rate } => self.backlog(load, *rate, before),
             Work::Single => finish(&mut self.program("single"), self.pace),
             Work::Retention => self.retention(),
@@ -73,7 +82,7 @@ impl Case<'_> {
     }
 
     /// A load program of that kind, for the topic.
-    fn program(&self, kind: &str) -> Command {
+    pub(super) fn program(&self, kind: &str) -> Command {
         let mut command = Command::new(raw_binary());
         command.args([
             kind,
@@ -86,7 +95,7 @@ impl Case<'_> {
         command
     }
 
-    fn produce(&self, load: &Load) -> Command {
+    pub(super) fn produce(&self, load: &Load) -> Command {
         let Load { record, batch, producers, in_flight, partitions, each, .. } = load;
         let active = if load.active == 0 { *partitions } else { load.active };
         let mut command = self.program("produce");
@@ -114,14 +123,8 @@ impl Case<'_> {
         sample
     }
 
-    fn at_rate(&self, load: &Load, rate: Rate, before: &Figures) -> Result<Sample, String> {
-        let rate = match rate {
-            Rate::Megabytes(megabytes) => f64::from(megabytes) * 1e6 / f64::from(load.batch),
-            Rate::PartOf { parts, cell, side } => match before.of(cell, side, Figure::Requests) {
-                Some((middle, ..)) => middle / f64::from(parts),
-                None => return Err(format!("the rate is a part of that of \"{cell}\", which has none")),
-            },
-        };
+    pub(super) fn at_rate(&self, load: &Load, rate: Rate, before: &Figures) -> Result<Sample, String> {
+        let rate = rate.requests_per_second(load, before)?;
         let mut command = self.produce(load);
         command.arg(format!("rate={rate}"));
         let mut sample = finish(&mut command, self.pace)?;
@@ -147,9 +150,10 @@ impl Case<'_> {
         finish(&mut command, &Pace { millis: 60_000, ..*self.pace })
     }
 
-    fn fetch(&self, preload: u64, cold: bool) -> Result<Sample, String> {
+    fn fetch(&self, preload: u64, cold: bool, consumers: u32) -> Result<Sample, String> {
         self.preload(&self.topic, preload)?;
         let mut command = self.program("fetch");
+        command.arg(format!("connections={consumers}")).arg("shared=1");
         if cold {
             rustix::fs::sync();
             self.broker.forget_pages();
@@ -221,15 +225,27 @@ impl Case<'_> {
     }
 }
 
+impl Rate {
+    pub(super) fn requests_per_second(self, load: &Load, before: &Figures) -> Result<f64, String> {
+        match self {
+            Rate::Megabytes(megabytes) => Ok(f64::from(megabytes) * 1e6 / f64::from(load.batch)),
+            Rate::PartOf { parts, cell, side } => match before.of(cell, side, Figure::Requests) {
+                Some((middle, ..)) => Ok(middle / f64::from(parts)),
+                None => Err(format!("the rate is a part of that of \"{cell}\", which has none")),
+            },
+        }
+    }
+}
+
 /// Bytes of a backlog.
 const BACKLOG: u64 = 256 << 20;
 
-fn plain_path() -> PathBuf {
+pub(super) fn plain_path() -> PathBuf {
     process::root().join("target/bench/backlog")
 }
 
 /// Writes the file that is read beside a sink.
-fn plain_file(bytes: u64) -> Result<(), String> {
+pub(super) fn plain_file(bytes: u64) -> Result<(), String> {
     let path = plain_path();
     let piece = vec![7; 1 << 20];
     let write = || {
@@ -241,7 +257,7 @@ fn plain_file(bytes: u64) -> Result<(), String> {
 }
 
 /// Reads it once, off the disk.
-fn read_file() -> Result<u64, String> {
+pub(super) fn read_file() -> Result<u64, String> {
     let path = plain_path();
     let read = || {
         let mut file = File::open(&path)?;
@@ -262,7 +278,7 @@ fn quiet(mut command: Command) -> Command {
     command
 }
 
-fn finish(command: &mut Command, pace: &Pace) -> Result<Sample, String> {
+pub(super) fn finish(command: &mut Command, pace: &Pace) -> Result<Sample, String> {
     let patience = Duration::from_millis(pace.millis + pace.warm) + Duration::from_secs(60);
     let output = process::capture(command, patience)?;
     match output.status {

@@ -1,4 +1,4 @@
-//! Plots of latency against throughput as SVG, both axes logarithmic, drawn here.
+//! Line plots as SVG, both axes logarithmic, drawn here.
 
 use super::cells::{RATES, rate_name};
 use super::figures::{Figure, Figures, P50, P99};
@@ -21,7 +21,7 @@ const PLOTS: [(&str, &str, [Side; 3]); 2] = [
     ),
 ];
 /// The colour of each of the three sides.
-const COLOURS: [&str; 3] = ["#0b6e4f", "#c8553d", "#7a7a7a"];
+pub(super) const COLOURS: [&str; 3] = ["#0b6e4f", "#c8553d", "#7a7a7a"];
 
 const WIDTH: f64 = 760.0;
 const HEIGHT: f64 = 440.0;
@@ -30,25 +30,36 @@ const RIGHT: f64 = 190.0;
 const TOP: f64 = 44.0;
 const BOTTOM: f64 = 56.0;
 
-/// A line of points, each with what it did in MB/s and its time in milliseconds.
-struct Line {
-    label: String,
-    colour: &'static str,
-    dashed: bool,
-    points: Vec<(f64, f64)>,
+/// A line of points, each with its horizontal and its vertical value.
+pub(super) struct Line {
+    pub(super) label: String,
+    pub(super) colour: &'static str,
+    pub(super) dashed: bool,
+    pub(super) points: Vec<(f64, f64)>,
 }
+
+/// The names of the horizontal and the vertical axis.
+pub(super) type AxisNames = (&'static str, &'static str);
+
+pub(super) const LATENCY_AXES: AxisNames = ("acknowledged, MB/s", "milliseconds");
 
 /// Writes the plots for which something was measured to docs/evidence.
 pub(super) fn write(figures: &Figures) -> Result<(), String> {
     for (file, title, sides) in PLOTS {
         let lines: Vec<Line> =
             sides.iter().zip(COLOURS).flat_map(|(side, colour)| lines(figures, *side, colour)).collect();
-        if lines.iter().any(|line| !line.points.is_empty()) {
-            let path = process::root().join("docs/evidence").join(file);
-            fs::write(&path, draw(title, &lines)).map_err(|e| format!("{}: {e}", path.display()))?;
-        }
+        save(file, title, LATENCY_AXES, &lines)?;
     }
     Ok(())
+}
+
+/// Writes one plot to docs/evidence, unless it has no points.
+pub(super) fn save(file: &str, title: &str, axes: AxisNames, lines: &[Line]) -> Result<(), String> {
+    if lines.iter().all(|line| line.points.is_empty()) {
+        return Ok(());
+    }
+    let path = process::root().join("docs/evidence").join(file);
+    fs::write(&path, draw(title, axes, lines)).map_err(|e| format!("{}: {e}", path.display()))
 }
 
 /// The files that [`write`] writes, as they stand in the page.
@@ -105,7 +116,7 @@ impl Axis {
     }
 }
 
-fn draw(title: &str, lines: &[Line]) -> String {
+fn draw(title: &str, axes: AxisNames, lines: &[Line]) -> String {
     let points =
         || lines.iter().flat_map(|line| line.points.iter().copied()).filter(|(x, y)| *x > 0.0 && *y > 0.0);
     let across = Axis::over(points().map(|(x, _)| x).collect::<Vec<_>>().into_iter(), LEFT, WIDTH - RIGHT);
@@ -116,7 +127,7 @@ fn draw(title: &str, lines: &[Line]) -> String {
          <rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n\
          <text x=\"{LEFT}\" y=\"26\" font-size=\"15\">{title}</text>\n"
     );
-    grid(&mut svg, &across, &up);
+    grid(&mut svg, &across, &up, axes);
     let mut ends = Vec::new();
     for line in lines.iter().filter(|line| !line.points.is_empty()) {
         curve(&mut svg, line, &across, &up, &mut ends);
@@ -125,7 +136,7 @@ fn draw(title: &str, lines: &[Line]) -> String {
     svg
 }
 
-fn grid(svg: &mut String, across: &Axis, up: &Axis) {
+fn grid(svg: &mut String, across: &Axis, up: &Axis, (horizontal, vertical): AxisNames) {
     let (right, bottom) = (WIDTH - RIGHT, HEIGHT - BOTTOM);
     let shade = |labelled| if labelled { "#bbb" } else { "#e8e8e8" };
     for (value, labelled) in across.ticks() {
@@ -147,12 +158,11 @@ fn grid(svg: &mut String, across: &Axis, up: &Axis) {
         }
     }
     let (middle, below) = ((LEFT + right) / 2.0, HEIGHT - 14.0);
-    let _ =
-        writeln!(svg, "<text x=\"{middle}\" y=\"{below}\" text-anchor=\"middle\">acknowledged, MB/s</text>");
+    let _ = writeln!(svg, "<text x=\"{middle}\" y=\"{below}\" text-anchor=\"middle\">{horizontal}</text>");
     let height = (TOP + bottom) / 2.0;
     let _ = writeln!(
         svg,
-        "<text transform=\"translate(18 {height}) rotate(-90)\" text-anchor=\"middle\">milliseconds</text>"
+        "<text transform=\"translate(18 {height}) rotate(-90)\" text-anchor=\"middle\">{vertical}</text>"
     );
 }
 
@@ -200,7 +210,7 @@ mod tests {
             dashed: false,
             points: points.clone(),
         };
-        let svg = draw("t", &[line("one"), line("two")]);
+        let svg = draw("t", LATENCY_AXES, &[line("one"), line("two")]);
         assert_eq!(svg.matches("<circle").count(), 6);
         let places =
             svg.split("cx=\"").skip(1).map(|rest| rest.split('"').next().unwrap().parse::<f64>().unwrap());

@@ -2,12 +2,13 @@
 
 use super::secured::{self, Listener};
 use crate::bench::peers::{self, Alive, raw_binary};
+use crate::bench::probe;
 use crate::kafka;
 use crate::process::{self, Guard};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A broker with a promise about what it acknowledges, or a limit.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, clap::ValueEnum)]
@@ -42,6 +43,12 @@ pub(super) enum Side {
     SinkFile,
     /// The null sink with Fetch from the disk.
     SinkCold,
+    /// The null broker for transactions: one write and one sync for what has arrived, and an empty answer.
+    #[value(skip)]
+    SinkTransactions,
+    /// franz-go's broker for tests, in memory.
+    #[value(skip)]
+    Kfake,
 }
 
 impl Side {
@@ -62,11 +69,16 @@ impl Side {
             Side::SinkDiscard => "sink, nothing kept",
             Side::SinkFile => "sink, cached file",
             Side::SinkCold => "sink, from disk",
+            Side::SinkTransactions => "the limit",
+            Side::Kfake => "kfake, in memory",
         }
     }
 
     pub(super) fn is_sink(self) -> bool {
-        matches!(self, Side::Sink | Side::SinkDiscard | Side::SinkFile | Side::SinkCold)
+        matches!(
+            self,
+            Side::Sink | Side::SinkDiscard | Side::SinkFile | Side::SinkCold | Side::SinkTransactions
+        )
     }
 
     pub(super) fn is_kafka(self) -> bool {
@@ -107,12 +119,37 @@ pub(super) struct Running {
     pub(super) address: String,
     pub(super) process: u32,
     folder: PathBuf,
-    _alive: Alive,
+    port: u16,
+    /// The command that started it; Apache Kafka has none.
+    command: Option<Command>,
+    alive: Alive,
+    /// Declared after `alive`, so that the broker stops first.
+    _data: DataFolder,
 }
+
+/// A folder that is removed when this is dropped.
+struct DataFolder(PathBuf);
+
+impl Drop for DataFolder {
+    fn drop(&mut self) {
+        // The next start removes what remains, and reports the error.
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
+
+/// Broker configuration under Kafka's names.
+pub(super) type Properties<'a> = &'a [(&'a str, &'a str)];
+
+/// The variable with further flags for `ottla serve`. The other build does not receive them.
+pub(super) const FLAGS: &str = "OTTLA_BENCH_FLAGS";
 
 impl Running {
     /// Starts it with no data and waits until it answers; `other` is the program of the other Ottla.
-    pub(super) fn start(side: Side, other: Option<&Path>) -> Result<Running, String> {
+    pub(super) fn start(
+        side: Side,
+        other: Option<&Path>,
+        properties: Properties<'_>,
+    ) -> Result<Running, String> {
         let port = process::free_port()?;
         let name = format!("data-{side:?}").to_lowercase();
         let folder = match side.is_kafka() {
@@ -130,14 +167,38 @@ impl Running {
             None => format!("127.0.0.1:{port}"),
         };
         if side.is_kafka() {
-            let node = start_kafka(side, port, &folder, listener)?;
-            return Ok(Running { side, address, process: node.id(), folder, _alive: Alive::Kafka(node) });
+            let node = start_kafka(side, port, &folder, listener, properties)?;
+            let (process, _data) = (node.id(), DataFolder(folder.join("data")));
+            return Ok(Running {
+                side,
+                address,
+                process,
+                folder,
+                port,
+                command: None,
+                alive: Alive::Kafka(node),
+                _data,
+            });
         }
         fs::create_dir_all(&folder).map_err(|e| format!("cannot make {}: {e}", folder.display()))?;
         let mut command = command(side, port, &folder, other)?;
         command.args(listener.iter().flat_map(|listener| listener.ottla_arguments(port)));
+        if !side.is_sink() && side != Side::Kfake {
+            command.args(properties.iter().map(|(name, value)| format!("--set={name}={value}")));
+            command.stderr(log_file(&folder)?);
+        }
         let guard = Guard::start(&mut command)?;
-        let running = Running { side, address, process: guard.id(), folder, _alive: Alive::Child(guard) };
+        let (process, _data) = (guard.id(), DataFolder(folder.clone()));
+        let running = Running {
+            side,
+            address,
+            process,
+            folder,
+            port,
+            command: Some(command),
+            alive: Alive::Child(guard),
+            _data,
+        };
         peers::await_answer(port, side.is_sink(), side.title())?;
         if side == Side::OttlaSasl {
             secured::create_acls(port)?;
@@ -146,6 +207,25 @@ impl Running {
             running.create("many", 10_000, "")?;
         }
         Ok(running)
+    }
+
+    /// The program that runs; Apache Kafka has none.
+    pub(super) fn program(&self) -> Option<&Path> {
+        self.command.as_ref().map(|command| Path::new(command.get_program()))
+    }
+
+    /// Ends it with `kill -9` and starts it on the same data. Returns the time from exec to its first answer.
+    pub(super) fn restart(&mut self) -> Result<Duration, String> {
+        let (Alive::Child(guard), Some(command)) = (&mut self.alive, &mut self.command) else {
+            return Err(format!("{} cannot be restarted", self.side.title()));
+        };
+        let child = guard.child();
+        child.kill().and_then(|()| child.wait()).map_err(|e| format!("kill -9: {e}"))?;
+        let begun = Instant::now();
+        *guard = Guard::start(command)?;
+        self.process = guard.id();
+        probe::first_answer(process::local(self.port), begun + Duration::from_secs(60))?;
+        Ok(begun.elapsed())
     }
 
     /// Creates a topic and waits until it can be written to.
@@ -158,7 +238,8 @@ impl Running {
         self.topic(&["do=delete", &format!("topic={topic}")])
     }
 
-    fn topic(&self, words: &[&str]) -> Result<(), String> {
+    /// Runs `ottla-bench topic` with these words. A sink has no topics.
+    pub(super) fn topic(&self, words: &[&str]) -> Result<(), String> {
         if self.side.is_sink() {
             return Ok(());
         }
@@ -170,6 +251,20 @@ impl Running {
             Some(status) if status.success() => Ok(()),
             _ => Err(format!("{}: {}", self.side.title(), output.stderr.trim())),
         }
+    }
+
+    /// Waits until the broker has written nothing for 300 ms.
+    pub(super) fn await_quiet(&self) -> Result<(), String> {
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while Instant::now() < deadline {
+            let written = peers::written_bytes(self.process)?;
+            std::thread::sleep(Duration::from_millis(300));
+            if peers::written_bytes(self.process)? == written {
+                rustix::fs::sync();
+                return Ok(());
+            }
+        }
+        Err("the broker still writes 60 s after the load".to_owned())
     }
 
     /// Bytes of all its files.
@@ -186,6 +281,12 @@ impl Running {
             }
         });
     }
+}
+
+/// The log of an Ottla, next to its data folder. Each start appends to it.
+fn log_file(folder: &Path) -> Result<fs::File, String> {
+    let path = folder.with_extension("log");
+    fs::File::options().create(true).append(true).open(&path).map_err(|e| format!("{}: {e}", path.display()))
 }
 
 fn size_of(folder: &Path) -> u64 {
@@ -210,10 +311,14 @@ fn start_kafka(
     port: u16,
     folder: &Path,
     listener: Option<Listener>,
+    properties: Properties<'_>,
 ) -> Result<kafka::Node, String> {
     // Deleted topics give their space back at once, and retention is looked at as often as Ottla does.
     let mut settings =
         vec![("log.segment.delete.delay.ms", "200"), ("log.retention.check.interval.ms", "1000")];
+    // By default retention begins 30 s after the start.
+    settings.push(("log.initial.task.delay.ms", "1000"));
+    settings.extend(properties);
     if side == Side::KafkaFlush {
         settings.push(("log.flush.interval.messages", "1"));
     }
@@ -240,6 +345,11 @@ fn command(side: Side, port: u16, folder: &Path, other: Option<&Path>) -> Result
         Side::SinkDiscard => ("discard", "memory"),
         Side::SinkFile => ("discard", "file"),
         Side::SinkCold => ("discard", "cold"),
+        Side::SinkTransactions => {
+            command.args(["null", &port.to_string(), &format!("{data}/null.log")]).stdin(Stdio::null());
+            return Ok(command);
+        }
+        Side::Kfake => return peers::Peer::Kfake.command(port),
         _ => return ottla(side, port, &data, other),
     };
     command.args(["sink", &port.to_string(), &data, keep, reads]).stdin(Stdio::null());
@@ -255,8 +365,9 @@ fn ottla(side: Side, port: u16, data: &str, other: Option<&Path>) -> Result<Comm
         Side::OttlaSnapshots => more.extend(["--set", "ottla.snapshot.bytes=4194304"]),
         _ => {}
     }
-    let ours = peers::ottla(port, &more)?;
+    let mut ours = peers::ottla(port, &more)?;
     if !side.is_other() {
+        ours.args(std::env::var(FLAGS).unwrap_or_default().split_whitespace());
         return Ok(ours);
     }
     let mut command = Command::new(other.ok_or("the other Ottla needs --other")?);

@@ -1,8 +1,8 @@
 //! The brokers that run side by side.
 
 use crate::bench::peers::{self, Alive};
+use crate::kafka;
 use crate::process::{self, Guard};
-use crate::{e2e, kafka};
 use std::fs;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -57,8 +57,7 @@ impl Side {
 
 /// Builds and fetches what is measured, and the programs that measure.
 pub(super) fn prepare(sides: &[Side]) -> Result<(), String> {
-    e2e::broker::build_ottla()?;
-    process::run(&process::root(), &["cargo", "build", "--release", "-p", "ottla-bench"])?;
+    peers::build()?;
     // The Java client comes with the broker's jars.
     kafka::fetch()?;
     if sides.iter().any(|side| matches!(side, Side::KfakeSync | Side::KfakeMemory)) {
@@ -72,7 +71,7 @@ pub(super) struct Running {
     pub(super) side: Side,
     /// The address that clients use.
     pub(super) address: String,
-    process: u32,
+    pub(super) process: u32,
     _alive: Alive,
 }
 
@@ -104,19 +103,18 @@ impl Running {
         if self.side == Side::Null {
             return Ok(());
         }
-        let binary = peers::raw_binary();
-        let mut topics = Command::new(&binary);
-        topics.args(["topics", &self.address]);
-        let output = process::capture(&mut topics, Duration::from_secs(60))?;
-        match output.status {
-            Some(status) if status.success() => Ok(()),
-            _ => Err(format!("{}: {}", self.side.title(), output.stderr)),
-        }
+        create_topics(&self.address).map_err(|why| format!("{}: {why}", self.side.title()))
     }
+}
 
-    /// CPU time that it has used.
-    pub(super) fn cpu(&self) -> Result<Duration, String> {
-        peers::cpu(self.process)
+/// Creates the topics of the transactions, and waits for the coordinators.
+pub(in crate::bench) fn create_topics(address: &str) -> Result<(), String> {
+    let mut topics = Command::new(peers::raw_binary());
+    topics.args(["topics", address]);
+    let output = process::capture(&mut topics, Duration::from_secs(60))?;
+    match output.status {
+        Some(status) if status.success() => Ok(()),
+        _ => Err(output.stderr),
     }
 }
 

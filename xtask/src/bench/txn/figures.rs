@@ -36,7 +36,7 @@ impl Sample {
         Ok(Sample { seconds, whole, commit, broker, client })
     }
 
-    fn rate(&self) -> f64 {
+    pub(super) fn rate(&self) -> f64 {
         self.whole.len() as f64 / self.seconds
     }
 }
