@@ -101,6 +101,7 @@ mod tests;
 mod token_caller;
 mod topic_error;
 
+pub(crate) use api_versions::LEVEL_FEATURE;
 pub(crate) use dispatch::Dispatch;
 pub use dispatch::{LocalRequestError, answer_locally};
 

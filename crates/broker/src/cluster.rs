@@ -2,7 +2,9 @@
 //! keeps a session with the leader, and the leader appends a record when a session begins or ends.
 //! [`crate::peer`] lists the requests, and docs/internals/bucket.md explains the whole.
 
+mod jobs;
 mod leader;
+mod objects;
 mod replica;
 
 use crate::context::{Context, Role};
@@ -11,8 +13,12 @@ use crate::host::{Host, HostGone};
 use crate::listeners::ServedListener;
 use crate::peer_tls::ClusterKey;
 use crate::session::AdvertisedAddress;
+use crate::uploads::Uploads;
+use ottla_core::config::Settings;
 use ottla_core::nodes::RegisterNode;
+use ottla_store::LogReader;
 use ottla_types::record::NodeAddress;
+use std::io;
 use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -29,6 +35,8 @@ pub struct NodeOptions {
     pub listeners: Vec<ServedListener>,
     /// The address at which other nodes reach this one while it leads.
     pub internal: AdvertisedAddress,
+    /// The settings, as given at start.
+    pub settings: Settings,
 }
 
 /// A node that the log names as live. Dropping it closes its connections to other nodes.
@@ -48,21 +56,29 @@ impl Membership {
     /// accepts other nodes on `socket`.
     ///
     /// # Errors
-    /// The host is gone.
+    /// The host is gone, or the cluster has a higher level than `ottla.cluster.level.max`.
     pub async fn join(
-        host: &Host,
+        (host, reader): (&Host, &LogReader),
         options: NodeOptions,
         socket: TcpListener,
-    ) -> Result<Membership, HostGone> {
-        let NodeOptions { key, zone, listeners, internal } = options;
+    ) -> io::Result<Membership> {
+        let NodeOptions { key, zone, listeners, internal, settings } = options;
+        let (level, max_level) = (host.settings().level(), settings.cluster_level_max);
+        if level > max_level {
+            let why = format!(
+                "the cluster has level {level}, and ottla.cluster.level.max is {max_level}: raise it"
+            );
+            return Err(io::Error::other(why));
+        }
         let listeners =
             listeners.iter().map(|one| (one.name().to_owned(), node_address(one.advertised()))).collect();
-        let registration = RegisterNode { zone, listeners, internal: None };
+        let registration = RegisterNode { zone, listeners, internal: None, max_level };
         let (mut tasks, stop, is_isolated) =
             (JoinSet::new(), watch::Sender::new(false), watch::Sender::new(false));
         if host.replica().is_none() {
-            let node_id =
-                host.submit(RegisterNode { internal: Some(node_address(&internal)), ..registration }).await?;
+            let registration = RegisterNode { internal: Some(node_address(&internal)), ..registration };
+            let node_id = host.submit(registration).await.map_err(io::Error::other)?;
+            let node_id = node_id.map_err(|error| io::Error::other(error.to_string()))?;
             return Ok(Membership {
                 node_id,
                 role: Role::Leader,
@@ -72,10 +88,18 @@ impl Membership {
                 is_isolated,
             });
         }
-        let route = Arc::new(LeaderRoute { key, nodes: host.settings().nodes() });
+        let objects = Arc::clone(reader.data_objects().ok_or(io::ErrorKind::Unsupported)?);
+        let uploads = Arc::new(Uploads::new(objects, host.clone(), &settings));
+        let route = Arc::new(LeaderRoute { key, nodes: host.settings().nodes(), uploads });
+        let worker = jobs::Worker { host: host.clone(), reader: reader.clone(), settings };
         let (joined, mut node_id) = watch::channel(None);
-        tasks.spawn(replica::keep_session(host.clone(), Arc::clone(&route), registration, joined));
-        let node_id = node_id.wait_for(Option::is_some).await.ok().and_then(|id| *id).ok_or(HostGone)?;
+        tasks.spawn(replica::keep_session(worker, Arc::clone(&route), registration, joined));
+        let node_id = node_id
+            .wait_for(Option::is_some)
+            .await
+            .ok()
+            .and_then(|id| *id)
+            .ok_or_else(|| io::Error::other(HostGone))?;
         Ok(Membership { node_id, role: Role::Replica(route), listener: None, tasks, stop, is_isolated })
     }
 

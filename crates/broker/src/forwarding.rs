@@ -1,6 +1,7 @@
 //! A replica forwards the requests that only the leader can answer. Each connection of a client has a connection to the
 //! leader of its own, which carries the client's frames unchanged. So the leader orders, authorizes, meters and
-//! throttles them exactly like those of its own clients.
+//! throttles them exactly like those of its own clients. Only the batches of a Produce may be replaced by their
+//! addresses in a data object; later requests then wait for that upload.
 //!
 //! ```text
 //!   idle ──a request──▶ connecting ──▶ relaying ──the connection ends──┬─ all were answered ──▶ idle
@@ -13,6 +14,7 @@
 use crate::net::{Reply, ResponseBudget};
 use crate::peer::{self, PeerRequest};
 use crate::peer_tls::{ClusterKey, PeerStream};
+use crate::uploads::{ObjectInUse, Uploads};
 use bytes::Bytes;
 use ottla_types::record::{Node, NodeAddress};
 use ottla_wire::messages::{DefaultPrincipalData, EnvelopeRequest};
@@ -21,6 +23,7 @@ use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -40,7 +43,11 @@ const MAX_UNCHARGED_BYTES: u32 = 4 << 10;
 pub(crate) struct LeaderRoute {
     pub(crate) key: ClusterKey,
     pub(crate) nodes: watch::Receiver<Vec<Node>>,
+    pub(crate) uploads: Arc<Uploads>,
 }
+
+/// Gives a frame with addresses in place of batches when their object is written; none if the original must be sent.
+pub(crate) type Replacement = Pin<Box<dyn Future<Output = Option<(Bytes, Arc<ObjectInUse>)>> + Send>>;
 
 /// A client that is connected to a replica, which has authenticated it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,10 +108,10 @@ pub(crate) struct Upstream {
 }
 
 /// The request budget of the client's connection limits how many are queued.
-#[derive(Debug)]
 struct QueuedRequest {
     /// Without its length prefix.
     frame: Bytes,
+    replacement: Option<Replacement>,
     has_response: bool,
     reply: oneshot::Sender<Reply>,
 }
@@ -126,20 +133,27 @@ impl Upstream {
     }
 
     /// Queues the request at once, so that requests keep their order.
-    pub(crate) fn forward(&self, frame: Bytes, has_response: bool) -> impl Future<Output = Reply> + use<> {
+    pub(crate) fn forward(
+        &self,
+        frame: Bytes,
+        replacement: Option<Replacement>,
+        has_response: bool,
+    ) -> impl Future<Output = Reply> + use<> {
         let (reply, replied) = oneshot::channel();
         // If the task has ended, the sender of the reply is dropped here.
-        let _ = self.requests.send(QueuedRequest { frame, has_response, reply });
+        let _ = self.requests.send(QueuedRequest { frame, replacement, has_response, reply });
         async {
             replied.await.unwrap_or_else(|_| Reply::Close("the connection to the leader was lost".to_owned()))
         }
     }
 }
 
-/// The senders of the replies that the leader still owes, oldest first.
-type PendingReplies = Mutex<VecDeque<oneshot::Sender<Reply>>>;
+/// The sender of a reply that the leader still owes, and the object that its request refers to.
+type PendingReply = (oneshot::Sender<Reply>, Option<Arc<ObjectInUse>>);
+/// Oldest first.
+type PendingReplies = Mutex<VecDeque<PendingReply>>;
 
-fn lock(pending: &PendingReplies) -> MutexGuard<'_, VecDeque<oneshot::Sender<Reply>>> {
+fn lock(pending: &PendingReplies) -> MutexGuard<'_, VecDeque<PendingReply>> {
     pending.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -195,9 +209,16 @@ async fn relay_requests(
     pending: &PendingReplies,
 ) -> io::Result<()> {
     let mut next = Some(first);
-    while let Some(QueuedRequest { frame, has_response, reply }) = next {
+    while let Some(QueuedRequest { mut frame, replacement, has_response, reply }) = next {
+        // It is pending during the upload too: if it is dropped then, no later request may follow it.
         let mut reply = Some(reply);
-        lock(pending).extend(reply.take_if(|_| has_response));
+        lock(pending).extend(reply.take_if(|_| has_response).map(|reply| (reply, None)));
+        if let Some(replacement) = replacement
+            && let Some((addresses, object)) = replacement.await.filter(|(_, object)| object.is_open())
+            && let Some((_, held)) = lock(pending).back_mut()
+        {
+            (frame, *held) = (addresses, Some(object));
+        }
         let (head, rest) = frame.split_at(frame.len().min(MAX_COPIED_BYTES));
         sink.write_all(&[&(frame.len() as u32).to_be_bytes(), head].concat()).await?;
         sink.write_all(rest).await?;
@@ -217,7 +238,7 @@ async fn relay_responses(
         let len = source.read_u32().await?;
         let charge = if len > MAX_UNCHARGED_BYTES { Some(budget.charge(len.into()).await) } else { None };
         let response = peer::read_frame_of(&mut source, len).await?;
-        let reply = lock(pending).pop_front().ok_or(io::ErrorKind::InvalidData)?;
+        let (reply, _object) = lock(pending).pop_front().ok_or(io::ErrorKind::InvalidData)?;
         // A client that has left needs no response.
         let _ = reply.send(Reply::Send(vec![response], charge));
     }

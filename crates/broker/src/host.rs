@@ -9,6 +9,7 @@ mod driven;
 mod events;
 mod following;
 mod housekeeping;
+mod leader;
 mod live_access;
 mod live_settings;
 mod live_tokens;
@@ -17,6 +18,7 @@ mod machine;
 mod mailbox;
 mod refused_batches;
 mod replica;
+mod restore;
 mod rewrite;
 mod snapshots;
 mod space;
@@ -28,6 +30,7 @@ mod watch;
 pub(crate) use live_access::LiveAccess;
 pub(crate) use live_settings::{BatchRule, LiveSettings};
 pub(crate) use replica::Replica;
+pub(crate) use rewrite::{Delegation, JobAssignment, JobOutcome, ReplicaJob, Workers};
 
 /// The synchronisation primitives of the lock of the state machine.
 mod sync {
@@ -37,15 +40,17 @@ mod sync {
 }
 
 pub use clock::SkippedTime;
-pub use driven::{DrivenHost, drive};
+pub use driven::{DrivenHost, DrivenNode, DrivenReplica, drive, drive_on_bucket};
 pub use following::{ClusterHost, ReplicaHost, start_on_bucket};
 pub use machine::{HostOptions, RunningHost, StartError, start, start_ahead};
 pub use replica::replay;
+pub use restore::import_data_objects;
 pub use snapshots::Snapshots;
 pub use watch::{Watch, Watchers};
 
 use crate::Metrics;
 use crate::trace::{Notes, Stage};
+use leader::Leader;
 use ottla_core::partitions::{Produce, ProduceReply};
 use ottla_core::{Command, Shard};
 use ottla_types::{LogPosition, Millis};
@@ -60,7 +65,8 @@ use tokio::sync::oneshot;
 #[error("the shard gives no answer: it stops, its log has failed, or has no room for what was asked")]
 pub struct HostGone;
 
-/// The disk has no room for more data; what frees room, and what ends transactions, is still accepted.
+/// The disk has no room for more data; what frees room, and what ends transactions, is still accepted. A Produce that
+/// refers to a closed data object is refused in the same way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the disk has no room for more data")]
 pub struct NoRoom;
@@ -100,10 +106,24 @@ enum Message {
     Stop,
 }
 
+impl Message {
+    /// Its name in the log of stalls.
+    fn stall_cause(&self) -> &'static str {
+        match self {
+            Message::Produce(_) => "state machine: produce",
+            Message::Read(..) | Message::Peek(_) => "state machine: read",
+            Message::Durable(_) => "state machine: replies",
+            Message::Snapshot(_) | Message::SnapshotPiece => "state machine: piece of a snapshot",
+            Message::SnapshotWritten(_) => "state machine: freeing segments",
+            _ => "state machine: command",
+        }
+    }
+}
+
 /// Where the messages of a [`Host`] go.
 #[derive(Clone, Debug)]
 enum Backend {
-    Leader(mailbox::Mailbox),
+    Leader(Arc<Leader>),
     Replica(Arc<Replica>),
 }
 
@@ -209,6 +229,19 @@ impl Host {
         if let Backend::Replica(replica) = &self.backend { Some(replica) } else { None }
     }
 
+    /// The replicas that wait for a job; none on a replica.
+    pub(crate) fn workers(&self) -> Option<&Workers> {
+        if let Backend::Leader(leader) = &self.backend { Some(&leader.workers) } else { None }
+    }
+
+    /// Lets the tasks of this runtime write and sync their own commands while the log is idle. The runtime must have
+    /// several threads.
+    pub fn write_on(&self, runtime: &tokio::runtime::Handle) {
+        if let Backend::Leader(leader) = &self.backend {
+            leader.write_on(runtime);
+        }
+    }
+
     /// Settings that need no command to be read.
     pub(crate) fn settings(&self) -> &LiveSettings {
         &self.settings
@@ -233,7 +266,7 @@ impl Host {
 
     fn send(&self, message: Message) -> Result<(), HostGone> {
         match &self.backend {
-            Backend::Leader(mailbox) => mailbox.send(message),
+            Backend::Leader(leader) => leader.send(message),
             Backend::Replica(replica) => replica.handle(message),
         }
     }

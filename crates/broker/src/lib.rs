@@ -74,6 +74,7 @@ mod telemetry;
 #[cfg(feature = "tls")]
 mod tls;
 mod trace;
+mod uploads;
 mod whole_match;
 #[cfg(not(feature = "tls"))]
 mod without_tls;

@@ -3,7 +3,7 @@
 
 use ottla_store::{DURATIONS, Histogram, HistogramView};
 use ottla_types::TopicId;
-use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord, TransactionRecord};
+use ottla_types::record::{BatchReferenced, CatalogRecord, LogRecord, PartitionRecord, TransactionRecord};
 use ottla_wire::{ApiKey, ErrorCode};
 use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap};
@@ -81,6 +81,12 @@ pub struct Metrics {
     pub tail_bytes: Level,
     /// Batches and markers that are in no run.
     pub tail_batches: Level,
+    /// Bytes of the large batches that stay in their segments.
+    pub adopted_bytes: Level,
+    /// Bytes of the batches that this replica has written to data objects.
+    pub uploaded: Counter,
+    /// Jobs that this replica has finished for the leader.
+    pub jobs_for_leader: Counter,
     /// Sorted runs.
     pub runs: Level,
     /// Bytes of batches written into runs. A batch counts each time it is rewritten.
@@ -158,6 +164,9 @@ impl Metrics {
             committed: Counter::default(),
             aborted: Counter::default(),
             tail_bytes: Level::default(),
+            adopted_bytes: Level::default(),
+            uploaded: Counter::default(),
+            jobs_for_leader: Counter::default(),
             tail_batches: Level::default(),
             runs: Level::default(),
             rewritten: Counter::default(),
@@ -201,12 +210,13 @@ impl Metrics {
     /// Counts a record that was appended to the log.
     pub(crate) fn appended(&self, record: &LogRecord) {
         match record {
-            LogRecord::Partitions(PartitionRecord::BatchAppended(batch)) => {
-                self.of_topic(batch.partition.topic, |topic| {
-                    topic.produced_bytes.add(u64::from(batch.summary.size));
-                    topic.produced_records.add(u64::try_from(batch.summary.record_count).unwrap_or(0));
-                })
-            }
+            LogRecord::Partitions(
+                PartitionRecord::BatchAppended(batch)
+                | PartitionRecord::BatchReferenced(BatchReferenced { batch, .. }),
+            ) => self.of_topic(batch.partition.topic, |topic| {
+                topic.produced_bytes.add(u64::from(batch.summary.size));
+                topic.produced_records.add(u64::try_from(batch.summary.record_count).unwrap_or(0));
+            }),
             LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) => {
                 let counter = if ended.marker.commit { &self.committed } else { &self.aborted };
                 counter.add(1);

@@ -5,17 +5,21 @@
 //! | --- | --- | --- |
 //! | BrokerRegistration | Fetch, with a wait | the session of a replica, and news of the durable end of the log |
 //! | Fetch | Fetch, without a wait | read indexes |
-//! | Envelope | the frames of one client | requests that only the leader can answer |
+//! | Envelope from `NODE:LISTENER` | the frames of one client | requests that only the leader can answer |
+//! | Envelope from `objects` | the same | the numbers of the replica's data objects |
+//! | Envelope from `jobs` | the same | jobs of rewriting and compaction |
+//!
+//! The last two carry private messages in Protocol Buffers.
 
 use crate::peer_tls::{ClusterKey, PeerStream};
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ottla_types::LogPosition;
 use ottla_types::record::{Node, NodeAddress};
 use ottla_wire::frame::{self, Frame, RequestHeader};
 use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
-use ottla_wire::messages::{FetchRequest, FetchResponse};
-use ottla_wire::{Message, Reader, Request, Response, Text};
+use ottla_wire::messages::{EnvelopeRequest, EnvelopeResponse, FetchRequest, FetchResponse};
+use ottla_wire::{Message, Reader, Records, Request, Response, Text};
 use std::io;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
@@ -28,7 +32,8 @@ pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 const PREFIX: usize = 4;
 /// The last version of Fetch that names topics.
 const FETCH_VERSION: i16 = 12;
-/// The name of the log in a Fetch. Offsets are log positions, and no records are sent: a replica reads the bucket.
+/// The name of the log in a Fetch. Offsets are log positions, and a replica reads the bucket. In place of records,
+/// the response has the position and the size of each next slot, as two big-endian numbers of 64 bits.
 const LOG_TOPIC: Text = Text::from_static("__cluster_metadata");
 
 /// The internal address of the leader that the log names.
@@ -89,6 +94,17 @@ pub(crate) async fn call<R: Request>(
     R::Response::decode(&mut body, version).map_err(io::Error::other)
 }
 
+/// Sends a private message in an Envelope whose client id is the purpose of the connection, and reads the response.
+pub(crate) async fn call_private<R: prost::Message + Default>(
+    stream: &mut PeerStream,
+    purpose: &'static str,
+    message: &impl prost::Message,
+) -> io::Result<R> {
+    let request = EnvelopeRequest { request_data: message.encode_to_vec().into(), ..Default::default() };
+    let response = call(stream, Some(&Text::from_static(purpose)), &request, 0).await?;
+    R::decode(response.response_data.unwrap_or_default()).map_err(io::Error::other)
+}
+
 /// A request of another node, whose body is not decoded yet.
 pub(crate) struct PeerRequest {
     pub(crate) header: RequestHeader,
@@ -109,6 +125,21 @@ impl PeerRequest {
         R::decode(&mut self.body, self.header.api_version).map_err(io::Error::other)
     }
 
+    /// The message of [`call_private`].
+    pub(crate) fn decode_private<M: prost::Message + Default>(&mut self) -> io::Result<M> {
+        M::decode(self.decode::<EnvelopeRequest>()?.request_data).map_err(io::Error::other)
+    }
+
+    pub(crate) async fn respond_private(
+        self,
+        stream: &mut PeerStream,
+        message: &impl prost::Message,
+    ) -> io::Result<()> {
+        let response =
+            EnvelopeResponse { response_data: Some(message.encode_to_vec().into()), ..Default::default() };
+        in_time(self.respond(stream, &response)).await
+    }
+
     pub(crate) async fn respond(self, stream: &mut PeerStream, response: &impl Response) -> io::Result<()> {
         let frame = frame::response(self.header.correlation_id, response, self.header.api_version);
         write_frame(stream, frame.map_err(io::Error::other)?).await
@@ -116,19 +147,21 @@ impl PeerRequest {
 }
 
 /// Asks for the durable end of the leader's log. The leader answers when that is after `known`, or after `wait`.
-/// Without a wait, the answer is a read index (C-18).
+/// Without a wait, the answer is a read index (C-18). Also returns the slots that follow `known`.
 pub(crate) async fn fetch_end(
     stream: &mut PeerStream,
     known: LogPosition,
     wait: Duration,
-) -> io::Result<LogPosition> {
+) -> io::Result<(LogPosition, Vec<(u64, u64)>)> {
     let partitions = vec![FetchPartition { fetch_offset: known.0.cast_signed(), ..Default::default() }];
     let topics = vec![FetchTopic { topic: LOG_TOPIC, partitions, ..Default::default() }];
     let request = FetchRequest { max_wait_ms: wait.as_millis() as i32, topics, ..Default::default() };
     let response = call(stream, None, &request, FETCH_VERSION).await?;
     let log = response.responses.iter().flat_map(|topic| &topic.partitions).next();
-    log.map(|log| LogPosition(log.high_watermark.cast_unsigned()))
-        .ok_or_else(|| io::ErrorKind::InvalidData.into())
+    let log = log.ok_or(io::ErrorKind::InvalidData)?;
+    let slots = log.records.as_ref().map(Records::to_bytes).unwrap_or_default();
+    let slots = slots.chunks_exact(16).map(|mut slot| (slot.get_u64(), slot.get_u64()));
+    Ok((LogPosition(log.high_watermark.cast_unsigned()), slots.collect()))
 }
 
 /// The arguments of [`fetch_end`], on the leader.
@@ -139,8 +172,17 @@ pub(crate) fn fetch_arguments(request: &FetchRequest) -> (LogPosition, Duration)
 }
 
 /// The response to [`fetch_end`].
-pub(crate) fn fetch_response(end: LogPosition) -> FetchResponse {
-    let partitions = vec![PartitionData { high_watermark: end.0.cast_signed(), ..Default::default() }];
+pub(crate) fn fetch_response(end: LogPosition, slots: &[(u64, u64)]) -> FetchResponse {
+    let slots: Bytes = slots
+        .iter()
+        .flat_map(|(position, size)| [position, size])
+        .flat_map(|number| number.to_be_bytes())
+        .collect();
+    let partitions = vec![PartitionData {
+        high_watermark: end.0.cast_signed(),
+        records: Some(slots.into()),
+        ..Default::default()
+    }];
     let responses = vec![FetchableTopicResponse { topic: LOG_TOPIC, partitions, ..Default::default() }];
     FetchResponse { responses, ..Default::default() }
 }

@@ -68,7 +68,7 @@ pub(crate) async fn find_time(reader: &LogReader, source: Source, time: Millis) 
         Source::Batch(StoredBatch { place: BatchPlace::Log { position, size }, .. }) => {
             reader.read(position, size as usize).map(Some)
         }
-        Source::Batch(_) => Err(io::ErrorKind::InvalidData.into()),
+        Source::Batch(batch) => Ok(read_objects(&reader, &[&batch], ReadMode::Blocking)?.pop()),
         Source::Part { part, from, to } => {
             let found = reader.runs().find_time(&part, time, from, to)?;
             Ok(found.map(|batch| batch.bytes))
@@ -81,6 +81,7 @@ pub(crate) async fn find_time(reader: &LogReader, source: Source, time: Millis) 
 struct PlanReader {
     reader: LogReader,
     sources: Vec<Source>,
+    following: Option<BatchPlace>,
     max_bytes: u64,
     first_whole: bool,
     stored: StoredBatches,
@@ -92,6 +93,7 @@ impl PlanReader {
         PlanReader {
             reader,
             sources: plan.sources.clone(),
+            following: plan.following,
             max_bytes,
             first_whole,
             stored: StoredBatches::default(),
@@ -100,19 +102,18 @@ impl PlanReader {
 
     /// Reads the sources that are not in memory. Blocks, or fails with `WouldBlock` under [`ReadMode::NonBlocking`].
     fn all(mut self, in_memory: &[Option<Bytes>], mode: ReadMode) -> io::Result<StoredBatches> {
-        let missing = |(source, found): (&Source, &Option<Bytes>)| match source {
-            Source::Batch(StoredBatch { place: BatchPlace::Log { position, size }, .. })
-                if found.is_none() =>
-            {
-                Some((*position, *size as usize))
-            }
+        let missing = self.sources.iter().zip(in_memory).filter_map(|pair| match pair {
+            (Source::Batch(batch), None) => Some(batch),
             _ => None,
-        };
-        let missing: Vec<_> = self.sources.iter().zip(in_memory).filter_map(missing).collect();
+        });
+        let missing: Vec<_> = missing.collect();
         // An error drops everything: a segment that was freed during the read may have been read in part.
         let mut read =
-            if missing.is_empty() { Vec::new() } else { self.reader.read_all_with(&missing, mode)? }
+            if missing.is_empty() { Vec::new() } else { read_batches(&self.reader, &missing, mode)? }
                 .into_iter();
+        if let Some(BatchPlace::Log { position, size }) = self.following {
+            self.reader.read_ahead(position, size as usize);
+        }
         for (source, found) in std::mem::take(&mut self.sources).iter().zip(in_memory) {
             let more = match source {
                 Source::Batch(batch) => {
@@ -168,7 +169,38 @@ fn recent(reader: &LogReader, source: &Source) -> Option<Bytes> {
     match batch.place {
         BatchPlace::Log { position, size } => reader.recent(position, size as usize),
         BatchPlace::Marker(marker) => marker_bytes(&marker, batch.base_offset.0),
+        BatchPlace::Object { .. } => read_objects(reader, &[batch], ReadMode::NonBlocking).ok()?.pop(),
     }
+}
+
+/// The bytes of each batch as clients see it, wherever it is stored.
+pub(crate) fn read_batches(
+    reader: &LogReader,
+    batches: &[&StoredBatch],
+    mode: ReadMode,
+) -> io::Result<Vec<Bytes>> {
+    let range = |batch: &&StoredBatch| match batch.place {
+        BatchPlace::Log { position, size } => Some((position, size as usize)),
+        BatchPlace::Object { .. } | BatchPlace::Marker(_) => None,
+    };
+    let mut in_objects = read_objects(reader, batches, mode)?.into_iter();
+    let mut in_log =
+        reader.read_all_with(&batches.iter().filter_map(range).collect::<Vec<_>>(), mode)?.into_iter();
+    let bytes = |batch: &&StoredBatch| match batch.place {
+        BatchPlace::Log { .. } => in_log.next(),
+        BatchPlace::Object { .. } => in_objects.next(),
+        BatchPlace::Marker(marker) => marker_bytes(&marker, batch.base_offset.0),
+    };
+    batches.iter().map(bytes).collect::<Option<_>>().ok_or_else(|| io::ErrorKind::InvalidData.into())
+}
+
+/// The bytes of those of the batches that are in data objects.
+pub(crate) fn read_objects(
+    reader: &LogReader,
+    batches: &[&StoredBatch],
+    mode: ReadMode,
+) -> io::Result<Vec<Bytes>> {
+    reader.read_objects(batches, LEADER_EPOCH, mode)
 }
 
 /// The control batch of a transaction marker, as clients see it.

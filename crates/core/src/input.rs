@@ -127,5 +127,8 @@ commands! {
     Nodes(NodeCommand) {
         nodes::RegisterNode -> RegisterNodeReply,
         nodes::UnregisterNode -> UnregisterNodeReply,
+        nodes::RaiseLevel -> RaiseLevelReply,
+        nodes::ReserveObjects -> ReserveObjectsReply,
+        nodes::CloseObjects -> CloseObjectsReply,
     }
 }

@@ -8,10 +8,27 @@
 //! ```
 //! A node is identified by the address of its first listener. An absent node keeps its id, because clients remember
 //! the address of an id. The host decides when a session has ended.
+//!
+//! A replica writes data objects under numbers that the leader has reserved for it. A number is *open* until the
+//! replica closes it, or its connection or the leadership ends. A batch may refer only to an open number, and only a
+//! closed one may be deleted. Which numbers are open is volatile, so a new leader begins with none.
 
 use crate::effect::{Effects, Ticket};
-use ottla_types::record::{LogRecord, Node, NodeAddress, NodeRecord};
-use std::collections::BTreeMap;
+use ottla_types::record::{LevelRaised, LogRecord, Node, NodeAddress, NodeRecord, ObjectsReserved};
+use ottla_types::{NeededObjects, ObjectAddress};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Display};
+use std::ops::Range;
+
+/// The level of a log that has no record of its level.
+pub const FIRST_LEVEL: i16 = 1;
+/// The level from which replicas write data objects and run jobs.
+pub const DATA_OBJECTS_LEVEL: i16 = 2;
+/// The highest level that this version can read.
+pub const MAX_LEVEL: i16 = DATA_OBJECTS_LEVEL;
+
+/// How many numbers of data objects one record reserves.
+const OBJECTS_PER_BLOCK: u64 = 1 << 16;
 
 /// Makes a node live.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,10 +39,64 @@ pub struct RegisterNode {
     pub listeners: Vec<(String, NodeAddress)>,
     /// The address for other nodes, if the node leads. The previous leader then becomes absent.
     pub internal: Option<NodeAddress>,
+    /// The highest level that the node can read. The first node of a cluster raises the level to it.
+    pub max_level: i16,
 }
 
 /// The id of the node.
-pub type RegisterNodeReply = i32;
+pub type RegisterNodeReply = Result<i32, LevelError>;
+
+/// Raises the level of the cluster (C-37).
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct RaiseLevel {
+    /// The new level.
+    pub level: i16,
+    /// Only checks whether that is possible.
+    pub validate_only: bool,
+}
+
+/// The cluster has the level, or could have it.
+pub type RaiseLevelReply = Result<(), LevelError>;
+
+/// A level that does not fit the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LevelError {
+    /// The cluster has this level, which is higher.
+    BelowCluster(i16),
+    /// The node with this id is live, and has not said that it can read the level.
+    AboveNode(i32),
+}
+
+impl Display for LevelError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            LevelError::BelowCluster(level) => {
+                write!(f, "the cluster has level {level}, and a level cannot be lowered")
+            }
+            LevelError::AboveNode(id) => {
+                write!(f, "node {id} cannot read this level; upgrade or stop that node first")
+            }
+        }
+    }
+}
+
+/// Opens a block of unused numbers of data objects (C-23).
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ReserveObjects;
+
+/// The numbers; none below [`DATA_OBJECTS_LEVEL`], or if all numbers are used.
+pub type ReserveObjectsReply = Option<Range<u64>>;
+
+/// Closes the numbers of a block, permanently (C-24), except those that remain.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CloseObjects {
+    /// It ends where the block ends, and is empty to close the whole block.
+    pub remaining: Range<u64>,
+}
+
+/// The numbers are closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CloseObjectsReply;
 
 /// Makes the node with this address absent, if it is live.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,22 +113,50 @@ pub enum NodeCommand {
     RegisterNode(RegisterNode, Ticket<RegisterNodeReply>),
     /// See [`UnregisterNode`].
     UnregisterNode(UnregisterNode, Ticket<UnregisterNodeReply>),
+    /// See [`RaiseLevel`].
+    RaiseLevel(RaiseLevel, Ticket<RaiseLevelReply>),
+    /// See [`ReserveObjects`].
+    ReserveObjects(ReserveObjects, Ticket<ReserveObjectsReply>),
+    /// See [`CloseObjects`].
+    CloseObjects(CloseObjects, Ticket<CloseObjectsReply>),
 }
 
 /// All nodes that have ever registered. A log on a disk has none.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub struct Nodes {
     table: BTreeMap<i32, Node>,
+    level: Option<i16>,
+    /// The first number of a data object that is not reserved.
+    next_object: u64,
+    /// The highest level of each node that has registered with this leader. Volatile.
+    max_levels: BTreeMap<i32, i16>,
+    /// The first open number of each block, by the end of the block. Volatile.
+    open_objects: BTreeMap<u64, u64>,
 }
 
 impl Nodes {
+    /// Which kinds of records may be written (C-37).
+    pub fn level(&self) -> i16 {
+        self.level.unwrap_or(FIRST_LEVEL)
+    }
+
+    /// Whether a batch may refer to the data object with this number.
+    pub fn is_open(&self, object: u64) -> bool {
+        self.open_objects.range(object.saturating_add(1)..).next().is_some_and(|(_, first)| *first <= object)
+    }
+
+    pub(crate) fn needed_objects(&self, referenced: BTreeSet<u64>) -> NeededObjects {
+        let open = self.open_objects.iter().map(|(end, first)| *first..*end).collect();
+        NeededObjects { referenced, open, next: self.next_object }
+    }
+
     /// The nodes that serve clients, by id.
     pub fn live(&self) -> impl Iterator<Item = &Node> {
         self.table.values().filter(|node| node.is_live)
     }
 
     /// Judges a command and replies to it. The first node gets `first_id`.
-    pub(crate) fn step(&self, command: NodeCommand, first_id: i32, out: &mut Effects) {
+    pub(crate) fn step(&mut self, command: NodeCommand, first_id: i32, out: &mut Effects) {
         match command {
             NodeCommand::RegisterNode(command, ticket) => {
                 let id = self.register(command, first_id, out);
@@ -69,11 +168,62 @@ impl Nodes {
                 }
                 out.reply(ticket, UnregisterNodeReply);
             }
+            NodeCommand::RaiseLevel(command, ticket) => {
+                let reply = self.raise_level(command, out);
+                out.reply(ticket, reply);
+            }
+            NodeCommand::ReserveObjects(ReserveObjects, ticket) => {
+                let reply = self.reserve_objects(out);
+                out.reply(ticket, reply);
+            }
+            NodeCommand::CloseObjects(CloseObjects { remaining }, ticket) => {
+                if remaining.is_empty() {
+                    self.open_objects.remove(&remaining.end);
+                } else if let Some(first) = self.open_objects.get_mut(&remaining.end) {
+                    *first = remaining.start.max(*first);
+                }
+                out.reply(ticket, CloseObjectsReply);
+            }
         }
     }
 
-    fn register(&self, command: RegisterNode, first_id: i32, out: &mut Effects) -> i32 {
-        let RegisterNode { zone, listeners, internal } = command;
+    fn raise_level(
+        &self,
+        RaiseLevel { level, validate_only }: RaiseLevel,
+        out: &mut Effects,
+    ) -> RaiseLevelReply {
+        if level <= self.level() {
+            return if level == self.level() { Ok(()) } else { Err(LevelError::BelowCluster(self.level())) };
+        }
+        if let Some(node) =
+            self.live().find(|node| self.max_levels.get(&node.id).is_none_or(|max| *max < level))
+        {
+            return Err(LevelError::AboveNode(node.id));
+        }
+        if !validate_only {
+            out.append(LevelRaised { level });
+        }
+        Ok(())
+    }
+
+    fn reserve_objects(&mut self, out: &mut Effects) -> ReserveObjectsReply {
+        let numbers = self.next_object..self.next_object + OBJECTS_PER_BLOCK;
+        if self.level() < DATA_OBJECTS_LEVEL || numbers.end > ObjectAddress::NUMBERS {
+            return None;
+        }
+        out.append(ObjectsReserved { next: numbers.end });
+        self.open_objects.insert(numbers.end, numbers.start);
+        Some(numbers)
+    }
+
+    fn register(&mut self, command: RegisterNode, first_id: i32, out: &mut Effects) -> RegisterNodeReply {
+        let RegisterNode { zone, listeners, internal, max_level } = command;
+        if max_level < self.level() {
+            return Err(LevelError::BelowCluster(self.level()));
+        }
+        if self.table.is_empty() && max_level > self.level() {
+            out.append(LevelRaised { level: max_level });
+        }
         let mut node = Node { id: first_id, is_live: true, zone, listeners, internal };
         let known = self.table.values().find(|known| known.address() == node.address());
         let free_id = || (first_id..=i32::MAX).chain(0..first_id).find(|id| !self.table.contains_key(id));
@@ -86,15 +236,22 @@ impl Nodes {
         if known != Some(&node) {
             out.append(node);
         }
-        id
+        self.max_levels.insert(id, max_level);
+        Ok(id)
     }
 
     /// Takes a record.
-    pub(crate) fn apply(&mut self, NodeRecord::Updated(node): &NodeRecord) {
-        self.table.insert(node.id, node.clone());
+    pub(crate) fn apply(&mut self, record: &NodeRecord) {
+        match record {
+            NodeRecord::Updated(node) => drop(self.table.insert(node.id, node.clone())),
+            NodeRecord::LevelRaised(raised) => self.level = Some(raised.level),
+            NodeRecord::ObjectsReserved(reserved) => self.next_object = reserved.next,
+        }
     }
 
     pub(crate) fn snapshot(&self, rows: &mut Vec<LogRecord>) {
+        rows.extend(self.level.map(|level| LevelRaised { level }.into()));
+        rows.extend((self.next_object > 0).then(|| ObjectsReserved { next: self.next_object }.into()));
         rows.extend(self.table.values().cloned().map(LogRecord::from));
     }
 }
@@ -116,18 +273,34 @@ mod tests {
 
     fn registration(port: u16, leads: bool) -> RegisterNode {
         let listeners = vec![("PLAINTEXT".to_owned(), address(port))];
-        RegisterNode { zone: None, listeners, internal: leads.then(|| address(1)) }
+        RegisterNode { zone: None, listeners, internal: leads.then(|| address(1)), max_level: MAX_LEVEL }
+    }
+
+    fn submit<C: Command>(shard: &mut Shard, command: C) -> C::Reply {
+        let (mut effects, ticket, mut reply) = (Effects::default(), Ticket::new(TicketId(0)), None);
+        shard.step(Millis(0), command.into_input(ticket), &mut effects);
+        for effect in effects.drain() {
+            match effect {
+                Effect::Append(record) => {
+                    shard
+                        .apply(RecordPosition { position: LogPosition(0), payload: LogPosition(0) }, &record);
+                }
+                Effect::Reply(sent) => reply = ticket.open(sent).ok(),
+                Effect::Advanced(_) => {}
+            }
+        }
+        reply.unwrap()
+    }
+
+    fn successor(shard: &Shard) -> Shard {
+        let mut restored = Shard::new(Settings::default());
+        shard.snapshot().iter().for_each(|row| restored.restore(row));
+        restored
     }
 
     /// Returns the id, the port and the leadership of the nodes that are live afterwards.
     fn run(shard: &mut Shard, command: impl Command) -> Vec<(i32, u16, bool)> {
-        let mut effects = Effects::default();
-        shard.step(Millis(0), command.into_input(Ticket::new(TicketId(0))), &mut effects);
-        for effect in effects.drain() {
-            if let Effect::Append(record) = effect {
-                shard.apply(RecordPosition { position: LogPosition(0), payload: LogPosition(0) }, &record);
-            }
-        }
+        submit(shard, command);
         let row = |node: &Node| (node.id, node.listeners[0].1.port, node.internal.is_some());
         shard.nodes().live().map(row).collect()
     }
@@ -145,7 +318,53 @@ mod tests {
 
         let restored = &mut Shard::new(settings);
         shard.snapshot().iter().for_each(|row| restored.restore(row));
-        assert_eq!(restored.nodes(), shard.nodes());
+        assert_eq!(restored.snapshot(), shard.snapshot());
         assert_eq!(run(restored, registration(10, false)), [(7, 10, false), (8, 20, true)]);
+    }
+
+    #[test]
+    fn c_37_the_level_is_raised_only_when_every_live_node_can_read_it() {
+        let shard = &mut Shard::new(Settings::default());
+        let old = |port, leads| RegisterNode { max_level: FIRST_LEVEL, ..registration(port, leads) };
+        let raise = RaiseLevel { level: 2, validate_only: false };
+        let first = submit(shard, old(10, true)).unwrap();
+        let second = submit(shard, registration(20, false)).unwrap();
+        assert_eq!(submit(shard, raise), Err(LevelError::AboveNode(first)));
+        assert_eq!(submit(shard, ReserveObjects), None);
+
+        // The first node restarts with the new version, and does not know the version of the second.
+        let shard = &mut successor(shard);
+        submit(shard, registration(10, true)).unwrap();
+        assert_eq!(submit(shard, raise), Err(LevelError::AboveNode(second)));
+        submit(shard, registration(20, false)).unwrap();
+        assert_eq!(
+            (submit(shard, RaiseLevel { validate_only: true, ..raise }), shard.nodes().level()),
+            (Ok(()), 1)
+        );
+        assert_eq!((submit(shard, raise), successor(shard).nodes().level()), (Ok(()), 2));
+        assert_eq!(submit(shard, old(30, false)), Err(LevelError::BelowCluster(2)));
+        assert_eq!(submit(shard, RaiseLevel { level: 1, ..raise }), Err(LevelError::BelowCluster(2)));
+    }
+
+    #[test]
+    fn c_23_c_24_c_30_a_closed_number_stays_closed_and_is_never_handed_out_again() {
+        let shard = &mut Shard::new(Settings::default());
+        submit(shard, registration(10, true)).unwrap();
+        let (first, second) =
+            (submit(shard, ReserveObjects).unwrap(), submit(shard, ReserveObjects).unwrap());
+        let probes = [4, 5, first.end - 1, second.start, second.end];
+        let is_open = |shard: &Shard| probes.map(|object| shard.nodes().is_open(object));
+        for remaining in [5..first.end, 3..first.end, second.end..second.end, second.clone()] {
+            submit(shard, CloseObjects { remaining });
+        }
+        assert_eq!(is_open(shard), [false, true, true, false, false]);
+        assert_eq!(
+            probes.map(|object| shard.needed_objects().contains(object)),
+            [false, true, true, false, true]
+        );
+
+        let shard = &mut successor(shard);
+        assert_eq!(is_open(shard), [false; 5]);
+        assert_eq!(submit(shard, ReserveObjects).unwrap().start, second.end);
     }
 }

@@ -14,6 +14,7 @@ mod retention;
 mod rewrite;
 mod runs;
 mod sweep;
+mod table;
 mod tail;
 mod view;
 mod write_txn_markers;
@@ -24,12 +25,13 @@ pub use command::{
     Produce, ProduceBatch, ProduceError, ProduceReply, TxnMarker, WriteTxnMarkers, WriteTxnMarkersReply,
 };
 pub use index::Source;
+pub use live::BatchTotals;
 pub use open::Holder;
 pub use partition::Partition;
 pub(crate) use rewrite::Planner;
 pub use rewrite::{
-    Hole, Install, InstallParts, MergeRange, PartLimits, RetentionClass, RunBounds, RunEnds, RunsPlan,
-    TailPlan, TailRange,
+    AdoptBatches, AdoptionLimits, Hole, Install, InstallParts, MergeRange, PartLimits, RetentionClass,
+    RunBounds, RunEnds, RunsPlan, TailPlan, TailRange,
 };
 pub use runs::RunUse;
 pub use view::{Isolation, OutOfRange, ReadPlan};
@@ -42,15 +44,15 @@ use index::ReleasedData;
 use live::LiveBytes;
 use lru::ProducerLru;
 use ottla_types::record::{
-    AbortedRestored, BatchAppended, BatchesRestored, CatalogRecord, LogRecord, LogStartMoved, Marker,
-    MarkerAppended, PartitionRecord, PartitionRestored, PartsInstalled, PartsRestored, ProducerRestored,
-    ProducersExpired, SnapshotUnit, TransactionRecord,
+    AbortedRestored, BatchAppended, BatchPlace, BatchReferenced, BatchesAdopted, BatchesRestored,
+    CatalogRecord, LogRecord, LogStartMoved, Marker, MarkerAppended, PartitionRecord, PartitionRestored,
+    PartsInstalled, PartsRestored, ProducerRestored, ProducersExpired, SnapshotUnit, TransactionRecord,
 };
-use ottla_types::{LogPosition, Millis, Offset, ProducerId, TopicId, TopicPartition};
+use ottla_types::{LogPosition, Millis, Offset, ProducerId, TimestampType, TopicId, TopicPartition};
 use runs::Runs;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Bound;
+use std::collections::{BTreeMap, VecDeque};
 use sweep::Sweeps;
+use table::PartitionTable;
 
 /// A partition's end after a record at this position.
 #[derive(Debug)]
@@ -63,12 +65,10 @@ struct Pending {
 /// All partitions of a shard.
 #[derive(Debug, Default)]
 pub struct Partitions {
-    table: BTreeMap<TopicPartition, Partition>,
+    table: PartitionTable,
     pending: VecDeque<Pending>,
     live: LiveBytes,
     runs: Runs,
-    /// Batches and markers that lie in no run.
-    tail: u64,
     lru: ProducerLru,
     sweeps: Sweeps,
 }
@@ -99,33 +99,28 @@ impl Partitions {
                 out.reply(ticket, reply);
             }
             PartitionCommand::InstallParts(command) => self.install_parts(command, out),
+            PartitionCommand::AdoptBatches(AdoptBatches(records)) => {
+                records.into_iter().for_each(|record| out.append(record));
+            }
         }
     }
 
     /// The partition, if it exists.
     pub fn get(&self, at: TopicPartition) -> Option<&Partition> {
-        self.table.get(&at)
+        self.table.get(at)
     }
 
     /// All partitions, in order.
     pub fn iter(&self) -> impl Iterator<Item = (TopicPartition, &Partition)> {
-        self.table.iter().map(|(at, partition)| (*at, partition))
+        self.table.after(None)
     }
 
-    /// The partitions in a range, in order.
-    pub(crate) fn range(
-        &self,
-        range: (Bound<TopicPartition>, Bound<TopicPartition>),
-    ) -> impl Iterator<Item = (TopicPartition, &Partition)> {
-        self.table.range(range).map(|(at, partition)| (*at, partition))
-    }
-
-    /// A position at or before the first byte of the log that a batch still needs; none if no batch needs any.
+    /// A position at or before the first byte of the log that a batch of the tail needs; none if none needs any.
     pub fn oldest_live(&self) -> Option<LogPosition> {
         self.live.oldest()
     }
 
-    /// False only if no batch needs a byte of the log from `start` up to `end`. Exact for multiples of 64 KiB.
+    /// False only if no batch needs a byte of the log from `start` up to `end`. Exact for whole segments.
     pub fn needs_log(&self, start: LogPosition, end: LogPosition) -> bool {
         self.live.any_in(start, end)
     }
@@ -140,37 +135,56 @@ impl Partitions {
         self.runs.get(number)
     }
 
-    /// How many batches and markers of all partitions lie in no run: each costs memory.
+    /// How many batches and markers the tails of all partitions have: each costs memory.
     pub fn tail_entries(&self) -> u64 {
-        self.tail
+        self.live.tail_entries
+    }
+
+    /// The adopted batches of all partitions. Each costs as much memory as one of the tail.
+    pub fn adopted(&self) -> BatchTotals {
+        self.live.adopted
+    }
+
+    /// The numbers of the data objects that hold a batch, in order.
+    pub fn objects(&self) -> impl ExactSizeIterator<Item = u64> {
+        self.live.objects()
+    }
+
+    /// Bytes of the batches in data objects.
+    pub fn object_bytes(&self) -> u64 {
+        self.live.object_bytes
     }
 
     fn release(&mut self, released: &ReleasedData) {
-        released.batches.iter().for_each(|batch| self.live.remove(batch));
+        released.batches.iter().for_each(|batch| self.live.remove(batch, released.adopted_end));
         released.parts.iter().for_each(|part| self.runs.remove(part));
-        self.tail -= released.batches.len() as u64;
     }
 
     fn apply_topic_deleted(&mut self, topic: TopicId) {
-        let from = TopicPartition { topic, partition: 0 };
-        let to = TopicPartition { topic, partition: i32::MAX };
-        let gone: Vec<_> = self.table.range(from..=to).map(|(at, _)| *at).collect();
-        for at in gone {
-            if let Some(partition) = self.table.remove(&at) {
-                self.release(&partition.release());
-            }
+        for partition in self.table.remove_topic(topic) {
+            self.release(&partition.release());
         }
     }
 
     pub(crate) fn apply(&mut self, at: RecordPosition, record: &PartitionRecord) {
         match record {
-            PartitionRecord::BatchAppended(appended) => self.apply_batch(at, appended),
+            PartitionRecord::BatchAppended(batch) => {
+                let place = BatchPlace::Log { position: at.payload, size: batch.summary.size };
+                self.apply_batch(at.position, batch, place);
+            }
+            PartitionRecord::BatchReferenced(BatchReferenced { batch, address }) => {
+                let has_append_time = batch.summary.timestamp_type == TimestampType::LogAppendTime;
+                let place =
+                    BatchPlace::Object { address: *address, size: batch.summary.size, has_append_time };
+                self.apply_batch(at.position, batch, place);
+            }
             PartitionRecord::MarkerAppended(MarkerAppended { partition, marker, offset }) => {
                 self.apply_marker(at.position, *partition, marker, *offset);
             }
             PartitionRecord::LogStartMoved(moved) => self.apply_log_start(moved),
             PartitionRecord::ProducersExpired(expired) => self.apply_expired(expired),
             PartitionRecord::PartsInstalled(installed) => self.apply_installed(installed),
+            PartitionRecord::BatchesAdopted(adopted) => self.apply_adopted(adopted),
             PartitionRecord::PartitionRestored(row) => self.apply_bounds(row),
             PartitionRecord::PartsRestored(row) => self.apply_parts(row),
             PartitionRecord::BatchesRestored(row) => self.apply_batches(row),
@@ -209,45 +223,42 @@ impl Partitions {
     }
 
     fn make(&mut self, topic: TopicId, count: i32, reach: &Reach) {
-        for partition in 0..count {
-            let at = TopicPartition { topic, partition };
-            if reach.covers(|| SnapshotUnit::Partition(at)) {
-                self.table.entry(at).or_default();
-            }
+        let mut partitions = (0..count).rev().map(|partition| TopicPartition { topic, partition });
+        if let Some(last) = partitions.find(|at| reach.covers(|| SnapshotUnit::Partition(*at))) {
+            self.table.get_or_create(last);
         }
     }
 
-    fn apply_batch(&mut self, at: RecordPosition, appended: &BatchAppended) {
-        let Some(partition) = self.table.get_mut(&appended.partition) else { return };
+    fn apply_batch(&mut self, position: LogPosition, appended: &BatchAppended, place: BatchPlace) {
+        let Some(partition) = self.table.get_mut(appended.partition) else { return };
         let known = partition.producer_count();
-        let stored = partition.apply_batch(appended, at.payload);
-        self.live.add(&stored);
+        let stored = partition.apply_batch(appended, place);
+        self.live.add(&stored, partition.index.adopted_end);
         if partition.producer_count() > known
             && let Some(state) = partition.producer(appended.summary.producer_id)
         {
             self.lru.note(appended.partition, state);
         }
-        self.tail += 1;
         let end = partition.next_offset();
-        self.pending.push_back(Pending { position: at.position, partition: appended.partition, end });
+        self.pending.push_back(Pending { position, partition: appended.partition, end });
     }
 
     fn apply_marker(&mut self, position: LogPosition, at: TopicPartition, marker: &Marker, offset: Offset) {
-        let Some(partition) = self.table.get_mut(&at) else { return };
+        let Some(partition) = self.table.get_mut(at) else { return };
         partition.apply_marker(marker, offset);
-        self.tail += 1;
+        self.live.tail_entries += 1;
         self.pending.push_back(Pending { position, partition: at, end: partition.next_offset() });
     }
 
     fn apply_log_start(&mut self, moved: &LogStartMoved) {
-        let Some(partition) = self.table.get_mut(&moved.partition) else { return };
+        let Some(partition) = self.table.get_mut(moved.partition) else { return };
         let dropped = partition.apply_log_start(moved.log_start);
         self.release(&dropped);
     }
 
     /// A deleted partition has no use for parts, nor has one whose log starts behind them.
     fn apply_installed(&mut self, installed: &PartsInstalled) {
-        let Some(partition) = self.table.get_mut(&installed.partition) else { return };
+        let Some(partition) = self.table.get_mut(installed.partition) else { return };
         let log_start = partition.log_start();
         let Some(released) = partition.apply_installed(installed) else { return };
         let kept = installed.parts.iter().filter(|part| part.last_offset >= log_start);
@@ -256,7 +267,7 @@ impl Partitions {
     }
 
     fn apply_expired(&mut self, expired: &ProducersExpired) {
-        let Some(partition) = self.table.get_mut(&expired.partition) else { return };
+        let Some(partition) = self.table.get_mut(expired.partition) else { return };
         let gone = expired.producers.iter().filter_map(|id| partition.producer(*id));
         gone.for_each(|state| self.lru.drop(expired.partition, state));
         partition.apply_expired(&expired.producers);
@@ -275,7 +286,7 @@ impl Partitions {
         most: usize,
     ) -> BTreeMap<TopicPartition, Vec<ProducerId>> {
         let table = &self.table;
-        let found = self.lru.least(leave, most, |at, id| table.get(&at)?.producer(id));
+        let found = self.lru.least(leave, most, |at, id| table.get(at)?.producer(id));
         let mut by_partition = BTreeMap::<_, Vec<_>>::new();
         for (at, producer) in found {
             by_partition.entry(at).or_default().push(producer);
@@ -284,50 +295,63 @@ impl Partitions {
     }
 
     fn apply_bounds(&mut self, row: &PartitionRestored) {
-        self.table.entry(row.partition).or_default().apply_bounds(row);
+        self.table.get_or_create(row.partition).apply_bounds(row);
     }
 
     fn apply_batches(&mut self, row: &BatchesRestored) {
-        row.batches.iter().for_each(|batch| self.live.add(batch));
-        self.tail += row.batches.len() as u64;
-        self.table.entry(row.partition).or_default().apply_batches(&row.batches);
+        let partition = self.table.get_or_create(row.partition);
+        row.batches.iter().for_each(|batch| self.live.add(batch, partition.index.adopted_end));
+        partition.apply_batches(&row.batches);
+    }
+
+    /// As a snapshot row it comes before the batches.
+    fn apply_adopted(&mut self, BatchesAdopted { partition, end, segment_bytes }: &BatchesAdopted) {
+        let Some(partition) = self.table.get_mut(*partition) else { return };
+        let (old_end, new_end) = (partition.index.adopted_end, partition.next_offset().min(*end));
+        self.live.segment_bytes = *segment_bytes;
+        for batch in partition.index.tail().from(old_end).take_while(|batch| batch.last_offset < new_end) {
+            self.live.remove(&batch, old_end);
+            self.live.add(&batch, new_end);
+        }
+        partition.index.adopted_end = old_end.max(new_end);
     }
 
     fn apply_parts(&mut self, row: &PartsRestored) {
         row.parts.iter().for_each(|part| self.runs.add(part));
-        self.table.entry(row.partition).or_default().apply_parts(&row.parts);
+        self.table.get_or_create(row.partition).apply_parts(&row.parts);
     }
 
     fn apply_producer(&mut self, row: &ProducerRestored) {
         self.lru.note(row.partition, &row.state);
-        self.table.entry(row.partition).or_default().apply_producer(&row.state);
+        self.table.get_or_create(row.partition).apply_producer(&row.state);
     }
 
     fn apply_aborted(&mut self, row: &AbortedRestored) {
-        self.table.entry(row.partition).or_default().apply_aborted(&row.aborted);
+        self.table.get_or_create(row.partition).apply_aborted(&row.aborted);
     }
 
     /// The partition that follows this one, or the first.
     pub(crate) fn after(&self, after: Option<TopicPartition>) -> Option<TopicPartition> {
-        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        self.table.range((from, Bound::Unbounded)).next().map(|(at, _)| *at)
+        self.table.after(after).next().map(|(at, _)| at)
     }
 
     pub(crate) fn snapshot_of(&self, at: TopicPartition, rows: &mut Vec<LogRecord>) {
-        if let Some(partition) = self.table.get(&at) {
-            partition.snapshot(at, rows);
+        if let Some(partition) = self.table.get(at) {
+            partition.snapshot(at, self.live.segment_bytes, rows);
         }
     }
 
     /// Everything in the log before `durable` is durable: high watermarks follow, readers are woken.
     pub(crate) fn durable(&mut self, durable: LogPosition, out: &mut Effects) {
-        let mut advanced = BTreeSet::new();
+        let mut advanced = Vec::new();
         while let Some(pending) = self.pending.pop_front_if(|pending| pending.position < durable) {
-            let Some(partition) = self.table.get_mut(&pending.partition) else { continue };
+            let Some(partition) = self.table.get_mut(pending.partition) else { continue };
             if partition.advance(pending.end) {
-                advanced.insert(pending.partition);
+                advanced.push(pending.partition);
             }
         }
+        advanced.sort_unstable();
+        advanced.dedup();
         advanced.into_iter().for_each(|at| out.advanced(at));
     }
 }

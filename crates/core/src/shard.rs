@@ -12,14 +12,14 @@ use crate::groups::Groups;
 use crate::input::Input;
 use crate::nodes::Nodes;
 use crate::offsets::Offsets;
-use crate::partitions::{Partition, Partitions, Planner, RunBounds, RunEnds, RunsPlan, TailPlan};
+use crate::partitions::{Partition, Partitions, Planner, RunBounds, RunEnds, RunsPlan, TailPlan, TailRange};
 use crate::quotas::Quotas;
 use crate::reach::Reach;
 use crate::transactions::{MarkerContext, Transactions};
 use crate::users::Users;
 use crate::{offsets, partitions, transactions};
 use ottla_types::record::LogRecord;
-use ottla_types::{Millis, TopicPartition};
+use ottla_types::{Millis, NeededObjects, TopicPartition};
 use std::collections::BTreeSet;
 
 /// All state of one shard.
@@ -238,6 +238,17 @@ impl Shard {
     /// True if the plan is complete.
     pub fn plan_tail(&self, plan: &mut TailPlan, partitions: usize) -> bool {
         self.partitions.plan_tail(&self.catalog, plan, partitions)
+    }
+
+    /// The adopted batches that must be rewritten after all: those in sparse segments, and those of compacted topics.
+    /// If space `is_scarce`, fuller segments count as sparse. The `damaged` segments are passed over.
+    pub fn plan_adopted(&self, is_scarce: bool, damaged: &BTreeSet<u64>) -> Vec<TailRange> {
+        self.partitions.plan_adopted(&self.catalog, is_scarce, damaged)
+    }
+
+    /// The data objects that must not be deleted.
+    pub fn needed_objects(&self) -> NeededObjects {
+        self.nodes.needed_objects(self.partitions.objects().collect())
     }
 
     /// Plans for the runs that the medium has. `ends` holds the size of each run; runs that nothing refers to are

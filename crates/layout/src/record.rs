@@ -15,7 +15,7 @@ mod streams_group;
 mod transaction;
 
 pub use field::DecodeError;
-pub use partition::patch_batch;
+pub use partition::{patch_batch, patch_header};
 
 pub(crate) use field::Reader;
 
@@ -78,6 +78,10 @@ kinds! {
     18 0 LogStartMoved = Partitions(PartitionRecord::LogStartMoved);
     19 0 ProducersExpired = Partitions(PartitionRecord::ProducersExpired);
     20 0 PartsInstalled = Partitions(PartitionRecord::PartsInstalled);
+    21 0 BatchesAdopted = Partitions(PartitionRecord::BatchesAdopted);
+    22 0 BatchReferenced = Partitions(PartitionRecord::BatchReferenced);
+    24 0 LevelRaised = Nodes(NodeRecord::LevelRaised);
+    25 0 ObjectsReserved = Nodes(NodeRecord::ObjectsReserved);
     32 0 TransactionUpdated = Transactions(TransactionRecord::TransactionUpdated);
     33 0 TransactionExtended = Transactions(TransactionRecord::TransactionExtended);
     34 0 TransactionEnded = Transactions(TransactionRecord::TransactionEnded);

@@ -474,8 +474,20 @@ fn streams_group() -> StreamsGroupUpdated {
     }
 }
 
+/// The kinds that say where batches stay, and those of level 2.
+fn placements() -> Vec<LogRecord> {
+    let address = ottla_types::ObjectAddress::from_bits((0x1_0002 << 23) + 32);
+    vec![
+        BatchesAdopted { partition: partition(1), end: Offset(100), segment_bytes: 128 << 20 }.into(),
+        BatchReferenced { batch: BatchAppended { payload: Bytes::new(), ..batch() }, address }.into(),
+        LevelRaised { level: 2 }.into(),
+        ObjectsReserved { next: 0x2_0000 }.into(),
+    ]
+}
+
 fn records() -> Vec<LogRecord> {
-    [catalog(), access(), nodes(), partitions(), transactions(), groups(), offsets(), rows()].concat()
+    [catalog(), access(), nodes(), partitions(), placements(), transactions(), groups(), offsets(), rows()]
+        .concat()
 }
 
 fn entry_of(sample: &LogRecord) -> Vec<u8> {

@@ -11,6 +11,7 @@ mod cluster;
 mod config;
 mod configs;
 mod consume;
+mod cost;
 mod decode;
 mod demo;
 mod encode;
@@ -23,6 +24,7 @@ mod health;
 mod log;
 mod lookup;
 mod manual;
+mod metrics_page;
 mod out;
 mod position;
 mod produce;
@@ -68,6 +70,7 @@ pub(crate) enum Command {
     Backup(backup::Backup),
     Restore(restore::RestoreCommand),
     Bucket(bucket::Bucket),
+    Cost(cost::Cost),
     Apis(apis::Apis),
     Errors(errors::Errors),
     Explain(explain::Explain),
@@ -173,6 +176,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Backup(command) => command.run(out),
             Command::Restore(command) => command.run(out),
             Command::Bucket(command) => command.run(out),
+            Command::Cost(command) => command.run(out),
             Command::Apis(command) => command.run(out),
             Command::Errors(command) => command.run(out),
             Command::Explain(command) => command.run(out),
@@ -220,6 +224,7 @@ mod tests {
         "ottla backup",
         "ottla restore",
         "ottla bucket probe",
+        "ottla cost",
         "ottla completions",
         "ottla man",
         "ottla serve",

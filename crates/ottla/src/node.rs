@@ -97,6 +97,7 @@ impl Node {
             .build()
             .inspect_err(|_| host.stop())
             .map_err(|source| StartError::System { what: "threads", source })?;
+        host.write_on(runtime.handle());
         let node = Node {
             description,
             failure,
@@ -211,7 +212,7 @@ async fn serve(
 ) -> Result<Server, StartError> {
     let settings = config.settings()?;
     let membership = match key {
-        Some(key) => Some(join(config, &host, sockets, key).await.map_err(server_error)?),
+        Some(key) => Some(join(config, (&host, &reader), sockets, key).await.map_err(server_error)?),
         None => None,
     };
     restore_stores(&host, &settings, sockets).await?;
@@ -238,7 +239,12 @@ async fn serve(
 }
 
 /// Joins the cluster. If that takes long, new connections are closed meanwhile, so that clients try another node.
-async fn join(config: &Config, host: &Host, sockets: &Sockets, key: ClusterKey) -> io::Result<Membership> {
+async fn join(
+    config: &Config,
+    host: (&Host, &LogReader),
+    sockets: &Sockets,
+    key: ClusterKey,
+) -> io::Result<Membership> {
     let (socket, internal) = sockets.internal.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?;
     let mut closers = JoinSet::new();
     for socket in
@@ -251,10 +257,12 @@ async fn join(config: &Config, host: &Host, sockets: &Sockets, key: ClusterKey) 
         });
     }
     let listeners = sockets.kafka.iter().map(|(_, served)| served.clone()).collect();
-    let options = NodeOptions { key, zone: config.zone.clone(), listeners, internal: internal.clone() };
+    let settings = config.settings().map_err(io::Error::other)?;
+    let options =
+        NodeOptions { key, zone: config.zone.clone(), listeners, internal: internal.clone(), settings };
     let membership = Membership::join(host, options, register(socket)?).await;
     closers.shutdown().await;
-    membership.map_err(io::Error::other)
+    membership
 }
 
 fn register(socket: &TcpListener) -> io::Result<tokio::net::TcpListener> {

@@ -69,6 +69,9 @@ pub(crate) struct ServeArgs {
     /// Record the last N exchanges of every connection with their bytes, to be read over HTTP
     #[arg(long, value_name = "N", env = "OTTLA_TRACE", num_args = 0..=1, default_missing_value = DEFAULT_RING)]
     trace: Option<usize>,
+    /// Log each step that holds up requests for at least this many milliseconds, with its cause
+    #[arg(long, value_name = "MS", env = "OTTLA_STALLS", value_parser = clap::value_parser!(u64).range(1..))]
+    stalls: Option<u64>,
     /// What to log to stderr: error, warn, info, debug, or a filter such as ottla_broker=debug
     #[arg(long, value_name = "FILTER", env = "OTTLA_LOG", default_value = "info")]
     log: String,
@@ -96,6 +99,7 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
         }
         Err(error) => return refused(error),
     };
+    ottla_store::stalls::set_threshold(Duration::from_millis(args.stalls.unwrap_or(0)));
     match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime.block_on(serve(&config, &logging, started)).err().unwrap_or(ExitCode::SUCCESS),
         Err(error) => failed(format!("cannot start: {error}")),

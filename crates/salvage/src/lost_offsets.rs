@@ -1,8 +1,10 @@
 //! Finds lost offsets: tracks the offsets of each partition while the log is replayed.
 
 use ottla_core::partitions::Partitions;
-use ottla_types::record::{CatalogRecord, LogRecord, OffsetRecord, PartitionRecord, TransactionRecord};
-use ottla_types::{Offset, TopicPartition};
+use ottla_types::record::{
+    BatchReferenced, CatalogRecord, LogRecord, OffsetRecord, PartitionRecord, TransactionRecord,
+};
+use ottla_types::{Offset, TopicId, TopicPartition};
 use std::collections::BTreeMap;
 
 /// The first and the last of consecutive lost offsets.
@@ -37,6 +39,8 @@ impl LostOffsets {
                 | PartitionRecord::ProducerRestored(_)
                 | PartitionRecord::AbortedRestored(_)
                 | PartitionRecord::BatchAppended(_)
+                | PartitionRecord::BatchReferenced(_)
+                | PartitionRecord::BatchesAdopted(_)
                 | PartitionRecord::MarkerAppended(_)
                 | PartitionRecord::LogStartMoved(_)
                 | PartitionRecord::ProducersExpired(_)
@@ -65,6 +69,13 @@ impl LostOffsets {
         *highest = (*highest).max(offset.0);
     }
 
+    fn remove_topic(&mut self, topic: TopicId) {
+        self.next.retain(|at, _| at.topic != topic);
+        self.lost.retain(|at, _| at.topic != topic);
+        self.committed.retain(|at, _| at.topic != topic);
+        self.unknown_topics.retain(|at, _| at.topic != topic);
+    }
+
     /// Applies a record of the log.
     pub(crate) fn apply(&mut self, record: &LogRecord) {
         match record {
@@ -74,16 +85,14 @@ impl LostOffsets {
             LogRecord::Catalog(CatalogRecord::PartitionsAdded(added)) => {
                 self.add_partitions(added.id, added.partitions)
             }
-            LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => {
-                self.next.retain(|at, _| at.topic != deleted.id);
-                self.lost.retain(|at, _| at.topic != deleted.id);
-                self.committed.retain(|at, _| at.topic != deleted.id);
-                self.unknown_topics.retain(|at, _| at.topic != deleted.id);
-            }
+            LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => self.remove_topic(deleted.id),
             LogRecord::Offsets(OffsetRecord::OffsetsCommitted(committed)) => {
                 committed.offsets.iter().for_each(|(at, offset)| self.commit(*at, offset.offset));
             }
-            LogRecord::Partitions(PartitionRecord::BatchAppended(batch)) => {
+            LogRecord::Partitions(
+                PartitionRecord::BatchAppended(batch)
+                | PartitionRecord::BatchReferenced(BatchReferenced { batch, .. }),
+            ) => {
                 let last = batch.base_offset.plus(i64::from(batch.summary.last_offset_delta));
                 self.append(batch.partition, batch.base_offset, last);
             }
@@ -114,6 +123,7 @@ impl LostOffsets {
             )
             | LogRecord::Partitions(
                 PartitionRecord::ProducersExpired(_)
+                | PartitionRecord::BatchesAdopted(_)
                 | PartitionRecord::PartsInstalled(_)
                 | PartitionRecord::PartitionRestored(_)
                 | PartitionRecord::PartsRestored(_)

@@ -118,7 +118,7 @@ impl Writer<'_> {
                 partition.tail().filter(|one| !remaining.unreadable.contains(&(at, one.base_offset)));
             stored.extend(readable.filter_map(|one| match one.place {
                 BatchPlace::Log { position, .. } => Some((position, at, one)),
-                BatchPlace::Marker(_) => None,
+                BatchPlace::Marker(_) | BatchPlace::Object { .. } => None,
             }));
         }
         stored.sort_unstable_by_key(|(position, ..)| *position);

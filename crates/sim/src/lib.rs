@@ -11,6 +11,7 @@
 
 mod bucket;
 mod client;
+mod cluster;
 mod exhausted_epochs;
 mod fetch;
 mod heartbeater;
@@ -61,6 +62,8 @@ const LONGEST: Duration = Duration::from_secs(1200);
 pub const BUCKET_SEEDS: u64 = 1_000_000_000;
 /// The first seed in which three nodes compete for one bucket.
 pub const TAKEOVER_SEEDS: u64 = 2_000_000_000;
+/// The first seed of a cluster whose replicas serve reads and write data objects.
+pub const CLUSTER_SEEDS: u64 = 3_000_000_000;
 
 /// The result of a seed.
 #[derive(Clone, Debug)]
@@ -93,6 +96,9 @@ pub fn run(seed: u64) -> Report {
 /// # Panics
 /// The system gives no timer, which it always does.
 pub fn run_once(seed: u64, text: bool) -> Report {
+    if seed >= CLUSTER_SEEDS {
+        return cluster::run(seed);
+    }
     if seed >= TAKEOVER_SEEDS {
         return takeovers::run(seed);
     }

@@ -14,7 +14,8 @@ struct Options {
     /// Stop after so many minutes.
     #[arg(long)]
     minutes: Option<f64>,
-    /// The first seed. From 1000000000 the broker has a bucket; from 2000000000 three nodes compete for one.
+    /// The first seed. From 1000000000 the broker has a bucket; from 2000000000 three nodes compete for one; from
+    /// 3000000000 replicas write data objects.
     #[arg(long, default_value_t = 0)]
     from: u64,
     /// Only this seed.

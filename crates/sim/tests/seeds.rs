@@ -24,3 +24,15 @@ fn c_01_c_09_c_10_c_30_competing_nodes_lose_nothing_and_leave_no_orphans() {
         assert_eq!(ottla_sim::run(seed).findings, [""; 0], "seed {seed}");
     }
 }
+
+#[test]
+fn c_18_c_23_c_24_c_29_c_30_a_cluster_loses_no_batch_of_a_data_object_and_leaves_no_orphans() {
+    let mut by_reference = 0;
+    for seed in (ottla_sim::CLUSTER_SEEDS..).take(10) {
+        let report = ottla_sim::run(seed);
+        assert_eq!(report.findings, [""; 0], "seed {seed}");
+        by_reference +=
+            report.figures.iter().find(|one| one.0 == "batches by reference").map_or(0, |one| one.1);
+    }
+    assert!(by_reference > 0);
+}

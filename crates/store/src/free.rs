@@ -1,5 +1,6 @@
 //! Storage that can be freed, and the queue for it. Storage is freed only when the record that released it is durable.
 
+use ottla_types::NeededObjects;
 use std::ops::Range;
 
 /// A segment, a run, or a range of a run that no record refers to any more.
@@ -9,6 +10,8 @@ pub(crate) enum FreeTarget {
     Run(u64),
     /// A range of a run.
     RunRange(u64, Range<u64>),
+    /// All data objects but these.
+    OtherObjects(NeededObjects),
 }
 
 /// Frees storage after the records that released it are durable.

@@ -41,6 +41,7 @@ mod restore;
 mod runs;
 mod segments;
 mod snapshot;
+pub mod stalls;
 mod stats;
 pub mod testing;
 
@@ -49,14 +50,18 @@ pub use backup::back_up;
 pub use error::{AppendError, LogFailure, OpenError, SnapshotFailure};
 pub use group_store::SpaceLevel;
 pub use log::{EntryRange, Log};
+pub use log_core::CallerWriter;
 #[cfg(unix)]
 pub use medium::DiskMedium;
 pub use medium::{FreeingPermit, Medium, MediumFile, MemoryMedium, ReadMode};
 pub use options::{BucketOptions, Callbacks, Durability, Location, Options};
+pub use ottla_layout::data_object::CAPACITY as OBJECT_CAPACITY;
+pub use ottla_layout::record::{decode as decode_record, encode as encode_record};
 pub use ottla_layout::run::{BatchHead, CutBatch, PartCutter};
 pub use reader::LogReader;
 pub use recent::MemoryReservation;
 pub use recovery::{FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, TornGroup};
+pub use remote::DataObjects;
 pub use restore::Restore;
 pub use runs::{PartBatch, PartEnd, PartReport, PartScan, PartSlice, ReadRange, RunError, RunWriter, Runs};
 pub use snapshot::{SnapshotWriter, Snapshotter};

@@ -3,14 +3,15 @@
 use crate::error::{AppendError, LogFailure};
 use crate::free::{FreeQueue, FreeTarget};
 use crate::group_store::{GroupSlot, Reservation, SpaceLevel};
-use crate::log_core::{LogCore, Maintenance, State};
+use crate::log_core::{CallerWriter, LogCore, Maintenance, State};
 use crate::reader::LogReader;
 use crate::runs::Runs;
 use crate::snapshot::Snapshotter;
+use crate::stalls::StallTimer;
 use ottla_layout::GROUP_HEADER;
 use ottla_layout::record::{encode, patch_batch};
-use ottla_types::LogPosition;
 use ottla_types::record::{LogRecord, PartitionRecord};
+use ottla_types::{LogPosition, NeededObjects};
 use std::io;
 use std::sync::{Arc, MutexGuard};
 use std::thread::JoinHandle;
@@ -102,6 +103,8 @@ impl Log {
         if let LogRecord::Partitions(PartitionRecord::BatchAppended(batch)) = record {
             patch_batch(batch, &mut buffer.as_mut()[body..]);
             payload = Some(at(body));
+        } else {
+            core.note_reference(record);
         }
         Ok(EntryRange { position: at(entry), payload, end })
     }
@@ -122,7 +125,8 @@ impl Log {
             if !state.closed.is_empty() {
                 core.wake_writer(&state);
             }
-            if state.closed.len() > 1 && state.closed_bytes() > BACKLOG && self.may_wait_for_writer() {
+            if state.closed.len() > 1 && state.closed_bytes() > BACKLOG && self.may_wait_for_writer(&state) {
+                let _timer = StallTimer::start("append: backlog of the writer");
                 state = core.wait_for_progress(state);
                 continue;
             }
@@ -143,14 +147,16 @@ impl Log {
         }
     }
 
-    /// The writer thread appends too, when its callback runs the state machine. It must not wait for itself. A bucket
-    /// may be away for long, and limits the backlog through [`Log::space`].
-    fn may_wait_for_writer(&self) -> bool {
-        let writer = self.threads.first().filter(|_| self.core.slot_store().is_none());
+    /// The thread that writes appends too, when its callback runs the state machine. It must not wait for itself. A
+    /// bucket may be away for long, and limits the backlog through [`Log::space`].
+    fn may_wait_for_writer(&self, state: &State) -> bool {
+        let writer =
+            self.threads.first().filter(|_| self.core.slot_store().is_none() && !state.callers.is_writing);
         writer.is_some_and(|writer| writer.thread().id() != std::thread::current().id())
     }
 
     fn wait_for_space<'a>(&self, core: &'a LogCore, state: MutexGuard<'a, State>) -> MutexGuard<'a, State> {
+        let _timer = StallTimer::start("append: preparation of a segment");
         core.maintenance.notify_one();
         if !self.driven {
             return core.wait_for_progress(state);
@@ -262,6 +268,7 @@ impl Log {
             let forecast = self.core.store.space(state.end(), bytes);
             match forecast.pending {
                 Some(position) if !self.driven && state.failed.is_none() => {
+                    let _timer = StallTimer::start("append: preparation of a segment");
                     state.wanted = position;
                     self.core.maintenance.notify_one();
                     state = self.core.wait_for_progress(state);
@@ -325,6 +332,16 @@ impl Log {
         drop(state);
         self.core.free_later(segments.iter().map(|number| FreeTarget::Segment(*number)).collect());
         segments
+    }
+
+    /// Deletes all other data objects, once all that was appended so far is durable.
+    pub fn retain_objects(&self, needed: NeededObjects) {
+        self.core.free_later(vec![FreeTarget::OtherObjects(needed)]);
+    }
+
+    /// Lets other threads write while the log is idle. None for a log without threads or in a bucket.
+    pub fn caller_writer(&self) -> Option<CallerWriter> {
+        (!self.driven && self.core.slot_store().is_none()).then(|| CallerWriter::new(&self.core))
     }
 
     /// A short description of the medium for a log line.

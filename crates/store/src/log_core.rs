@@ -1,14 +1,17 @@
 //! The state of a log that the host, the writer, the background work and readers share.
 //!
 //! `log_core/state.rs` holds what changes under the lock, `writer.rs` seals groups and hands them to the store,
-//! `in_flight.rs` orders what the store has finished, `maintenance.rs` and `bucket_work.rs` do the background work.
+//! `caller.rs` lets other threads do that while the log is idle, `in_flight.rs` orders what the store has finished,
+//! `maintenance.rs` and `bucket_work.rs` do the background work.
 
 mod bucket_work;
+mod caller;
 mod in_flight;
 mod maintenance;
 mod state;
 mod writer;
 
+pub use caller::CallerWriter;
 pub(crate) use maintenance::Maintenance;
 pub(crate) use state::{OpenGroup, State};
 pub(crate) use writer::GroupChain;
@@ -131,7 +134,12 @@ impl LogCore {
     fn set_durable(&self, end: u64) {
         self.durable.store(end, Ordering::Release);
         // The lock orders this after a thread that has read the old value and is about to wait.
-        self.wake_waiters();
+        let mut state = self.lock();
+        let is_solitary = state.open.is_none() && state.closed.is_empty();
+        state.callers.solitary_groups =
+            if is_solitary { state.callers.solitary_groups.wrapping_add(1) } else { 0 };
+        self.notify_waiters(&state);
+        drop(state);
         if end >= self.maintenance_due.load(Ordering::Acquire) {
             self.maintenance.notify_one();
         }
@@ -140,11 +148,14 @@ impl LogCore {
 
     /// Wakes the threads that wait for progress, and the writer if it waits for a place among the groups in flight.
     fn wake_waiters(&self) {
-        let state = self.lock();
+        self.notify_waiters(&self.lock());
+    }
+
+    fn notify_waiters(&self, state: &State) {
         if state.waiters > 0 {
             self.progress.notify_all();
         }
-        self.wake_writer(&state);
+        self.wake_writer(state);
     }
 
     /// Ends the log.
@@ -182,7 +193,7 @@ impl LogCore {
     }
 
     pub(crate) fn wake_writer(&self, state: &State) {
-        if state.writer_waits {
+        if state.writer_waits && !state.callers.is_writing {
             self.work.notify_one();
         }
     }

@@ -43,12 +43,21 @@ pub struct BucketOptions {
     pub puts_per_second: u32,
     /// How long an object remains after it was released.
     pub delete_delay: Duration,
+    /// Bytes of the newest data objects that are kept in memory.
+    pub cache_bytes: u64,
 }
 
 impl BucketOptions {
     /// Options for tests: no heartbeat, and no delay of deletions.
     pub fn new(client: Client, nonce: u64) -> BucketOptions {
-        BucketOptions { client, nonce, heartbeat: None, puts_per_second: 10, delete_delay: Duration::ZERO }
+        BucketOptions {
+            client,
+            nonce,
+            heartbeat: None,
+            puts_per_second: 10,
+            delete_delay: Duration::ZERO,
+            cache_bytes: 1 << 20,
+        }
     }
 }
 

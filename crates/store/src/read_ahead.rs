@@ -1,5 +1,5 @@
 //! Read-ahead for sequential readers: the next range is read while the response before it is being sent, so that the
-//! reader finds it in memory.
+//! reader finds it in memory. A reader of adopted batches is not sequential, and names its next range itself.
 //!
 //! ```text
 //!   read a..b, then b..c: forward ──▶ job c..d ──▶ thread (or the caller) reads it ──▶ found by the read of c..d
@@ -30,6 +30,8 @@ const KEPT: usize = 4;
 const LARGEST: u64 = 5 << 18;
 /// Reads of fewer bytes go through the page cache: the system reads ahead for them.
 const LARGE: u64 = 128 << 10;
+/// One of this many named ranges that find no free place takes that of the oldest.
+const EVICTION_INTERVAL: u32 = 64;
 /// Readers whose positions are kept.
 const READERS: usize = 16;
 
@@ -88,6 +90,8 @@ struct FetchTable {
     ends: VecDeque<(u64, u64)>,
     fetched: VecDeque<FetchedRange>,
     jobs: VecDeque<(ReadSource, Range<u64>)>,
+    /// Named ranges that found no place since one last did.
+    refused: u32,
     /// A thread does the jobs.
     has_thread: bool,
     stop: bool,
@@ -173,6 +177,34 @@ impl ReadAhead {
         table.jobs.push_back((source, next));
         self.work.notify_one();
         true
+    }
+
+    /// Reads a range that a reader has named, if a place is free. With more readers than places, evicting would make
+    /// every such read useless, so it happens only now and then, for the ranges of readers that have left.
+    pub(crate) fn request(&self, source: ReadSource, range: Range<u64>, pool: &Arc<Pool>) {
+        let (mut table, key) = (self.table(), source.target.key());
+        if range.end - range.start > LARGEST
+            || table.fetched.iter().any(|fetched| fetched.covers(key, &range))
+        {
+            return;
+        }
+        table.refused += 1;
+        if (table.fetched.len() == KEPT && table.refused < EVICTION_INTERVAL) || !table.make_space() {
+            return;
+        }
+        table.refused = 0;
+        table.fetched.push_back(FetchedRange { key, range: range.clone(), bytes: None });
+        table.jobs.push_back((source, range));
+        self.work.notify_one();
+        if !table.has_thread {
+            drop(table);
+            self.read_next(pool);
+        }
+    }
+
+    /// Frees the place of a range that its reader has received.
+    pub(crate) fn release(&self, key: u64, range: &Range<u64>) {
+        self.table().fetched.retain(|fetched| fetched.bytes.is_none() || !fetched.covers(key, range));
     }
 
     /// From now on a thread runs [`ReadAhead::run`].

@@ -4,11 +4,13 @@ use crate::log_core::LogCore;
 use crate::medium::ReadMode;
 use crate::read_ahead::{LOG_KEY, ReadSource, ReadTarget};
 use crate::recent::MemoryReservation;
+use crate::remote::DataObjects;
 use crate::runs::Runs;
 use crate::stats::LogStats;
 use bytes::{Bytes, BytesMut};
 use ottla_layout::{BLOCK, align_up};
 use ottla_types::LogPosition;
+use ottla_types::record::StoredBatch;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
@@ -18,10 +20,22 @@ const MOST_GAP: u64 = 32 << 10;
 /// The largest access for several ranges, in bytes.
 const MOST_SPAN: u64 = 5 << 18;
 
+/// On a bucket, a scan reads this many pieces in parallel, each of at most this many bytes.
+const PARALLEL_PIECES: usize = 16;
+const BUCKET_PIECE: u64 = 2 << 20;
+
+/// What one access reads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Span {
+    OneBatch,
+    SeveralBatches,
+}
+
 /// Reads durable bytes of the log. Clones share one log.
 #[derive(Clone)]
 pub struct LogReader {
     core: Arc<LogCore>,
+    objects: Option<Arc<DataObjects>>,
 }
 
 impl std::fmt::Debug for LogReader {
@@ -32,7 +46,37 @@ impl std::fmt::Debug for LogReader {
 
 impl LogReader {
     pub(crate) fn new(core: Arc<LogCore>) -> LogReader {
-        LogReader { core }
+        LogReader { objects: core.slot_store().map(|store| Arc::clone(&store.objects)), core }
+    }
+
+    /// The data objects; none unless the log is in a bucket.
+    pub fn data_objects(&self) -> Option<&Arc<DataObjects>> {
+        self.objects.as_ref()
+    }
+
+    /// A reader of a restored folder that finds data objects in the bucket that the folder was made from.
+    #[must_use]
+    pub fn with_data_objects(self, objects: Arc<DataObjects>) -> LogReader {
+        LogReader { objects: Some(objects), ..self }
+    }
+
+    /// The bytes of those of the batches that are in data objects, in their order and as clients see them.
+    ///
+    /// # Errors
+    /// `NotFound` if an object was deleted, `InvalidData` if a batch is damaged, and `WouldBlock` if a non-blocking
+    /// read would have to wait.
+    pub fn read_objects(
+        &self,
+        batches: &[&StoredBatch],
+        leader_epoch: i32,
+        mode: ReadMode,
+    ) -> io::Result<Vec<Bytes>> {
+        self.objects.as_ref().map_or(Ok(Vec::new()), |objects| objects.read(batches, leader_epoch, mode))
+    }
+
+    /// Whether runs are written to a bucket.
+    pub fn has_bucket(&self) -> bool {
+        self.core.remote.is_some()
     }
 
     /// Whether the log has no threads of its own: its reads then belong on the caller's thread too.
@@ -90,6 +134,11 @@ impl LogReader {
         self.core.remote.iter().flat_map(|remote| remote.epoch().client.bucket.properties().requests)
     }
 
+    /// The position and the size of the next slots of this leader from a position on; none without a bucket.
+    pub fn slots_from(&self, position: LogPosition) -> Vec<(u64, u64)> {
+        self.core.slot_store().map_or_else(Vec::new, |store| store.epoch.slots_from(position.0))
+    }
+
     /// The durable bytes of the log that its archive lacks; none without an archive.
     pub fn archive_lag(&self) -> Option<u64> {
         self.core.archive().map(|archive| self.core.durable().saturating_sub(archive.end()))
@@ -115,17 +164,17 @@ impl LogReader {
     /// An error names the file: `NotFound` if the segment was freed, `UnexpectedEof` if it is shorter than the log.
     /// Bytes that are not durable yet are refused with `WouldBlock`.
     pub fn read(&self, position: LogPosition, len: usize) -> io::Result<Bytes> {
-        self.read_span(position, len, ReadMode::Blocking)
+        self.read_span(position, len, ReadMode::Blocking, Span::OneBatch)
     }
 
-    fn read_span(&self, position: LogPosition, len: usize, mode: ReadMode) -> io::Result<Bytes> {
+    fn read_span(&self, position: LogPosition, len: usize, mode: ReadMode, span: Span) -> io::Result<Bytes> {
         if position.0.saturating_add(len as u64) > self.core.durable() {
             let why = format!("position {} is not durable yet", position.0);
             return Err(io::Error::new(io::ErrorKind::WouldBlock, why));
         }
         match self.recent(position, len) {
             Some(bytes) => Ok(bytes),
-            None => self.read_stored(position.0, len, mode),
+            None => self.read_stored(position.0, len, mode, span),
         }
     }
 
@@ -151,44 +200,71 @@ impl LogReader {
             match near {
                 [several @ .., (last, last_len)] if !several.is_empty() => {
                     let span = usize::try_from(last.0 - position.0).unwrap_or(usize::MAX) + last_len;
-                    let bytes = self.read_span(*position, span, mode)?;
+                    let bytes = self.read_span(*position, span, mode, Span::SeveralBatches)?;
                     all.extend(cut(&bytes, position.0, near));
                 }
-                _ => all.push(self.read_span(*position, *len, mode)?),
+                _ => all.push(self.read_span(*position, *len, mode, Span::OneBatch)?),
             }
         }
         Ok(all)
     }
 
-    /// Gives the durable bytes from `from` up to `to`, which lie in one segment, to `show`: in pieces, each with the
-    /// position of its first byte. The pieces are read in order and in whole blocks, for jobs that read much of the
+    /// Gives the durable bytes of these ranges, each of which lies in one segment, to `show`: in order and in pieces,
+    /// each with the position of its first byte. The pieces are read in whole blocks, for jobs that read much of the
     /// log. Errors are those of [`LogReader::read`]; `show` may end it with one of its own.
     pub fn scan(
         &self,
-        from: LogPosition,
-        to: LogPosition,
+        ranges: &[Range<LogPosition>],
         show: &mut dyn FnMut(LogPosition, &[u8]) -> io::Result<()>,
     ) -> io::Result<()> {
-        // The objects of one piece are read in parallel.
-        let piece_bytes = if self.core.slot_store().is_some() { 16 << 20 } else { 1 << 20 };
-        if to.0 > self.core.durable() {
-            let why = format!("position {} is not durable yet", to.0);
-            return Err(io::Error::new(io::ErrorKind::WouldBlock, why));
+        let client = self.core.slot_store().map(|store| &store.epoch.client);
+        let (piece_bytes, at_once) =
+            if client.is_some() { (BUCKET_PIECE, PARALLEL_PIECES) } else { (1 << 20, 1) };
+        let mut pieces = Vec::new();
+        for range in ranges {
+            if range.end.0 > self.core.durable() {
+                let why = format!("position {} is not durable yet", range.end.0);
+                return Err(io::Error::new(io::ErrorKind::WouldBlock, why));
+            }
+            let mut at = range.start.0;
+            while at < range.end.0 {
+                let limit =
+                    range.end.0.min(self.core.store.segment_end(at)).min(at / BLOCK * BLOCK + piece_bytes);
+                pieces.push(std::mem::replace(&mut at, limit)..limit);
+            }
         }
-        let mut at = from.0;
-        while at < to.0 {
-            let block = at / BLOCK * BLOCK;
-            let limit = to.0.min(self.core.store.segment_end(at)).min(block + piece_bytes);
-            let bytes = self.read_blocks(block, limit)?;
-            show(LogPosition(at), &bytes[(at - block) as usize..(limit - block) as usize])?;
-            at = limit;
+        for pieces in pieces.chunks(at_once) {
+            let read = |piece: &Range<u64>| self.read_in_blocks(piece);
+            let found = client.map_or_else(
+                || pieces.iter().map(read).collect(),
+                |client| client.in_parallel(pieces, read),
+            )?;
+            pieces.iter().zip(found).try_for_each(|(piece, bytes)| show(LogPosition(piece.start), &bytes))?;
         }
         Ok(())
     }
 
+    /// Whether a position of a disk is so old that few readers will want it at about the same time.
+    fn is_cold(&self, position: u64) -> bool {
+        !self.has_bucket() && position + 2 * self.core.store.segment_size() < self.core.durable()
+    }
+
+    /// Begins to read a batch that a reader will want next, if it is large and not likely to be in memory.
+    pub fn read_ahead(&self, position: LogPosition, len: usize) {
+        let (ahead, range) = (&self.core.read_ahead, position.0..position.0 + len as u64);
+        if len as u64 >= ahead.large
+            && self.is_cold(range.start)
+            && ahead.access_counts.count(LOG_KEY, &range) == 0
+        {
+            let blocks = range.start / BLOCK * BLOCK..align_up(range.end);
+            let target = ReadTarget::Log(Arc::clone(&self.core.store));
+            ahead.request(ReadSource { target, end: blocks.end, cached: false }, blocks, &self.core.pool);
+        }
+    }
+
     /// Reads bytes that are not in recent groups. A large read takes them from ranges that were read ahead, and starts
     /// the read-ahead of the next range.
-    fn read_stored(&self, position: u64, len: usize, mode: ReadMode) -> io::Result<Bytes> {
+    fn read_stored(&self, position: u64, len: usize, mode: ReadMode, span: Span) -> io::Result<Bytes> {
         let (store, ahead) = (&self.core.store, &self.core.read_ahead);
         if (len as u64) < ahead.large {
             return self.read_store(position, len, mode);
@@ -201,34 +277,42 @@ impl LogReader {
         if found.is_none() && mode == ReadMode::NonBlocking {
             return Err(io::ErrorKind::WouldBlock.into());
         }
-        ahead.access_counts.add(LOG_KEY, &range);
+        // Like that of a run, the first reader of old data bypasses the page cache.
+        let is_direct = ahead.access_counts.add(LOG_KEY, &range) == 0 && self.is_cold(position);
         let bytes = match found {
             Some(bytes) if store.is_live(store.segment_of(position)) => bytes,
             // The error of a freed segment comes from the store.
+            _ if is_direct => self.read_in_blocks(&range)?,
             _ => self.read_store(position, len, mode)?,
         };
-        self.continue_from(&range);
+        if is_direct && span == Span::OneBatch {
+            ahead.release(LOG_KEY, &range);
+        } else {
+            self.continue_from(&range, !is_direct);
+        }
         Ok(bytes)
     }
 
     /// Starts the read-ahead of the next range in the segment, if the reader is sequential.
-    fn continue_from(&self, range: &Range<u64>) {
+    fn continue_from(&self, range: &Range<u64>, cached: bool) {
         let store = &self.core.store;
         let end = self.core.durable().min(store.segment_end(range.start)) / BLOCK * BLOCK;
-        let source = ReadSource { target: ReadTarget::Log(Arc::clone(store)), end, cached: true };
+        let source = ReadSource { target: ReadTarget::Log(Arc::clone(store)), end, cached };
         self.core.read_ahead.note_read(source, range, &self.core.pool);
     }
 
-    /// Whole blocks from `block` on that hold everything up to `limit`.
-    fn read_blocks(&self, block: u64, limit: u64) -> io::Result<Bytes> {
-        let len = (limit - block) as usize;
-        match self.read_store(block, align_up(limit - block) as usize, ReadMode::Blocking) {
+    /// Reads a range by way of the whole blocks that hold it.
+    fn read_in_blocks(&self, range: &Range<u64>) -> io::Result<Bytes> {
+        let block = range.start / BLOCK * BLOCK;
+        let len = (range.end - block) as usize;
+        let bytes = match self.read_store(block, align_up(range.end - block) as usize, ReadMode::Blocking) {
             // The last block of a file need not be whole.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
                 self.read_store(block, len, ReadMode::Blocking)
             }
             other => other,
-        }
+        };
+        Ok(bytes?.slice((range.start - block) as usize..len))
     }
 
     fn read_store(&self, position: u64, len: usize, mode: ReadMode) -> io::Result<Bytes> {

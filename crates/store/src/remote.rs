@@ -4,12 +4,14 @@
 //!                    epoch: writes slots, knows which objects exist, deletes them
 //!                      ├── slot_store   the group store of a leader
 //!                      ├── archive      copies the groups of a disk
+//!                      ├── data_objects batches that replicas have written
 //!                      └── blobs        snapshots and runs, in both cases
 //! ```
 //! The protocol is in [`ottla_layout::slots`]. These modules send its requests.
 
 mod archive;
 mod blobs;
+mod data_objects;
 mod epoch;
 mod identity;
 mod requests;
@@ -17,6 +19,7 @@ mod slot_store;
 
 pub(crate) use archive::Archive;
 pub(crate) use blobs::BucketBlobs;
+pub use data_objects::DataObjects;
 pub(crate) use epoch::{Epoch, WriteError};
 pub(crate) use identity::{BucketIdentity, Usage};
 pub(crate) use requests::{execute, list_slots};

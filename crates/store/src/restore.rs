@@ -6,7 +6,7 @@ use crate::error::OpenError;
 use crate::medium::Medium;
 use crate::names::{ARCHIVED, run_name, segment_name, snapshot_name};
 use crate::recovery::{BucketScan, ReplayItem, write_identity};
-use crate::remote::{BucketBlobs, BucketIdentity, Usage, list_slots};
+use crate::remote::{BucketBlobs, BucketIdentity, DataObjects, Usage, list_slots};
 use ottla_bucket::Client;
 use ottla_layout::slots::{Inventory, LOG_FOLDER, SlotObject};
 use ottla_layout::{BLOCK, SegmentHeader};
@@ -43,6 +43,17 @@ impl<'a> Restore<'a> {
         let mut scan = BucketScan::new(client, found)?;
         scan.replay_to_end(replay)?;
         Ok(Restore { client, found, scan, target, progress })
+    }
+
+    /// Reads these data objects into memory. Call it before [`Restore::copy`], because a leader deletes them soonest.
+    /// A folder has no data objects, so the caller must write their batches to runs afterwards.
+    ///
+    /// # Errors
+    /// The bucket fails, or a leader has deleted an object meanwhile.
+    pub fn data_objects(&self, numbers: &[u64]) -> Result<Arc<DataObjects>, OpenError> {
+        let objects = DataObjects::new(self.client.clone(), self.found.identity.log_id, u64::MAX);
+        self.client.in_parallel(numbers, |number| objects.load(*number))?.into_iter().for_each(self.progress);
+        Ok(Arc::new(objects))
     }
 
     /// Copies the segments that replay reads, and those with a range that `is_needed`. With `runs`, it also copies

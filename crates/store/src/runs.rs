@@ -48,6 +48,8 @@ pub struct Runs {
     pool: Arc<Pool>,
     /// None if the runs can only be read.
     queue: Option<Arc<dyn FreeQueue>>,
+    /// The numbers that new runs may have.
+    numbers: Range<u64>,
 }
 
 impl std::fmt::Debug for Runs {
@@ -59,7 +61,7 @@ impl std::fmt::Debug for Runs {
 impl Runs {
     /// Without a queue the runs can only be read.
     pub(crate) fn new(files: Arc<RunFiles>, pool: Arc<Pool>, queue: Option<Arc<dyn FreeQueue>>) -> Runs {
-        Runs { files, pool, queue }
+        Runs { files, pool, queue, numbers: 0..u64::MAX }
     }
 
     fn free_later(&self, targets: Vec<FreeTarget>) {
@@ -75,11 +77,31 @@ impl Runs {
 
     /// A number that no run had since the folder was opened.
     pub fn next_number(&self) -> u64 {
-        self.files.next_number()
+        self.files.next_number().max(self.numbers.start)
+    }
+
+    /// Sets numbers aside for runs that another node will write.
+    pub fn reserve_numbers(&self, count: u64) -> Range<u64> {
+        self.files.reserve(count)
+    }
+
+    /// The runs for a job that may write only under the numbers that the leader has reserved for it.
+    #[must_use]
+    pub fn with_numbers(self, numbers: Range<u64>) -> Runs {
+        Runs { numbers, ..self }
+    }
+
+    /// Makes a run readable and removable that another node has written, or may have written.
+    pub fn add(&self, number: u64) {
+        self.files.add(number);
     }
 
     /// Begins to write run `number`, which must be new.
     pub fn writer(&self, number: u64) -> Result<RunWriter, RunError> {
+        if !self.numbers.contains(&number) {
+            let what = "the number is not reserved for this job".to_owned();
+            return Err(RunError::InvalidInput { file: run_name(number), what });
+        }
         RunWriter::create(&self.files, &self.pool, number)
     }
 

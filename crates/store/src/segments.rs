@@ -31,6 +31,7 @@ use crate::group_store::{
 use crate::medium::{FreeingPermit, MediumFile, ReadMode};
 use crate::names::segment_name;
 use crate::options::{Durability, Options};
+use crate::stalls::StallTimer;
 use crate::stats::LogStats;
 use ottla_layout::{GROUP_CAP, Geometry, align_up};
 use reserve::{Preparation, Reserver};
@@ -111,8 +112,11 @@ impl SegmentStore {
 
         let file = self.files.segment(number).map_err(failure("opening"))?;
         let offset = self.geometry().offset_of(group.position);
+        let timer = StallTimer::start("disk: write of the log");
         file.write_at(group.buffer.as_ref(), offset).map_err(failure("writing"))?;
+        drop(timer);
         if self.syncs_each_group() {
+            let _timer = StallTimer::start("disk: sync of the log");
             self.timed_sync(&*file).map_err(failure("syncing"))?;
         }
         self.extent().written = end;
@@ -124,6 +128,7 @@ impl SegmentStore {
     /// Waits until a range that is about to be written is not being filled with zeros, and keeps zeros out of it from
     /// now on.
     fn begin_write(&self, range: Range<u64>) {
+        let _timer = StallTimer::start("disk: zeros ahead of the log");
         let mut preparation = self.preparation();
         while preparation
             .zeroing

@@ -75,8 +75,23 @@ impl Millis {
 }
 
 /// The 128-bit id of a topic (KIP-516); all zero stands for "none".
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TopicId(pub [u8; 16]);
+
+/// The order of the bytes. Comparing two numbers is several times faster than the derived call of `memcmp`.
+impl Ord for TopicId {
+    #[inline]
+    fn cmp(&self, other: &TopicId) -> std::cmp::Ordering {
+        u128::from_be_bytes(self.0).cmp(&u128::from_be_bytes(other.0))
+    }
+}
+
+impl PartialOrd for TopicId {
+    #[inline]
+    fn partial_cmp(&self, other: &TopicId) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 impl TopicId {
     /// The id that stands for "none".

@@ -5,6 +5,7 @@
 pub mod acl;
 mod batch;
 mod ids;
+mod object;
 pub mod record;
 
 pub use batch::{BatchSummary, TimestampType};
@@ -12,3 +13,4 @@ pub use ids::{
     LogPosition, Millis, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition, next_sequence,
     sequence_after,
 };
+pub use object::{NeededObjects, ObjectAddress};

@@ -31,15 +31,16 @@ pub use consumer_group::{
 };
 pub use delegation_token::{DelegationToken, DelegationTokenRecord, DelegationTokensRemoved};
 pub use group::{ClassicGroupUpdated, ClassicMember, GroupDeleted, GroupRecord};
-pub use node::{Node, NodeAddress, NodeRecord};
+pub use node::{LevelRaised, Node, NodeAddress, NodeRecord, ObjectsReserved};
 pub use offsets::{
     CommittedOffset, OffsetRecord, OffsetsCommitted, OffsetsDeleted, OffsetsRestored, OffsetsStaged,
     StagedRestored,
 };
 pub use partition::{
-    AbortedRestored, AbortedTransaction, BatchAppended, BatchPlace, BatchesRestored, LogStartMoved, Marker,
-    MarkerAppended, PartitionRecord, PartitionRestored, PartsInstalled, PartsRestored, ProducerBatch,
-    ProducerRestored, ProducerState, ProducersExpired, RunPart, StoredBatch,
+    AbortedRestored, AbortedTransaction, BatchAppended, BatchPlace, BatchReferenced, BatchesAdopted,
+    BatchesRestored, LogStartMoved, Marker, MarkerAppended, PartitionRecord, PartitionRestored,
+    PartsInstalled, PartsRestored, ProducerBatch, ProducerRestored, ProducerState, ProducersExpired, RunPart,
+    StoredBatch,
 };
 pub use quota::{QuotaRecord, QuotasChanged};
 pub use share_group::{
@@ -119,6 +120,8 @@ records! {
     }
     Partitions(PartitionRecord) {
         BatchAppended(BatchAppended),
+        BatchReferenced(BatchReferenced),
+        BatchesAdopted(BatchesAdopted),
         MarkerAppended(MarkerAppended),
         LogStartMoved(LogStartMoved),
         ProducersExpired(ProducersExpired),
@@ -166,5 +169,7 @@ records! {
     }
     Nodes(NodeRecord) {
         Updated(Node),
+        LevelRaised(LevelRaised),
+        ObjectsReserved(ObjectsReserved),
     }
 }

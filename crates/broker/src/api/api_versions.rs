@@ -1,8 +1,9 @@
 //! ApiVersions 0-5: the APIs that are served, and the features of the cluster.
 
 use super::advertised;
-use crate::context::Context;
+use crate::context::{Context, Role};
 use crate::session::Session;
+use ottla_core::nodes::{FIRST_LEVEL, MAX_LEVEL};
 use ottla_wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use ottla_wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use ottla_wire::{ApiKey, ErrorCode, Text, Versions};
@@ -27,7 +28,10 @@ const FEATURES: &[Feature] = &[
 /// These APIs are advertised only while a subscription exists, because clients call them if they are.
 const TELEMETRY: [ApiKey; 2] = [ApiKey::GET_TELEMETRY_SUBSCRIPTIONS, ApiKey::PUSH_TELEMETRY];
 
-/// Features never change while the broker runs. Clients ignore an epoch below 0 (T-04).
+/// The feature that only a cluster has: its level, which says which kinds of records may be written (C-37).
+pub(crate) const LEVEL_FEATURE: &str = "ottla.level";
+
+/// The other features never change while the broker runs. Clients ignore an epoch below 0 (T-04).
 const FEATURES_EPOCH: i64 = 0;
 
 pub(crate) async fn answer(
@@ -43,6 +47,9 @@ pub(crate) async fn answer(
                 session.set_software(&request.client_software_name, &request.client_software_version);
             }
             let mut response = served(version);
+            if !matches!(ctx.role, Role::Single) {
+                add_level(&mut response, ctx.shards.settings().level());
+            }
             if !ctx.telemetry().has_subscriptions() {
                 response.api_keys.retain(|api| !TELEMETRY.contains(&ApiKey(api.api_key)));
             }
@@ -98,17 +105,27 @@ fn served(version: i16) -> ApiVersionsResponse {
     }
 }
 
+/// The level only rises, so it serves as the epoch of the features.
+fn add_level(response: &mut ApiVersionsResponse, level: i16) {
+    let feature = Feature { name: LEVEL_FEATURE, supported: (FIRST_LEVEL, MAX_LEVEL), level };
+    response.supported_features.push(supported_key(&feature));
+    response.finalized_features.push(finalized(&feature));
+    response.finalized_features_epoch = level.into();
+}
+
 /// Before version 4, features that start at 0 are left out: older clients fail on them (KAFKA-17011).
 fn supported(version: i16) -> Vec<SupportedFeatureKey> {
     let shown = FEATURES.iter().filter(|feature| version >= 4 || feature.supported.0 > 0);
-    shown
-        .map(|feature| SupportedFeatureKey {
-            name: Text::from_static(feature.name),
-            min_version: feature.supported.0,
-            max_version: feature.supported.1,
-            ..Default::default()
-        })
-        .collect()
+    shown.map(supported_key).collect()
+}
+
+fn supported_key(feature: &Feature) -> SupportedFeatureKey {
+    SupportedFeatureKey {
+        name: Text::from_static(feature.name),
+        min_version: feature.supported.0,
+        max_version: feature.supported.1,
+        ..Default::default()
+    }
 }
 
 /// The lowest and highest level of a feature.

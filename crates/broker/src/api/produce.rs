@@ -5,6 +5,9 @@
 //! The command is submitted at the first poll, so that requests that overlap on a connection keep their order.
 
 mod check;
+mod reference;
+
+pub(crate) use reference::upload;
 
 use super::authorization::{TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied};
 use super::subject::{Partition, Reason};
@@ -90,9 +93,13 @@ fn is_transactional(partition: &PartitionProduceData) -> bool {
     first.and_then(|chunk| chunk.get(ATTRIBUTES_AT)).is_some_and(|low| low & TRANSACTIONAL != 0)
 }
 
-/// Only the leader appends.
+/// Only the leader appends. A replica refuses invalid `acks` itself, because one such value marks its own requests.
 pub(crate) fn on_replica(request: &ProduceRequest) -> OnReplica {
-    if request.acks == 0 { OnReplica::ForwardedOneWay } else { OnReplica::Forwarded }
+    match request.acks {
+        0 => OnReplica::ForwardedOneWay,
+        -1 | 1 => OnReplica::Forwarded,
+        _ => OnReplica::Local,
+    }
 }
 
 pub(crate) async fn answer(
@@ -102,8 +109,9 @@ pub(crate) async fn answer(
     version: i16,
 ) -> Outcome<ProduceResponse> {
     let no_answer = request.acks == 0;
-    let bytes = record_bytes(ctx, &request);
-    let mut response = match respond(ctx, request, version).await {
+    let checks = BatchChecks::new(ctx, session, &request, version);
+    let bytes = record_bytes(ctx, &request, checks.is_by_reference);
+    let mut response = match respond(ctx, request, checks).await {
         Err(broken) => return Outcome::Close(broken.to_string()),
         Ok(response) => response,
     };
@@ -127,21 +135,21 @@ pub(crate) async fn answer(
 }
 
 /// Bytes of records in a request, as its client's quota counts them. 0 if no client has such a quota.
-fn record_bytes(ctx: &Context, request: &ProduceRequest) -> f64 {
+fn record_bytes(ctx: &Context, request: &ProduceRequest, is_by_reference: bool) -> f64 {
     if !ctx.shards.settings().quotas().limits_any(QuotaKind::Produce) {
         return 0.0;
     }
     let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
-    let bytes: usize = partitions.flat_map(|one| &one.records).map(Records::len).sum();
+    let size = if is_by_reference { reference::batch_bytes } else { Records::len };
+    let bytes: usize = partitions.flat_map(|one| &one.records).map(size).sum();
     bytes as f64
 }
 
 async fn respond(
     ctx: &Context,
     request: ProduceRequest,
-    version: i16,
+    checks: BatchChecks,
 ) -> Result<ProduceResponse, AnswerError> {
-    let checks = BatchChecks::new(ctx, &request, version);
     let (slots, batches) = checks.check_all(ctx.shards.settings(), &request.topic_data);
     let topics: Vec<TopicHead> = request.topic_data.into_iter().map(TopicHead::from).collect();
     let SubmitOutcome { results, of_request, mute } = checks.submit(ctx, batches).await?;
@@ -213,6 +221,8 @@ struct BatchChecks {
     version: i16,
     transactional_id: Option<String>,
     bad_acks: bool,
+    /// A replica has checked the batches, and has replaced them with references.
+    is_by_reference: bool,
     /// The size of the largest batch that the log can hold, in bytes, whatever the configuration of topics.
     largest: u64,
 }
@@ -223,11 +233,12 @@ const LARGEST_BATCH: u64 = 32 << 20;
 const BATCH_OVERHEAD: u64 = 512;
 
 impl BatchChecks {
-    fn new(ctx: &Context, request: &ProduceRequest, version: i16) -> BatchChecks {
+    fn new(ctx: &Context, session: &Session, request: &ProduceRequest, version: i16) -> BatchChecks {
         BatchChecks {
             version,
             transactional_id: request.transactional_id.as_ref().map(String::from),
             bad_acks: !(-1..=1).contains(&request.acks),
+            is_by_reference: request.acks == reference::ACKS && session.replica_id().is_some(),
             largest: ctx.reader.largest_record().saturating_sub(BATCH_OVERHEAD).min(LARGEST_BATCH),
         }
     }
@@ -247,7 +258,7 @@ impl BatchChecks {
                 let index = partition.index;
                 match self.check(partition.records.as_ref(), &rule, now) {
                     Err(refusal) => slots.push(Slot::Refused(index, refusal)),
-                    Ok(CheckedBatch { summary, payload, walked, suspects, stamped }) => {
+                    Ok(CheckedBatch { summary, payload, address, walked, suspects, stamped }) => {
                         slots.push(Slot::Submitted(index, walked, suspects));
                         batches.push(ProduceBatch {
                             topic: at.clone(),
@@ -257,6 +268,7 @@ impl BatchChecks {
                             stamped,
                             summary,
                             payload,
+                            address,
                         });
                     }
                 }
@@ -271,6 +283,9 @@ impl BatchChecks {
         rule: &BatchRule,
         now: Millis,
     ) -> Result<CheckedBatch, BatchRefusal> {
+        if self.is_by_reference {
+            return reference::decode(records);
+        }
         if self.bad_acks {
             let reason = Box::new(Reason(Some("T-50"), "acks must be 0, 1 or -1"));
             return Err(BatchRefusal { reason: Some(reason), ..ErrorCode::INVALID_REQUIRED_ACKS.into() });
@@ -300,9 +315,14 @@ impl BatchChecks {
         let check = if self.version >= 12 { TransactionCheck::Add } else { TransactionCheck::Verify };
         let produce = Produce { is_internal: false, transactional_id, check, batches };
         let Ok(ProduceOutcome { results, mute }) = ctx.shards.partitions().produce(produce).await? else {
+            let why = match self.is_by_reference {
+                true => "the leader takes no more data, or no longer takes the data object of the batch"
+                    .to_owned(),
+                false => NoRoom.to_string(),
+            };
             let full = || BatchRefusal {
-                reason: Some(Box::new(Reason(None, NoRoom))),
-                ..BatchRefusal::new(ErrorCode::KAFKA_STORAGE_ERROR, NoRoom)
+                reason: Some(Box::new(Reason(None, why.clone()))),
+                ..BatchRefusal::new(ErrorCode::KAFKA_STORAGE_ERROR, &why)
             };
             let results = (0..count).map(|_| Err(full())).collect();
             return Ok(SubmitOutcome { results, ..SubmitOutcome::default() });

@@ -1,10 +1,13 @@
 //! UpdateFeatures 0-2: a feature keeps the level that this broker finalizes; every other level is refused.
+//! Only the level of a cluster can be raised (C-37).
 
-use super::api_versions::{finalized_level, supported_levels};
+use super::AnswerError;
+use super::api_versions::{LEVEL_FEATURE, finalized_level, supported_levels};
 use super::authorization::Verdict;
 use crate::authorizer::{Resource, Rights};
-use crate::context::Context;
+use crate::context::{Context, Role};
 use crate::session::Session;
+use ottla_core::nodes::RaiseLevel;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::update_features_request::FeatureUpdateKey;
 use ottla_wire::messages::update_features_response::UpdatableFeatureResult;
@@ -26,14 +29,22 @@ pub(crate) fn authorize(
 }
 
 pub(crate) async fn answer(
-    _ctx: &Context,
+    ctx: &Context,
     _session: &Session,
     request: UpdateFeaturesRequest,
     version: i16,
-) -> UpdateFeaturesResponse {
-    let wrong = request.feature_updates.iter().find_map(|update| refusal(update, version));
-    if let Some(why) = wrong {
-        return refused(ErrorCode::INVALID_UPDATE_VERSION, &why);
+) -> Result<UpdateFeaturesResponse, AnswerError> {
+    let is_level =
+        |update: &&FeatureUpdateKey| &*update.feature == LEVEL_FEATURE && !matches!(ctx.role, Role::Single);
+    let mut others = request.feature_updates.iter().filter(|update| !is_level(update));
+    if let Some(why) = others.find_map(|update| refusal(update, version)) {
+        return Ok(refused(ErrorCode::INVALID_UPDATE_VERSION, &why));
+    }
+    if let Some(update) = request.feature_updates.iter().rfind(is_level) {
+        let command = RaiseLevel { level: update.max_version_level, validate_only: request.validate_only };
+        if let Err(error) = ctx.shards.catalog().submit(command).await? {
+            return Ok(refused(ErrorCode::INVALID_UPDATE_VERSION, &error.to_string()));
+        }
     }
     let result = |update: FeatureUpdateKey| UpdatableFeatureResult {
         feature: update.feature,
@@ -42,7 +53,7 @@ pub(crate) async fn answer(
         ..Default::default()
     };
     let results = request.feature_updates.into_iter().filter(|_| version < 2).map(result).collect();
-    UpdateFeaturesResponse { error_message: None, results, ..Default::default() }
+    Ok(UpdateFeaturesResponse { error_message: None, results, ..Default::default() })
 }
 
 /// Why an update is refused.

@@ -114,6 +114,7 @@ impl Appender<'_> {
             stamped: false,
             summary,
             payload,
+            address: None,
         }];
         let produce =
             Produce { transactional_id: None, check: TransactionCheck::Verify, is_internal: true, batches };

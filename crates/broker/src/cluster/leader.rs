@@ -1,6 +1,7 @@
 //! The leader's side of the connections between nodes: sessions, read indexes and forwarded clients.
 
-use crate::api::Dispatch;
+use super::{jobs, objects};
+use crate::api::{Dispatch, LEVEL_FEATURE};
 use crate::context::Context;
 use crate::forwarding::ForwardedClient;
 use crate::log_limit::LogLimit;
@@ -8,7 +9,7 @@ use crate::net::{CloseReason, Connection, ConnectionInfo, FrameBounds, RequestRe
 use crate::peer::{self, PEER_TIMEOUT, PeerRequest, in_time};
 use crate::peer_tls::{ClusterKey, PeerStream};
 use crate::session::Listener;
-use ottla_core::nodes::{RegisterNode, UnregisterNode};
+use ottla_core::nodes::{FIRST_LEVEL, RegisterNode, UnregisterNode};
 use ottla_types::record::NodeAddress;
 use ottla_wire::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse, EnvelopeResponse};
 use ottla_wire::{ApiKey, ErrorCode};
@@ -136,7 +137,14 @@ impl Leader {
         let Some(Ok(request)) = self.until_stop(in_time(PeerRequest::read(&mut stream))).await else {
             return;
         };
+        let (host, purpose) = (self.context.shards.catalog(), request.header.client_id.clone());
         let error = match request.header.api_key {
+            ApiKey::ENVELOPE if purpose.as_deref() == Some(objects::PURPOSE) => {
+                self.until_stop(objects::serve(host, stream, request)).await.and_then(Result::err)
+            }
+            ApiKey::ENVELOPE if purpose.as_deref() == Some(jobs::PURPOSE) => {
+                self.until_stop(jobs::serve(host, stream, request)).await.and_then(Result::err)
+            }
             ApiKey::ENVELOPE => self.serve_client(stream, request, number).await.err(),
             ApiKey::BROKER_REGISTRATION => {
                 self.until_stop(self.serve_session(stream, request)).await.and_then(Result::err)
@@ -161,6 +169,7 @@ impl Leader {
         let host = self.context.shards.catalog();
         let session = async {
             let id = host.submit(registration).await.map_err(io::Error::other)?;
+            let id = id.map_err(|error| io::Error::other(error.to_string()))?;
             tracing::info!(id, address.host, address.port, "a node has joined");
             let broker_epoch = self.context.reader.durable().0.cast_signed();
             request
@@ -200,7 +209,13 @@ impl Leader {
     }
 
     /// Begins a session, and returns the address that identifies the node.
-    fn admit(&self, RegisterNode { listeners, .. }: &RegisterNode) -> Result<NodeAddress, ErrorCode> {
+    fn admit(
+        &self,
+        RegisterNode { listeners, max_level, .. }: &RegisterNode,
+    ) -> Result<NodeAddress, ErrorCode> {
+        if *max_level < self.context.shards.settings().level() {
+            return Err(ErrorCode::UNSUPPORTED_VERSION);
+        }
         let own: BTreeSet<&str> = self.context.listeners.iter().map(|listener| listener.name()).collect();
         let has_same_names = own == listeners.iter().map(|(name, _)| name.as_str()).collect();
         let (_, address) =
@@ -229,7 +244,9 @@ impl Leader {
                     let _ = timeout(wait, watch.advanced()).await;
                 }
             }
-            request.respond(&mut stream, &peer::fetch_response(log.durable())).await?;
+            request
+                .respond(&mut stream, &peer::fetch_response(log.durable(), &log.slots_from(known)))
+                .await?;
             request = timeout(silence, PeerRequest::read(&mut stream)).await??;
         }
     }
@@ -269,7 +286,9 @@ fn registration(request: BrokerRegistrationRequest) -> RegisterNode {
     let listeners = request.listeners.iter();
     let listeners = listeners
         .map(|one| (one.name.to_string(), NodeAddress { host: one.host.to_string(), port: one.port }));
+    let level = request.features.iter().find(|feature| &*feature.name == LEVEL_FEATURE);
     RegisterNode {
+        max_level: level.map_or(FIRST_LEVEL, |level| level.max_supported_version),
         zone: request.rack.as_ref().map(String::from),
         listeners: listeners.collect(),
         internal: None,

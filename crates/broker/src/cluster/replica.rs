@@ -7,15 +7,18 @@
 //!                          └── no session for MAX_ISOLATION after there was one ──▶ the replica ends
 //! ```
 
+use super::jobs::Worker;
+use super::objects;
+use crate::api::LEVEL_FEATURE;
 use crate::forwarding::{LeaderRoute, RECONNECT_PAUSE};
-use crate::host::{Host, Replica};
+use crate::host::Replica;
 use crate::peer::{self, in_time};
 use crate::peer_tls::PeerStream;
-use ottla_core::nodes::RegisterNode;
+use ottla_core::nodes::{DATA_OBJECTS_LEVEL, FIRST_LEVEL, RegisterNode};
 use ottla_types::LogPosition;
 use ottla_types::record::NodeAddress;
 use ottla_wire::messages::BrokerRegistrationRequest;
-use ottla_wire::messages::broker_registration_request::Listener;
+use ottla_wire::messages::broker_registration_request::{Feature, Listener};
 use ottla_wire::{ErrorCode, Text};
 use std::convert::Infallible;
 use std::io;
@@ -34,6 +37,7 @@ const FIRST_WARNING: Duration = Duration::from_secs(4);
 struct Session<'a> {
     replica: &'a Replica,
     route: &'a LeaderRoute,
+    worker: &'a Worker,
     registration: RegisterNode,
     /// Receives the id of the node.
     joined: watch::Sender<Option<i32>>,
@@ -43,13 +47,21 @@ struct Session<'a> {
 
 /// Runs until it is dropped, or stops the replica.
 pub(super) async fn keep_session(
-    host: Host,
+    worker: Worker,
     route: Arc<LeaderRoute>,
     registration: RegisterNode,
     joined: watch::Sender<Option<i32>>,
 ) {
+    let host = &worker.host;
     let Some(replica) = host.replica() else { return };
-    let mut session = Session { replica, route: &route, registration, joined, last_contact: Instant::now() };
+    let mut session = Session {
+        replica,
+        route: &route,
+        worker: &worker,
+        registration,
+        joined,
+        last_contact: Instant::now(),
+    };
     let mut next_warning = Instant::now() + FIRST_WARNING;
     loop {
         let Err(error) = session.attempt().await;
@@ -80,7 +92,7 @@ impl Session<'_> {
     }
 
     async fn run(&mut self, leader: &NodeAddress) -> io::Result<Infallible> {
-        let (replica, key) = (self.replica, &self.route.key);
+        let (replica, route, worker, key) = (self.replica, self.route, self.worker, &self.route.key);
         let (mut news, indexes) = tokio::try_join!(peer::connect(key, leader), peer::connect(key, leader))?;
         let registered_at = self.register(&mut news).await?;
         catch_up(replica, registered_at).await?;
@@ -92,12 +104,16 @@ impl Session<'_> {
         let follow = async {
             loop {
                 self.last_contact = Instant::now();
-                catch_up(replica, peer::fetch_end(&mut news, replica.applied(), NEWS_WAIT).await?).await?;
+                let (end, slots) = peer::fetch_end(&mut news, replica.applied(), NEWS_WAIT).await?;
+                replica.replace_next_slots(slots);
+                catch_up(replica, end).await?;
             }
         };
         tokio::select! {
             result = follow => result,
             result = ask_for_read_indexes(replica, indexes) => result,
+            never = repeat(worker, || objects::keep_numbers(route, leader)) => match never {},
+            never = repeat(worker, || worker.take_jobs(key, leader)) => match never {},
         }
     }
 
@@ -112,6 +128,12 @@ impl Session<'_> {
         let request = BrokerRegistrationRequest {
             broker_id: -1,
             listeners: self.registration.listeners.iter().map(listener).collect(),
+            features: vec![Feature {
+                name: Text::from_static(LEVEL_FEATURE),
+                min_supported_version: FIRST_LEVEL,
+                max_supported_version: self.registration.max_level,
+                ..Default::default()
+            }],
             rack: self.registration.zone.as_deref().map(Text::from),
             ..Default::default()
         };
@@ -122,8 +144,23 @@ impl Session<'_> {
                 "a live node advertises the same address; give each node its own with --advertise"
             }
             ErrorCode::INVALID_REGISTRATION => "its listeners have other names than those of this node",
+            ErrorCode::UNSUPPORTED_VERSION => "the cluster has a higher level than this node can read",
             other => other.meaning(),
         }))
+    }
+}
+
+/// Keeps a connection open that needs [`DATA_OBJECTS_LEVEL`]. The session does not depend on it.
+async fn repeat<F: Future<Output = io::Result<Infallible>>>(
+    worker: &Worker,
+    connection: impl Fn() -> F,
+) -> Infallible {
+    loop {
+        if worker.host.settings().level() >= DATA_OBJECTS_LEVEL {
+            let Err(error) = connection().await;
+            tracing::debug!(%error, "a connection to the leader has ended");
+        }
+        sleep(10 * RECONNECT_PAUSE).await;
     }
 }
 
@@ -139,7 +176,9 @@ async fn catch_up(replica: &Replica, end: LogPosition) -> io::Result<()> {
 async fn ask_for_read_indexes(replica: &Replica, mut stream: PeerStream) -> io::Result<Infallible> {
     let mut count = 0;
     loop {
-        replica.set_read_index(count, peer::fetch_end(&mut stream, replica.applied(), Duration::ZERO).await?);
+        let (index, slots) = peer::fetch_end(&mut stream, replica.applied(), Duration::ZERO).await?;
+        replica.replace_next_slots(slots);
+        replica.set_read_index(count, index);
         // The leader closes a connection that is silent.
         count = timeout(super::leader::IDLE_TIMEOUT / 2, replica.unindexed_reads()).await.unwrap_or(0);
     }

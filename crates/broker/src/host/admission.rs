@@ -11,7 +11,9 @@ use crate::trace::Stage;
 use ottla_core::partitions::{PartitionCommand, Produce, ProduceBatch};
 use ottla_core::{Command, Input, Ticket};
 use ottla_store::SpaceLevel;
+use ottla_store::stalls::{self, StallTimer};
 use ottla_types::Millis;
+use std::time::Duration;
 
 /// Bytes of a batch's record in addition to the batch, and of the records that its transaction may add, rounded up.
 const BESIDE_BATCH: u64 = 512;
@@ -28,6 +30,7 @@ impl Machine {
             self.refuse(now, waiter);
         } else {
             self.metrics.waited.add(1);
+            self.full_tail.get_or_insert_with(|| StallTimer::start("produce: the tail is full"));
             // What is too much for the queue is refused: the client tries again.
             self.waiting.push(waiter).into_iter().for_each(|waiter| self.refuse(now, waiter));
         }
@@ -40,6 +43,7 @@ impl Machine {
             let (bound, stuck) = (self.rewriter.bound, self.rewriter.is_stuck());
             let Some(waiter) = self.waiting.pop_if(|brings| stuck || bound.takes(tail, in_log(brings)))
             else {
+                self.full_tail.take_if(|_| self.waiting.is_empty());
                 return;
             };
             if bound.takes(tail, in_log(waiter.brings)) {
@@ -54,6 +58,10 @@ impl Machine {
     pub(super) fn rewrite(&mut self, now: Millis) {
         if self.failed {
             return;
+        }
+        let _timer = StallTimer::start("state machine: planning or installing a job");
+        if let Some(adoptions) = self.rewriter.adoptions(now) {
+            self.step(now, Input::Partitions(PartitionCommand::AdoptBatches(adoptions)));
         }
         if let Some(parts) = self.rewriter.installs() {
             self.step(now, Input::Partitions(PartitionCommand::InstallParts(parts)));
@@ -77,6 +85,13 @@ impl Machine {
         if full || self.log.space_for(waiter.brings.bytes) == SpaceLevel::Full {
             return self.refuse(now, waiter);
         }
+        // The object may have been deleted (C-24).
+        let is_closed = |batch: &ProduceBatch| {
+            batch.address.is_some_and(|address| !self.shard.nodes().is_open(address.object()))
+        };
+        if waiter.submission.produce.batches.iter().any(is_closed) {
+            return self.refuse(now, waiter);
+        }
         if self.refused_batches.hold_back(now, &self.shard, &waiter.submission.produce) {
             return self.refuse(now, waiter);
         }
@@ -85,6 +100,10 @@ impl Machine {
         let mute = self.throttle.mute(now, level, brings.bytes);
         if mute > Millis(0) {
             self.metrics.throttled.add(1);
+            stalls::report(
+                "produce: throttled for the rewriter",
+                Duration::from_millis(mute.0.unsigned_abs()),
+            );
         }
         let ProduceSubmission { produce, caller, traced } = *submission;
         let ticket = Ticket::new(self.ticket());
@@ -105,7 +124,7 @@ impl Machine {
 
 /// What a Produce adds to the tail.
 fn brings(produce: &Produce) -> Tail {
-    let size = |batch: &ProduceBatch| batch.payload.len() as u64 + BESIDE_BATCH;
+    let size = |batch: &ProduceBatch| u64::from(batch.summary.size) + BESIDE_BATCH;
     Tail { bytes: produce.batches.iter().map(size).sum(), batches: produce.batches.len() as u64 }
 }
 

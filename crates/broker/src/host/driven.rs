@@ -1,11 +1,18 @@
 //! A host without threads, for simulation: its caller decides what time it is, when the state machine runs and when the
 //! log writes. If the medium, the clock and the network follow from a seed, so does the whole run.
 
-use super::machine::{Machine, Ready, open_at, prepare};
+use super::following::{forget_unused_objects, read_to_end, replica_host};
+use super::machine::{Machine, OpenLogFn, Ready, open_at, prepare};
 use super::mailbox::Wakeup;
-use super::{Host, HostOptions};
+use super::replica::Replica;
+use super::{Host, HostOptions, SkippedTime};
+use crate::stored::read_plan;
+use bytes::Bytes;
 use ottla_core::Shard;
-use ottla_store::{Location, LogReader, OpenError, Options, RecoveryReport};
+use ottla_core::partitions::ReadPlan;
+use ottla_store::{
+    BucketOptions, FollowStep, Location, LogFollower, LogReader, OpenError, Options, RecoveryReport,
+};
 use ottla_types::{LogPosition, Millis};
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,9 +42,21 @@ pub fn drive(
     options: HostOptions,
     now: Millis,
 ) -> Result<DrivenHost, OpenError> {
+    let options = without_threads(options);
+    lead(Shard::new(options.settings.clone()), open_at(location.into(), options.log), options, now)
+}
+
+fn without_threads(options: HostOptions) -> HostOptions {
+    HostOptions { log: Options { threads: false, ..options.log }, ..options }
+}
+
+fn lead(
+    shard: Shard,
+    open: impl OpenLogFn,
+    options: HostOptions,
+    now: Millis,
+) -> Result<DrivenHost, OpenError> {
     let wake = Arc::new(Notify::new());
-    let options = HostOptions { log: Options { threads: false, ..options.log }, ..options };
-    let (shard, open) = (Shard::new(options.settings.clone()), open_at(location.into(), options.log));
     let Ready { machine, host, failure, recovered } =
         prepare(shard, open, options, &|| now, Wakeup::Driver(Arc::clone(&wake)))?;
     Ok(DrivenHost { machine, host, wake, failure, recovered })
@@ -153,5 +172,110 @@ impl DrivenHost {
     /// Ends in good order: what was appended becomes durable, and the answers that waited for it leave.
     pub fn finish(mut self) {
         self.machine.finish();
+    }
+}
+
+/// A node on a bucket that its caller runs.
+#[derive(Debug)]
+pub enum DrivenNode {
+    /// It writes the log.
+    Leader(Box<DrivenHost>),
+    /// Another node writes the log.
+    Replica(Box<DrivenReplica>),
+}
+
+/// A replica whose caller plays the follower thread and the session with the leader.
+#[derive(Debug)]
+pub struct DrivenReplica {
+    follower: LogFollower,
+    replica: Arc<Replica>,
+    host: Host,
+    reader: LogReader,
+    options: HostOptions,
+}
+
+/// As [`super::start_on_bucket`], without threads. `clock` gives the time of a takeover.
+///
+/// # Errors
+/// The log cannot be opened.
+pub fn drive_on_bucket(
+    bucket: BucketOptions,
+    options: HostOptions,
+    clock: &dyn Fn() -> Millis,
+) -> Result<DrivenNode, OpenError> {
+    let options = without_threads(options);
+    let (mut follower, shard, has_claimed) = read_to_end(bucket, &options)?;
+    if has_claimed {
+        return take_over(follower, shard, options, clock());
+    }
+    let reader = follower.reader()?;
+    let (replica, host) = replica_host(shard, follower.end(), SkippedTime::default());
+    Ok(DrivenNode::Replica(Box::new(DrivenReplica { follower, replica, host, reader, options })))
+}
+
+fn take_over(
+    follower: LogFollower,
+    shard: Shard,
+    options: HostOptions,
+    now: Millis,
+) -> Result<DrivenNode, OpenError> {
+    Ok(DrivenNode::Leader(Box::new(lead(shard, |_, callbacks| follower.lead(callbacks), options, now)?)))
+}
+
+impl DrivenNode {
+    /// The handle.
+    pub fn host(&self) -> &Host {
+        match self {
+            DrivenNode::Leader(leader) => leader.host(),
+            DrivenNode::Replica(replica) => &replica.host,
+        }
+    }
+
+    /// Reads batches from the log and from data objects.
+    pub fn reader(&self) -> LogReader {
+        match self {
+            DrivenNode::Leader(leader) => leader.reader(),
+            DrivenNode::Replica(replica) => replica.reader.clone(),
+        }
+    }
+
+    /// Reads a plan as a Fetch does. Each chunk holds whole batches.
+    ///
+    /// # Errors
+    /// The bucket fails, or `NotFound` if the data was moved or deleted since the plan was made.
+    pub async fn read(&self, plan: &ReadPlan) -> std::io::Result<Vec<Bytes>> {
+        Ok(read_plan(&self.reader(), plan).await?.chunks)
+    }
+}
+
+impl DrivenReplica {
+    /// Applies the next slot if there is one, or takes over if the leader has been silent for long enough.
+    ///
+    /// # Errors
+    /// The bucket fails, or the replica has fallen behind the deletions. It must start anew.
+    pub fn follow(mut self: Box<Self>, clock: &dyn Fn() -> Millis) -> Result<DrivenNode, OpenError> {
+        let mut items = Vec::new();
+        match self.follower.read_next(&mut |item| items.push(item))? {
+            FollowStep::Advanced => {
+                self.replica.apply(&items, self.follower.end());
+                forget_unused_objects(&self.follower, &self.replica);
+            }
+            FollowStep::AtEnd => {}
+            FollowStep::Claimed => {
+                let shard = self.replica.take_shard().ok_or(OpenError::Outdated)?;
+                return take_over(self.follower, shard, self.options, clock());
+            }
+        }
+        Ok(DrivenNode::Replica(self))
+    }
+
+    /// The position up to which the log was applied.
+    pub fn applied(&self) -> LogPosition {
+        self.replica.applied()
+    }
+
+    /// Gives the oldest `count` reads their read index (C-18).
+    pub fn set_read_index(&self, count: usize, index: LogPosition) {
+        self.replica.set_read_index(count, index);
     }
 }

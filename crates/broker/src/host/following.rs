@@ -6,7 +6,8 @@ use super::machine::{HostOptions, RunningHost, StartError, launch};
 use super::replica::{Replica, replay};
 use super::{Backend, Host};
 use ottla_core::Shard;
-use ottla_store::{BucketOptions, FollowStep, LogFollower, RecoveryReport};
+use ottla_store::{BucketOptions, FollowStep, LogFollower, OpenError, RecoveryReport};
+use ottla_types::LogPosition;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -39,19 +40,12 @@ pub fn start_on_bucket(
     skipped: SkippedTime,
 ) -> Result<ClusterHost, StartError> {
     let description = format!("a replica of {}", bucket.client.bucket.url());
-    let (mut follower, mut shard) =
-        (LogFollower::open(bucket, options.log)?, Shard::new(options.settings.clone()));
-    loop {
-        match follower.read_next(&mut |item| replay(&mut shard, &item))? {
-            FollowStep::Advanced => {}
-            FollowStep::AtEnd => break,
-            FollowStep::Claimed => return lead(follower, shard, options, skipped).map(ClusterHost::Leader),
-        }
+    let (mut follower, shard, has_claimed) = read_to_end(bucket, &options)?;
+    if has_claimed {
+        return lead(follower, shard, options, skipped).map(ClusterHost::Leader);
     }
     let (reader, end) = (follower.reader()?, follower.end());
-    let replica = Arc::new(Replica::new(shard, end, Clock::start(skipped.clone())));
-    let (metrics, settings) = (Arc::clone(&replica.metrics), Arc::clone(&replica.settings));
-    let host = Host { backend: Backend::Replica(Arc::clone(&replica)), metrics, settings, traced: None };
+    let (replica, host) = replica_host(shard, end, skipped.clone());
     let (ended, failure) = watch::channel(None);
     let thread = std::thread::Builder::new().name("ottla-follow".to_owned()).spawn(move || {
         let end = ReplicaEnd { replica, ended };
@@ -62,6 +56,27 @@ pub fn start_on_bucket(
     })?;
     let recovered = RecoveryReport { end, ..RecoveryReport::default() };
     Ok(ClusterHost::Replica(RunningHost { host, reader, failure, recovered, description, thread }))
+}
+
+/// Replays the log. Also returns whether the node has claimed it.
+pub(super) fn read_to_end(
+    bucket: BucketOptions,
+    options: &HostOptions,
+) -> Result<(LogFollower, Shard, bool), OpenError> {
+    let (mut follower, mut shard) =
+        (LogFollower::open(bucket, options.log)?, Shard::new(options.settings.clone()));
+    loop {
+        match follower.read_next(&mut |item| replay(&mut shard, &item))? {
+            FollowStep::Advanced => {}
+            step => return Ok((follower, shard, step == FollowStep::Claimed)),
+        }
+    }
+}
+
+pub(super) fn replica_host(shard: Shard, end: LogPosition, skipped: SkippedTime) -> (Arc<Replica>, Host) {
+    let replica = Arc::new(Replica::new(shard, end, Clock::start(skipped)));
+    let (metrics, settings) = (Arc::clone(&replica.metrics), Arc::clone(&replica.settings));
+    (Arc::clone(&replica), Host { backend: Backend::Replica(replica), metrics, settings, traced: None })
 }
 
 /// Ends the replica when its thread stops following, also after an error or a panic.
@@ -106,6 +121,9 @@ fn follow(follower: &mut LogFollower, replica: &Replica) -> Result<bool, StartEr
         if step == FollowStep::AtEnd {
             replica.wait_for_news(news, until_claim.min(POLL_INTERVAL));
         }
+        if let slots @ [_, _, ..] = &replica.replace_next_slots(Vec::new())[..] {
+            follower.set_next_slots(slots);
+        }
         step = follower.read_next(&mut |item| items.push(item))?;
         match step {
             FollowStep::Advanced if !replica.apply(&items, follower.end()) => return Ok(false),
@@ -116,10 +134,15 @@ fn follow(follower: &mut LogFollower, replica: &Replica) -> Result<bool, StartEr
         items.clear();
         if slots == SLOTS_BETWEEN_CLEANUPS {
             slots = 0;
-            replica.with_shard(|shard| {
-                let runs = shard.partitions().runs().map(|(run, _)| run).collect();
-                follower.retain(&runs, &|start, end| shard.partitions().needs_log(start, end));
-            });
+            forget_unused_objects(follower, replica);
         }
     }
+}
+
+/// Makes the reader of a replica forget the runs and slots that its state no longer refers to.
+pub(super) fn forget_unused_objects(follower: &LogFollower, replica: &Replica) {
+    replica.with_shard(|shard| {
+        let runs = shard.partitions().runs().map(|(run, _)| run).collect();
+        follower.retain(&runs, &|start, end| shard.partitions().needs_log(start, end));
+    });
 }

@@ -20,6 +20,11 @@ use ottla_types::{LogPosition, Millis};
 use std::ops::Range;
 use tokio::sync::oneshot;
 
+/// Bytes that a batch takes in a snapshot.
+const BYTES_PER_ROW: u64 = 45;
+/// How long large snapshots may keep dead segments from being freed.
+const MAX_FREEING_DELAY: Millis = Millis(10_000);
+
 /// Decides when to write a snapshot, and frees segments that hold nothing live.
 pub(super) struct Housekeeping {
     snapshotter: Snapshotter,
@@ -89,10 +94,14 @@ impl Housekeeping {
         if self.is_taking() {
             return;
         }
-        let deleted = std::mem::take(&mut self.deleted);
         let grown = log.end().0.saturating_sub(self.position.0);
         let late = now.since(since) >= self.when.after && grown > self.size;
-        if grown >= self.when.every
+        // Adopted batches make a snapshot large. Snapshots then take at most a tenth of what is written, and freeing
+        // segments takes two of them.
+        let for_adopted = shard.partitions().adopted().batches * 10 * BYTES_PER_ROW;
+        let may_free = grown >= 2 * for_adopted || now.since(since) >= MAX_FREEING_DELAY;
+        let deleted = may_free && std::mem::take(&mut self.deleted);
+        if grown >= self.when.every.max(for_adopted)
             || late
             || (deleted && !self.dead_segments(shard, log, log.end()).is_empty())
         {

@@ -23,6 +23,7 @@ pub(crate) struct LiveAccess {
     users: RwLock<Users>,
     tokens: LiveTokens,
     topic_names: RwLock<BTreeMap<TopicId, Arc<str>>>,
+    topic_ids: RwLock<BTreeMap<String, TopicId>>,
 }
 
 impl LiveAccess {
@@ -36,6 +37,9 @@ impl LiveAccess {
             users: RwLock::new(shard.users().clone()),
             tokens: LiveTokens::of_shard(shard),
             topic_names: RwLock::new(names.collect()),
+            topic_ids: RwLock::new(
+                shard.catalog().topics().map(|topic| (topic.name.clone(), topic.id)).collect(),
+            ),
         }
     }
 
@@ -48,11 +52,13 @@ impl LiveAccess {
             }
             LogRecord::Users(record) => write(&self.users).apply(record),
             LogRecord::Catalog(CatalogRecord::TopicCreated(created)) => {
+                write(&self.topic_ids).insert(created.name.clone(), created.id);
                 write(&self.topic_names).insert(created.id, Arc::from(created.name.as_str()));
                 self.topic_changes.fetch_add(1, Ordering::Release);
             }
             LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => {
-                write(&self.topic_names).remove(&deleted.id);
+                let name = write(&self.topic_names).remove(&deleted.id);
+                name.and_then(|name| write(&self.topic_ids).remove(&*name));
                 self.topic_changes.fetch_add(1, Ordering::Release);
             }
             LogRecord::DelegationTokens(record) => self.tokens.applied(record),
@@ -107,9 +113,14 @@ impl LiveAccess {
         &self.tokens
     }
 
-    /// Whether there is a topic of this name. It looks at all topics.
+    /// Whether there is a topic of this name.
     pub(crate) fn knows_topic(&self, name: &str) -> bool {
-        read(&self.topic_names).values().any(|known| **known == *name)
+        self.topic_id(name).is_some()
+    }
+
+    /// The id of the topic with this name.
+    pub(crate) fn topic_id(&self, name: &str) -> Option<TopicId> {
+        read(&self.topic_ids).get(name).copied()
     }
 
     /// A number that increases whenever a client may see other topics than before.

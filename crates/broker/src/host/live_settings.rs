@@ -12,7 +12,7 @@ use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, Node};
 use ottla_types::{Millis, TimestampType, TopicId};
 use ottla_wire::codec::{Compression, Level};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI16, AtomicI64, Ordering};
 use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::{Notify, watch};
 
@@ -67,6 +67,7 @@ pub(crate) struct LiveSettings {
     quotas: ClientQuotas,
     telemetry: Telemetry,
     nodes: watch::Sender<Vec<Node>>,
+    level: AtomicI16,
     /// Notified when records of a share group are due for its dead-letter queue.
     pub(crate) dead_letters_due: Notify,
     /// Notified when `__consumer_offsets` is created.
@@ -95,6 +96,7 @@ impl LiveSettings {
             access: LiveAccess::of_shard(shard),
             telemetry: Telemetry::new(shard.catalog()),
             nodes: watch::Sender::new(shard.nodes().live().cloned().collect()),
+            level: shard.nodes().level().into(),
             quotas: ClientQuotas::new(shard.quotas(), shard.catalog().settings()),
         };
         settings.read_broker(shard);
@@ -113,6 +115,7 @@ impl LiveSettings {
             self.quotas.applied(record);
         }
         if let LogRecord::Nodes(_) = record {
+            self.level.store(shard.nodes().level(), Ordering::Relaxed);
             self.nodes.send_replace(shard.nodes().live().cloned().collect());
         }
         if let LogRecord::Groups(GroupRecord::DeliveriesUpdated(updated)) = record
@@ -180,6 +183,11 @@ impl LiveSettings {
     /// The live nodes that the log names, by id.
     pub(crate) fn nodes(&self) -> watch::Receiver<Vec<Node>> {
         self.nodes.subscribe()
+    }
+
+    /// The level of the cluster (C-37).
+    pub(crate) fn level(&self) -> i16 {
+        self.level.load(Ordering::Relaxed)
     }
 
     /// The limits of connections.

@@ -15,11 +15,12 @@ use super::space::Space;
 use super::submission::Pending;
 use super::tail::Throttle;
 use super::waiting::WaitingProduces;
-use super::{Backend, Deliver, Host, Message, TraceNotes, Watchers, reach};
+use super::{Backend, Deliver, Host, Leader, Message, TraceNotes, Watchers, reach};
 use crate::Metrics;
 use crate::trace::Stage;
 use ottla_core::config::Settings;
 use ottla_core::{Effect, Effects, Input, Reply, Shard, TicketId};
+use ottla_store::stalls::StallTimer;
 use ottla_store::{
     AppendError, Callbacks, Location, Log, LogReader, OpenError, OpenLog, Options, RecoveryReport,
 };
@@ -194,6 +195,7 @@ pub(super) fn prepare(
         rewriter,
         throttle: Throttle::default(),
         waiting: WaitingProduces::new(most_waiting(&shard)),
+        full_tail: None,
         refused_batches: RefusedBatches::default(),
         space: Space::new(log.reader()),
         durable: log.durable(),
@@ -212,7 +214,8 @@ pub(super) fn prepare(
         failed: false,
     };
     machine.begin(now(), options.cluster_id);
-    let host = Host { backend: Backend::Leader(mailbox), metrics, settings, traced: None };
+    let leader = Leader::new(mailbox, Arc::clone(&machine.rewriter.workers), machine.log.caller_writer());
+    let host = Host { backend: Backend::Leader(Arc::new(leader)), metrics, settings, traced: None };
     Ok(Ready { machine, host, failure: failure_seen, recovered })
 }
 
@@ -258,6 +261,8 @@ pub(super) struct Machine {
     pub(super) rewriter: Rewriter,
     pub(super) throttle: Throttle,
     pub(super) waiting: WaitingProduces,
+    /// Runs while requests wait for room in the tail.
+    pub(super) full_tail: Option<StallTimer>,
     pub(super) refused_batches: RefusedBatches,
     pub(super) space: Space,
     pub(super) metrics: Arc<Metrics>,
@@ -306,6 +311,7 @@ impl Machine {
             }
         }
         if self.shard.deadline().is_some_and(|deadline| deadline <= now) {
+            let _timer = StallTimer::start("state machine: timers");
             if self.shard.forgets_producers() {
                 self.settings.warn_of_forgotten_producers();
             }
@@ -313,6 +319,7 @@ impl Machine {
         }
         self.rewrite(now);
         self.log.kick();
+        let _timer = StallTimer::start("state machine: beginning a snapshot");
         self.housekeeping.consider(now, &self.shard, &self.log);
         !self.failed
     }
@@ -332,6 +339,7 @@ impl Machine {
 
     /// Handles one command. False when it is time to end.
     fn handle(&mut self, now: Millis, command: Message) -> bool {
+        let _timer = StallTimer::start(command.stall_cause());
         match command {
             Message::Submit(submission, traced) => {
                 let id = self.ticket();

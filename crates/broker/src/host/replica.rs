@@ -34,6 +34,8 @@ pub(crate) struct Replica {
     needs_read_index: Notify,
     news: Mutex<LeaderNews>,
     has_news: Condvar,
+    /// The position and the size of the slots that the leader has named last, until the follower takes them.
+    next_slots: Mutex<Vec<(u64, u64)>>,
 }
 
 struct State {
@@ -85,6 +87,7 @@ impl Replica {
             needs_read_index: Notify::new(),
             news: Mutex::default(),
             has_news: Condvar::new(),
+            next_slots: Mutex::default(),
         };
         replica.apply(&[], end);
         replica
@@ -171,8 +174,18 @@ impl Replica {
     /// Makes the follower read up to the end that the leader has reported, and waits until it has.
     pub(crate) async fn catch_up(&self, end: LogPosition) {
         self.change_news(|news| news.end = news.end.max(Some(end)));
+        self.until_applied(end).await;
+    }
+
+    /// Waits until the log is applied up to a position.
+    pub(crate) async fn until_applied(&self, end: LogPosition) {
         // The sender is in `self`, so the wait cannot fail.
         let _ = self.applied.subscribe().wait_for(|applied| *applied >= end).await;
+    }
+
+    /// Replaces the slots that the leader has named, and returns the earlier ones.
+    pub(crate) fn replace_next_slots(&self, slots: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
+        std::mem::replace(&mut self.next_slots.lock().unwrap_or_else(PoisonError::into_inner), slots)
     }
 
     /// The session with the leader has ended: the follower polls the bucket from now on.

@@ -10,16 +10,23 @@
 //! between jobs. Partitions take over a run when it is durable; what it replaces is released when the record that says
 //! so is.
 
+mod assignment;
 mod compact;
 mod error;
 mod job;
 mod merge;
+mod object_sweep;
+mod outside_runs;
 mod pace;
 mod tail;
 mod task;
+mod workers;
 
+pub(crate) use assignment::{JobAssignment, JobOutcome};
 pub(super) use error::JobError;
 pub(super) use job::JobResult;
+pub(super) use outside_runs::write_runs;
+pub(crate) use workers::{Delegation, ReplicaJob, Workers};
 
 use super::Message;
 use super::mailbox::Mailbox;
@@ -28,12 +35,16 @@ use super::tail::{Tail, TailBound};
 use crate::Metrics;
 use compact::Compaction;
 use job::Job;
+use object_sweep::ObjectSweep;
 use ottla_core::Shard;
 use ottla_core::config::Settings;
-use ottla_core::partitions::{Hole, Install, InstallParts, RunBounds, RunEnds, RunsPlan, TailPlan};
+use ottla_core::partitions::{
+    AdoptBatches, AdoptionLimits, Hole, Install, InstallParts, RunBounds, RunEnds, RunsPlan, TailPlan,
+};
 use ottla_store::{Log, LogReader, OpenError, Runs};
 use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, Millis, TopicPartition};
+use outside_runs::{check_batches_exist, span_of};
 use pace::Pace;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
@@ -55,6 +66,9 @@ const LEAST_SEGMENTS: u64 = 3;
 /// Runs are merged when they have more parts: each takes memory.
 const MOST_PARTS: usize = 250_000;
 
+/// The tail is rewritten when it has more data objects. Each may be large although little of it is alive.
+const MAX_OBJECTS: usize = 2048;
+
 /// The writing of runs.
 type Work = Box<dyn FnOnce() + Send>;
 
@@ -74,6 +88,8 @@ struct Busy {
     /// Bytes it has written.
     bytes: u64,
     tail: bool,
+    /// It rewrites adopted batches.
+    is_cleanup: bool,
     /// How many partitions it compacts.
     compacts: u64,
 }
@@ -118,6 +134,12 @@ pub(super) struct Rewriter {
     failed: bool,
     /// Ranges that were taken in since the last job began.
     taken: u64,
+    /// Batches of the last plan that stay in their segments.
+    adoptions: Option<AdoptBatches>,
+    /// Segments whose adopted batches cannot be rewritten.
+    damaged_segments: BTreeSet<u64>,
+    object_sweep: ObjectSweep,
+    pub(super) workers: Arc<Workers>,
     pace: Pace,
     metrics: Arc<Metrics>,
     commands: Mailbox,
@@ -138,6 +160,7 @@ impl Rewriter {
         commands: Mailbox,
         threads: bool,
     ) -> Result<Rewriter, OpenError> {
+        check_batches_exist(shard, log)?;
         let runs = log.runs();
         let used: BTreeSet<u64> = shard.partitions().runs().map(|(run, _)| run).collect();
         let removed = runs.settle(&used)?;
@@ -165,6 +188,10 @@ impl Rewriter {
             again_at: None,
             failed: false,
             taken: 0,
+            adoptions: None,
+            damaged_segments: BTreeSet::new(),
+            object_sweep: ObjectSweep::new(shard),
+            workers: Arc::default(),
             pace: Pace::new(log.reader(), threads),
             runs,
             metrics,
@@ -180,16 +207,22 @@ impl Rewriter {
         let partitions = shard.partitions();
         let end = log.end().0;
         let bytes = partitions.oldest_live().map_or(0, |oldest| end.saturating_sub(oldest.0));
-        Tail { bytes, batches: partitions.tail_entries() }
+        Tail { bytes: bytes + partitions.object_bytes(), batches: partitions.tail_entries() }
     }
 
     /// Takes note of a record: whether runs may lose parts by it.
     pub(super) fn applied(&mut self, record: &LogRecord) {
         self.taken += u64::from(matches!(record, LogRecord::Partitions(PartitionRecord::PartsInstalled(_))));
+        if let LogRecord::Partitions(PartitionRecord::BatchesAdopted(_)) = record {
+            self.again_at = None;
+        }
         self.changed |= matches!(
             record,
-            LogRecord::Catalog(CatalogRecord::TopicDeleted(_))
-                | LogRecord::Partitions(PartitionRecord::LogStartMoved(_))
+            LogRecord::Catalog(
+                CatalogRecord::TopicDeleted(_)
+                    | CatalogRecord::TopicConfigured(_)
+                    | CatalogRecord::BrokerConfigured(_)
+            ) | LogRecord::Partitions(PartitionRecord::LogStartMoved(_))
                 | LogRecord::Partitions(PartitionRecord::PartsInstalled(_))
         );
     }
@@ -225,10 +258,11 @@ impl Rewriter {
         self.pace.set_hurried(self.bound.level(tail) > 750);
         self.metrics.tail_bytes.set(tail.bytes);
         self.metrics.tail_batches.set(tail.batches);
+        self.metrics.adopted_bytes.set(shard.partitions().adopted().bytes);
         match &mut self.state {
             State::Planning(plan) => {
                 if shard.plan_tail(plan, PARTITIONS) {
-                    self.write_tail(now);
+                    self.write_tail(now, shard, log);
                 } else {
                     self.go_on();
                 }
@@ -243,6 +277,7 @@ impl Rewriter {
     }
 
     fn begin(&mut self, now: Millis, shard: &Shard, log: &Log, seen: RewriteConditions) {
+        self.object_sweep.consider(now, shard, log);
         let tail = self.tail(shard, log);
         if let Some(below) = self.due(shard, log, tail, seen) {
             let most = usize::try_from(self.bound.batches / 4).unwrap_or(usize::MAX);
@@ -255,6 +290,7 @@ impl Rewriter {
             self.changed = false;
             self.look_at = now.after(LOOK);
             self.look_at_runs(now, shard, seen.rung);
+            self.look_at_adopted(now, shard, seen.rung);
         }
         if matches!(self.state, State::Idle) && self.compact_at <= now {
             self.begin_compaction(now, shard, seen.durable);
@@ -272,18 +308,24 @@ impl Rewriter {
         }
         let gives_way = self.gave_way < PATIENCE;
         let work = Compaction { plan, now: shard.wall(now), memory: settings.cleaner_buffer, gives_way };
-        self.start(now, LogPosition(0)..durable, Task::Compact(work));
+        let oldest = shard.partitions().oldest_live().unwrap_or(durable);
+        self.start(now, oldest..durable, Task::Compact(work));
     }
 
-    /// Up to where the tail is to be rewritten, if more than half of what is allowed lies in whole segments, or in
+    /// Up to where the tail is to be rewritten, if half of what is allowed lies in whole segments, or more in
     /// batches, or if a waiting Produce adds more than the rest.
     fn due(&self, shard: &Shard, log: &Log, tail: Tail, seen: RewriteConditions) -> Option<LogPosition> {
         let durable = seen.durable;
+        if shard.partitions().object_bytes() > 0 {
+            // Data objects have no position, so the whole tail is taken.
+            let has_many = shard.partitions().objects().len() > MAX_OBJECTS;
+            return (self.bound.level(tail) > 500 || has_many || seen.waiting).then_some(durable);
+        }
         let oldest = shard.partitions().oldest_live()?;
         let size = log.segment_size();
         let start = log.segment_of(oldest).saturating_mul(size);
         let sealed = log.segment_of(durable).saturating_mul(size);
-        if sealed.saturating_sub(start) > self.bound.bytes / 2 {
+        if sealed.saturating_sub(start) >= self.bound.bytes / 2 {
             let enough = start.saturating_add(self.buffer.saturating_mul(2)).next_multiple_of(size);
             return Some(LogPosition(enough.max(start + size).min(sealed)));
         }
@@ -291,14 +333,58 @@ impl Rewriter {
         wanted.then_some(durable)
     }
 
-    fn write_tail(&mut self, now: Millis) {
-        let State::Planning(plan) = std::mem::replace(&mut self.state, State::Idle) else { return };
+    fn write_tail(&mut self, now: Millis, shard: &Shard, log: &Log) {
+        let State::Planning(mut plan) = std::mem::replace(&mut self.state, State::Idle) else { return };
         if plan.ranges.is_empty() {
             // Positions are rounded: what seems live is not.
             self.again_at = Some(now.after(PAUSE));
             return;
         }
-        self.start(now, LogPosition(0)..plan.below, Task::Tail(plan));
+        // In a bucket, each adopted batch would cost a request of each reader. An archive must empty its disk.
+        if !self.reader.has_bucket() {
+            let settings = shard.catalog().settings();
+            self.adoptions = Some(plan.adopt(AdoptionLimits {
+                min_batch_bytes: settings.adopt_min_batch_bytes,
+                adopted_batches: shard.partitions().adopted().batches,
+                max_batches: settings.adopt_max_batches,
+                segment_bytes: log.segment_size() as u32,
+            }));
+            self.go_on();
+        }
+        if !plan.ranges.is_empty() {
+            self.start(now, span_of(&plan.ranges), Task::Tail(plan.ranges));
+        }
+    }
+
+    /// The batches that are to be adopted. They must be before the next [`Rewriter::consider`].
+    pub(super) fn adoptions(&mut self, now: Millis) -> Option<AdoptBatches> {
+        let adoptions = self.adoptions.take().filter(|adoptions| !adoptions.0.is_empty())?;
+        // Their records end this pause. If the log refuses those, the same plan must not follow at once.
+        self.again_at = Some(now.after(PAUSE));
+        Some(adoptions)
+    }
+
+    /// Begins to rewrite the adopted batches of sparse segments and of compacted topics.
+    fn look_at_adopted(&mut self, now: Millis, shard: &Shard, pressure: DiskPressure) {
+        if let State::Idle = self.state
+            && let ranges = shard.plan_adopted(pressure > DiskPressure::Plenty, &self.damaged_segments)
+            && !ranges.is_empty()
+        {
+            self.start(now, span_of(&ranges), Task::Tail(ranges));
+            if let State::Writing(busy) = &mut self.state {
+                busy.is_cleanup = true;
+            }
+        }
+    }
+
+    /// Rewriting adopted batches has failed. That must not hold up the tail.
+    fn skip_cleanup(&mut self, now: Millis, error: &JobError) {
+        if let JobError::Damaged { position, .. } = error {
+            self.damaged_segments.insert(self.reader.segment_of(LogPosition(*position)));
+        }
+        (self.changed, self.look_at) = (true, now.after(PAUSE));
+        self.metrics.rewrites_failed.add(1);
+        tracing::warn!(%error, "adopted batches were not rewritten");
     }
 
     /// Removes dead runs, gives dead ranges back, and begins to write runs again that are half dead or too many.
@@ -344,7 +430,7 @@ impl Rewriter {
     /// Starts a job.
     fn start(&mut self, now: Millis, reads: Range<LogPosition>, task: Task) {
         self.again_at = None;
-        let job = Job {
+        let mut job = Job {
             runs: self.runs.clone(),
             reader: self.reader.clone(),
             buffer: self.buffer,
@@ -352,12 +438,13 @@ impl Rewriter {
         };
         let tail = matches!(task, Task::Tail(_));
         let compacts = if let Task::Compact(work) = &task { work.plan.len() as u64 } else { 0 };
-        let commands = self.commands.clone();
+        let (commands, workers, position) =
+            (self.commands.clone(), Arc::clone(&self.workers), self.reader.end());
         let work = move || {
-            let written = job.run(task);
+            let written = job.run_anywhere(task, &workers, position);
             commands.report(Message::RunsWritten(written));
         };
-        self.state = State::Writing(Busy { since: now, reads, bytes: 0, tail, compacts });
+        self.state = State::Writing(Busy { since: now, reads, bytes: 0, tail, is_cleanup: false, compacts });
         if !self.threads {
             self.work = Some(Box::new(work));
             return;
@@ -385,6 +472,9 @@ impl Rewriter {
         let State::Writing(mut busy) = std::mem::replace(&mut self.state, State::Idle) else { return };
         match result {
             Err(JobError::GaveWay) => self.gave_way += 1,
+            Err(error) if busy.is_cleanup && !matches!(error, JobError::Stopped) => {
+                self.skip_cleanup(now, &error)
+            }
             Err(error) => self.fail(now, &error),
             Ok(JobResult { installs, ends, bytes, aside }) => {
                 self.aside.extend(aside);

@@ -177,6 +177,7 @@ fn batch(at: TopicPartition, owner: Owner, first: i32, chance: &mut Chance) -> P
         stamped: false,
         summary,
         payload,
+        address: None,
     }
 }
 

@@ -44,7 +44,7 @@ pub(crate) fn at(topic: u8) -> TopicPartition {
     TopicPartition { topic: TopicId([topic; 16]), partition: 0 }
 }
 
-fn options(more: &BTreeMap<String, String>) -> HostOptions {
+pub(crate) fn options(more: &BTreeMap<String, String>) -> HostOptions {
     let mut configs = BTreeMap::from([
         ("ottla.tail.max.bytes".to_owned(), BOUND.to_string()),
         ("ottla.rewrite.buffer.bytes".to_owned(), (64 << 10).to_string()),
@@ -110,7 +110,7 @@ impl World {
         panic!("no answer comes");
     }
 
-    fn submit<C: Command>(&mut self, command: C) -> C::Reply {
+    pub(crate) fn submit<C: Command>(&mut self, command: C) -> C::Reply {
         let host = self.driven.host().clone();
         self.wait(async move { host.submit(command).await.unwrap() })
     }
@@ -278,5 +278,6 @@ fn batch(topic: u8, bytes: usize, now: Millis, owner: Option<(Owner, i32)>) -> P
         stamped: false,
         summary,
         payload,
+        address: None,
     }
 }

@@ -238,6 +238,7 @@ fn batch(topic: u8, owner: Option<Owner>, first: i32) -> ProduceBatch {
         stamped: false,
         summary,
         payload,
+        address: None,
     }
 }
 

@@ -70,6 +70,10 @@ pub(crate) fn plan(
     for topic in catalog.topics().filter(|topic| topic.settings.compact) {
         let places = (0..topic.partitions).map(|partition| TopicPartition { topic: topic.id, partition });
         for (at, partition) in places.filter_map(|at| Some((at, partitions.get(at)?))) {
+            // Adopted batches of a compacted topic are rewritten first.
+            if partition.has_adopted() {
+                continue;
+            }
             let found = partition.cleanable(now, topic).filter(|_| !aside.contains(&at));
             due.extend(found.map(|found| (found, topic, at, partition)));
         }

@@ -158,6 +158,19 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "partitions of __consumer_offsets over which groups are spread, as transactions list them",
     ),
     fixed(
+        "ottla.adopt.max.batches",
+        Kind::Int(0, i32::MAX),
+        "1000000",
+        "large batches that stay in the log instead of being rewritten into runs; each takes 32 bytes of memory",
+    ),
+    fixed(
+        "ottla.adopt.min.batch.bytes",
+        Kind::Long(0, i64::MAX),
+        "65536",
+        "the average size from which the batches of a partition count as large; an eighth of it if they follow each \
+         other in the log",
+    ),
+    fixed(
         "ottla.bucket.delete.delay.ms",
         Kind::Long(0, 1 << 40),
         "60000",
@@ -180,6 +193,37 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         Kind::Boolean,
         "true",
         "reduce a replication factor above the number of brokers to that number, instead of refusing it",
+    ),
+    fixed(
+        "ottla.cluster.cache.bytes",
+        Kind::Long(0, i64::MAX),
+        "67108864",
+        "the newest data objects, which a node of a cluster keeps in memory for readers",
+    ),
+    fixed(
+        "ottla.cluster.flush.ms",
+        Kind::Int(1, 10_000),
+        "250",
+        "how long a replica collects batches for a data object, unless they reach 8 MiB sooner",
+    ),
+    fixed(
+        "ottla.cluster.inline.bytes.per.second",
+        Kind::Long(0, i64::MAX),
+        "4194304",
+        "the rate up to which a replica sends batches to the leader at once, instead of collecting them for data \
+         objects",
+    ),
+    fixed(
+        "ottla.cluster.inline.max.bytes",
+        Kind::Long(0, i64::MAX),
+        "131072",
+        "a replica writes a data object only for more bytes than this, and always for a request that has more",
+    ),
+    fixed(
+        "ottla.cluster.level.max",
+        Kind::Int(1, 2),
+        "2",
+        "the highest level of a cluster that this node joins, and the level of a cluster that it creates",
     ),
     fixed(
         "ottla.group.bytes",
@@ -371,6 +415,12 @@ pub struct Settings {
     pub tail_max_bytes: u64,
     /// `ottla.tail.max.batches`.
     pub tail_max_batches: usize,
+    /// `ottla.adopt.max.batches`.
+    pub adopt_max_batches: u64,
+    /// `ottla.adopt.min.batch.bytes`.
+    pub adopt_min_batch_bytes: u64,
+    /// `ottla.cluster.level.max`.
+    pub cluster_level_max: i16,
     /// `ottla.rewrite.buffer.bytes`.
     pub rewrite_buffer: u64,
     /// `ottla.runs.max`.
@@ -500,6 +550,9 @@ impl Settings {
             group_max_size: count("group.max.size"),
             tail_max_bytes: size("ottla.tail.max.bytes"),
             tail_max_batches: count("ottla.tail.max.batches"),
+            adopt_max_batches: size("ottla.adopt.max.batches"),
+            adopt_min_batch_bytes: size("ottla.adopt.min.batch.bytes"),
+            cluster_level_max: count("ottla.cluster.level.max") as i16,
             rewrite_buffer: size("ottla.rewrite.buffer.bytes"),
             runs_max: count("ottla.runs.max"),
             group_bytes: count("ottla.group.bytes"),

@@ -1,13 +1,13 @@
 //! The commands for partitions, their replies, and why they are refused.
 
-use super::InstallParts;
 use super::producer::ProducerRefusal;
+use super::{AdoptBatches, InstallParts};
 use crate::catalog::TopicRef;
 use crate::effect::Ticket;
 use crate::refusal::{Rejection, words};
 use crate::transactions::{TransactionCheck, TransactionError};
 use bytes::Bytes;
-use ottla_types::{BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, TopicPartition};
+use ottla_types::{BatchSummary, Millis, ObjectAddress, Offset, ProducerEpoch, ProducerId, TopicPartition};
 use std::fmt::{self, Display};
 
 /// A command for partitions, with the ticket of its reply.
@@ -21,6 +21,8 @@ pub enum PartitionCommand {
     DeleteRecords(DeleteRecords, Ticket<DeleteRecordsReply>),
     /// See [`InstallParts`]. It has no reply: the host itself sends it.
     InstallParts(InstallParts),
+    /// See [`AdoptBatches`]. It has no reply either.
+    AdoptBatches(AdoptBatches),
 }
 
 /// Appends batches, one for each partition.
@@ -51,8 +53,10 @@ pub struct ProduceBatch {
     pub stamped: bool,
     /// What its header says.
     pub summary: BatchSummary,
-    /// Its bytes.
+    /// Its bytes; empty if it has an address.
     pub payload: Bytes,
+    /// Where its bytes are, if a replica has written them to a data object. The host checks that the object is open.
+    pub address: Option<ObjectAddress>,
 }
 
 /// A result for each batch of [`Produce`], in order.

@@ -1,13 +1,15 @@
-//! The index of a partition, from offsets to batches: parts of runs first, then the batches that still lie in the log.
+//! The index of a partition, from offsets to batches. Parts of runs and adopted batches come first, in any mix, and
+//! then the batches of the tail.
 //!
 //! ```text
-//!   log start                                                next offset
-//!      ├── part ──┼── part ──────┼── part ──┼ batch ┼ batch ┼ batch ┤
+//!   log start                                   adopted end                  next offset
+//!      ├── part ──┼ batch ┼ batch ┼── part ──┼ batch ┼── part ──┼ batch ┼ batch ┤
 //! ```
 
 use super::tail::Tail;
 use ottla_types::record::{PartsInstalled, RunPart, StoredBatch};
 use ottla_types::{Millis, Offset};
+use std::cmp::Reverse;
 use std::ops::Range;
 
 /// A piece of what a reader gets.
@@ -31,13 +33,18 @@ pub enum Source {
 pub(crate) struct ReleasedData {
     pub(super) parts: Vec<RunPart>,
     pub(super) batches: Vec<StoredBatch>,
+    /// Those of the batches that end before it were adopted.
+    pub(super) adopted_end: Offset,
 }
 
 /// The batches of a partition in offset order.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     parts: Vec<RunPart>,
+    /// The adopted batches, and the tail.
     tail: Tail,
+    /// The batches before this offset are adopted.
+    pub(super) adopted_end: Offset,
     /// Bytes of the parts.
     bytes: u64,
 }
@@ -65,26 +72,40 @@ impl Index {
         self.parts.get(first..).unwrap_or_default()
     }
 
+    /// Whether an adopted batch is still readable.
+    pub(super) fn has_adopted(&self) -> bool {
+        self.adopted_end > Offset(0)
+            && self.tail.iter().next().is_some_and(|batch| batch.last_offset < self.adopted_end)
+    }
+
+    /// The parts and batches in order, from the one that holds `from`, or else follows it. `to` is the end of a part's
+    /// [`Source`].
+    pub(super) fn sources(&self, from: Offset, to: Offset) -> impl Iterator<Item = Source> {
+        let (mut parts, mut batches) = (self.parts_from(from), self.tail.from(from).peekable());
+        std::iter::from_fn(move || {
+            let part = parts.first();
+            match batches.next_if(|batch| part.is_none_or(|part| batch.base_offset < part.base_offset)) {
+                Some(batch) => Some(Source::Batch(batch)),
+                None => parts.split_off_first().map(|part| Source::Part { part: *part, from, to }),
+            }
+        })
+    }
+
     /// What may hold the first record from `from` on, of this time or later.
     pub(super) fn at_time(&self, time: Millis, from: Offset, to: Offset) -> Option<Source> {
         let part = self.parts_from(from).iter().find(|part| part.max_timestamp >= time);
         let part = part.map(|part| Source::Part { part: *part, from, to });
-        part.or_else(|| self.tail.at_time(time, from).map(Source::Batch))
+        part.into_iter()
+            .chain(self.tail.at_time(time, from).map(Source::Batch))
+            .min_by_key(Source::base_offset)
     }
 
     /// What holds the first record with the largest timestamp of all, which is -1 if no record has any; none if there
     /// is nothing.
     pub(super) fn latest_time(&self, to: Offset) -> Option<Source> {
-        let batch = self.tail.latest_time();
-        let latest = self.parts.iter().map(|part| part.max_timestamp).max();
-        let part = latest.and_then(|latest| self.parts.iter().find(|part| part.max_timestamp == latest));
-        match (part, batch) {
-            (Some(part), Some(batch)) if batch.max_timestamp > part.max_timestamp => {
-                Some(Source::Batch(batch))
-            }
-            (Some(part), _) => Some(Source::Part { part: *part, from: part.base_offset, to }),
-            (None, batch) => batch.map(Source::Batch),
-        }
+        let parts = self.parts.iter().map(|part| Source::Part { part: *part, from: part.base_offset, to });
+        let candidates = parts.chain(self.tail.latest_time().map(Source::Batch));
+        candidates.min_by_key(|source| (Reverse(source.max_timestamp()), source.base_offset()))
     }
 
     /// Takes out the parts and batches that end before `offset`.
@@ -92,10 +113,10 @@ impl Index {
         let count = self.parts.partition_point(|part| part.last_offset < offset);
         let parts: Vec<_> = self.parts.drain(..count).collect();
         self.bytes -= bytes(&parts);
-        ReleasedData { parts, batches: self.tail.drop_front(self.tail.count_below(offset)) }
+        ReleasedData { parts, batches: self.tail.remove(Offset(0), offset), adopted_end: self.adopted_end }
     }
 
-    /// Whether a range can be replaced by these parts: it cuts no part and no batch, no batch in the log lies before
+    /// Whether a range can be replaced by these parts: it cuts no part and no batch, no batch of the tail lies before
     /// it, and the parts lie in it one after the other.
     pub(super) fn takes(&self, installed: &PartsInstalled) -> bool {
         self.range(installed).is_some() && in_order(installed)
@@ -104,24 +125,27 @@ impl Index {
     /// Replaces what a range holds with parts that begin at or after `log_start` or hold it. Returns what the range
     /// held; none, without any change, if the parts do not fit.
     pub(super) fn install(&mut self, installed: &PartsInstalled, log_start: Offset) -> Option<ReleasedData> {
-        let (parts, batches) = self.range(installed).filter(|_| in_order(installed))?;
+        let parts = self.range(installed).filter(|_| in_order(installed))?;
         let kept = installed.parts.iter().filter(|part| part.last_offset >= log_start).copied();
         self.bytes += kept.clone().map(|part| part.bytes).sum::<u64>();
         let parts: Vec<_> = self.parts.splice(parts, kept).collect();
         self.bytes -= bytes(&parts);
-        Some(ReleasedData { parts, batches: self.tail.drop_front(batches) })
+        let batches = self.tail.remove(installed.from, installed.to.plus(1));
+        Some(ReleasedData { parts, batches, adopted_end: self.adopted_end })
     }
 
-    /// What a range holds: parts, and how many of the first batches in the log.
-    fn range(&self, PartsInstalled { from, to, .. }: &PartsInstalled) -> Option<(Range<usize>, usize)> {
+    /// The parts that a range holds.
+    fn range(&self, PartsInstalled { from, to, .. }: &PartsInstalled) -> Option<Range<usize>> {
         let first = self.parts.partition_point(|part| part.last_offset < *from);
         let end = self.parts.partition_point(|part| part.base_offset <= *to).max(first);
         let inside = |part: &RunPart| part.base_offset >= *from && part.last_offset <= *to;
-        let batches = self.tail.count_below(to.plus(1));
-        let before = batches > 0 && self.tail.iter().next().is_some_and(|batch| batch.base_offset < *from);
-        let cut = self.tail.from(to.plus(1)).next().is_some_and(|batch| batch.base_offset <= *to);
+        let begins_before = |searched: Offset, limit: Offset| {
+            self.tail.from(searched).next().is_some_and(|batch| batch.base_offset < limit)
+        };
+        let before = begins_before(self.adopted_end.min(*from), *from);
+        let cut = begins_before(to.plus(1), to.plus(1));
         let whole = self.parts.get(first..end)?.iter().all(inside) && !before && !cut;
-        (from <= to && whole).then_some((first..end, batches))
+        (from <= to && whole).then_some(first..end)
     }
 
     pub(super) fn restore(&mut self, parts: &[RunPart]) {
@@ -131,7 +155,11 @@ impl Index {
 
     /// Everything.
     pub(super) fn release(&self) -> ReleasedData {
-        ReleasedData { parts: self.parts.clone(), batches: self.tail.iter().collect() }
+        ReleasedData {
+            parts: self.parts.clone(),
+            batches: self.tail.iter().collect(),
+            adopted_end: self.adopted_end,
+        }
     }
 }
 

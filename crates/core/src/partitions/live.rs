@@ -1,60 +1,133 @@
-//! Which parts of the log still hold batches that can be read.
+//! The storage that holds readable batches outside of runs: ranges of the log, and data objects.
 
-use ottla_types::LogPosition;
+use super::batch_size::size;
 use ottla_types::record::{BatchPlace, StoredBatch};
+use ottla_types::{LogPosition, Offset};
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
-/// The log is accounted for in slices of this many bytes: as fine as the smallest segment, coarse enough to be few.
+/// The tail is accounted for in slices of this many bytes: as fine as the smallest segment, coarse enough to be few.
 const SLICE: u64 = 64 << 10;
 
-/// Batches in each slice of the log that has any.
+/// An amount of batches. Markers count as batches.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BatchTotals {
+    /// Their number.
+    pub batches: u64,
+    /// Their bytes.
+    pub bytes: u64,
+}
+
+/// Sums by key, without the keys whose sum is zero.
+#[derive(Debug, Default)]
+struct Sums(BTreeMap<u64, u64>);
+
+impl Sums {
+    fn add(&mut self, key: u64, amount: i64) {
+        // Most batches are appended to the last key.
+        let sum = match self.0.last_entry().filter(|last| *last.key() == key) {
+            Some(last) => last.into_mut(),
+            None => self.0.entry(key).or_default(),
+        };
+        *sum = sum.saturating_add_signed(amount);
+        if *sum == 0 {
+            self.0.remove(&key);
+        }
+    }
+
+    fn has_any(&self, keys: RangeInclusive<u64>) -> bool {
+        self.0.range(keys).next().is_some()
+    }
+}
+
+/// Where the batches of all partitions are that are not in runs.
 #[derive(Debug, Default)]
 pub(super) struct LiveBytes {
-    slices: BTreeMap<u64, u64>,
+    /// Batches of the tail in each slice of the log.
+    slices: Sums,
+    /// Batches in each data object.
+    objects: Sums,
+    /// Bytes of adopted batches in each segment.
+    segments: Sums,
+    /// Known from the first adoption on.
+    pub(super) segment_bytes: u32,
+    pub(super) tail_entries: u64,
+    pub(super) object_bytes: u64,
+    pub(super) adopted: BatchTotals,
 }
 
 impl LiveBytes {
-    pub(super) fn add(&mut self, batch: &StoredBatch) {
-        for slice in slices(batch) {
-            *self.slices.entry(slice).or_default() += 1;
-        }
+    /// Adds a batch of a partition whose batches before `adopted_end` are adopted.
+    pub(super) fn add(&mut self, batch: &StoredBatch, adopted_end: Offset) {
+        self.count(batch, batch.last_offset < adopted_end, 1);
     }
 
-    pub(super) fn remove(&mut self, batch: &StoredBatch) {
-        for slice in slices(batch) {
-            let Some(count) = self.slices.get_mut(&slice) else { continue };
-            *count -= 1;
-            if *count == 0 {
-                self.slices.remove(&slice);
+    /// The inverse of [`LiveBytes::add`].
+    pub(super) fn remove(&mut self, batch: &StoredBatch, adopted_end: Offset) {
+        self.count(batch, batch.last_offset < adopted_end, -1);
+    }
+
+    fn count(&mut self, batch: &StoredBatch, is_adopted: bool, sign: i64) {
+        let bytes = sign * i64::from(size(batch));
+        let change = |sum: &mut u64, amount| *sum = sum.saturating_add_signed(amount);
+        if is_adopted {
+            change(&mut self.adopted.batches, sign);
+            change(&mut self.adopted.bytes, bytes);
+        } else {
+            change(&mut self.tail_entries, sign);
+        }
+        match batch.place {
+            BatchPlace::Log { position, .. } if is_adopted => {
+                self.segments.add(self.segment_of(position), bytes)
             }
+            BatchPlace::Log { position, size } => {
+                let last = position.0 + u64::from(size).saturating_sub(1);
+                (position.0 / SLICE..=last / SLICE).for_each(|slice| self.slices.add(slice, sign));
+            }
+            BatchPlace::Object { address, .. } => {
+                self.objects.add(address.object(), sign);
+                change(&mut self.object_bytes, bytes);
+            }
+            BatchPlace::Marker(_) => {}
         }
     }
 
-    /// A position at or before the first live byte, by less than a slice.
+    pub(super) fn segment_of(&self, position: LogPosition) -> u64 {
+        position.0 / u64::from(self.segment_bytes.max(1))
+    }
+
+    /// A position at or before the first byte of the tail, by less than a slice.
     pub(super) fn oldest(&self) -> Option<LogPosition> {
-        self.slices.first_key_value().map(|(slice, _)| LogPosition(slice * SLICE))
+        self.slices.0.first_key_value().map(|(slice, _)| LogPosition(slice * SLICE))
     }
 
     /// False only if no byte from `start` up to `end` is live.
     pub(super) fn any_in(&self, start: LogPosition, end: LogPosition) -> bool {
-        start < end && self.slices.range(start.0 / SLICE..=(end.0 - 1) / SLICE).next().is_some()
+        let last = LogPosition(end.0.saturating_sub(1));
+        start < end
+            && (self.slices.has_any(start.0 / SLICE..=last.0 / SLICE)
+                || self.segments.has_any(self.segment_of(start)..=self.segment_of(last)))
     }
-}
 
-fn slices(batch: &StoredBatch) -> std::ops::RangeInclusive<u64> {
-    match batch.place {
-        BatchPlace::Log { position, size } => {
-            position.0 / SLICE..=(position.0 + u64::from(size).saturating_sub(1)) / SLICE
-        }
-        #[expect(clippy::reversed_empty_ranges, reason = "a marker lies nowhere, so it touches no slice")]
-        BatchPlace::Marker(_) => 1..=0,
+    pub(super) fn objects(&self) -> impl ExactSizeIterator<Item = u64> {
+        self.objects.0.keys().copied()
+    }
+
+    /// The segments that adopted batches fill to less than so many eighths, in order, with the bytes of those.
+    pub(super) fn sparse_segments(&self, eighths: u64) -> impl Iterator<Item = (u64, u64)> {
+        let limit = u64::from(self.segment_bytes) / 8 * eighths;
+        self.segments
+            .0
+            .iter()
+            .map(|(segment, bytes)| (*segment, *bytes))
+            .filter(move |(_, bytes)| *bytes < limit)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ottla_types::{Millis, Offset};
+    use ottla_types::Millis;
 
     fn batch(position: u64, size: u32) -> StoredBatch {
         StoredBatch {
@@ -70,13 +143,26 @@ mod tests {
     fn a_slice_is_live_while_a_batch_touches_it() {
         let mut live = LiveBytes::default();
         let straddling = batch(SLICE - 10, 20);
-        live.add(&straddling);
-        live.add(&batch(5 * SLICE, 100));
+        live.add(&straddling, Offset(0));
+        live.add(&batch(5 * SLICE, 100), Offset(0));
         assert_eq!(live.oldest(), Some(LogPosition(0)));
         assert!(live.any_in(LogPosition(SLICE), LogPosition(2 * SLICE)));
         assert!(!live.any_in(LogPosition(2 * SLICE), LogPosition(5 * SLICE)));
-        live.remove(&straddling);
+        live.remove(&straddling, Offset(0));
         assert_eq!(live.oldest(), Some(LogPosition(5 * SLICE)));
         assert!(!live.any_in(LogPosition(0), LogPosition(5 * SLICE)));
+    }
+
+    #[test]
+    fn an_adopted_batch_keeps_its_segment_but_is_not_in_the_tail() {
+        let mut live = LiveBytes { segment_bytes: 1 << 20, ..LiveBytes::default() };
+        let (large, small) = (batch(3 << 20, 500_000), batch(7 << 19, 30_000));
+        [large, small].iter().for_each(|batch| live.add(batch, Offset(1)));
+        assert_eq!((live.oldest(), live.tail_entries, live.sparse_segments(4).count()), (None, 0, 0));
+        live.remove(&large, Offset(1));
+        assert!(live.sparse_segments(4).eq([(3, 30_000)]));
+        let is_live =
+            |segment: u64| live.any_in(LogPosition(segment << 20), LogPosition((segment + 1) << 20));
+        assert_eq!([2, 3, 4].map(is_live), [false, true, false]);
     }
 }

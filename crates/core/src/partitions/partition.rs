@@ -13,11 +13,11 @@ use super::open::{Holder, OpenTransactions};
 use super::producer::{ProducerRefusal, Producers, Verdict};
 use crate::refusal::Rejection;
 use ottla_types::record::{
-    AbortedRestored, AbortedTransaction, BatchAppended, BatchPlace, BatchesRestored, LogRecord, Marker,
-    PartitionRecord, PartitionRestored, PartsInstalled, PartsRestored, ProducerRestored, ProducerState,
-    RunPart, StoredBatch,
+    AbortedRestored, AbortedTransaction, BatchAppended, BatchPlace, BatchesAdopted, BatchesRestored,
+    LogRecord, Marker, PartitionRecord, PartitionRestored, PartsInstalled, PartsRestored, ProducerRestored,
+    ProducerState, RunPart, StoredBatch,
 };
-use ottla_types::{BatchSummary, LogPosition, Millis, Offset, ProducerId, TopicPartition};
+use ottla_types::{BatchSummary, Millis, Offset, ProducerId, TopicPartition};
 use std::collections::VecDeque;
 
 /// Rows of a snapshot hold at most this many batches or aborted transactions.
@@ -72,9 +72,14 @@ impl Partition {
         self.index.parts()
     }
 
-    /// Its newest batches, which lie in the log, in offset order.
+    /// Its batches that are not in runs, in offset order: the adopted ones, and then those of the tail.
     pub fn tail(&self) -> impl Iterator<Item = StoredBatch> {
         self.index.tail().iter()
+    }
+
+    /// Whether some of its batches are adopted. Parts may follow those.
+    pub fn has_adopted(&self) -> bool {
+        self.index.has_adopted()
     }
 
     /// How many batches and markers lie in no run.
@@ -87,8 +92,8 @@ impl Partition {
         self.index.tail().bytes()
     }
 
-    /// Whether parts can take the place of what a range holds: the range cuts no part and no batch, no batch that lies
-    /// in the log comes before it, and the parts lie in it one after the other. [`LogRecord::from`] of anything else
+    /// Whether parts can take the place of what a range holds: the range cuts no part and no batch, no batch of the
+    /// tail comes before it, and the parts lie in it one after the other. [`LogRecord::from`] of anything else
     /// has no effect.
     pub fn takes(&self, installed: &PartsInstalled) -> bool {
         self.index.takes(installed)
@@ -118,14 +123,14 @@ impl Partition {
     }
 
     /// Takes in a batch; no judgement here (T-58).
-    pub(crate) fn apply_batch(&mut self, appended: &BatchAppended, position: LogPosition) -> StoredBatch {
+    pub(crate) fn apply_batch(&mut self, appended: &BatchAppended, place: BatchPlace) -> StoredBatch {
         let last_offset = appended.base_offset.plus(i64::from(appended.summary.last_offset_delta));
         let stored = StoredBatch {
             base_offset: appended.base_offset,
             last_offset,
             max_timestamp: appended.summary.max_timestamp,
             appended: if appended.summary.max_timestamp < Millis(0) { appended.at } else { Millis::NONE },
-            place: BatchPlace::Log { position, size: appended.summary.size },
+            place,
         };
         self.index.push(&stored);
         self.next_offset = last_offset.plus(1);
@@ -177,6 +182,7 @@ impl Partition {
     /// alone. One that ends behind the range may have data there (T-212).
     fn forget_aborted(&mut self, PartsInstalled { from, to, .. }: &PartsInstalled) {
         let nothing_before = self.index.parts().first().is_none_or(|part| part.base_offset >= *from);
+        let nothing_before = nothing_before && !self.has_adopted();
         let in_range = |one: &AbortedTransaction| {
             one.marker_offset <= *to && (nothing_before || one.first_offset >= *from)
         };
@@ -222,7 +228,7 @@ impl Partition {
         self.aborted.extend(aborted);
     }
 
-    pub(crate) fn snapshot(&self, partition: TopicPartition, rows: &mut Vec<LogRecord>) {
+    pub(crate) fn snapshot(&self, partition: TopicPartition, segment_bytes: u32, rows: &mut Vec<LogRecord>) {
         let (log_start, next_offset) = (self.log_start, self.next_offset);
         rows.push(LogRecord::Partitions(PartitionRecord::PartitionRestored(PartitionRestored {
             partition,
@@ -235,12 +241,12 @@ impl Partition {
                 parts: parts.to_vec(),
             })));
         }
-        let tail: Vec<_> = self.tail().collect();
-        for batches in tail.chunks(ROW) {
-            rows.push(LogRecord::Partitions(PartitionRecord::BatchesRestored(BatchesRestored {
-                partition,
-                batches: batches.to_vec(),
-            })));
+        if self.has_adopted() {
+            rows.push(BatchesAdopted { partition, end: self.index.adopted_end, segment_bytes }.into());
+        }
+        let mut tail = self.tail().peekable();
+        while tail.peek().is_some() {
+            rows.push(BatchesRestored { partition, batches: tail.by_ref().take(ROW).collect() }.into());
         }
         for state in self.producers.iter().cloned() {
             rows.push(LogRecord::Partitions(PartitionRecord::ProducerRestored(ProducerRestored {

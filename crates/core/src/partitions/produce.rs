@@ -8,7 +8,7 @@ use crate::config::TopicSettings;
 use crate::effect::Effects;
 use crate::refusal::{Facts, Rejection};
 use crate::transactions::{TransactionCheck, TransactionClaim};
-use ottla_types::record::{BatchAppended, ProducerBatch};
+use ottla_types::record::{BatchAppended, BatchReferenced, ProducerBatch};
 use ottla_types::{BatchSummary, Millis, ProducerEpoch, ProducerId, TimestampType, TopicPartition};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -109,9 +109,12 @@ impl Partitions {
         match judged.map_err(|refusal| refusal.map(ProduceError::from))? {
             Verdict::Duplicate(original) => Ok(already_there(partition, &original)),
             Verdict::Append => {
-                let leader_epoch = catalog.leader_epoch(at);
+                let (leader_epoch, address) = (catalog.leader_epoch(at), batch.address);
                 let (record, appended) = placed((now, leader_epoch), topic, (at, partition), batch);
-                out.append(record);
+                match address {
+                    None => out.append(record),
+                    Some(address) => out.append(BatchReferenced { batch: record, address }),
+                }
                 Ok(appended)
             }
         }
@@ -140,7 +143,7 @@ fn entries(has_id: bool, by_broker: bool, batches: Vec<ProduceBatch>, catalog: &
             return Err(Rejection::by("T-56", ProduceError::SeveralProducers, Facts::None));
         }
         let at = place(batch, by_broker, catalog)?;
-        if !seen.insert(at) {
+        if batches.len() > 1 && !seen.insert(at) {
             return Err(ProduceError::RepeatedPartition.into());
         }
         check_shape(&batch.summary)?;

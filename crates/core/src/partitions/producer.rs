@@ -39,20 +39,33 @@ pub(crate) enum ProducerRefusal {
 /// All producers a partition knows.
 #[derive(Debug, Default)]
 pub(super) struct Producers {
-    known: BTreeMap<ProducerId, ProducerState>,
+    /// The one with the highest id. Most partitions have only this one, and a map would cost each a kilobyte.
+    newest: Option<ProducerState>,
+    older: BTreeMap<ProducerId, ProducerState>,
 }
 
 impl Producers {
+    /// By id.
     pub(super) fn iter(&self) -> impl Iterator<Item = &ProducerState> {
-        self.known.values()
+        self.older.values().chain(&self.newest)
     }
 
     pub(super) fn count(&self) -> usize {
-        self.known.len()
+        self.older.len() + usize::from(self.newest.is_some())
     }
 
     pub(super) fn get(&self, id: ProducerId) -> Option<&ProducerState> {
-        self.known.get(&id)
+        self.newest.as_ref().filter(|newest| newest.producer_id == id).or_else(|| self.older.get(&id))
+    }
+
+    fn get_or_create(&mut self, id: ProducerId) -> &mut ProducerState {
+        if let Some(previous) = self.newest.take_if(|newest| newest.producer_id < id) {
+            self.older.insert(previous.producer_id, previous);
+        }
+        match self.newest.get_or_insert_with(|| unknown(id)) {
+            newest if newest.producer_id == id => newest,
+            _ => self.older.entry(id).or_insert_with(|| unknown(id)),
+        }
     }
 
     /// Judges a batch. With `first_must_be_zero` an unknown producer starts at sequence 0 (T-46).
@@ -64,7 +77,7 @@ impl Producers {
         if !batch.producer_id.is_some() {
             return Ok(Verdict::Append);
         }
-        let Some(known) = self.known.get(&batch.producer_id) else {
+        let Some(known) = self.get(batch.producer_id) else {
             let fits = !first_must_be_zero || batch.base_sequence == 0;
             return if fits { Ok(Verdict::Append) } else { Err(out_of_order("T-46", batch, 0)) };
         };
@@ -91,7 +104,7 @@ impl Producers {
         if !batch.producer_id.is_some() {
             return None;
         }
-        let known = self.known.entry(batch.producer_id).or_insert_with(|| unknown(batch.producer_id));
+        let known = self.get_or_create(batch.producer_id);
         set_epoch(known, batch.producer_epoch);
         match known.batches.len() {
             // Many producers append once and never again.
@@ -117,7 +130,7 @@ impl Producers {
 
     /// Takes in a marker; the first offset of the transaction that it ends, if one was open (T-127, T-128).
     pub(super) fn mark(&mut self, marker: &Marker) -> Option<Offset> {
-        let known = self.known.entry(marker.producer_id).or_insert_with(|| unknown(marker.producer_id));
+        let known = self.get_or_create(marker.producer_id);
         // A producer may have raised its own epoch past its coordinator's (T-45): an end never takes that back.
         let epoch = known.epoch.max(marker.producer_epoch);
         set_epoch(known, epoch);
@@ -128,11 +141,16 @@ impl Producers {
     }
 
     pub(super) fn put(&mut self, state: ProducerState) {
-        self.known.insert(state.producer_id, state);
+        let id = state.producer_id;
+        *self.get_or_create(id) = state;
     }
 
     pub(super) fn forget(&mut self, id: ProducerId) {
-        self.known.remove(&id);
+        if self.newest.as_ref().is_some_and(|newest| newest.producer_id == id) {
+            self.newest = self.older.pop_last().map(|(_, state)| state);
+        } else {
+            self.older.remove(&id);
+        }
     }
 
     /// Producers without an open transaction that appended nothing for `expiration` (T-52).

@@ -1,7 +1,7 @@
 //! Which parts and batches are too old or too many.
 
-use super::Partition;
 use super::batch_size::size;
+use super::{Partition, Source};
 use ottla_types::record::{RunPart, StoredBatch};
 use ottla_types::{Millis, Offset};
 
@@ -38,8 +38,10 @@ impl Partition {
     }
 
     fn pieces(&self) -> impl Iterator<Item = Piece> {
-        let parts = self.index.parts().iter().map(Piece::part);
-        parts.chain(self.index.tail().iter().map(|batch| Piece::batch(&batch)))
+        self.index.sources(Offset(0), self.next_offset).map(|source| match source {
+            Source::Part { part, .. } => Piece::part(&part),
+            Source::Batch(batch) => Piece::batch(&batch),
+        })
     }
 
     pub(crate) fn idle_producers(&self, now: Millis, expiration: Millis) -> Vec<ottla_types::ProducerId> {

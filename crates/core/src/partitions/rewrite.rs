@@ -3,15 +3,18 @@
 //!
 //! ```text
 //!   tail batches below a position ──▶ TailPlan ──▶ (the host writes runs) ──▶ InstallParts ──▶ PartsInstalled
+//!                                        └──▶ AdoptBatches ──▶ BatchesAdopted: large batches stay where they are
 //!   parts in runs ──▶ RunsPlan: punch dead ranges, rewrite what is half dead, merge what is many
 //! ```
 //!
 //! A run holds partitions of one retention class, sorted by topic id, partition and offset, so that it expires as a
 //! whole.
 
+mod adopt;
 mod install;
 mod merge;
 
+pub use adopt::{AdoptBatches, AdoptionLimits};
 pub use install::{Install, InstallParts};
 pub(crate) use merge::Planner;
 pub use merge::{Hole, MergeRange, RunBounds, RunEnds, RunsPlan};
@@ -21,7 +24,6 @@ use crate::catalog::Catalog;
 use crate::config::TopicSettings;
 use ottla_types::record::{BatchPlace, StoredBatch};
 use ottla_types::{LogPosition, Millis, Offset, TopicPartition};
-use std::ops::Bound;
 
 /// Partitions whose records die at about the same time share a class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -113,8 +115,7 @@ impl Partitions {
     pub(crate) fn plan_tail(&self, catalog: &Catalog, plan: &mut TailPlan, partitions: usize) -> bool {
         const ENOUGH: usize = 4096;
         let before = plan.batches;
-        let from = plan.after.map_or(Bound::Unbounded, Bound::Excluded);
-        for (at, partition) in self.range((from, Bound::Unbounded)).take(partitions) {
+        for (at, partition) in self.table.after(plan.after).take(partitions) {
             if plan.batches >= plan.most {
                 break;
             }
@@ -123,7 +124,8 @@ impl Partitions {
             }
             plan.after = Some(at);
             let Some(topic) = catalog.topic(at.topic) else { continue };
-            let below = partition.tail().take_while(|batch| ends_by(batch, plan.below));
+            let tail = partition.index.tail().from(partition.index.adopted_end);
+            let below = tail.take_while(|batch| ends_by(batch, plan.below));
             let batches: Vec<StoredBatch> = below.collect();
             if batches.is_empty() {
                 continue;
@@ -132,8 +134,7 @@ impl Partitions {
             let (class, cut) = (RetentionClass::of(&topic.settings), PartLimits::of(&topic.settings));
             plan.ranges.push(TailRange { class, partition: at, cut, batches });
         }
-        let rest = plan.after.map_or(Bound::Unbounded, Bound::Excluded);
-        let complete = plan.batches >= plan.most || self.range((rest, Bound::Unbounded)).next().is_none();
+        let complete = plan.batches >= plan.most || self.table.after(plan.after).next().is_none();
         if complete {
             plan.ranges.sort_by_key(|range| (range.class, range.partition));
         }
@@ -141,10 +142,10 @@ impl Partitions {
     }
 }
 
-/// Markers lie nowhere: they go with the batches before them.
+/// Markers and batches in data objects have no position: they go with the batches before them.
 fn ends_by(batch: &StoredBatch, below: LogPosition) -> bool {
     match batch.place {
         BatchPlace::Log { position, size } => position.0.saturating_add(u64::from(size)) <= below.0,
-        BatchPlace::Marker(_) => true,
+        BatchPlace::Marker(_) | BatchPlace::Object { .. } => true,
     }
 }

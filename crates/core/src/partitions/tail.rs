@@ -1,13 +1,17 @@
-//! The newest batches of a partition, which still lie in the log: one small entry for each, in chunks that know their
-//! largest timestamp and their bytes.
+//! The batches of a partition that are not in runs: one small entry for each, in chunks that know their largest
+//! timestamp and their bytes.
 
 use super::batch_size::{MARKER_BYTES, size};
 use ottla_types::record::{BatchPlace, Marker, StoredBatch};
-use ottla_types::{LogPosition, Millis, Offset};
+use ottla_types::{LogPosition, Millis, ObjectAddress, Offset};
 use std::collections::VecDeque;
 
 /// Entries in a chunk, at most.
 const CHUNK: usize = 128;
+
+/// Flags in [`Entry::place`]: the rest is the address of a data object, and the batch has log append time.
+const IN_OBJECT: u64 = 1 << 63;
+const HAS_APPEND_TIME: u64 = 1 << 62;
 
 /// A batch, in 32 bytes: there may be a million.
 #[derive(Clone, Copy, Debug)]
@@ -15,7 +19,8 @@ struct Entry {
     base_offset: Offset,
     /// The largest timestamp, if not negative. Else -1 less the time of the append, which counts only then.
     stamp: i64,
-    position: LogPosition,
+    /// A log position, or an address with its flags.
+    place: u64,
     /// 0 for a marker, which lies elsewhere.
     size: u32,
     /// Last offset less the first.
@@ -45,12 +50,25 @@ impl Entry {
     fn new(batch: &StoredBatch) -> Entry {
         let StoredBatch { base_offset, last_offset, max_timestamp, appended, .. } = *batch;
         let stamp = if max_timestamp.0 >= 0 { max_timestamp.0 } else { -1 - appended.0.max(0) };
-        let (position, size) = match batch.place {
-            BatchPlace::Log { position, size } => (position, size),
-            BatchPlace::Marker(_) => (LogPosition(0), 0),
+        let (place, size) = match batch.place {
+            BatchPlace::Log { position, size } => (position.0, size),
+            BatchPlace::Object { address, size, has_append_time } => {
+                (IN_OBJECT | if has_append_time { HAS_APPEND_TIME } else { 0 } | address.bits(), size)
+            }
+            BatchPlace::Marker(_) => (0, 0),
         };
         let span = u32::try_from(last_offset.0 - base_offset.0).unwrap_or(0);
-        Entry { base_offset, stamp, position, size, span }
+        Entry { base_offset, stamp, place, size, span }
+    }
+
+    /// Where the bytes are, unless it is a marker.
+    fn place(&self) -> BatchPlace {
+        let Entry { place, size, .. } = *self;
+        if place & IN_OBJECT == 0 {
+            return BatchPlace::Log { position: LogPosition(place), size };
+        }
+        let has_append_time = place & HAS_APPEND_TIME != 0;
+        BatchPlace::Object { address: ObjectAddress::from_bits(place), size, has_append_time }
     }
 
     fn last_offset(&self) -> Offset {
@@ -79,9 +97,9 @@ impl Chunk {
         self.entries.partition_point(|entry| entry.last_offset() < offset)
     }
 
-    fn drop_front(&mut self, count: usize) {
-        let rest = self.entries.split_off(count);
-        *self = Chunk::default();
+    fn remove(&mut self, places: std::ops::Range<usize>) {
+        let mut rest = std::mem::take(self).entries;
+        rest.drain(places);
         rest.into_iter().for_each(|entry| self.push(entry));
     }
 }
@@ -163,32 +181,26 @@ impl Tail {
         self.at_time(latest, Offset(0))
     }
 
-    /// Takes out the first `count` batches.
-    pub(super) fn drop_front(&mut self, count: usize) -> Vec<StoredBatch> {
-        let dropped: Vec<_> = self.iter().take(count).collect();
-        let mut left = dropped.len();
-        while let Some(chunk) = self.chunks.front_mut().filter(|_| left > 0) {
-            if chunk.entries.len() > left {
-                chunk.drop_front(left);
-                break;
+    /// Takes out the batches that end at or after `from`, and before `end`.
+    pub(super) fn remove(&mut self, from: Offset, end: Offset) -> Vec<StoredBatch> {
+        let removed: Vec<_> = self.from(from).take_while(|batch| batch.last_offset < end).collect();
+        let ((mut number, mut skip), mut remaining) = (self.find(from), removed.len());
+        while let Some(chunk) = self.chunks.get_mut(number).filter(|_| remaining > 0) {
+            let count = remaining.min(chunk.entries.len() - skip);
+            if count == chunk.entries.len() {
+                self.chunks.remove(number);
+            } else {
+                chunk.remove(skip..skip + count);
+                number += 1;
             }
-            left -= chunk.entries.len();
-            self.chunks.pop_front();
+            (remaining, skip) = (remaining - count, 0);
         }
-        for batch in &dropped {
-            self.entries -= 1;
-            self.bytes -= u64::from(size(batch));
-            if matches!(batch.place, BatchPlace::Marker(_)) {
-                self.markers.pop_front();
-            }
-        }
-        dropped
-    }
-
-    /// How many batches end before `offset`.
-    pub(super) fn count_below(&self, offset: Offset) -> usize {
-        let (chunk, entry) = self.find(offset);
-        self.chunks.range(..chunk).map(|chunk| chunk.entries.len()).sum::<usize>() + entry
+        self.entries -= removed.len();
+        self.bytes -= removed.iter().map(|batch| u64::from(size(batch))).sum::<u64>();
+        let markers_before = |offset| self.markers.partition_point(|(marker, _)| *marker < offset);
+        let markers = markers_before(from)..markers_before(end.max(from));
+        self.markers.drain(markers);
+        removed
     }
 
     /// Chunk and place in it of the batch that holds `offset`, or else follows it.
@@ -199,13 +211,13 @@ impl Tail {
     }
 
     fn batch(&self, entry: &Entry) -> StoredBatch {
-        let Entry { base_offset, stamp, position, size, .. } = *entry;
+        let Entry { base_offset, stamp, .. } = *entry;
         StoredBatch {
             base_offset,
             last_offset: entry.last_offset(),
             max_timestamp: entry.max_timestamp(),
             appended: if stamp < 0 { Millis(-1 - stamp) } else { Millis::NONE },
-            place: self.marker(entry).map_or(BatchPlace::Log { position, size }, BatchPlace::Marker),
+            place: self.marker(entry).map_or_else(|| entry.place(), BatchPlace::Marker),
         }
     }
 
@@ -247,6 +259,11 @@ mod tests {
             };
             let place = match is_marker {
                 true => BatchPlace::Marker(marker),
+                false if next() % 3 == 0 => BatchPlace::Object {
+                    address: ObjectAddress::from_bits((next() as u64) << 40),
+                    size: 70,
+                    has_append_time: next() % 2 == 0,
+                },
                 false => {
                     BatchPlace::Log { position: LogPosition(next() as u64), size: 61 + (next() % 100) as u32 }
                 }
@@ -268,14 +285,14 @@ mod tests {
         let mut list = batches(1000);
         let mut tail = tail(&list);
         let end = list[999].last_offset.0 + 2;
-        for drop in [0, 1, 127, 128, 300, 37] {
-            assert_eq!(tail.drop_front(drop), list.drain(..drop).collect::<Vec<_>>());
+        for (first, last) in [(0, 0), (0, 1), (0, 127), (5, 9), (100, 400), (0, 128), (400, 437)] {
+            let removed = tail.remove(list[first].base_offset, list[last].base_offset);
+            assert_eq!(removed, list.drain(first..last).collect::<Vec<_>>());
             assert_eq!(tail.iter().collect::<Vec<_>>(), list);
             let bytes: u64 = list.iter().map(|batch| u64::from(size(batch))).sum();
             assert_eq!((tail.len(), tail.bytes()), (list.len(), bytes));
             for offset in (0..end).step_by(7).map(Offset) {
                 let from = list.partition_point(|batch| batch.last_offset < offset);
-                assert_eq!(tail.count_below(offset), from);
                 assert!(tail.from(offset).eq(list[from..].iter().copied()));
                 let time = Millis(offset.0 % 1001);
                 let late = list[from..].iter().find(|batch| batch.max_timestamp >= time);
@@ -289,7 +306,7 @@ mod tests {
             let latest = list.iter().map(|batch| batch.max_timestamp).max();
             assert_eq!(tail.latest_time().map(|batch| batch.max_timestamp), latest);
         }
-        assert_eq!(tail.drop_front(1000).len(), list.len());
+        assert_eq!(tail.remove(Offset(0), Offset(end)).len(), list.len());
         assert_eq!((tail.len(), tail.bytes(), tail.markers.len(), tail.chunks.len()), (0, 0, 0, 0));
     }
 

@@ -4,7 +4,7 @@ use super::Partition;
 use super::batch_size::size;
 use super::index::Source;
 use crate::refusal::Refusal;
-use ottla_types::record::{AbortedTransaction, RunPart, StoredBatch};
+use ottla_types::record::{AbortedTransaction, BatchPlace, RunPart, StoredBatch};
 use ottla_types::{Millis, Offset};
 use std::fmt::{self, Display};
 use std::ops::Range;
@@ -27,6 +27,8 @@ pub struct ReadPlan {
     /// Where the batches are, in offset order; the first one of all holds the asked offset, or follows it. Only the
     /// last source may hold more than fits: it is read up to `max_bytes` of the whole plan.
     pub sources: Vec<Source>,
+    /// The batch at which the plan has stopped, which the reader is likely to want next.
+    pub following: Option<BatchPlace>,
     /// Bytes of all of them, and of the last one no more than fits. Inside a part they are estimated: by its share of
     /// the offsets.
     pub bytes: u64,
@@ -68,6 +70,14 @@ impl ReadPlan {
 }
 
 impl Source {
+    /// Whether a reader whose end is `end` gets anything of it. The log may start, and so that end be, within a batch.
+    fn is_readable_before(&self, end: Offset) -> bool {
+        match self {
+            Source::Batch(batch) => batch.last_offset < end,
+            Source::Part { .. } => self.base_offset() < end,
+        }
+    }
+
     /// The first offset it may hold.
     pub fn base_offset(&self) -> Offset {
         match self {
@@ -140,12 +150,12 @@ impl Partition {
         }
         let end = self.end(isolation);
         let mut taken = ReadCollector { sources: Vec::new(), bytes: 0, most: 0, max_bytes, first_whole };
-        let parts = self.index.parts_from(from).iter().take_while(|part| part.base_offset.max(from) < end);
-        let full =
-            parts.map(|part| Source::Part { part: *part, from, to: end }).any(|source| !taken.take(source));
-        if !full {
-            let batches = self.index.tail().from(from).take_while(|batch| batch.last_offset < end);
-            let _full = batches.map(Source::Batch).any(|source| !taken.take(source));
+        let mut following = None;
+        for source in self.index.sources(from, end) {
+            if !source.is_readable_before(end) || !taken.take(source) {
+                following = if let Source::Batch(batch) = source { Some(batch.place) } else { None };
+                break;
+            }
         }
         let ReadCollector { sources, bytes, most, .. } = taken;
         let aborted = match (isolation, sources.last()) {
@@ -154,6 +164,7 @@ impl Partition {
         };
         Ok(ReadPlan {
             sources,
+            following,
             bytes,
             most,
             max_bytes,
@@ -203,13 +214,7 @@ impl Partition {
     /// bytes.
     pub fn find_time(&self, time: Millis, from: Offset, isolation: Isolation) -> Option<Source> {
         let end = self.end(isolation);
-        let source = self.index.at_time(time, from, end)?;
-        let readable = match &source {
-            // The log may start, and so what is decided end, within a batch.
-            Source::Batch(batch) => batch.last_offset < end,
-            Source::Part { .. } => source.base_offset() < end,
-        };
-        readable.then_some(source)
+        self.index.at_time(time, from, end).filter(|source| source.is_readable_before(end))
     }
 
     /// What holds the record with the latest timestamp (ListOffsets, KIP-734); none if it lies beyond the end.

@@ -170,6 +170,8 @@ fn partition_weight(row: &PartitionRecord) -> usize {
         PartitionRecord::ProducerRestored(row) => row.state.batches.len(),
         PartitionRecord::PartitionRestored(_)
         | PartitionRecord::BatchAppended(_)
+        | PartitionRecord::BatchReferenced(_)
+        | PartitionRecord::BatchesAdopted(_)
         | PartitionRecord::MarkerAppended(_)
         | PartitionRecord::LogStartMoved(_)
         | PartitionRecord::ProducersExpired(_)

@@ -131,7 +131,7 @@ fn b_18_b_39_what_was_open_is_aborted_not_merged() {
             .batches()
             .filter_map(|batch| match batch.place {
                 BatchPlace::Marker(marker) => Some((batch.base_offset.0, marker.commit)),
-                BatchPlace::Log { .. } => None,
+                BatchPlace::Log { .. } | BatchPlace::Object { .. } => None,
             })
             .collect();
         assert_eq!(markers, [(1, false), (3, true)]);

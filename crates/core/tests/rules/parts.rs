@@ -29,7 +29,8 @@ pub(crate) fn pieces(world: &World, at: TopicPartition) -> Vec<Piece> {
 
 fn bytes(batch: &StoredBatch) -> u64 {
     match batch.place {
-        ottla_types::record::BatchPlace::Log { size, .. } => u64::from(size),
+        ottla_types::record::BatchPlace::Log { size, .. }
+        | ottla_types::record::BatchPlace::Object { size, .. } => u64::from(size),
         ottla_types::record::BatchPlace::Marker(_) => 78,
     }
 }

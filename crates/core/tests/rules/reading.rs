@@ -68,6 +68,7 @@ fn nothing_is_readable_before_it_is_durable() {
             stamped: false,
             summary: plain(3),
             payload: bytes::Bytes::new(),
+            address: None,
         }],
     };
     world.step(input(produce));

@@ -381,6 +381,7 @@ pub(crate) fn producing(
             stamped: false,
             summary: *summary,
             payload: Bytes::new(),
+            address: None,
         })
         .collect();
     input(Produce { is_internal: false, transactional_id: id.map(str::to_owned), check, batches })

@@ -26,6 +26,14 @@ pub enum DecodeError {
         /// What was found.
         value: u64,
     },
+    /// No data object has such a byte.
+    #[error("offset {offset} of data object {object} is out of range")]
+    Address {
+        /// The number of the object.
+        object: u64,
+        /// The offset in it.
+        offset: u32,
+    },
     /// Text that is not UTF-8.
     #[error("byte {at}: the text is not UTF-8")]
     Text {

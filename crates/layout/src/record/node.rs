@@ -1,11 +1,13 @@
 //! The nodes of a cluster.
 
 use super::field::fields;
-use ottla_types::record::{Node, NodeAddress};
+use ottla_types::record::{LevelRaised, Node, NodeAddress, ObjectsReserved};
 
 fields! {
     NodeAddress { host, port }
     Node { id, is_live, zone, listeners, internal }
+    LevelRaised { level }
+    ObjectsReserved { next }
 }
 
 #[cfg(test)]
@@ -22,11 +24,16 @@ pub(crate) mod tests {
 
     pub(crate) fn any_record() -> impl Strategy<Value = LogRecord> {
         let addresses = (few((".{0,8}", any_address())), option::of(any_address()));
-        (any::<i32>(), any::<bool>(), option::of(".{0,8}"), addresses).prop_map(
+        let node = (any::<i32>(), any::<bool>(), option::of(".{0,8}"), addresses).prop_map(
             |(id, is_live, zone, (listeners, internal))| {
                 Node { id, is_live, zone, listeners, internal }.into()
             },
-        )
+        );
+        prop_oneof![
+            node,
+            any::<i16>().prop_map(|level| LevelRaised { level }.into()),
+            any::<u64>().prop_map(|next| ObjectsReserved { next }.into()),
+        ]
     }
 
     proptest! {

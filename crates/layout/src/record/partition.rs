@@ -7,9 +7,10 @@ use super::field::{DecodeError, Field, Reader, fields};
 use crate::span::FieldValue;
 use bytes::Bytes;
 use ottla_types::record::{
-    BatchAppended, LogStartMoved, Marker, MarkerAppended, PartsInstalled, ProducersExpired, RunPart,
+    BatchAppended, BatchReferenced, BatchesAdopted, LogStartMoved, Marker, MarkerAppended, PartsInstalled,
+    ProducersExpired, RunPart,
 };
-use ottla_types::{BatchSummary, TimestampType};
+use ottla_types::{BatchSummary, Millis, ObjectAddress, Offset, TimestampType};
 
 fields! {
     BatchSummary {
@@ -24,6 +25,40 @@ fields! {
         run, base_offset, last_offset, bytes, max_timestamp, appended, data, directory, pages, clean, horizon,
     }
     PartsInstalled { partition, from, to, parts }
+    BatchesAdopted { partition, end, segment_bytes }
+}
+
+impl Field for ObjectAddress {
+    const WORD: &'static str = "address";
+
+    fn put(&self, out: &mut Vec<u8>) {
+        self.object().put(out);
+        (self.offset() as u32).put(out);
+    }
+
+    fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let (object, offset): (u64, u32) = (input.field("object")?, input.field("offset")?);
+        ObjectAddress::new(object, offset.into()).ok_or(DecodeError::Address { object, offset })
+    }
+}
+
+fn put_batch_fields(batch: &BatchAppended, out: &mut Vec<u8>) {
+    batch.partition.put(out);
+    batch.base_offset.put(out);
+    batch.leader_epoch.put(out);
+    batch.at.put(out);
+    batch.summary.put(out);
+}
+
+fn take_batch_fields(input: &mut Reader<'_>) -> Result<BatchAppended, DecodeError> {
+    Ok(BatchAppended {
+        partition: input.field("partition")?,
+        base_offset: input.field("base_offset")?,
+        leader_epoch: input.field("leader_epoch")?,
+        at: input.field("at")?,
+        summary: input.field("summary")?,
+        payload: Bytes::new(),
+    })
 }
 
 /// The fields of a batch; the caller adds its bytes.
@@ -31,23 +66,12 @@ impl Field for BatchAppended {
     const WORD: &'static str = "BatchAppended";
 
     fn put(&self, out: &mut Vec<u8>) {
-        self.partition.put(out);
-        self.base_offset.put(out);
-        self.leader_epoch.put(out);
-        self.at.put(out);
-        self.summary.put(out);
+        put_batch_fields(self, out);
     }
 
     /// Skips the batch bytes: they stay where they are.
     fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let record = BatchAppended {
-            partition: input.field("partition")?,
-            base_offset: input.field("base_offset")?,
-            leader_epoch: input.field("leader_epoch")?,
-            at: input.field("at")?,
-            summary: input.field("summary")?,
-            payload: Bytes::new(),
-        };
+        let record = take_batch_fields(input)?;
         let size = record.summary.size as usize;
         input.span("batch", None, "record batch", |input| {
             input.bytes(size)?;
@@ -55,6 +79,19 @@ impl Field for BatchAppended {
             Ok(())
         })?;
         Ok(record)
+    }
+}
+
+impl Field for BatchReferenced {
+    const WORD: &'static str = "BatchReferenced";
+
+    fn put(&self, out: &mut Vec<u8>) {
+        put_batch_fields(&self.batch, out);
+        self.address.put(out);
+    }
+
+    fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(BatchReferenced { batch: take_batch_fields(input)?, address: input.field("address")? })
     }
 }
 
@@ -67,14 +104,21 @@ const LOG_APPEND_TIME: u8 = 1 << 3;
 /// which its checksum does not cover; for log append time also attribute bit 3, the largest timestamp, and the checksum
 /// anew. A batch shorter than a header is left alone: the broker refuses those earlier.
 pub fn patch_batch(record: &BatchAppended, batch: &mut [u8]) {
+    let has_append_time = record.summary.timestamp_type == TimestampType::LogAppendTime;
+    let append_time = has_append_time.then_some(record.summary.max_timestamp);
+    patch_header(batch, record.base_offset, record.leader_epoch, append_time);
+}
+
+/// As [`patch_batch`], for a batch that was read from a data object.
+pub fn patch_header(batch: &mut [u8], base_offset: Offset, leader_epoch: i32, append_time: Option<Millis>) {
     if batch.len() < MAX_TIMESTAMP + 8 {
         return;
     }
-    batch[..8].copy_from_slice(&record.base_offset.0.to_be_bytes());
-    batch[12..16].copy_from_slice(&record.leader_epoch.to_be_bytes());
-    if record.summary.timestamp_type == TimestampType::LogAppendTime {
+    batch[..8].copy_from_slice(&base_offset.0.to_be_bytes());
+    batch[12..16].copy_from_slice(&leader_epoch.to_be_bytes());
+    if let Some(time) = append_time {
         batch[ATTRIBUTES + 1] |= LOG_APPEND_TIME;
-        batch[MAX_TIMESTAMP..][..8].copy_from_slice(&record.summary.max_timestamp.0.to_be_bytes());
+        batch[MAX_TIMESTAMP..][..8].copy_from_slice(&time.0.to_be_bytes());
         let checksum = crc32c::crc32c(&batch[ATTRIBUTES..]);
         batch[CHECKSUM..][..4].copy_from_slice(&checksum.to_be_bytes());
     }
@@ -87,7 +131,6 @@ pub(crate) mod tests {
         any_epoch, any_millis, any_offset, any_partition, any_producer, few, round_trip,
     };
     use ottla_types::record::{LogRecord, PartitionRecord};
-    use ottla_types::{Millis, Offset};
     use proptest::prelude::*;
 
     pub(crate) fn any_marker() -> impl Strategy<Value = Marker> {
@@ -163,6 +206,14 @@ pub(crate) mod tests {
     pub(crate) fn any_record() -> impl Strategy<Value = LogRecord> {
         prop_oneof![
             any_batch().prop_map(LogRecord::from),
+            (any_batch(), any::<u64>()).prop_map(|(batch, bits)| {
+                let (batch, address) =
+                    (BatchAppended { payload: Bytes::new(), ..batch }, ObjectAddress::from_bits(bits));
+                BatchReferenced { batch, address }.into()
+            }),
+            (any_partition(), any_offset(), any::<u32>()).prop_map(|(partition, end, segment_bytes)| {
+                BatchesAdopted { partition, end, segment_bytes }.into()
+            }),
             (any_partition(), any_marker(), any_offset()).prop_map(|(partition, marker, offset)| {
                 LogRecord::Partitions(PartitionRecord::MarkerAppended(MarkerAppended {
                     partition,

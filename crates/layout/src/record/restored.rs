@@ -20,21 +20,28 @@ impl Field for BatchPlace {
                 1u8.put(out);
                 marker.put(out);
             }
+            BatchPlace::Object { address, size, has_append_time } => {
+                2u8.put(out);
+                address.put(out);
+                size.put(out);
+                has_append_time.put(out);
+            }
         }
     }
 
     fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let marker = input.span("marker", None, "u8", |input| {
-            input.choice("place of a batch", |value| match value {
-                0 => Some(false),
-                1 => Some(true),
-                _ => None,
-            })
+        let kind = input.span("kind", None, "u8", |input| {
+            input.choice("place of a batch", |value| (value <= 2).then_some(value))
         })?;
-        if marker {
-            return input.field("marker").map(BatchPlace::Marker);
-        }
-        Ok(BatchPlace::Log { position: input.field("position")?, size: input.field("size")? })
+        Ok(match kind {
+            0 => BatchPlace::Log { position: input.field("position")?, size: input.field("size")? },
+            1 => BatchPlace::Marker(input.field("marker")?),
+            _ => BatchPlace::Object {
+                address: input.field("address")?,
+                size: input.field("size")?,
+                has_append_time: input.field("has_append_time")?,
+            },
+        })
     }
 }
 
@@ -100,6 +107,11 @@ pub(crate) mod tests {
         let place = prop_oneof![
             (any_position(), any::<u32>()).prop_map(|(position, size)| BatchPlace::Log { position, size }),
             any_marker().prop_map(BatchPlace::Marker),
+            any::<(u64, u32, bool)>().prop_map(|(bits, size, has_append_time)| BatchPlace::Object {
+                address: ottla_types::ObjectAddress::from_bits(bits),
+                size,
+                has_append_time,
+            }),
         ];
         (any_offset(), any_offset(), any_millis(), any_millis(), place).prop_map(
             |(base_offset, last_offset, max_timestamp, appended, place)| StoredBatch {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 const LEASE: Duration = Duration::from_secs(2);
 /// How long after reading the last slot a follower may claim. The leader's lease has then ended, even if the rates of
-/// the two clocks differ by a fifth (C-17).
-pub const TAKEOVER_AFTER: Duration = Duration::from_millis(2500);
+/// the two clocks differ by a tenth (C-17).
+pub const TAKEOVER_AFTER: Duration = Duration::from_millis(2200);
 const PUT_BURST: u32 = 20;
 
 /// The time during which no other node can lead. It is measured from the first attempt of the last slot in the durable

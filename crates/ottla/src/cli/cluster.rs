@@ -8,7 +8,10 @@ use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
 use ottla_client::{Client, Node};
 use ottla_wire::messages::describe_log_dirs_response::DescribeLogDirsResult;
-use ottla_wire::messages::{DescribeClusterRequest, DescribeLogDirsRequest};
+use ottla_wire::messages::update_features_request::FeatureUpdateKey;
+use ottla_wire::messages::{
+    ApiVersionsRequest, DescribeClusterRequest, DescribeLogDirsRequest, UpdateFeaturesRequest,
+};
 use serde_json::{Value, json};
 
 /// Show the brokers and their disks; show and change their configuration.
@@ -31,6 +34,14 @@ enum Command {
         /// Only the partitions of these topics.
         #[arg(value_name = "TOPIC")]
         topics: Vec<String>,
+    },
+    /// Show or raise the level of a cluster on a bucket, which says what its nodes may write.
+    ///
+    /// Raise it when all nodes run the new version. After that, no node can go back to a version with a lower level.
+    Level {
+        /// The new level.
+        #[arg(value_name = "LEVEL")]
+        level: Option<i16>,
     },
 }
 
@@ -64,8 +75,43 @@ impl Cluster {
             Command::Describe => describe(&client, json, out).await,
             Command::Config(config) => config.run(&client, json, out).await,
             Command::LogDirs { topics } => log_dirs(&client, &topics, json, out).await,
+            Command::Level { level: new_level } => level(&client, new_level, json, out).await,
         }
     }
+}
+
+async fn level(client: &Client, new_level: Option<i16>, json: bool, out: &mut Out) -> Result<(), Failure> {
+    const FEATURE: &str = "ottla.level";
+    let request = ApiVersionsRequest {
+        client_software_name: "ottla".into(),
+        client_software_version: env!("CARGO_PKG_VERSION").into(),
+        ..Default::default()
+    };
+    let features = client.call(Node::Any, request).await?;
+    let highest =
+        features.supported_features.iter().find(|one| &*one.name == FEATURE).map(|one| one.max_version);
+    let level =
+        features.finalized_features.iter().find(|one| &*one.name == FEATURE).map(|one| one.max_version_level);
+    let (level, highest) =
+        level.zip(highest).ok_or_else(|| Failure::new("only an Ottla cluster on a bucket has a level"))?;
+    if let Some(max_version_level) = new_level {
+        let update = FeatureUpdateKey { feature: FEATURE.into(), max_version_level, ..Default::default() };
+        let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
+        let response = client.call(Node::Any, request).await?;
+        refused(
+            response.error_code,
+            "UpdateFeatures",
+            || "the level".to_owned(),
+            response.error_message.as_deref(),
+        )?;
+    }
+    let level = new_level.unwrap_or(level);
+    if json {
+        return Ok(out.json(&json!({ "level": level, "highest": highest }))?);
+    }
+    Ok(out.line(format!(
+        "the cluster has level {level}; this version of the broker has levels up to {highest}"
+    ))?)
 }
 
 async fn describe(client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {

@@ -6,7 +6,7 @@ use super::failure::Failure;
 use super::out::{Out, OutputFlags};
 use super::progress::Progress;
 use bytesize::ByteSize;
-use ottla_broker::host::replay;
+use ottla_broker::host::{import_data_objects, replay};
 use ottla_core::Shard;
 use ottla_core::config::Settings;
 use ottla_store::Restore;
@@ -57,9 +57,14 @@ impl RestoreCommand {
         let client = client(&self.bucket, self.bucket_endpoint.as_deref())?;
         let (target, progress) = (Arc::new(new_folder(&self.target)?), Progress::bytes("copying", None));
         let (mut shard, advance) = (Shard::new(Settings::default()), |bytes| progress.advance(bytes));
-        let restore = Restore::replay(&client, target, &advance, &mut |item| replay(&mut shard, &item))?;
+        let restore =
+            Restore::replay(&client, target.clone(), &advance, &mut |item| replay(&mut shard, &item))?;
         let runs = (!self.resume).then(|| shard.partitions().runs().map(|(run, _)| run).collect());
+        let objects = restore.data_objects(&Vec::from_iter(shard.partitions().objects()))?;
         restore.copy(&|from, to| shard.partitions().needs_log(from, to), runs.as_ref())?;
+        if shard.partitions().object_bytes() > 0 {
+            import_data_objects(target, objects)?;
+        }
         Ok(progress.counter().load(Relaxed))
     }
 }

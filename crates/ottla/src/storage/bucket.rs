@@ -26,6 +26,7 @@ pub(super) fn connect(url: &str, config: &Config, settings: &Settings) -> Result
             .filter(|span| !span.is_zero()),
         puts_per_second: number("ottla.bucket.puts.per.second") as u32,
         delete_delay: Duration::from_millis(number("ottla.bucket.delete.delay.ms")),
+        cache_bytes: number("ottla.cluster.cache.bytes"),
     })
 }
 

@@ -2,6 +2,7 @@
 //! e2e/bucket/check.py and `cargo xtask eos --against ottla-bucket` use processes and real stores.
 #![cfg(test)]
 
+mod data_objects;
 mod forwarding;
 mod membership;
 mod reading;

@@ -3,7 +3,7 @@
 use crate::world::Peer;
 use ottla_wire::batch::{self, BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;
-use ottla_wire::messages::create_topics_request::CreatableTopic;
+use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -15,7 +15,17 @@ use ottla_wire::{ErrorCode, Records, Uuid};
 pub(crate) const TOPIC: &str = "orders";
 
 pub(crate) async fn create(peer: &mut Peer) -> Uuid {
+    create_with(peer, &[]).await
+}
+
+pub(crate) async fn create_with(peer: &mut Peer, configs: &[(&str, &str)]) -> Uuid {
+    let config = |(name, value): &(&str, &str)| CreatableTopicConfig {
+        name: (*name).into(),
+        value: Some((*value).into()),
+        ..Default::default()
+    };
     let topic = CreatableTopic {
+        configs: configs.iter().map(config).collect(),
         name: TOPIC.into(),
         num_partitions: 1,
         replication_factor: -1,
@@ -29,7 +39,12 @@ pub(crate) async fn create(peer: &mut Peer) -> Uuid {
 /// One record of `bytes` bytes.
 pub(crate) fn produce(bytes: usize) -> ProduceRequest {
     let mut builder = BatchBuilder::new(Compression::None);
-    builder.push(&NewRecord { value: Some(&vec![1; bytes]), timestamp: now(), ..NewRecord::default() });
+    builder.push(&NewRecord {
+        key: Some(b"key"),
+        value: Some(&vec![1; bytes]),
+        timestamp: now(),
+        ..NewRecord::default()
+    });
     let data =
         PartitionProduceData { records: Some(Records::from(builder.build().unwrap())), ..Default::default() };
     let topic = TopicProduceData { name: TOPIC.into(), partition_data: vec![data], ..Default::default() };

@@ -28,7 +28,7 @@ pub(crate) const MOMENT: Duration = Duration::from_millis(200);
 
 pub(crate) struct Cluster {
     pub(crate) bucket: MemoryBucket,
-    settings: Vec<(&'static str, &'static str)>,
+    pub(crate) settings: Vec<(&'static str, &'static str)>,
 }
 
 /// Holds back the requests of one node to the bucket.
@@ -36,6 +36,8 @@ pub(crate) struct Cluster {
 pub(crate) struct Gate {
     is_closed: Mutex<bool>,
     opened: Condvar,
+    /// It holds back only the requests for keys that begin with this.
+    pub(crate) prefix: Mutex<&'static str>,
 }
 
 impl Gate {
@@ -48,8 +50,10 @@ impl Gate {
         self.opened.notify_all();
     }
 
-    fn pass(&self) {
-        drop(self.opened.wait_while(self.is_closed.lock().unwrap(), |is_closed| *is_closed));
+    fn pass(&self, key: &str) {
+        if key.starts_with(*self.prefix.lock().unwrap()) {
+            drop(self.opened.wait_while(self.is_closed.lock().unwrap(), |is_closed| *is_closed));
+        }
     }
 }
 
@@ -88,7 +92,7 @@ impl Cluster {
         let gate = Arc::new(Gate::default());
         let own = Arc::clone(&gate);
         let bucket = BucketOptions::new(
-            self.bucket.connect(move |_| own.pass()).client(),
+            self.bucket.connect(move |key| own.pass(key)).client(),
             NONCE.fetch_add(1 << 32, Relaxed),
         );
         let log = Options { segment_size: 1 << 20, recent: 0, ..Options::disk() };
@@ -123,8 +127,9 @@ impl Cluster {
                 host: "127.0.0.1".to_owned(),
                 port: internal.local_addr().unwrap().port(),
             },
+            settings,
         };
-        let membership = Membership::join(&node.host, options, internal).await.unwrap();
+        let membership = Membership::join((&node.host, &reader), options, internal).await.unwrap();
         let options = ContextOptions::new(served.advertised().clone(), "bucket");
         let context = Context::new(node.host.clone(), reader, options).await.unwrap();
         node.server = Some(Server::bind_node(vec![(socket, served)], context, membership).unwrap());
@@ -144,6 +149,16 @@ impl Cluster {
         let name = std::mem::replace(&mut node.address, socket.local_addr().unwrap());
         self.serve(node, running.reader, socket, Some(name)).await;
     }
+}
+
+/// Repeats a check until it holds.
+pub(crate) async fn eventually(mut holds: impl AsyncFnMut() -> bool) {
+    let repeat = async {
+        while !holds().await {
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    timeout(PATIENCE, repeat).await.unwrap();
 }
 
 impl Node {

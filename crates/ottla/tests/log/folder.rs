@@ -225,6 +225,7 @@ impl FolderBuilder {
             for batch in &batches {
                 let bytes = match batch.place {
                     BatchPlace::Log { position, size } => reader.read(position, size as usize).unwrap(),
+                    BatchPlace::Object { .. } => panic!("a folder has no data objects"),
                     BatchPlace::Marker(marker) => {
                         let end = EndMarker {
                             commit: marker.commit,

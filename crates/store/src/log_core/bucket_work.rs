@@ -3,6 +3,7 @@
 
 use super::LogCore;
 use crate::remote::{Archive, Remote, SlotStore, WriteError};
+use ottla_types::record::{LogRecord, PartitionRecord};
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -11,6 +12,15 @@ impl LogCore {
     /// The group store, if it is a bucket.
     pub(crate) fn slot_store(&self) -> Option<&SlotStore> {
         if let Some(Remote::Log(store)) = &self.remote { Some(store) } else { None }
+    }
+
+    /// Takes note of a new record, if it refers to a data object.
+    pub(crate) fn note_reference(&self, record: &LogRecord) {
+        if let LogRecord::Partitions(PartitionRecord::BatchReferenced(referenced)) = record
+            && let Some(store) = self.slot_store()
+        {
+            store.objects.note(referenced.address, referenced.batch.summary.size);
+        }
     }
 
     pub(crate) fn archive(&self) -> Option<&Archive> {
@@ -35,6 +45,7 @@ impl LogCore {
             self.update_archive()?;
             epoch.delete(&due)?;
             epoch.list_earlier_epochs()?;
+            epoch.sweep_data_objects()?;
             Ok(!due.is_empty())
         };
         work().unwrap_or_else(|error: WriteError| {

@@ -7,6 +7,7 @@
 //!                                  └──────┘
 //! ```
 
+use super::caller::Callers;
 use crate::buffer::{Buffer, Pool};
 use crate::error::LogFailure;
 use crate::free::FreeTarget;
@@ -59,6 +60,7 @@ pub(crate) struct State {
     pub(crate) kicked: bool,
     /// The writer thread waits for work.
     pub(crate) writer_waits: bool,
+    pub(crate) callers: Callers,
     /// Number of threads that wait for progress.
     pub(crate) waiters: usize,
     /// Threads should end.

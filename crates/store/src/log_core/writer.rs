@@ -1,6 +1,7 @@
 //! The writer: seals groups in the order of the log and hands them to the store, as many at once as the store takes.
 //! A disk needs no timer: the records that arrive while the store is busy form the next group.
 
+use super::caller::SLOW_WRITE;
 use super::state::{OpenGroup, State};
 use super::{InFlight, LogCore};
 use crate::error::LogFailure;
@@ -9,7 +10,7 @@ use crate::remote::SlotStore;
 use ottla_layout::{GROUP_HEADER, GroupHeader, seal_group};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The end of the chain of sealed groups.
 #[derive(Clone, Copy, Debug)]
@@ -28,7 +29,16 @@ impl LogCore {
     /// The body of the writer thread.
     pub(crate) fn write_until_stopped(self: &Arc<Self>) {
         while let Some(group) = self.wait_for_group() {
-            self.submit(group);
+            self.write_timed(group);
+        }
+    }
+
+    /// Submits a group. Callers do not write after a slow one.
+    pub(super) fn write_timed(self: &Arc<Self>, group: OpenGroup) {
+        let begun = Instant::now();
+        self.submit(group);
+        if begun.elapsed() > SLOW_WRITE {
+            self.lock().callers.solitary_groups = 0;
         }
     }
 
@@ -51,7 +61,7 @@ impl LogCore {
                 return None;
             }
             let delay = self.slot_store().and_then(|store| self.schedule(store, &mut state));
-            if delay.is_none() && self.store_takes_more() {
+            if delay.is_none() && self.store_takes_more() && !state.callers.is_writing {
                 if let Some(group) = state.take_group(&*self.store) {
                     return Some(group);
                 }
@@ -60,7 +70,7 @@ impl LogCore {
                 }
             }
             state.writer_waits = true;
-            state = match delay {
+            state = match delay.or_else(|| state.callers.watch()) {
                 Some(delay) => self.work.wait_timeout(state, delay).unwrap_or_else(PoisonError::into_inner).0,
                 None => self.work.wait(state).unwrap_or_else(PoisonError::into_inner),
             };

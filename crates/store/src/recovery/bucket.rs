@@ -84,7 +84,7 @@ impl LogFollower {
         loop {
             let slot = self.scan.follower.slot();
             let event = self.scan.next_event(&mut |item| {
-                self.replica.iter().for_each(|replica| replica.add_runs_of(&item));
+                self.replica.iter().for_each(|replica| replica.add_objects_of(&item));
                 replay(item);
             })?;
             match event {
@@ -129,6 +129,11 @@ impl LogFollower {
     /// Call this when the leader has reported that the log ends here. The follower then lists no slots to read ahead.
     pub fn note_end(&mut self) {
         self.scan.note_end();
+    }
+
+    /// Call this with the result of the leader's [`LogReader::slots_from`]. The follower reads those in parallel.
+    pub fn set_next_slots(&mut self, slots: &[(u64, u64)]) {
+        self.scan.set_next_slots(slots);
     }
 
     /// A reader of the batches that were replayed so far, and of all later ones.

@@ -120,6 +120,16 @@ impl BucketScan {
         self.slots_in_a_row = 0;
     }
 
+    /// Takes slots in the place of a listing. A wrong one only costs a request.
+    pub(crate) fn set_next_slots(&mut self, slots: &[(u64, u64)]) {
+        let next = self.follower.slot();
+        self.listed = slots
+            .iter()
+            .map(|&(position, size)| SlotObject { slot: Slot { position, ..next }, size })
+            .collect();
+        self.slots_in_a_row = 0;
+    }
+
     /// Replays up to the end that the log has at some moment during the call.
     pub(crate) fn replay_to_end(&mut self, replay: &mut dyn FnMut(ReplayItem)) -> Result<(), OpenError> {
         loop {

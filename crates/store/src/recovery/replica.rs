@@ -16,7 +16,7 @@ use ottla_types::record::{LogRecord, PartitionRecord};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// It has no writer and no background work, so it neither creates nor deletes objects (C-27).
+/// It has no writer and no background work, so it writes no slot and deletes nothing (C-27).
 pub(super) struct ReplicaLog {
     core: Arc<LogCore>,
     epoch: Arc<Epoch>,
@@ -71,10 +71,11 @@ impl ReplicaLog {
         self.core.begin_at(object.end(geometry));
     }
 
-    /// Makes the runs readable that a record installs.
-    pub(super) fn add_runs_of(&self, item: &ReplayItem) {
-        if let ReplayItem::Entry(_, LogRecord::Partitions(PartitionRecord::PartsInstalled(installed))) = item
-        {
+    /// Takes note of the runs and data objects that a record refers to.
+    pub(super) fn add_objects_of(&self, item: &ReplayItem) {
+        let ReplayItem::Entry(_, record) = item else { return };
+        self.core.note_reference(record);
+        if let LogRecord::Partitions(PartitionRecord::PartsInstalled(installed)) = record {
             installed.parts.iter().for_each(|part| self.core.runs.add(part.run));
         }
     }

@@ -21,7 +21,7 @@ const BUFFER_BYTES: usize = 4 * PART_BYTES;
 #[derive(Clone)]
 pub(crate) struct BucketBlobs {
     client: Client,
-    /// None for a node that only reads.
+    /// None for a node that does not lead: it writes no snapshot, and deletes nothing.
     epoch: Option<Arc<Epoch>>,
     /// By the name that the blob would have in a folder.
     objects: Arc<Mutex<BTreeMap<String, Object>>>,
@@ -55,7 +55,7 @@ impl BucketBlobs {
         self.epoch.as_deref().ok_or_else(|| io::ErrorKind::ReadOnlyFilesystem.into())
     }
 
-    /// Looks for a run that the leader has written after the listing.
+    /// Looks for a run that another node has written after the listing.
     fn find_run(&self, number: u64) -> io::Result<Option<Object>> {
         let later = self.client.list(RUN_FOLDER, &run_key(number.saturating_sub(1)))?;
         let found = later.into_iter().find(|object| object.key == run_key(number));
@@ -101,7 +101,7 @@ impl BlobStore for BucketBlobs {
     fn open(&self, name: &str) -> io::Result<Arc<dyn Blob>> {
         let known = lock(&self.objects).get(name).cloned();
         let object = match (known, run_number(name)) {
-            (None, Some(number)) if self.epoch.is_none() => self.find_run(number)?,
+            (None, Some(number)) => self.find_run(number)?,
             (known, _) => known,
         };
         self.open_object(object.ok_or_else(|| not_found(name))?)
@@ -111,7 +111,7 @@ impl BlobStore for BucketBlobs {
         let object = lock(&self.objects).remove(name);
         // A replica only forgets the object (C-27).
         if let Some(epoch) = &self.epoch {
-            epoch.delete_later(object.map(|object| object.key));
+            epoch.delete_later(object.map(|object| object.key).or_else(|| run_number(name).map(run_key)));
         }
         Ok(())
     }

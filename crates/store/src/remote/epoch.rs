@@ -7,9 +7,11 @@ use crate::options::BucketOptions;
 use bytes::Bytes;
 use ottla_bucket::Client;
 use ottla_layout::Identity;
+use ottla_layout::data_object::{DATA_FOLDER, parse_key};
 use ottla_layout::slots::{
     Inventory, LOG_FOLDER, Response, Seal, Slot, SlotObject, SlotWriter, WriteOutcome,
 };
+use ottla_types::NeededObjects;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::ops::Range;
@@ -18,6 +20,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 const MAX_KEYS_PER_DELETE: usize = 1000;
+const MAX_NAMED_SLOTS: usize = 32;
 
 pub(crate) struct Epoch {
     pub(crate) client: Client,
@@ -32,6 +35,8 @@ pub(crate) struct Epoch {
     listing: Mutex<()>,
     /// Keys with the time at which they are due. What a stop leaves here, the next leader finds again.
     deletions: Mutex<VecDeque<(Duration, String)>>,
+    /// The data objects that the next sweep keeps; none if no sweep is due.
+    next_sweep: Mutex<Option<NeededObjects>>,
     is_deposed: AtomicBool,
 }
 
@@ -61,6 +66,7 @@ impl Epoch {
             is_listed: (first.position == 0).into(),
             listing: Mutex::default(),
             deletions: Mutex::default(),
+            next_sweep: Mutex::default(),
             is_deposed: false.into(),
         }
     }
@@ -177,6 +183,13 @@ impl Epoch {
         Ok(pieces)
     }
 
+    /// The position and the size of the next slots of this epoch.
+    pub(crate) fn slots_from(&self, position: u64) -> Vec<(u64, u64)> {
+        let index = lock(&self.index);
+        let slots = index.range(position.max(self.first.position)..).take(MAX_NAMED_SLOTS);
+        slots.map(|(_, object)| (object.slot.position, object.size)).collect()
+    }
+
     /// The segments that are known to have objects, in order.
     pub(crate) fn segments(&self) -> Vec<u64> {
         std::iter::successors(self.segment_from(0), |segment| self.segment_from(segment + 1)).collect()
@@ -208,6 +221,24 @@ impl Epoch {
     pub(crate) fn delete_later(&self, keys: impl IntoIterator<Item = String>) {
         let due = self.client.clock.now() + self.delete_delay;
         lock(&self.deletions).extend(keys.into_iter().map(|key| (due, key)));
+    }
+
+    /// Schedules a sweep. The state that `needed` was taken from must be durable.
+    pub(crate) fn schedule_sweep(&self, needed: NeededObjects) {
+        *lock(&self.next_sweep) = Some(needed);
+    }
+
+    /// Schedules the deletion of all data objects that are not needed: released ones, orphans, and those whose upload
+    /// has arrived late (C-30, C-32).
+    pub(crate) fn sweep_data_objects(&self) -> io::Result<()> {
+        let Some(needed) = lock(&self.next_sweep).take() else { return Ok(()) };
+        let listing = self.client.list(DATA_FOLDER, "");
+        if listing.is_err() {
+            lock(&self.next_sweep).get_or_insert_with(|| needed.clone());
+        }
+        let keys = listing?.into_iter().map(|object| object.key);
+        self.delete_later(keys.filter(|key| parse_key(key).is_some_and(|number| !needed.contains(number))));
+        Ok(())
     }
 
     /// The next keys for [`Epoch::delete`]. Only one thread calls the two.

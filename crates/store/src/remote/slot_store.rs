@@ -1,6 +1,7 @@
 //! The group store of a leader: one object for each group, up to eight in flight. Positions are those that a disk
 //! would give, but padding is not stored.
 
+use super::DataObjects;
 use super::epoch::{Epoch, WriteError, lock};
 use crate::error::LogFailure;
 use crate::group_store::{
@@ -25,6 +26,7 @@ const MAX_BACKLOG_BYTES: u64 = 128 << 20;
 
 pub(crate) struct SlotStore {
     pub(crate) epoch: Arc<Epoch>,
+    pub(crate) objects: Arc<DataObjects>,
     heartbeat: Option<Duration>,
     has_threads: bool,
     stats: Arc<LogStats>,
@@ -54,6 +56,11 @@ impl SlotStore {
             budget: PutBudget::new(options.puts_per_second),
         };
         SlotStore {
+            objects: Arc::new(DataObjects::new(
+                options.client.clone(),
+                epoch.identity.log_id,
+                options.cache_bytes,
+            )),
             epoch,
             heartbeat: options.heartbeat,
             has_threads,
@@ -110,6 +117,7 @@ impl SlotStore {
                 WriteError::Fatal(failure) => return observer.failed(failure),
             }
         }
+        crate::stalls::report("bucket: write of the log", self.now() - begun);
         self.stats.syncs.record((self.now() - begun).as_nanos() as u64);
         lock(&self.progress).lease.finish(slot.position);
         observer.finished(group);

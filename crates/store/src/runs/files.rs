@@ -87,6 +87,13 @@ impl RunFiles {
         self.table().last = base;
     }
 
+    /// Numbers that [`RunFiles::next_number`] will not return.
+    pub(crate) fn reserve(&self, count: u64) -> Range<u64> {
+        let mut table = self.table();
+        table.last += count;
+        table.last + 1 - count..table.last + 1
+    }
+
     /// Marks a number as being written; false if a run has it already, or will have it.
     pub(crate) fn begin(&self, number: u64) -> bool {
         let mut table = self.table();

@@ -13,7 +13,7 @@ use crate::buffer::Pool;
 use crate::medium::{Medium, MediumFile, not_found};
 use crate::names::{Listing, segment_name, spare_name};
 use ottla_layout::{BLOCK, Identity, SegmentHeader};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -24,6 +24,8 @@ const SPARES: usize = 2;
 const MARGIN: u64 = 16 << 20;
 /// Open handles that are kept.
 const HANDLES: usize = 128;
+/// The newest segments, which the writer may still write or sync.
+const WRITTEN_SEGMENTS: usize = 4;
 
 /// The segment files of a log.
 pub(crate) struct SegmentFiles {
@@ -38,6 +40,8 @@ pub(crate) struct SegmentFiles {
 struct SegmentTable {
     /// Segments in use, with their handles if they are open.
     live: BTreeMap<u64, Option<Arc<dyn MediumFile>>>,
+    /// The segments whose handles were opened, oldest first.
+    opened: VecDeque<u64>,
     /// Segment files after the end of the log: prepared by an earlier process, or partly prepared.
     leftover: BTreeSet<u64>,
     /// Numbers in the names of spares.
@@ -46,14 +50,15 @@ struct SegmentTable {
 
 impl SegmentTable {
     fn keep(&mut self, number: u64, file: &Arc<dyn MediumFile>) {
-        if let Some(slot) = self.live.get_mut(&number) {
-            *slot = Some(Arc::clone(file));
+        if self.live.get_mut(&number).is_some_and(|slot| slot.replace(Arc::clone(file)).is_none()) {
+            self.opened.push_back(number);
         }
-        let open = self.live.values().filter(|slot| slot.is_some()).count();
-        if open > HANDLES
-            && let Some(oldest) = self.live.values_mut().find(|slot| slot.is_some())
-        {
-            *oldest = None;
+        if self.opened.len() > HANDLES {
+            // The writer must not have to open its segment again, because that can fail.
+            let newest = self.live.keys().nth_back(WRITTEN_SEGMENTS - 1).copied().unwrap_or(0);
+            let oldest = self.opened.iter().position(|number| *number < newest);
+            let oldest = oldest.and_then(|oldest| self.opened.remove(oldest));
+            oldest.and_then(|oldest| self.live.get_mut(&oldest)).map(Option::take);
         }
     }
 }
@@ -62,6 +67,7 @@ impl SegmentFiles {
     pub(crate) fn new(medium: Arc<dyn Medium>, identity: Identity, listing: &Listing) -> SegmentFiles {
         let table = SegmentTable {
             live: listing.segments.iter().map(|number| (*number, None)).collect(),
+            opened: VecDeque::new(),
             leftover: BTreeSet::new(),
             spares: listing.spares.clone(),
         };
@@ -233,5 +239,7 @@ mod tests {
         }
         let open = files.table().live.values().filter(|slot| slot.is_some()).count();
         assert_eq!(open, HANDLES);
+        files.segment(0).unwrap();
+        assert!([0, 299].iter().all(|number| files.table().live[number].is_some()));
     }
 }

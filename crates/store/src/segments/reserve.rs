@@ -17,7 +17,7 @@ const PIECE: u64 = 1 << 20;
 const AHEAD: Range<u64> = PIECE..8 * PIECE;
 /// Above this average size of groups no zeros are written: the change of metadata takes less time than writing
 /// everything twice.
-const LARGE_GROUP: u64 = 256 << 10;
+const LARGE_GROUP: u64 = 100 << 10;
 /// While no zeros are written: bytes of log after which the average size is computed again.
 const LOOK: u64 = 8 * PIECE;
 

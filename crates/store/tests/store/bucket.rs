@@ -76,7 +76,7 @@ fn c_15_c_16_c_17_a_silent_leader_is_deposed_after_its_lease_and_answers_nothing
     let (mut old, _) = open(whole(&bucket));
     assert_eq!(old.reply_position(), old.durable());
     let _new = open(whole(&bucket));
-    assert_eq!(bucket.now(), Duration::from_millis(2500));
+    assert_eq!(bucket.now(), Duration::from_millis(2200));
     assert!(old.reply_position() > old.durable());
     assert!(old.flush().is_err() && old.reader().is_deposed());
 }

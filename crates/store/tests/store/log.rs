@@ -132,16 +132,22 @@ fn a_scan_shows_what_lies_between_two_positions() {
         seen.extend_from_slice(bytes);
         Ok(())
     };
-    reader.scan(first, end, &mut show).unwrap();
+    reader.scan(std::slice::from_ref(&(first..end)), &mut show).unwrap();
     assert_eq!(seen.len() as u64, end.0 - first.0);
     for (at, bytes) in &batches[1..7] {
         let from = (at.0 - first.0) as usize;
         assert_eq!(seen[from..from + bytes.len()], bytes[..]);
     }
     let mut ends = |_: LogPosition, _: &[u8]| Err(std::io::ErrorKind::Interrupted.into());
-    assert_eq!(reader.scan(first, end, &mut ends).unwrap_err().kind(), std::io::ErrorKind::Interrupted);
+    assert_eq!(
+        reader.scan(std::slice::from_ref(&(first..end)), &mut ends).unwrap_err().kind(),
+        std::io::ErrorKind::Interrupted
+    );
     let far = LogPosition(opened.log.durable().0 + 1);
-    assert_eq!(reader.scan(first, far, &mut ends).unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
+    assert_eq!(
+        reader.scan(std::slice::from_ref(&(first..far)), &mut ends).unwrap_err().kind(),
+        std::io::ErrorKind::WouldBlock
+    );
 }
 
 #[test]

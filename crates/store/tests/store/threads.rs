@@ -191,3 +191,45 @@ fn the_writer_thread_does_not_wait_for_itself() {
     handed_over.lock().unwrap().insert(log).kick();
     returned.recv_timeout(Duration::from_secs(60)).unwrap().close().unwrap();
 }
+
+/// Appends through [`ottla_store::CallerWriter`] and waits; returns whether the calling thread has written the record.
+#[cfg(test)]
+fn append_alone(log: &mut Log, writers: &mpsc::Receiver<std::thread::ThreadId>, number: u64) -> bool {
+    log.caller_writer().unwrap().write_after(|| {
+        log.append(&crate::common::small(number)).unwrap();
+        log.kick();
+    });
+    writers.recv().unwrap() == std::thread::current().id()
+}
+
+#[test]
+fn a_solitary_caller_writes_itself_and_is_watched_while_it_does() {
+    let (wrote, writers) = mpsc::channel();
+    let (stalled, stalls) = mpsc::channel();
+    let (is_slow, stalls) = (Arc::new(AtomicBool::new(false)), Mutex::new(stalls));
+    let (caller, slows_down) = (std::thread::current().id(), Arc::clone(&is_slow));
+    let on_durable = Box::new(move |_| {
+        let writer = std::thread::current().id();
+        if writer == caller && slows_down.swap(false, Ordering::SeqCst) {
+            let stalls = stalls.lock().unwrap();
+            stalls.try_iter().count();
+            stalls.recv_timeout(Duration::from_secs(60)).unwrap();
+        }
+        let _ = wrote.send(writer);
+    });
+    let (medium, options) = (Arc::new(MemoryMedium::new()), Options { threads: true, ..Options::memory() });
+    let mut log =
+        open_on(medium.clone(), options, Callbacks { on_durable, ..Callbacks::none() }).unwrap().0.log;
+    log.caller_writer().unwrap().on_stall(move || stalled.send(()).unwrap_or(()));
+    let mut numbers = 0..100_000;
+    let mut write = |log: &mut Log| append_alone(log, &writers, numbers.next().unwrap());
+    assert!((0..8).all(|_| !write(&mut log)));
+    while !write(&mut log) {}
+    assert!((0..16).any(|_| !write(&mut log)), "the writer thread looks for concurrent requests");
+    is_slow.store(true, Ordering::SeqCst);
+    while !write(&mut log) {}
+    assert!((0..8).all(|_| !write(&mut log)), "after a slow write");
+    log.close().unwrap();
+    let replayed = open_on(medium, options, Callbacks::none()).unwrap().1.records();
+    assert_eq!(replayed, (0..numbers.start).map(crate::common::small).collect::<Vec<_>>());
+}

@@ -5,6 +5,24 @@
 pub enum NodeRecord {
     /// A node has joined, has left, or has begun to lead. The record replaces everything known of the node.
     Updated(Node),
+    /// Every node can read the records of a higher level, so they may be written from here on (C-37).
+    LevelRaised(LevelRaised),
+    /// A replica has received numbers for its data objects (C-23).
+    ObjectsReserved(ObjectsReserved),
+}
+
+/// The level of a cluster. A log without this record has level 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LevelRaised {
+    /// The new level.
+    pub level: i16,
+}
+
+/// The numbers of data objects that have been handed out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ObjectsReserved {
+    /// The first free number.
+    pub next: u64,
 }
 
 /// A node of a cluster.

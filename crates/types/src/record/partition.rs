@@ -1,6 +1,8 @@
 //! The records of partitions: batches, markers, the start of the log, producers, and where batches are stored.
 
-use crate::{BatchSummary, LogPosition, Millis, Offset, ProducerEpoch, ProducerId, TopicPartition};
+use crate::{
+    BatchSummary, LogPosition, Millis, ObjectAddress, Offset, ProducerEpoch, ProducerId, TopicPartition,
+};
 use bytes::Bytes;
 
 /// A record of one partition.
@@ -8,6 +10,8 @@ use bytes::Bytes;
 pub enum PartitionRecord {
     /// A batch of records was appended to a partition.
     BatchAppended(BatchAppended),
+    /// A batch in a data object was appended to a partition (C-22).
+    BatchReferenced(BatchReferenced),
     /// A transaction marker was appended to a partition by WriteTxnMarkers (T-128).
     MarkerAppended(MarkerAppended),
     /// The start of a partition's log moved forward: DeleteRecords or retention (T-53, T-213).
@@ -16,6 +20,8 @@ pub enum PartitionRecord {
     ProducersExpired(ProducersExpired),
     /// Batches of a partition were rewritten: they lie in runs now.
     PartsInstalled(PartsInstalled),
+    /// Batches of a partition stay in their segments instead of being rewritten. Also a snapshot row.
+    BatchesAdopted(BatchesAdopted),
     /// Snapshot row: a partition's bounds.
     PartitionRestored(PartitionRestored),
     /// Snapshot row: where the older batches of a partition lie.
@@ -45,6 +51,26 @@ pub struct BatchAppended {
     /// 12..16, and, if the summary says log append time, sets attribute bit 3, the maximum timestamp and the checksum.
     /// On replay this is empty: the bytes stay where they are.
     pub payload: Bytes,
+}
+
+/// A batch in a partition whose bytes a replica has written to a data object.
+#[derive(Clone, Debug, PartialEq)]
+pub struct BatchReferenced {
+    /// The batch, with an empty payload.
+    pub batch: BatchAppended,
+    /// Where its bytes are.
+    pub address: ObjectAddress,
+}
+
+/// The batches of a partition before an offset, as far as they are in the log, no longer count as its tail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BatchesAdopted {
+    /// The partition.
+    pub partition: TopicPartition,
+    /// The offset after the last adopted batch.
+    pub end: Offset,
+    /// The size of the log's segments, which is the unit in which adopted batches are accounted for.
+    pub segment_bytes: u32,
 }
 
 /// A transaction marker in one partition, outside a [`TransactionEnded`].
@@ -151,7 +177,7 @@ pub struct PartitionRestored {
 pub struct PartsRestored {
     /// The partition.
     pub partition: TopicPartition,
-    /// Its parts, by offset. They lie before all its batches that are still in the log.
+    /// Its parts, by offset. They lie before all batches of its tail.
     pub parts: Vec<RunPart>,
 }
 
@@ -188,6 +214,15 @@ pub enum BatchPlace {
         position: LogPosition,
         /// Bytes of the batch.
         size: u32,
+    },
+    /// In a data object. The object was written before the batch had an offset, so a reader must complete the header.
+    Object {
+        /// The first byte.
+        address: ObjectAddress,
+        /// Bytes of the batch.
+        size: u32,
+        /// The reader must also set the timestamp type to LogAppendTime, and the largest timestamp.
+        has_append_time: bool,
     },
     /// A marker has no stored bytes: they are computed from its content.
     Marker(Marker),

@@ -174,6 +174,21 @@ fn tail(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
         "Batches and markers that are in no run",
         metrics.tail_batches.get(),
     )?;
+    encoder.gauge(
+        "ottla_adopted_bytes",
+        "Bytes of large batches that stay in their segments",
+        metrics.adopted_bytes.get(),
+    )?;
+    encoder.counter(
+        "ottla_uploaded_bytes",
+        "Bytes of batches that this replica has written to data objects",
+        metrics.uploaded.get(),
+    )?;
+    encoder.counter(
+        "ottla_jobs_for_leader",
+        "Jobs of rewriting that this replica has finished",
+        metrics.jobs_for_leader.get(),
+    )?;
     encoder.gauge("ottla_runs", "Runs", metrics.runs.get())?;
     encoder.counter(
         "ottla_rewritten_bytes",

@@ -1,12 +1,13 @@
 //! Serves a request on a replica, as the last column of the dispatch table says.
 
 use super::{Call, count_reply, note_reply, reply, serve};
-use crate::api::{Api, OnReplica, Outcome};
+use crate::api::{Api, OnReplica, Outcome, produce};
 use crate::context::Role;
 use crate::metrics::{count_as_wait, with_wait_timer};
 use crate::net::{Reply, ReplyFuture};
 use bytes::Bytes;
 use ottla_wire::{DecodeError, ErrorCode, Reader};
+use std::any::Any;
 use std::sync::Arc;
 
 /// Decodes a request. `frame` is the whole request without its length prefix.
@@ -25,7 +26,16 @@ pub(super) fn begin<A: Api>(
                 "the client has changed between a password and a delegation token, and must connect again";
             return Ok(Box::pin(std::future::ready(Reply::Close(why.to_owned()))));
         };
-        let forwarded = upstream.forward(frame, action == OnReplica::Forwarded);
+        let replacement = (&request as &dyn Any).downcast_ref().and_then(|request| {
+            produce::upload(
+                &call.ctx,
+                &call.session,
+                &route.uploads,
+                request,
+                (call.version, call.correlation_id),
+            )
+        });
+        let forwarded = upstream.forward(frame, replacement, action == OnReplica::Forwarded);
         return Ok(Box::pin(with_wait_timer(async move {
             let reply = count_as_wait(forwarded).await;
             finish::<A>(&call, reply).await

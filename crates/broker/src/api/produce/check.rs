@@ -3,7 +3,7 @@
 use crate::host::BatchRule;
 use crate::stored::summary;
 use bytes::Bytes;
-use ottla_types::{BatchSummary, Millis};
+use ottla_types::{BatchSummary, Millis, ObjectAddress};
 use ottla_wire::batch::{Batch, BatchError, set_create_time};
 use ottla_wire::codec::{CodecError, Compression};
 use ottla_wire::{ErrorCode, Records};
@@ -21,6 +21,8 @@ const CLOCK_AGE: Millis = Millis(60_000);
 pub(super) struct CheckedBatch {
     pub(super) summary: BatchSummary,
     pub(super) payload: Bytes,
+    /// Where the bytes are, if a replica has checked and stored them. The payload is empty then.
+    pub(super) address: Option<ObjectAddress>,
     pub(super) walked: RecordSummary,
     /// Records that the topic may refuse.
     pub(super) suspects: SuspectRecords,
@@ -90,6 +92,10 @@ enum Suspicion {
 }
 
 impl SuspectRecords {
+    pub(super) fn is_empty(&self) -> bool {
+        self.records.is_empty()
+    }
+
     /// Collects the suspect records of a batch, if the walk found one.
     fn collect(batch: &Batch, walked: &RecordSummary, rule: &BatchRule, now: Millis) -> SuspectRecords {
         let (before, after) = rule.time_bounds.unwrap_or((Millis(i64::MAX), Millis(i64::MAX)));
@@ -279,7 +285,7 @@ pub(super) fn check(
     summary.max_timestamp = walked.latest.map_or(Millis::NONE, |(latest, _)| latest.max(Millis::NONE));
     let untrue = summary.max_timestamp.0 != header.max_timestamp;
     let payload = if stamped || untrue { with_times(&payload, summary.max_timestamp) } else { payload };
-    Ok(CheckedBatch { summary, walked, suspects, stamped, payload })
+    Ok(CheckedBatch { summary, walked, suspects, stamped, payload, address: None })
 }
 
 /// Checks the header and the records. A batch that is too large is refused for its size, whatever else is wrong with

@@ -74,14 +74,20 @@ impl Steps {
             return Ok(());
         }
         self.bytes = 0;
+        self.check()?;
+        if self.threads && !self.hurried.load(Relaxed) {
+            std::thread::sleep(self.backoff.pause(self.reader.stats().syncs.view()));
+        }
+        Ok(())
+    }
+
+    /// Fails if the broker stops, or the job gives way.
+    pub(super) fn check(&self) -> Result<(), JobError> {
         if self.stopped.load(Relaxed) {
             return Err(JobError::Stopped);
         }
         if self.gives_way && self.hurried.load(Relaxed) {
             return Err(JobError::GaveWay);
-        }
-        if self.threads && !self.hurried.load(Relaxed) {
-            std::thread::sleep(self.backoff.pause(self.reader.stats().syncs.view()));
         }
         Ok(())
     }

@@ -4,9 +4,10 @@
 
 use super::error::JobError;
 use super::job::{BatchToWrite, Job, JobResult, OpenPart, Output};
-use crate::stored::marker_bytes;
-use ottla_core::partitions::{Install, TailPlan, TailRange};
-use ottla_store::{BatchHead, PartCutter};
+use crate::stored::{marker_bytes, read_objects};
+use bytes::Bytes;
+use ottla_core::partitions::{Install, TailRange};
+use ottla_store::{BatchHead, PartCutter, ReadMode};
 use ottla_types::LogPosition;
 use ottla_types::record::{BatchPlace, StoredBatch};
 
@@ -46,8 +47,8 @@ struct Open {
 }
 
 impl Job {
-    pub(super) fn write_tail(&mut self, plan: &TailPlan) -> Result<JobResult, JobError> {
-        let all = plan.ranges.iter().enumerate();
+    pub(super) fn write_tail(&mut self, ranges: &[TailRange]) -> Result<JobResult, JobError> {
+        let all = ranges.iter().enumerate();
         let all: Vec<RangedBatch<'_>> =
             all.flat_map(|(number, range)| range.batches.iter().map(move |batch| (number, batch))).collect();
         let mut output = Output::new(self.runs.clone());
@@ -57,17 +58,15 @@ impl Job {
         while !rest.is_empty() {
             let (now, later) = rest.split_at(fitting(rest, self.buffer));
             self.gather(now, &mut window)?;
+            let batches: Vec<_> = now.iter().map(|(_, batch)| *batch).collect();
+            let mut in_objects = read_objects(&self.reader, &batches, ReadMode::Blocking)?.into_iter();
             for (index, (number, batch)) in now.iter().enumerate() {
                 if open.as_ref().is_none_or(|open| open.number != *number) {
                     close(open.take(), &mut output)?;
-                    open = plan
-                        .ranges
-                        .get(*number)
-                        .map(|range| begin(*number, range, &mut output))
-                        .transpose()?;
+                    open = ranges.get(*number).map(|range| begin(*number, range, &mut output)).transpose()?;
                 }
                 if let Some(open) = &mut open {
-                    self.write(batch, window.get(index), open, &mut output)?;
+                    self.write(batch, (window.get(index), &mut in_objects), open, &mut output)?;
                 }
             }
             rest = later;
@@ -79,19 +78,23 @@ impl Job {
     fn write(
         &mut self,
         batch: &StoredBatch,
-        bytes: &[u8],
+        (bytes, in_objects): (&[u8], &mut impl Iterator<Item = Bytes>),
         open: &mut Open,
         output: &mut Output,
     ) -> Result<(), JobError> {
-        let marker;
+        let owned;
         let bytes = match batch.place {
             BatchPlace::Log { position, .. } => {
                 check(batch, bytes).map_err(|what| JobError::Damaged { position: position.0, what })?;
                 bytes
             }
             BatchPlace::Marker(says) => {
-                marker = marker_bytes(&says, batch.base_offset.0).unwrap_or_default();
-                &marker
+                owned = marker_bytes(&says, batch.base_offset.0).unwrap_or_default();
+                &owned
+            }
+            BatchPlace::Object { .. } => {
+                owned = in_objects.next().unwrap_or_default();
+                &owned
             }
         };
         let StoredBatch { base_offset, last_offset, max_timestamp, appended, .. } = *batch;
@@ -123,22 +126,17 @@ impl Job {
         let segment = |place: &Place| reader.segment_of(LogPosition(place.position));
         let is_near =
             |one: &Place, next: &Place| next.position <= one.end() + GAP && segment(one) == segment(next);
-        for near in places.chunk_by(is_near) {
-            let (Some(first), Some(last)) = (near.first(), near.last()) else { continue };
-            let (from, to) = (LogPosition(first.position), LogPosition(last.end()));
-            let mut left = near;
-            let (memory, pace) = (&mut window.memory, &mut self.pace);
-            let mut stopped = Ok(());
-            self.reader
-                .scan(from, to, &mut |position, piece| {
-                    left = copy(left, position.0, piece, memory);
-                    stopped = pace.step(piece.len() as u64);
-                    if stopped.is_err() { Err(std::io::ErrorKind::Interrupted.into()) } else { Ok(()) }
-                })
-                .or_else(|error| if stopped.is_err() { Ok(()) } else { Err(error) })?;
-            stopped?;
-        }
-        Ok(())
+        let range =
+            |near: &[Place]| Some(LogPosition(near.first()?.position)..LogPosition(near.last()?.end()));
+        let ranges: Vec<_> = places.chunk_by(is_near).filter_map(range).collect();
+        let (mut remaining, mut paced) = (&places[..], Ok(()));
+        let scanned = reader.scan(&ranges, &mut |position, piece| {
+            remaining = copy(remaining, position.0, piece, &mut window.memory);
+            paced = self.pace.step(piece.len() as u64);
+            if paced.is_err() { Err(std::io::ErrorKind::Interrupted.into()) } else { Ok(()) }
+        });
+        paced?;
+        Ok(scanned?)
     }
 }
 
@@ -156,7 +154,7 @@ fn fitting(batches: &[RangedBatch<'_>], most: u64) -> usize {
     let mut bytes = 0;
     let mut fits = |(_, batch): &RangedBatch<'_>| {
         bytes += match batch.place {
-            BatchPlace::Log { size, .. } => u64::from(size),
+            BatchPlace::Log { size, .. } | BatchPlace::Object { size, .. } => u64::from(size),
             BatchPlace::Marker(_) => 0,
         };
         bytes <= most

@@ -3,13 +3,13 @@
 use super::compact::Compaction;
 use super::error::JobError;
 use super::job::{Job, JobResult};
-use ottla_core::partitions::{MergeRange, TailPlan};
+use ottla_core::partitions::{MergeRange, TailRange};
 use ottla_store::Runs;
 
 /// What is to be done.
 pub(super) enum Task {
     /// Batches of the log go into runs.
-    Tail(TailPlan),
+    Tail(Vec<TailRange>),
     /// Parts go into new runs.
     Merge(Vec<MergeRange>),
     /// The ends of these runs are read from their files.
@@ -19,12 +19,12 @@ pub(super) enum Task {
 }
 
 impl Job {
-    pub(super) fn run(mut self, task: Task) -> Result<JobResult, JobError> {
+    pub(super) fn run(&mut self, task: &Task) -> Result<JobResult, JobError> {
         match task {
-            Task::Tail(plan) => self.write_tail(&plan),
-            Task::Merge(ranges) => self.merge(&ranges),
-            Task::Survey(runs) => self.survey(&runs),
-            Task::Compact(work) => self.compact(&work),
+            Task::Tail(ranges) => self.write_tail(ranges),
+            Task::Merge(ranges) => self.merge(ranges),
+            Task::Survey(runs) => self.survey(runs),
+            Task::Compact(work) => self.compact(work),
         }
     }
 

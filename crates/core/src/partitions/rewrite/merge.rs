@@ -161,6 +161,16 @@ impl Planner<'_> {
             };
             for part in state.parts() {
                 if inputs.contains(&part.run) {
+                    let next_batch =
+                        |last: &RunPart| state.index.tail().from(last.last_offset.plus(1)).next();
+                    // A range must not include adopted batches.
+                    if parts
+                        .last()
+                        .and_then(next_batch)
+                        .is_some_and(|batch| batch.base_offset < part.base_offset)
+                    {
+                        close(&mut parts);
+                    }
                     parts.push(*part);
                 } else {
                     close(&mut parts);

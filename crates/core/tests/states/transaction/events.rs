@@ -326,6 +326,7 @@ pub(crate) fn send(pair: Pair, version: Version, partition: i32, first: i32) -> 
         stamped: false,
         summary,
         payload: Bytes::new(),
+        address: None,
     };
     input(Produce {
         is_internal: false,

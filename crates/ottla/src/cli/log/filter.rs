@@ -5,7 +5,7 @@ use clap::Args;
 use ottla_layout::explain::{FieldSpan, FieldValue};
 use ottla_layout::record::KINDS;
 use ottla_salvage::TopicNames;
-use ottla_types::record::{LogRecord, PartitionRecord};
+use ottla_types::record::{BatchReferenced, LogRecord, PartitionRecord};
 use ottla_types::{Offset, TopicId, TopicPartition};
 
 /// Which entries are shown; all by default.
@@ -86,9 +86,10 @@ fn concerned(pieces: &[FieldSpan]) -> Vec<(TopicId, Option<i32>)> {
 /// The last offset that an entry is about, if it is about offsets.
 fn last_offset(record: &LogRecord) -> Option<i64> {
     Some(match record {
-        LogRecord::Partitions(PartitionRecord::BatchAppended(batch)) => {
-            batch.base_offset.plus(i64::from(batch.summary.last_offset_delta)).0
-        }
+        LogRecord::Partitions(
+            PartitionRecord::BatchAppended(batch)
+            | PartitionRecord::BatchReferenced(BatchReferenced { batch, .. }),
+        ) => batch.base_offset.plus(i64::from(batch.summary.last_offset_delta)).0,
         LogRecord::Partitions(PartitionRecord::MarkerAppended(marker)) => marker.offset.0,
         LogRecord::Partitions(PartitionRecord::PartsInstalled(installed)) => installed.to.0,
         LogRecord::Partitions(PartitionRecord::BatchesRestored(row)) => row.batches.last()?.last_offset.0,

@@ -1,11 +1,8 @@
 //! Reads the counters of topics and APIs from a broker's `/metrics`. Their labels hold only names of topics, APIs and
 //! errors, which need no escapes, so this is not a general parser of the format.
 
+use crate::cli::metrics_page;
 use std::collections::BTreeMap;
-use std::time::Duration;
-
-const TIMEOUT: Duration = Duration::from_secs(10);
-const LARGEST_BODY_BYTES: u64 = 256 << 20;
 
 #[derive(Default)]
 pub(super) struct Metrics {
@@ -26,19 +23,7 @@ pub(super) struct ApiCounters {
 impl Metrics {
     /// Blocks until the broker at `address` has answered.
     pub(super) fn fetch(address: &str) -> Result<Metrics, String> {
-        let url = format!("http://{}/metrics", address.trim_start_matches("http://").trim_end_matches('/'));
-        let config = ureq::Agent::config_builder().timeout_global(Some(TIMEOUT)).proxy(None).max_redirects(0);
-        let response = config.build().new_agent().get(&url).call();
-        let body = response.and_then(|mut response| {
-            response.body_mut().with_config().limit(LARGEST_BODY_BYTES).read_to_string()
-        });
-        match body.map(|text| Metrics::parse(&text)) {
-            Ok(metrics) if metrics.apis.is_empty() => {
-                Err(format!("{url} has no metrics of Ottla; check --http"))
-            }
-            Ok(metrics) => Ok(metrics),
-            Err(error) => Err(format!("cannot read {url}: {error}; check --http")),
-        }
+        metrics_page::fetch(address).map(|text| Metrics::parse(&text))
     }
 
     pub(super) fn parse(text: &str) -> Metrics {

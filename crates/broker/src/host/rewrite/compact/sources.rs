@@ -1,10 +1,9 @@
 //! The batches of a partition that is compacted, from parts and from the log, in order.
 
 use super::Fault;
-use crate::stored::marker_bytes;
-use bytes::Bytes;
+use crate::stored::read_batches;
 use ottla_core::compaction::Compactable;
-use ottla_store::{LogReader, RunError, Runs};
+use ottla_store::{LogReader, ReadMode, RunError, Runs};
 use ottla_types::record::{BatchPlace, StoredBatch};
 use ottla_types::{Millis, Offset};
 use ottla_wire::batch::Batch;
@@ -61,7 +60,7 @@ impl<'a> Sources<'a> {
         let mut rest = &batches[..];
         while !rest.is_empty() {
             let (now, later) = rest.split_at(at_once(rest));
-            for (stored, bytes) in now.iter().zip(self.read_log(now)?) {
+            for (stored, bytes) in now.iter().zip(read_batches(&self.reader, now, ReadMode::Blocking)?) {
                 let batch = Batch::only(&bytes)?;
                 batch.check_crc()?;
                 if !give(ReadBatch { batch, appended: stored.appended })? {
@@ -72,28 +71,13 @@ impl<'a> Sources<'a> {
         }
         Ok(())
     }
-
-    fn read_log(&self, batches: &[&StoredBatch]) -> Result<Vec<Bytes>, Fault> {
-        let place = |batch: &&StoredBatch| match batch.place {
-            BatchPlace::Log { position, size } => Some((position, size as usize)),
-            BatchPlace::Marker(_) => None,
-        };
-        let places: Vec<_> = batches.iter().filter_map(place).collect();
-        let mut read = self.reader.read_all(&places)?.into_iter();
-        let one = |batch: &&StoredBatch| match batch.place {
-            BatchPlace::Log { .. } => read.next(),
-            BatchPlace::Marker(marker) => marker_bytes(&marker, batch.base_offset.0),
-        };
-        let all: Option<Vec<Bytes>> = batches.iter().map(one).collect();
-        all.ok_or_else(|| Fault::Broken("a marker has no bytes".to_owned()))
-    }
 }
 
 /// How many of the first batches are read at once.
 fn at_once(batches: &[&StoredBatch]) -> usize {
     let mut bytes = 0;
     let fits = |batch: &&&StoredBatch| {
-        if let BatchPlace::Log { size, .. } = batch.place {
+        if let BatchPlace::Log { size, .. } | BatchPlace::Object { size, .. } = batch.place {
             bytes += u64::from(size);
         }
         bytes <= BYTES

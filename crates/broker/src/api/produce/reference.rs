@@ -1,0 +1,129 @@
+//! A Produce by reference (C-22). A replica checks the batches and writes them to a data object. It then forwards the
+//! request with [`ACKS`], and with a reference in place of each batch:
+//!
+//! | bytes | field, big-endian |
+//! | --- | --- |
+//! | 61 | the header of the batch |
+//! | 8 | its address |
+//! | 4 | the first record without a key, or -1 |
+//! | 12 | the smallest timestamp and its record, which is -1 if no record has one |
+//! | 12 | the same for the largest timestamp |
+//!
+//! A request that a check refuses is forwarded unchanged, so that the leader alone words the errors.
+
+use super::BatchChecks;
+use super::check::{BatchRefusal, CheckedBatch, RecordSummary, SuspectRecords};
+use crate::authorizer::Resource;
+use crate::context::Context;
+use crate::forwarding::Replacement;
+use crate::host::BatchRule;
+use crate::session::Session;
+use crate::stored::summary;
+use crate::uploads::{KeyedBatch, Placement, Uploads};
+use bytes::{Buf, BufMut, Bytes};
+use ottla_core::catalog::TopicRef;
+use ottla_types::acl::Operation;
+use ottla_types::{Millis, ObjectAddress, TopicPartition};
+use ottla_wire::batch::{BatchHeader, HEADER_SIZE};
+use ottla_wire::messages::ProduceRequest;
+use ottla_wire::{ErrorCode, Records, frame};
+use std::sync::Arc;
+
+/// The value of `acks` that marks a request by reference. A replica forwards no request of a client with it.
+pub(super) const ACKS: i16 = -2;
+const REFERENCE_BYTES: usize = HEADER_SIZE + 36;
+
+/// On a replica: adds the batches of a request to the open data object, unless the request should be sent inline.
+pub(crate) fn upload(
+    ctx: &Context,
+    session: &Session,
+    uploads: &Arc<Uploads>,
+    request: &ProduceRequest,
+    (version, correlation_id): (i16, i32),
+) -> Option<Replacement> {
+    let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    // Without a response, the replica would not know when the number of the object may be closed.
+    if request.acks == 0 || !uploads.wants(partitions.flat_map(|one| &one.records).map(Records::len).sum()) {
+        return None;
+    }
+    let (checks, settings, rights) =
+        (BatchChecks::new(ctx, session, request, version), ctx.shards.settings(), ctx.rights(session));
+    let (mut checked, mut batches) = (Vec::new(), Vec::<KeyedBatch>::new());
+    for topic in &request.topic_data {
+        let at = checks.topic_ref(topic);
+        // This node has no rules for a topic that it does not know yet.
+        let id = match &at {
+            TopicRef::Id(id) => *id,
+            TopicRef::Name(name) => settings.access().topic_id(name)?,
+        };
+        let name = settings.access().topic_name(id)?;
+        // The leader decides. This only keeps a client without the right from causing uploads.
+        if !rights.is_unlimited() && !rights.probes(Operation::Write, Resource::Topic(&name)) {
+            return None;
+        }
+        let rule = settings.batch_rule(&at);
+        for partition in &topic.partition_data {
+            let batch = checks
+                .check(partition.records.as_ref(), &BatchRule { compression: None, ..rule }, settings.now())
+                .ok();
+            let batch = batch.filter(|batch| !batch.stamped && batch.suspects.is_empty())?;
+            // The leader changes the codec, within its budgets of memory and time.
+            let codec = BatchHeader::parse(&batch.payload).ok()?.compression().ok()?;
+            if rule.compression.is_some_and(|(wanted, _)| wanted != codec) {
+                return None;
+            }
+            batches.push((TopicPartition { topic: id, partition: partition.index }, batch.payload.clone()));
+            checked.push(batch);
+        }
+    }
+    let (placement, mut request, client_id) =
+        (uploads.add(batches), request.clone(), session.client_id.clone());
+    Some(Box::pin(async move {
+        let Placement { addresses, object } = placement.await.ok()?;
+        let partitions = request.topic_data.iter_mut().flat_map(|topic| &mut topic.partition_data);
+        for (partition, (batch, address)) in partitions.zip(checked.iter().zip(addresses)) {
+            partition.records = Some(encode(batch, address).into());
+        }
+        request.acks = ACKS;
+        let frame = frame::request(correlation_id, Some(&client_id), &request, version).ok()?;
+        Some((frame.to_bytes().slice(4..), object))
+    }))
+}
+
+fn encode(batch: &CheckedBatch, address: ObjectAddress) -> Bytes {
+    let mut bytes = Vec::with_capacity(REFERENCE_BYTES);
+    bytes.put_slice(&batch.payload[..HEADER_SIZE]);
+    bytes.put_u64(address.bits());
+    bytes.put_i32(batch.walked.keyless.unwrap_or(-1));
+    for (time, record) in
+        [batch.walked.earliest, batch.walked.latest].map(|one| one.unwrap_or((Millis::NONE, -1)))
+    {
+        bytes.put_i64(time.0);
+        bytes.put_i32(record);
+    }
+    bytes.into()
+}
+
+/// On the leader: the batch that a reference stands for.
+pub(super) fn decode(records: Option<&Records>) -> Result<CheckedBatch, BatchRefusal> {
+    let bytes = records.map(Records::to_bytes).filter(|bytes| bytes.len() == REFERENCE_BYTES);
+    let bytes = bytes
+        .ok_or_else(|| BatchRefusal::new(ErrorCode::CORRUPT_MESSAGE, "this is no reference to a batch"))?;
+    let (header, mut rest) = (BatchHeader::parse(&bytes)?, &bytes[HEADER_SIZE..]);
+    let (address, keyless) =
+        (ObjectAddress::from_bits(rest.get_u64()), Some(rest.get_i32()).filter(|record| *record >= 0));
+    let mut time = || Some((Millis(rest.get_i64()), rest.get_i32())).filter(|(_, record)| *record >= 0);
+    Ok(CheckedBatch {
+        summary: summary(&header),
+        payload: Bytes::new(),
+        address: Some(address),
+        walked: RecordSummary { keyless, earliest: time(), latest: time() },
+        suspects: SuspectRecords::default(),
+        stamped: false,
+    })
+}
+
+/// The size of the batch that a reference stands for, in bytes.
+pub(super) fn batch_bytes(records: &Records) -> usize {
+    decode(Some(records)).map_or(0, |batch| batch.summary.size as usize)
+}

@@ -1,0 +1,86 @@
+//! The connection over which a replica gets the numbers of its data objects (C-23, C-24). Each second the replica says
+//! which numbers it still needs, and the leader closes the others. When none remains, the leader reserves new ones.
+//! The end of the connection closes all of them.
+
+use crate::forwarding::LeaderRoute;
+use crate::host::Host;
+use crate::peer::{self, PeerRequest, in_time};
+use crate::peer_tls::PeerStream;
+use crate::uploads::Uploads;
+use ottla_core::nodes::{CloseObjects, ReserveObjects};
+use ottla_types::record::NodeAddress;
+use std::convert::Infallible;
+use std::io;
+use std::ops::Range;
+use std::time::Duration;
+
+pub(super) const PURPOSE: &str = "objects";
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// In a request, the numbers that the replica still needs. In a response, new numbers, or none.
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+struct ObjectNumbers {
+    #[prost(uint64, tag = "1")]
+    start: u64,
+    #[prost(uint64, tag = "2")]
+    end: u64,
+}
+
+impl From<Range<u64>> for ObjectNumbers {
+    fn from(Range { start, end }: Range<u64>) -> ObjectNumbers {
+        ObjectNumbers { start, end }
+    }
+}
+
+/// Closes the numbers of a block when the connection ends.
+struct OpenBlock<'a> {
+    host: &'a Host,
+    end: u64,
+}
+
+impl Drop for OpenBlock<'_> {
+    fn drop(&mut self) {
+        self.host.submit_detached(CloseObjects { remaining: self.end..self.end });
+    }
+}
+
+/// The leader's side.
+pub(super) async fn serve(
+    host: &Host,
+    mut stream: PeerStream,
+    mut request: PeerRequest,
+) -> io::Result<Infallible> {
+    let mut block = OpenBlock { host, end: 0 };
+    loop {
+        let (remaining, mut reserved) = (request.decode_private::<ObjectNumbers>()?.start..block.end, 0..0);
+        host.submit_detached(CloseObjects { remaining: remaining.clone() });
+        if remaining.is_empty() {
+            reserved = host.submit(ReserveObjects).await.map_err(io::Error::other)?.unwrap_or(0..0);
+            block.end = reserved.end;
+        }
+        request.respond_private(&mut stream, &ObjectNumbers::from(reserved)).await?;
+        request = in_time(PeerRequest::read(&mut stream)).await?;
+    }
+}
+
+/// Takes the numbers away when the connection ends.
+struct BlockInUse<'a>(&'a Uploads);
+
+impl Drop for BlockInUse<'_> {
+    fn drop(&mut self) {
+        self.0.set_block(0..0);
+    }
+}
+
+/// The replica's side.
+pub(super) async fn keep_numbers(route: &LeaderRoute, leader: &NodeAddress) -> io::Result<Infallible> {
+    let (mut stream, block) = (peer::connect(&route.key, leader).await?, BlockInUse(&route.uploads));
+    loop {
+        let remaining = ObjectNumbers::from(block.0.remaining_numbers());
+        let ObjectNumbers { start, end } = peer::call_private(&mut stream, PURPOSE, &remaining).await?;
+        if start < end {
+            block.0.set_block(start..end);
+        }
+        tokio::time::sleep(REPORT_INTERVAL).await;
+    }
+}

@@ -1,0 +1,42 @@
+//! Decides when the leader looks for data objects to delete. Each look lists the bucket, which costs money.
+
+use ottla_core::Shard;
+use ottla_store::Log;
+use ottla_types::{Millis, NeededObjects};
+
+/// The longest time between two sweeps. An upload may arrive after its number was closed and swept (C-32).
+const MAX_INTERVAL: Millis = Millis(1_800_000);
+
+#[derive(Debug)]
+pub(super) struct ObjectSweep {
+    /// The least time between two sweeps: half the delay of deletions, and at least a second.
+    interval: Millis,
+    next_look: Millis,
+    /// When the last sweep began, and what it kept.
+    last: (Millis, NeededObjects),
+}
+
+impl ObjectSweep {
+    pub(super) fn new(shard: &Shard) -> ObjectSweep {
+        let delay = shard.catalog().settings().value("ottla.bucket.delete.delay.ms");
+        let delay: i64 = delay.and_then(|text| text.trim().parse().ok()).unwrap_or(0);
+        ObjectSweep {
+            interval: Millis(delay / 2).max(Millis(1000)),
+            next_look: Millis(0),
+            last: Default::default(),
+        }
+    }
+
+    /// Call this between jobs, because a job reads objects that the state may no longer need.
+    pub(super) fn consider(&mut self, now: Millis, shard: &Shard, log: &Log) {
+        if now < self.next_look {
+            return;
+        }
+        self.next_look = now.after(self.interval);
+        let needed = shard.needed_objects();
+        if needed.next > 0 && (needed != self.last.1 || now.since(self.last.0) >= MAX_INTERVAL) {
+            log.retain_objects(needed.clone());
+            self.last = (now, needed);
+        }
+    }
+}

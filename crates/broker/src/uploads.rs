@@ -1,0 +1,213 @@
+//! A replica collects the batches of all its producers, and writes them to the bucket as data objects. The leader then
+//! receives only their addresses (C-22).
+//!
+//! ```text
+//!   request ──little traffic, or no numbers──────────────────────────────────────────▶ inline, to the leader
+//!      │                                      ┌─ it has remained small, or the upload fails ──▲
+//!      └──▶ open object ──full, or its time──▶┴─ upload ──▶ addresses, to the leader ──response──▶ number closed
+//! ```
+//! Sending a request inline is always correct, so every failure here ends in that.
+
+use crate::host::Host;
+use bytes::Bytes;
+use ottla_core::config::Settings;
+use ottla_store::{DataObjects, OBJECT_CAPACITY};
+use ottla_types::{ObjectAddress, TopicPartition};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+/// A smaller request is always sent inline: its addresses would not be much smaller.
+const MIN_REQUEST_BYTES: usize = 1 << 10;
+/// After a failed upload, all requests are sent inline for this long.
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(30);
+/// A number is closed after this time even if a request still waits, because it keeps all later numbers open.
+const MAX_OPEN_TIME: Duration = Duration::from_secs(30);
+
+/// A batch with its partition, by which an object is sorted so that a job reads few ranges of it.
+pub(crate) type KeyedBatch = (TopicPartition, Bytes);
+
+/// The uploads of a replica.
+#[derive(Debug)]
+pub(crate) struct Uploads {
+    objects: Arc<DataObjects>,
+    host: Host,
+    flush: Duration,
+    inline_max_bytes: usize,
+    inline_bytes_per_second: f64,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The numbers that the leader holds open for this node; empty without a connection to it.
+    block: Range<u64>,
+    /// The taken numbers that a request may still refer to, with the time of their cut. `block.start` is taken next.
+    in_use: BTreeMap<u64, Instant>,
+    paused_until: Option<Instant>,
+    open: OpenObject,
+    /// Counts the objects, so that a timer recognizes its own.
+    cuts: u64,
+    last_upload: Option<Instant>,
+    /// When the bytes that were sent inline will be within their rate.
+    inline_debt_ends: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+struct OpenObject {
+    requests: Vec<(Vec<KeyedBatch>, oneshot::Sender<Placement>)>,
+    bytes: usize,
+}
+
+/// Where the batches of a request are, in their order.
+#[derive(Debug)]
+pub(crate) struct Placement {
+    pub(crate) addresses: Vec<ObjectAddress>,
+    pub(crate) object: Arc<ObjectInUse>,
+}
+
+/// Keeps the number of an object open. Hold it until the leader has answered.
+#[derive(Debug)]
+pub(crate) struct ObjectInUse {
+    uploads: Arc<Uploads>,
+    number: u64,
+}
+
+impl ObjectInUse {
+    /// False if the leader has closed the number, as far as this node knows.
+    pub(crate) fn is_open(&self) -> bool {
+        self.uploads.state().in_use.contains_key(&self.number)
+    }
+}
+
+impl Drop for ObjectInUse {
+    fn drop(&mut self) {
+        self.uploads.state().in_use.remove(&self.number);
+    }
+}
+
+impl Uploads {
+    pub(crate) fn new(objects: Arc<DataObjects>, host: Host, settings: &Settings) -> Uploads {
+        let number = |key| settings.value(key).and_then(|text| text.trim().parse::<u64>().ok()).unwrap_or(0);
+        Uploads {
+            objects,
+            host,
+            flush: Duration::from_millis(number("ottla.cluster.flush.ms")),
+            inline_max_bytes: number("ottla.cluster.inline.max.bytes") as usize,
+            inline_bytes_per_second: number("ottla.cluster.inline.bytes.per.second") as f64,
+            state: Mutex::default(),
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Replaces the numbers. All earlier ones count as closed.
+    pub(crate) fn set_block(&self, block: Range<u64>) {
+        let mut state = self.state();
+        state.block = block;
+        state.in_use.clear();
+    }
+
+    /// The numbers that the leader must keep open.
+    pub(crate) fn remaining_numbers(&self) -> Range<u64> {
+        let mut state = self.state();
+        state.in_use.retain(|_, since| since.elapsed() < MAX_OPEN_TIME);
+        state.in_use.keys().next().copied().unwrap_or(state.block.start)..state.block.end
+    }
+
+    /// Whether a request with this many bytes of batches should go to an object. If not, it counts as sent inline.
+    pub(crate) fn wants(&self, bytes: usize) -> bool {
+        let (mut state, now) = (self.state(), Instant::now());
+        if state.block.is_empty()
+            || state.paused_until.is_some_and(|end| now < end)
+            || bytes > OBJECT_CAPACITY
+            || bytes < MIN_REQUEST_BYTES.min(self.inline_max_bytes)
+        {
+            return false;
+        }
+        let is_busy =
+            state.open.bytes > 0 || state.last_upload.is_some_and(|last| now < last + 2 * self.flush);
+        let debt = state.inline_debt_ends.map_or(Duration::ZERO, |end| end - now);
+        // The allowance of one second may be used at once.
+        let debt = debt.as_secs_f64() + bytes as f64 / self.inline_bytes_per_second;
+        if is_busy || bytes > self.inline_max_bytes || debt > 1.0 {
+            return true;
+        }
+        state.inline_debt_ends = Some(now + Duration::try_from_secs_f64(debt).unwrap_or_default());
+        false
+    }
+
+    /// Adds the batches of a request to the open object. The receiver fails if the request must be sent inline.
+    pub(crate) fn add(self: &Arc<Self>, batches: Vec<KeyedBatch>) -> oneshot::Receiver<Placement> {
+        let (bytes, (sender, receiver)) =
+            (batches.iter().map(|(_, batch)| batch.len()).sum::<usize>(), oneshot::channel());
+        let mut state = self.state();
+        let full = (state.open.bytes + bytes > OBJECT_CAPACITY).then(|| self.cut(&mut state)).flatten();
+        if state.open.requests.is_empty() {
+            let due = state.last_upload.map_or_else(Instant::now, |last| last + self.flush);
+            // A large request after a pause leaves at once. Small ones need the time to add up.
+            let due = if bytes > self.inline_max_bytes { due } else { Instant::now() + self.flush };
+            tokio::spawn(Arc::clone(self).cut_at(due, state.cuts));
+        }
+        state.open.bytes += bytes;
+        state.open.requests.push((batches, sender));
+        drop(state);
+        self.upload(full);
+        receiver
+    }
+
+    async fn cut_at(self: Arc<Self>, due: Instant, cuts: u64) {
+        tokio::time::sleep_until(due).await;
+        let object =
+            Some(self.state()).filter(|state| state.cuts == cuts).and_then(|mut state| self.cut(&mut state));
+        self.upload(object);
+    }
+
+    /// Ends the open object. Returns it with its number, unless its requests are to be sent inline.
+    fn cut(&self, state: &mut State) -> Option<(u64, OpenObject)> {
+        state.cuts += 1;
+        let object =
+            Some(std::mem::take(&mut state.open)).filter(|object| object.bytes > self.inline_max_bytes)?;
+        let number = state.block.next()?;
+        state.in_use.insert(number, Instant::now());
+        state.last_upload = Some(Instant::now());
+        Some((number, object))
+    }
+
+    fn upload(self: &Arc<Self>, object: Option<(u64, OpenObject)>) {
+        let Some((number, object)) = object else { return };
+        let in_use = Arc::new(ObjectInUse { uploads: Arc::clone(self), number });
+        let write = move || {
+            if let Err(error) = object.write(&in_use) {
+                in_use.uploads.state().paused_until = Some(Instant::now() + PAUSE_AFTER_FAILURE);
+                tracing::warn!(%error, "a data object was not written; its batches are sent to the leader");
+            }
+        };
+        // Without a thread, the senders are dropped.
+        drop(std::thread::Builder::new().name("ottla-upload".to_owned()).spawn(write));
+    }
+}
+
+impl OpenObject {
+    fn write(self, in_use: &Arc<ObjectInUse>) -> std::io::Result<()> {
+        let mut sorted: Vec<_> = self.requests.iter().flat_map(|(batches, _)| batches).enumerate().collect();
+        sorted.sort_by_key(|(_, (key, _))| *key);
+        let batches: Vec<&[u8]> = sorted.iter().map(|(_, (_, batch))| &batch[..]).collect();
+        let addresses = in_use.uploads.objects.create(in_use.number, &batches)?;
+        in_use.uploads.host.metrics().uploaded.add(self.bytes as u64);
+        let mut addresses: Vec<_> = sorted.iter().map(|(arrival, _)| *arrival).zip(addresses).collect();
+        addresses.sort_unstable();
+        let mut addresses = addresses.into_iter().map(|(_, address)| address);
+        for (batches, sender) in self.requests {
+            let addresses = addresses.by_ref().take(batches.len()).collect();
+            // A client that has left needs no addresses.
+            let _ = sender.send(Placement { addresses, object: Arc::clone(in_use) });
+        }
+        Ok(())
+    }
+}

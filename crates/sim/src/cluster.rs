@@ -1,0 +1,173 @@
+//! Three to five nodes share a bucket. Each has the real state machine, log, follower, data objects, rewriter and
+//! sweeper, as a leader or as a replica. Before and after each request to the bucket a node may pause, and the others
+//! then run for any time. Nodes crash, and lose the bucket.
+//!
+//! The simulator plays the connections between the nodes: messages are late, overtake each other, and reach any node
+//! that believes it leads. It submits commands, so the code for sockets and Kafka's messages does not run here.
+
+mod history;
+mod node;
+
+use crate::Report;
+use crate::plan::ms;
+use crate::random::Random;
+use crate::world::hold;
+use history::History;
+use node::{Node, PeerMessage};
+use ottla_broker::host::{
+    DrivenNode, HostOptions, Snapshots, drive, drive_on_bucket, import_data_objects, replay,
+};
+use ottla_bucket::{Bucket, Clock, MemoryBucket};
+use ottla_core::Shard;
+use ottla_core::config::Settings;
+use ottla_store::{BucketOptions, MemoryMedium, OpenError, Options, Restore};
+use ottla_types::Millis;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+
+const STEPS: u64 = 600;
+
+struct Cluster {
+    bucket: MemoryBucket,
+    /// A node is locked while it runs or pauses.
+    nodes: Vec<Mutex<Option<Node>>>,
+    /// The messages that no node has received yet.
+    network: Mutex<Vec<PeerMessage>>,
+    random: Mutex<Random>,
+    pauses_per_mille: u64,
+    history: Mutex<History>,
+}
+
+pub(crate) fn run(seed: u64) -> Report {
+    let (mut random, bucket) = (Random::new(seed), MemoryBucket::new(seed));
+    bucket.set_faults(random.pick(&[0, 10, 50]));
+    let cluster = Arc::new(Cluster {
+        bucket,
+        nodes: (0..random.within(3..6)).map(|_| Mutex::default()).collect(),
+        network: Mutex::default(),
+        pauses_per_mille: random.pick(&[5, 20, 60]),
+        random: random.into(),
+        history: Mutex::default(),
+    });
+    while hold(&cluster.history).steps < STEPS {
+        cluster.run_a_node();
+    }
+    cluster
+        .nodes
+        .iter()
+        .filter_map(|node| hold(node).take())
+        .for_each(|node| node.connection.disconnect_after(0));
+    if let Err(error) = cluster.check_the_end() {
+        hold(&cluster.history).findings.push(format!("at the end, without faults: {error}"));
+    }
+    let History { lines, findings, counts, .. } = std::mem::take(&mut *hold(&cluster.history));
+    let mut hasher = DefaultHasher::new();
+    lines.hash(&mut hasher);
+    Report { seed, hash: hasher.finish(), findings, figures: counts.into_iter().collect(), lines }
+}
+
+impl Cluster {
+    fn random(&self, range: Range<u64>) -> u64 {
+        hold(&self.random).within(range)
+    }
+
+    fn now(&self) -> Millis {
+        Millis(1_700_000_000_000 + self.bucket.now().as_millis() as i64)
+    }
+
+    /// Lets a node that is not paused take some steps.
+    fn run_a_node(self: &Arc<Self>) {
+        let number = self.random(0..self.nodes.len() as u64) as usize;
+        let Ok(mut place) = self.nodes[number].try_lock() else { return };
+        for _ in 0..self.random(1..12) {
+            let (action, mut history) = (self.random(0..100), hold(&self.history));
+            history.steps += 1;
+            let step = history.steps;
+            history
+                .lines
+                .push(format!("{:?}: step {step}, node {number}, action {action}", self.bucket.now()));
+            drop(history);
+            *place = match place.take() {
+                None => self.start(step).inspect_err(|error| hold(&self.history).note_failure(error)).ok(),
+                Some(node) => node.step(self, action),
+            };
+        }
+    }
+
+    fn pause(self: &Arc<Self>, key: &str) {
+        hold(&self.history).lines.push(format!("  {key}"));
+        if hold(&self.history).steps < STEPS && self.random(0..1000) < self.pauses_per_mille {
+            (0..self.random(1..8)).for_each(|_| self.run_a_node());
+        }
+    }
+
+    /// Each process has settings of its own, because applying a record must not depend on them.
+    fn options(&self) -> HostOptions {
+        let given = [
+            ("ottla.bucket.delete.delay.ms", 0),
+            ("ottla.rewrite.buffer.bytes", 65_536),
+            ("ottla.runs.max", self.random(2..8)),
+            ("ottla.tail.max.batches", self.random(10..80)),
+            ("ottla.tail.max.bytes", 1),
+        ];
+        let given = given.map(|(name, value)| (name.to_owned(), value.to_string())).into();
+        let recent = self.random(0..2) as usize * (1 << 20);
+        HostOptions {
+            settings: Settings::from_configs(&given).unwrap_or_default(),
+            log: Options { segment_size: 64 << 10, recent, log_id: Some(1), ..Options::memory() },
+            cluster_id: "A".repeat(22),
+            snapshots: Snapshots::every(self.random(32..256) << 10),
+        }
+    }
+
+    /// `life` identifies the process.
+    fn start(self: &Arc<Self>, life: u64) -> Result<Node, OpenError> {
+        let cluster = Arc::clone(self);
+        let connection = self.bucket.connect(move |key| cluster.pause(key));
+        let bucket = BucketOptions {
+            cache_bytes: self.random(0..3) * 10_000,
+            delete_delay: ms(self.random(0..2) * 3000),
+            ..BucketOptions::new(connection.client(), self.random(0..u64::MAX))
+        };
+        Ok(Node::new(self, life, connection, drive_on_bucket(bucket, self.options(), &|| self.now())?))
+    }
+
+    /// A restored folder and a last leader must have every acknowledged batch, and no orphan may remain.
+    fn check_the_end(self: &Arc<Self>) -> Result<(), OpenError> {
+        self.bucket.set_faults(0);
+        self.bucket.complete_late_writes();
+        hold(&self.network).clear();
+        let mut node = self.start(u64::MAX)?;
+        for _ in 0..30 {
+            self.bucket.sleep(ms(3000));
+            node = node.work(self).ok_or(OpenError::Refused("the last node has ended"))?;
+        }
+        let DrivenNode::Leader(leader) = &node.driven else {
+            return Err(OpenError::Refused("no node leads"));
+        };
+        let referenced = leader.shard().needed_objects().referenced;
+        let orphans = self.bucket.list("data/", "")?.into_iter().filter(|object| {
+            !object.key.trim_start_matches("data/").parse().is_ok_and(|number| referenced.contains(&number))
+        });
+        let orphans: Vec<_> = orphans.map(|object| format!("orphan: {}", object.key)).collect();
+        hold(&self.history).findings.extend(orphans);
+        node::read_everything(self, &node.driven);
+        node::read_everything(self, &self.restore()?);
+        Ok(())
+    }
+
+    fn restore(&self) -> Result<DrivenNode, OpenError> {
+        let (client, folder) = (self.bucket.client(), Arc::new(MemoryMedium::new()));
+        let mut shard = Shard::new(Settings::default());
+        let restore =
+            Restore::replay(&client, folder.clone(), &|_| {}, &mut |item| replay(&mut shard, &item))?;
+        let (runs, objects) = (
+            shard.partitions().runs().map(|(run, _)| run).collect(),
+            restore.data_objects(&Vec::from_iter(shard.partitions().objects()))?,
+        );
+        restore.copy(&|from, to| shard.partitions().needs_log(from, to), Some(&runs))?;
+        import_data_objects(folder.clone(), objects)?;
+        Ok(DrivenNode::Leader(Box::new(drive(folder, self.options(), self.now())?)))
+    }
+}

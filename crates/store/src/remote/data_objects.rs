@@ -1,0 +1,207 @@
+//! Writes and reads the data objects of a cluster.
+//!
+//! Most readers want the newest batches, and different ones of the same object. So the objects that records have
+//! referred to last are read whole, once, and kept in memory. Of older objects only the wanted ranges are read.
+
+use super::epoch::lock;
+use crate::medium::{ReadMode, not_found};
+use bytes::Bytes;
+use ottla_bucket::{Client, Creation};
+use ottla_layout::data_object::{encode, key};
+use ottla_layout::record::patch_header;
+use ottla_layout::run::BatchHead;
+use ottla_types::ObjectAddress;
+use ottla_types::record::{BatchPlace, StoredBatch};
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+
+/// Two batches of an object are read by one request if at most this many bytes lie between them.
+const MAX_GAP: u64 = 256 << 10;
+
+/// The data objects of one log.
+pub struct DataObjects {
+    client: Client,
+    log_id: u64,
+    cache: Mutex<Cache>,
+}
+
+impl std::fmt::Debug for DataObjects {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("DataObjects").finish_non_exhaustive()
+    }
+}
+
+/// The bytes of an object, once they are read. The reader holds the lock, so that others wait for it.
+type Content = Arc<Mutex<Option<Bytes>>>;
+
+#[derive(Default)]
+struct Cache {
+    max_bytes: u64,
+    /// The sum of the sizes.
+    bytes: u64,
+    /// By number, with the size as far as it is known.
+    objects: BTreeMap<u64, (Content, u64)>,
+    /// Oldest first.
+    order: VecDeque<u64>,
+}
+
+impl Cache {
+    /// Notes that an object has at least `size` bytes, and drops the oldest objects that no longer fit.
+    fn note(&mut self, number: u64, size: u64) {
+        let (_, known) = self.objects.entry(number).or_insert_with(|| {
+            self.order.push_back(number);
+            Default::default()
+        });
+        self.bytes += size.saturating_sub(*known);
+        *known = size.max(*known);
+        while let Some(oldest) = self.order.pop_front_if(|_| self.bytes > self.max_bytes) {
+            self.bytes -= self.objects.remove(&oldest).map_or(0, |(_, size)| size);
+        }
+    }
+
+    fn content(&self, number: u64) -> Option<Content> {
+        self.objects.get(&number).map(|(content, _)| Arc::clone(content))
+    }
+}
+
+/// A batch that is wanted, with its index among the results.
+struct WantedBatch<'a> {
+    index: usize,
+    batch: &'a StoredBatch,
+    object: u64,
+    range: Range<u64>,
+    has_append_time: bool,
+}
+
+impl DataObjects {
+    pub(crate) fn new(client: Client, log_id: u64, cache_bytes: u64) -> DataObjects {
+        DataObjects {
+            client,
+            log_id,
+            cache: Mutex::new(Cache { max_bytes: cache_bytes, ..Cache::default() }),
+        }
+    }
+
+    /// Creates an object under a number that was reserved for this node, and returns the address of each batch.
+    /// Blocks.
+    ///
+    /// # Errors
+    /// The batches exceed [`crate::OBJECT_CAPACITY`], or the object may not exist: nothing may refer to it (C-22).
+    pub fn create(&self, number: u64, batches: &[&[u8]]) -> io::Result<Vec<ObjectAddress>> {
+        let (bytes, addresses) = encode(self.log_id, number, batches).ok_or(io::ErrorKind::FileTooLarge)?;
+        let (key, bytes) = (key(number), Bytes::from(bytes));
+        self.client.retry(|bucket| match bucket.create(&key, &bytes)? {
+            Creation::Created => Ok(()),
+            // No other node has this number, so an object there is from an earlier attempt (C-04).
+            Creation::Exists => bucket.get(&key, Some(0..1))?.map(drop).ok_or_else(|| not_found(&key)),
+        })?;
+        let mut cache = lock(&self.cache);
+        cache.note(number, bytes.len() as u64);
+        if let Some((content, _)) = cache.objects.get_mut(&number) {
+            *content = Arc::new(Mutex::new(Some(bytes)));
+        }
+        Ok(addresses)
+    }
+
+    /// Notes that a new record refers to a batch.
+    pub(crate) fn note(&self, address: ObjectAddress, size: u32) {
+        lock(&self.cache).note(address.object(), address.offset() + u64::from(size));
+    }
+
+    /// The bytes of those of the batches that are in data objects, in their order and as clients see them.
+    pub(crate) fn read(
+        &self,
+        batches: &[&StoredBatch],
+        leader_epoch: i32,
+        mode: ReadMode,
+    ) -> io::Result<Vec<Bytes>> {
+        let mut wanted = Vec::new();
+        for batch in batches {
+            if let BatchPlace::Object { address, size, has_append_time } = batch.place {
+                let range = address.offset()..address.offset() + u64::from(size);
+                wanted.push(WantedBatch {
+                    index: wanted.len(),
+                    batch,
+                    object: address.object(),
+                    range,
+                    has_append_time,
+                });
+            }
+        }
+        wanted.sort_unstable_by_key(|one| (one.object, one.range.start));
+        let is_near = |one: &WantedBatch<'_>, next: &WantedBatch<'_>| {
+            one.object == next.object && next.range.start <= one.range.end + MAX_GAP
+        };
+        let (mut results, mut missing) = (vec![Bytes::new(); wanted.len()], Vec::new());
+        for near in wanted.chunk_by(is_near) {
+            let content = lock(&self.cache).content(near[0].object);
+            match content.and_then(|content| content.try_lock().ok()?.clone()) {
+                Some(bytes) => self
+                    .complete(near, (0, &bytes), leader_epoch)?
+                    .into_iter()
+                    .for_each(|(index, batch)| results[index] = batch),
+                None if mode == ReadMode::NonBlocking => return Err(io::ErrorKind::WouldBlock.into()),
+                None => missing.push(near),
+            }
+        }
+        let fetched = self.client.in_parallel(&missing, |near| {
+            let (start, bytes) =
+                self.fetch(near[0].object, near[0].range.start..near[near.len() - 1].range.end)?;
+            self.complete(near, (start, &bytes), leader_epoch)
+        })?;
+        fetched.into_iter().flatten().for_each(|(index, batch)| results[index] = batch);
+        Ok(results)
+    }
+
+    /// Reads an object into the cache, and returns its size.
+    pub(crate) fn load(&self, number: u64) -> io::Result<u64> {
+        lock(&self.cache).note(number, 0);
+        Ok(self.fetch(number, 0..1)?.1.len() as u64)
+    }
+
+    /// Bytes of an object that include the range, and their offset.
+    fn fetch(&self, number: u64, range: Range<u64>) -> io::Result<(u64, Bytes)> {
+        let Some(content) = lock(&self.cache).content(number) else {
+            return Ok((range.start, self.client.read(&key(number), Some(range))?));
+        };
+        let mut content = lock(&content);
+        if content.is_none() {
+            let bytes = self.client.read(&key(number), None)?;
+            lock(&self.cache).note(number, bytes.len() as u64);
+            *content = Some(bytes);
+        }
+        Ok((0, content.clone().unwrap_or_default()))
+    }
+
+    /// Copies batches out of bytes that begin at an offset, checks them (C-26), and completes their headers.
+    fn complete(
+        &self,
+        wanted: &[WantedBatch<'_>],
+        (start, bytes): (u64, &Bytes),
+        leader_epoch: i32,
+    ) -> io::Result<Vec<(usize, Bytes)>> {
+        let complete = |WantedBatch { index, batch, object, range, has_append_time }: &WantedBatch<'_>| {
+            let found =
+                bytes.get((range.start - start) as usize..(range.end - start) as usize).unwrap_or_default();
+            if !BatchHead::read(found).is_ok_and(|head| head.size == found.len() && head.matches(found)) {
+                // The damage may have happened on the way from the store.
+                if let Some((content, _)) = lock(&self.cache).objects.get_mut(object) {
+                    *content = Content::default();
+                }
+                let why = format!("{}: the batch at byte {} is damaged", key(*object), range.start);
+                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+            }
+            let mut copy = found.to_vec();
+            patch_header(
+                &mut copy,
+                batch.base_offset,
+                leader_epoch,
+                has_append_time.then_some(batch.max_timestamp),
+            );
+            Ok((*index, copy.into()))
+        };
+        wanted.iter().map(complete).collect()
+    }
+}
