@@ -4,6 +4,7 @@
 """
 
 import json
+import math
 import pathlib
 import shutil
 import signal
@@ -13,9 +14,11 @@ import sys
 import tempfile
 import time
 
-from harness import Node, Proxy, World, leader_of, wait_until
+from harness import Node, Proxy, World, leader_of, start_cluster, wait_until
 
 URL = "s3://events/shop"
+# More than ottla.cluster.inline.max.bytes.
+LARGE_RECORD_BYTES = 200_000
 
 
 class Topic:
@@ -25,13 +28,17 @@ class Topic:
         self.world, self.lines = world, []
         world.ottla(f"topic create orders -b {node.address}")
 
+    def flags(self, node):
+        (self.world.folder / "topic.properties").write_text(f"client.id={node.client_id}")
+        return f"-b {node.address} --command-config topic.properties"
+
     def produce(self, node, count, size=10):
         lines = [f"{len(self.lines) + number}\n".zfill(size) for number in range(count)]
-        self.world.ottla(f"produce orders -b {node.address} --timeout 90", "".join(lines))
+        self.world.ottla(f"produce orders {self.flags(node)} --timeout 90", "".join(lines))
         self.lines += lines
 
     def check(self, node):
-        found = self.world.ottla(f"consume orders --exit-at-end -b {node.address}").splitlines(keepends=True)
+        found = self.world.ottla(f"consume orders --exit-at-end {self.flags(node)}").splitlines(keepends=True)
         assert found == self.lines, f"{len(found)} records were read, {len(self.lines)} acknowledged"
 
 
@@ -146,6 +153,81 @@ def faults_and_restore(world):
     topic.check(leader_of(node))
 
 
+def data_objects(world):
+    """Replicas write large batches to the bucket themselves, and rewrite them to runs for the leader."""
+    leader, *replicas = nodes = start_cluster(world, f"--bucket {URL} --set ottla.tail.max.batches=32")
+    topic, world.proxy.fault_rate = Topic(world, leader), 0.1
+    for node in replicas * 2:
+        topic.produce(node, 2, LARGE_RECORD_BYTES)
+    assert all(node.metric("ottla_uploaded_bytes_total") > 0 for node in replicas)
+    for node in nodes:
+        topic.check(node)
+    world.proxy.fault_rate = 0
+    world.ottla(f"restore {URL} copy")
+    assert leader.metric("ottla_runs") == 0, "the batches have left their data objects before the restore"
+    topic.check(leader_of(Node(world, "--data copy")))
+
+    leader.kill()
+    topic.check(leader_of(*replicas))
+    leader.start()
+    wait_until(lambda: sum(node.is_replica() for node in nodes) == 2, "two replicas have joined")
+
+    def produce_and_count_jobs():
+        topic.produce(leader, 8, LARGE_RECORD_BYTES)
+        return sum(node.metric("ottla_jobs_for_leader_total") for node in nodes)
+
+    wait_until(produce_and_count_jobs, "a replica runs a job")
+    wait_until(lambda: leader_of(*nodes).metric("ottla_runs"), "the leader has recorded the run")
+    for node in nodes:
+        topic.check(node)
+
+
+def level(world):
+    """A rolling upgrade. Data objects are written only after the operator has raised the level."""
+    old_version = "--set ottla.cluster.level.max=1"
+    nodes = start_cluster(world, f"--bucket {URL} {old_version}")
+    topic, command = Topic(world, nodes[0]), f"cluster level -o json -b {nodes[1].address}"
+    for node in reversed(nodes):
+        world.ottla(f"{command} 2", fails=True)
+        node.process.terminate()
+        assert node.process.wait(30) == 0
+        leader_of(*(other for other in nodes if other is not node))
+        node.flags = node.flags.replace(old_version, "")
+        node.start()
+        wait_until(lambda: sum(node.is_replica() for node in nodes) == 2, "two replicas have joined")
+        topic.produce(node, 1, LARGE_RECORD_BYTES)
+        assert node.metric("ottla_uploaded_bytes_total") == 0
+    assert json.loads(world.ottla(command)) == {"level": 1, "highest": 2}
+    world.ottla(f"{command} 2")
+    wait_until(lambda: json.loads(world.ottla(command))["level"] == 2, "the level is raised")
+
+    def produce_and_count_uploads():
+        topic.produce(nodes[0], 1, LARGE_RECORD_BYTES)
+        return nodes[0].metric("ottla_uploaded_bytes_total")
+
+    wait_until(produce_and_count_uploads, "a replica writes a data object")
+    topic.check(nodes[1])
+    world.ottla(f"{command} 1", fails=True)
+    said = world.ottla(f"serve --listen 0 --http off --bucket {URL} {old_version}", fails=True)
+    assert "level" in said, said
+    print("   ", said.splitlines()[-1])
+    check_cost(world, nodes)
+
+
+def check_cost(world, nodes):
+    addresses = " ".join(f"--http 127.0.0.1:{node.http}" for node in nodes)
+    counted = json.loads(world.ottla(f"cost {addresses} --seconds 3 -o json"))
+    assert {"put", "get"} <= {row["class"] for row in counted["requests"]} and counted["per_month"] > 0, counted
+    estimate, prices = "cost --rate 50MB/s --nodes 3", world.folder / "prices.toml"
+    assert "data objects" in world.ottla(estimate)
+    prices.write_text("put = 10\nlist = 10\nget = 0.8")
+    default, doubled = (json.loads(world.ottla(f"{estimate} -o json {flag}")) for flag in ["", "--prices prices.toml"])
+    assert math.isclose(doubled["per_month"], 2 * default["per_month"]) and default["per_month"] > 0
+    for content, text in [("post = 1", "post is not one of"), ("put = free", "--prices prices.toml")]:
+        prices.write_text(content)
+        assert text in world.ottla(f"{estimate} --prices prices.toml", fails=True)
+
+
 def outage(world):
     """The bucket is away for longer than a request is repeated."""
     nodes = [Node(world, f"--bucket {URL}") for _ in range(2)]
@@ -187,7 +269,10 @@ def archive(world):
     topic.check(leader_of(Node(world, "--data copy")))
 
 
-CHECKS = {check.__name__: check for check in [refusals, tls, takeovers, zones, isolation, faults_and_restore, outage, archive]}
+CHECKS = {
+    check.__name__: check
+    for check in [refusals, tls, takeovers, zones, isolation, faults_and_restore, data_objects, level, outage, archive]
+}
 
 if __name__ == "__main__":
     store, *names = sys.argv[1:] or sys.exit(__doc__)

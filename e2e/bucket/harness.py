@@ -126,6 +126,9 @@ class World(contextlib.ExitStack):
 
 
 class Node:
+    # In a cluster with zones, a client with this id uses only this node.
+    client_id = "test"
+
     def __init__(self, world, flags):
         self.world, self.flags, self.port, self.http = world, flags, free_port(), free_port()
         self.address, self.log = f"127.0.0.1:{self.port}", world.folder / f"node-{self.port}.log"
@@ -149,6 +152,10 @@ class Node:
     def is_replica(self):
         return "a replica of" in self.role()
 
+    def cpu_seconds(self):
+        fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
     def kill(self):
         self.process.kill()
         self.process.wait()
@@ -161,6 +168,16 @@ class Node:
         values = [float(line.split()[-1]) for line in lines if line.startswith((f"{name} ", f"{name}{{"))]
         assert values, f"no metric {name}"
         return sum(values)
+
+
+def start_cluster(world, flags, leader_flags="", count=3):
+    """Returns the nodes when all serve, the leader first. Each node has its own zone."""
+    nodes = []
+    for zone in "abc"[:count]:
+        nodes.append(node := Node(world, f"{flags} --zone {zone} {'' if nodes else leader_flags}"))
+        node.client_id = f"test,zone={zone}"
+        wait_until(node.role, "the node serves")
+    return nodes
 
 
 def leader_of(*nodes):

@@ -2,10 +2,12 @@
 //! stands in crates/conformance; here brokers are started and results printed.
 
 mod brokers;
+mod cluster;
 mod random;
 
 use crate::process;
 use brokers::{Kafka, Ottla};
+use ottla_conformance::differences::Differences;
 use ottla_conformance::player::{Exchange, Player};
 use ottla_conformance::script::Script;
 use ottla_conformance::suite::{self, Finding, Suite};
@@ -24,6 +26,9 @@ pub(crate) struct Options {
     /// Do not start Kafka: compare with the answers that were kept
     #[arg(long, conflicts_with = "record")]
     kept: bool,
+    /// With --kept: play to a cluster on a bucket; a replica gets all requests that need no coordinator
+    #[arg(long, requires = "kept", conflicts_with = "secured", value_parser = ["3"])]
+    nodes: Option<String>,
     /// Play so many random histories instead of the scripts
     #[arg(long, conflicts_with_all = ["record", "kept"])]
     random: Option<u64>,
@@ -75,6 +80,9 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let mut suite = Suite::read(&folder(options.secured), &served)?;
     if options.allow_everyone {
         suite.allow_everyone();
+    }
+    if options.nodes.is_some() {
+        suite.differences.extend(cluster_differences()?);
     }
     if let Some(count) = options.random {
         return random::run(options, count, &suite, &mut ottla, &served);
@@ -145,6 +153,12 @@ impl Outcome {
 
 fn folder(is_secured: bool) -> PathBuf {
     process::root().join(if is_secured { "e2e/conformance/secured" } else { "e2e/conformance" })
+}
+
+fn cluster_differences() -> Result<Differences, String> {
+    let path = folder(false).join("cluster.toml");
+    let text = fs::read_to_string(&path).map_err(|e| e.to_string());
+    text.and_then(|text| Differences::parse(&text)).map_err(|e| format!("{}: {e}", path.display()))
 }
 
 fn write_page() -> Result<(), String> {

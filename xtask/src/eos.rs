@@ -17,6 +17,8 @@ pub(crate) mod evidence;
 mod pipeline;
 mod programs;
 
+const CLUSTER: &str = "ottla-bucket";
+
 /// What to run.
 #[derive(Args)]
 pub(crate) struct Options {
@@ -48,8 +50,11 @@ pub(crate) struct Options {
     #[arg(long, default_value = "classic", value_parser = ["classic", "consumer"])]
     protocol: String,
     /// The broker: ottla, ottla-secured (SASL_SSL with SCRAM and ACLs), ottla-bucket (three nodes) or kafka.
-    #[arg(long, default_value = "ottla")]
+    #[arg(long, default_value = "ottla", default_value_if("nodes", "3", CLUSTER))]
     against: String,
+    /// The same as --against ottla-bucket.
+    #[arg(long, conflicts_with = "against", value_parser = ["3"])]
+    nodes: Option<String>,
     /// The binary of Ottla to run [default: a release build of this tree]
     #[arg(long)]
     binary: Option<PathBuf>,
@@ -64,6 +69,7 @@ struct Tally {
     committed: u64,
     aborted: u64,
     deeds: Deeds,
+    has_data_objects: bool,
 }
 
 impl Tally {
@@ -74,6 +80,7 @@ impl Tally {
         self.committed += other.committed;
         self.aborted += other.aborted;
         self.deeds.add(other.deeds);
+        self.has_data_objects |= other.has_data_objects;
     }
 
     fn tell(&self) -> String {
@@ -87,10 +94,15 @@ impl Tally {
             restarts,
         } = self.deeds;
         format!(
-            "{} records moved, {} transactions committed and {} aborted, {} lines of history; broker killed {broker_kills} times \
-             ({double_kills} in recovery) and paused {broker_pauses}, workers killed {worker_kills} times and paused \
-             {worker_pauses} ({zombies} came back to a successor), {restarts} gave up",
-            self.records, self.committed, self.aborted, self.lines,
+            "{} records moved, {} transactions committed and {} aborted, {} lines of history; {} events: \
+             broker killed {broker_kills} times ({double_kills} in recovery) and paused or cut off {broker_pauses}; \
+             workers killed {worker_kills} times and paused {worker_pauses} ({zombies} came back to a successor), \
+             {restarts} gave up",
+            self.records,
+            self.committed,
+            self.aborted,
+            self.lines,
+            broker_kills + broker_pauses,
         )
     }
 }
@@ -124,6 +136,9 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         all.tell()
     );
     match failed.as_slice() {
+        [] if options.against == CLUSTER && !all.has_data_objects => {
+            Err("no replica has written a data object".to_owned())
+        }
         [] => Ok(()),
         failed => Err(format!("rounds with seeds {failed:?} failed")),
     }
@@ -166,6 +181,7 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
     pipeline.dismiss();
     let read = read_back(&scene);
     let (records, deeds) = (pipeline.fed, pipeline.deeds);
+    let has_data_objects = pipeline.broker.has_written_data_objects();
     drop(pipeline);
     let text = scene.ledger.text();
     let history = folder.join("history.jsonl");
@@ -175,7 +191,7 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
     found.extend(judged(&text)?);
     let (committed, aborted) = scene.ledger.transactions();
     let lines = text.lines().count() as u64;
-    Ok((Tally { title, records, lines, committed, aborted, deeds }, found))
+    Ok((Tally { title, records, lines, committed, aborted, deeds, has_data_objects }, found))
 }
 
 /// What the checker finds.
@@ -204,8 +220,9 @@ pub(crate) fn time_as_seed() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64 % 1_000_000_000)
 }
 
+/// The process id keeps runs apart that have the same seed at the same time.
 fn fresh_folder(seed: u64) -> Result<PathBuf, String> {
-    let folder = process::root().join(format!("target/eos/{seed}"));
+    let folder = process::root().join(format!("target/eos/{seed}-{}", std::process::id()));
     let fail = |e: std::io::Error| format!("cannot make {} anew: {e}", folder.display());
     if folder.exists() {
         fs::remove_dir_all(&folder).map_err(fail)?;

@@ -4,7 +4,7 @@
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::ffi::OsStr;
 use std::io::Read;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -32,6 +32,23 @@ pub(crate) fn free_port() -> Result<u16, String> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).map_err(|e| format!("no free port: {e}"))?;
     let address = listener.local_addr().map_err(|e| format!("no free port: {e}"))?;
     Ok(address.port())
+}
+
+/// A TCP port for a server that is restarted. It lies below the ports that the system gives to connections.
+pub(crate) struct ReservedPort {
+    pub(crate) number: u16,
+    /// The UDP port of the same number, which makes other runs of xtask choose another one.
+    _lock: UdpSocket,
+}
+
+impl ReservedPort {
+    pub(crate) fn new() -> Result<ReservedPort, String> {
+        let reserve = |number| {
+            let lock = UdpSocket::bind(local(number)).ok()?;
+            TcpListener::bind(local(number)).ok().map(|_| ReservedPort { number, _lock: lock })
+        };
+        (fastrand::u16(10_000..19_000)..20_000).find_map(reserve).ok_or_else(|| "no free port".to_owned())
+    }
 }
 
 /// Runs a command to its end with its output shown; an error names the command.

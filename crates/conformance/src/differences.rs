@@ -12,6 +12,7 @@ use std::fmt::Write;
 #[serde(deny_unknown_fields)]
 pub struct Differences {
     /// The introduction of the page.
+    #[serde(default)]
     opening: String,
     /// The differences in the order of the page.
     #[serde(rename = "difference", default)]
@@ -53,7 +54,7 @@ struct Spot {
     /// Ottla's value.
     #[serde(default)]
     ottla: Option<toml::Value>,
-    /// It shows in random histories only, so that the scripts need not find it.
+    /// It depends on chance, as in random histories, so that the scripts need not find it.
     #[serde(default)]
     chance: bool,
     #[serde(skip)]
@@ -67,6 +68,11 @@ impl Differences {
     /// The text is not of its form.
     pub fn parse(text: &str) -> Result<Differences, String> {
         toml::from_str(text).map_err(|e| e.to_string())
+    }
+
+    /// Adds the differences of another list.
+    pub fn extend(&mut self, other: Differences) {
+        self.list.extend(other.list);
     }
 
     /// Whether the list has this; the place that says so counts as used.

@@ -16,6 +16,35 @@ const LIMIT: Duration = Duration::from_secs(4);
 /// Client id in the headers.
 const CLIENT: &str = "conformance";
 
+/// The APIs that only the coordinator of groups and transactions answers.
+const COORDINATOR_APIS: [&str; 22] = [
+    "AddOffsetsToTxn",
+    "AddPartitionsToTxn",
+    "ConsumerGroupDescribe",
+    "ConsumerGroupHeartbeat",
+    "DeleteGroups",
+    "DescribeGroups",
+    "DescribeTransactions",
+    "EndTxn",
+    "Heartbeat",
+    "JoinGroup",
+    "LeaveGroup",
+    "ListGroups",
+    "ListTransactions",
+    "OffsetCommit",
+    "OffsetDelete",
+    "OffsetFetch",
+    "ShareGroupDescribe",
+    "ShareGroupHeartbeat",
+    "StreamsGroupDescribe",
+    "StreamsGroupHeartbeat",
+    "SyncGroup",
+    "TxnOffsetCommit",
+];
+
+/// The APIs that a replica answers from a state that may lack the newest acknowledged changes.
+const LAGGING_APIS: [&str; 3] = ["Fetch", "GetTelemetrySubscriptions", "PushTelemetry"];
+
 /// The outcome of a request.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
@@ -36,12 +65,20 @@ struct Due {
 
 struct Connection {
     broker: BlockingConnection,
+    coordinator: Option<BlockingConnection>,
     due: VecDeque<Due>,
+}
+
+impl Connection {
+    fn socket_for(&mut self, api: &ApiInfo) -> &mut BlockingConnection {
+        self.coordinator.as_mut().filter(|_| COORDINATOR_APIS.contains(&api.name)).unwrap_or(&mut self.broker)
+    }
 }
 
 /// A broker, and the connections to it by name.
 pub struct Peer {
     address: SocketAddr,
+    coordinator: Option<SocketAddr>,
     secured: Option<Secured>,
     connections: BTreeMap<String, Connection>,
     next: i32,
@@ -68,13 +105,19 @@ impl Secured {
 impl Peer {
     /// A broker at an address, without a connection yet.
     pub fn new(address: SocketAddr) -> Peer {
-        Peer { address, secured: None, connections: BTreeMap::new(), next: 1 }
+        Peer { address, coordinator: None, secured: None, connections: BTreeMap::new(), next: 1 }
     }
 
     /// The same broker, with its listener that has SASL.
     #[must_use]
     pub fn with_secured(self, secured: Secured) -> Peer {
         Peer { secured: Some(secured), ..self }
+    }
+
+    /// The same broker, in a cluster where the node at this address coordinates all groups and transactions.
+    #[must_use]
+    pub fn with_coordinator(self, address: SocketAddr) -> Peer {
+        Peer { coordinator: Some(address), ..self }
     }
 
     /// The versions that the broker serves, by the number of the API.
@@ -116,18 +159,34 @@ impl Peer {
         (api, version): (&'static ApiInfo, i16),
         body: &[u8],
     ) -> Result<(), String> {
+        if self.coordinator.is_some() && LAGGING_APIS.contains(&api.name) {
+            self.wait_for_replica()?;
+        }
         let id = self.next;
         self.next += 1;
         let frame = framed(api, version, id, body)?;
         if !self.connections.contains_key(name) {
             let broker = self.connect(name)?;
-            self.connections.insert(name.to_owned(), Connection { broker, due: VecDeque::new() });
+            let coordinator = self.coordinator.map(open).transpose()?;
+            self.connections
+                .insert(name.to_owned(), Connection { broker, coordinator, due: VecDeque::new() });
         }
         let Some(connection) = self.connections.get_mut(name) else { return Ok(()) };
         connection.due.push_back(Due { id, api, version });
         // A broker that has hung up shows when its answer is read.
-        let _ = connection.broker.send_bytes(&frame);
+        let _ = connection.socket_for(api).send_bytes(&frame);
         Ok(())
+    }
+
+    /// A replica answers ListConfigResources only when it has applied everything that was acknowledged before.
+    fn wait_for_replica(&mut self) -> Result<(), String> {
+        let api = ottla_wire::ApiKey::LIST_CONFIG_RESOURCES.info().ok_or("no ListConfigResources")?;
+        // Version 0 has no fields, only the number of its tagged fields.
+        self.send("read index", (api, 0), &[0])?;
+        match self.receive("read index")? {
+            Outcome::Answer(_) => Ok(()),
+            other => Err(format!("the replica does not catch up: {other:?}")),
+        }
     }
 
     /// Opens a connection, and logs in if its name is that of a user.
@@ -138,8 +197,7 @@ impl Peer {
             Some(secured) if user.is_some() || name.starts_with("sasl") => secured.address,
             _ => self.address,
         };
-        let mut broker = BlockingConnection::open(address, CLIENT, LIMIT)
-            .map_err(|e| format!("cannot connect to {address}: {e}"))?;
+        let mut broker = open(address)?;
         if let Some((user, password)) = user {
             log_in(&mut broker, user, password).map_err(|e| format!("{user} cannot log in: {e}"))?;
         }
@@ -153,7 +211,7 @@ impl Peer {
     pub fn receive(&mut self, name: &str) -> Result<Outcome, String> {
         let connection = self.connections.get_mut(name).ok_or_else(|| format!("{name} is not connected"))?;
         let due = connection.due.pop_front().ok_or_else(|| format!("no answer is due on {name}"))?;
-        let frame = match connection.broker.receive_bytes() {
+        let frame = match connection.socket_for(due.api).receive_bytes() {
             Ok(frame) => frame,
             Err(error) => {
                 self.connections.remove(name);
@@ -169,6 +227,10 @@ impl Peer {
             connection.due.pop_back();
         }
     }
+}
+
+fn open(address: SocketAddr) -> Result<BlockingConnection, String> {
+    BlockingConnection::open(address, CLIENT, LIMIT).map_err(|e| format!("cannot connect to {address}: {e}"))
 }
 
 /// Logs in with PLAIN.

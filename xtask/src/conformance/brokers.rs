@@ -1,6 +1,7 @@
 //! The two brokers of a run, each on a folder of its own.
 
 use super::Options;
+use super::cluster::Cluster;
 use crate::e2e::broker;
 use crate::kafka;
 use crate::process::{self, Guard};
@@ -69,6 +70,8 @@ pub(super) struct Ottla {
     folder: PathBuf,
     settings: Vec<(String, String)>,
     guard: Option<Guard>,
+    /// With `--nodes`, it runs instead of the single process.
+    cluster: Option<Cluster>,
 }
 
 impl Ottla {
@@ -84,13 +87,17 @@ impl Ottla {
         let sasl = if options.secured { Some(process::free_port()?) } else { None };
         let mut settings = options.settings();
         settings.push(("ottla.clamp.replication.factor".to_owned(), "false".to_owned()));
-        let mut ottla = Ottla { binary, port, sasl, folder, settings, guard: None };
+        let cluster = options.nodes.as_ref().map(|_| Cluster::new(&folder)).transpose()?;
+        let mut ottla = Ottla { binary, port, sasl, folder, settings, guard: None, cluster };
         ottla.restart()?;
         Ok(ottla)
     }
 
     /// Kills it, if it runs (`kill -9`), and starts it on what it left.
     pub(super) fn restart(&mut self) -> Result<SocketAddr, String> {
+        if let Some(cluster) = &mut self.cluster {
+            return cluster.restart(&self.binary, &self.settings);
+        }
         if let Some(guard) = self.guard.take() {
             guard.kill();
         }
@@ -111,7 +118,7 @@ impl Ottla {
 
     /// A connection to it.
     pub(super) fn peer(&self) -> Peer {
-        peer(self.port, self.sasl)
+        self.cluster.as_ref().map_or_else(|| peer(self.port, self.sasl), Cluster::peer)
     }
 
     /// A player connected to it that may restart it.

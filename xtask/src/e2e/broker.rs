@@ -2,7 +2,7 @@
 
 use super::proxy::Proxy;
 use super::secured::{self, Credential, Ports, Secured};
-use super::store::{Store, use_bucket};
+use super::store::{Store, use_bucket, use_data_objects};
 use crate::process::{self, Guard};
 use crate::{access, kafka, raw};
 use std::fs;
@@ -111,7 +111,7 @@ fn start_ottla(binary: &Path) -> Result<Broker, String> {
     Ok(behind(&proxy, "Ottla".to_owned(), Running::Ottla(guard)))
 }
 
-/// Three nodes. Clients bootstrap at the last one, which is a replica.
+/// Three nodes. Clients bootstrap at the last one, which is a replica and writes data objects.
 fn start_on_bucket(binary: &Path) -> Result<Broker, String> {
     let port = process::free_port()?;
     let (proxy, data) = (Proxy::start(process::local(port))?, fresh_data(&process::root(), port)?);
@@ -120,6 +120,9 @@ fn start_on_bucket(binary: &Path) -> Result<Broker, String> {
         let log = data.with_extension(format!("{port}.log"));
         let mut command = ottla(binary, port, advertised, &data, &log)?;
         use_bucket(command.arg("--http=off"), store.port);
+        if advertised == proxy.port {
+            use_data_objects(&mut command, 10);
+        }
         wait_until_ready(command, port, &log)
     };
     let mut nodes = Vec::new();

@@ -1,8 +1,8 @@
 //! An S3-compatible server (versitygw) for brokers with a bucket.
 
-use crate::process::{self, Guard};
+use crate::process::{self, Guard, ReservedPort};
 use std::net::TcpStream;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -10,12 +10,14 @@ use std::time::Duration;
 pub(crate) struct Store {
     pub(crate) port: u16,
     pub(crate) guard: Guard,
+    folder: PathBuf,
+    _reserved: ReservedPort,
 }
 
 impl Store {
     pub(crate) fn start(folder: &Path) -> Result<Store, String> {
-        let (port, mut command) =
-            (process::free_port()?, Command::new(process::root().join("e2e/bucket/store")));
+        let reserved = ReservedPort::new()?;
+        let (port, mut command) = (reserved.number, Command::new(process::root().join("e2e/bucket/store")));
         let mut guard =
             Guard::start(command.arg("versitygw").arg(port.to_string()).arg(folder).stdout(Stdio::null()))?;
         while TcpStream::connect(process::local(port)).is_err() {
@@ -24,8 +26,20 @@ impl Store {
             }
             std::thread::sleep(Duration::from_millis(20));
         }
-        Ok(Store { port, guard })
+        Ok(Store { port, guard, folder: folder.to_owned(), _reserved: reserved })
     }
+
+    pub(crate) fn has_data_objects(&self) -> bool {
+        self.folder.join("events/test/data").read_dir().is_ok_and(|mut objects| objects.next().is_some())
+    }
+}
+
+/// Makes a node write the batches of every acknowledged Produce to a data object while it is a replica.
+pub(crate) fn use_data_objects(command: &mut Command, flush_ms: u32) {
+    command.args([
+        "--set=ottla.cluster.inline.max.bytes=0",
+        &format!("--set=ottla.cluster.flush.ms={flush_ms}"),
+    ]);
 }
 
 /// Makes a command of `ottla serve` use the store at this port instead of its data folder.

@@ -153,6 +153,10 @@ impl Broker {
         matches!(self.kind, Kind::Cluster(_))
     }
 
+    pub(crate) fn has_written_data_objects(&self) -> bool {
+        matches!(&self.kind, Kind::Cluster(cluster) if cluster.has_written_data_objects)
+    }
+
     /// The variables from which client programs take their credentials (e2e/README.md).
     pub(crate) fn client_environment(&self) -> Vec<(&'static str, String)> {
         self.secured.as_ref().map(|secured| secured.environment.clone()).unwrap_or_default()

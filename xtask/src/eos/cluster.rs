@@ -1,8 +1,9 @@
 //! Three nodes on one bucket. Each reaches the store through a relay that can hold its bytes back.
+//! As replicas, two of them write every batch to a data object, and one sends small batches to the leader.
 
 use crate::e2e::broker;
-use crate::e2e::store::{Store, use_bucket};
-use crate::process::{self, Guard};
+use crate::e2e::store::{Store, use_bucket, use_data_objects};
+use crate::process::{self, Guard, ReservedPort};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -22,10 +23,12 @@ pub(super) struct Cluster {
     folder: PathBuf,
     kills: usize,
     pauses: usize,
+    /// Whether [`Cluster::check`] has seen a data object in the store.
+    pub(super) has_written_data_objects: bool,
 }
 
 struct Node {
-    port: u16,
+    port: ReservedPort,
     relay_port: u16,
     /// Locked while the node is cut off from the store.
     gate: Arc<RwLock<()>>,
@@ -38,13 +41,10 @@ impl Cluster {
     /// Starts the store, but no node.
     pub(super) fn new(binary: PathBuf, folder: PathBuf) -> Result<Cluster, String> {
         let store = Store::start(&folder)?;
-        // A node leaves its port unbound while it replays, so the system must not give that port to a connection.
-        let ports =
-            (fastrand::u16(10_000..19_000)..).filter(|port| TcpListener::bind(process::local(*port)).is_ok());
-        let nodes = ports.take(NODES).map(|port| {
+        let nodes = (0..NODES).map(|_| {
             let gate = Arc::default();
             let relay_port = relay(store.port, Arc::clone(&gate)).map_err(|error| error.to_string())?;
-            Ok(Node { port, relay_port, gate, guard: None, log_start: 0 })
+            Ok(Node { port: ReservedPort::new()?, relay_port, gate, guard: None, log_start: 0 })
         });
         Ok(Cluster {
             nodes: nodes.collect::<Result<_, String>>()?,
@@ -53,11 +53,16 @@ impl Cluster {
             folder,
             kills: 0,
             pauses: 0,
+            has_written_data_objects: false,
         })
     }
 
     pub(super) fn bootstrap(&self) -> String {
-        self.nodes.iter().map(|node| process::local(node.port).to_string()).collect::<Vec<_>>().join(",")
+        self.nodes
+            .iter()
+            .map(|node| process::local(node.port.number).to_string())
+            .collect::<Vec<_>>()
+            .join(",")
     }
 
     /// The running node that has announced the highest epoch.
@@ -93,11 +98,14 @@ impl Cluster {
 
     /// Starts the nodes that do not run, and waits for a leader.
     pub(super) fn restart(&mut self) -> Result<(), String> {
-        for node in self.nodes.iter_mut().filter(|node| node.guard.is_none()) {
+        for (index, node) in self.nodes.iter_mut().enumerate().filter(|(_, node)| node.guard.is_none()) {
+            let port = node.port.number;
             node.log_start = std::fs::read(node.log(&self.folder)).map_or(0, |log| log.len());
-            let mut command =
-                broker::ottla(&self.binary, node.port, node.port, &self.folder, &node.log(&self.folder))?;
+            let mut command = broker::ottla(&self.binary, port, port, &self.folder, &node.log(&self.folder))?;
             command.arg("--http=off").args(SETTINGS.map(|setting| format!("--set={setting}")));
+            if index > 0 {
+                use_data_objects(&mut command, 10);
+            }
             node.guard = Some(Guard::start(use_bucket(&mut command, node.relay_port))?);
         }
         let begun = Instant::now();
@@ -113,6 +121,7 @@ impl Cluster {
 
     /// Fails if a node has ended by itself.
     pub(super) fn check(&mut self) -> Result<(), String> {
+        self.has_written_data_objects = self.has_written_data_objects || self.store.has_data_objects();
         for node in &mut self.nodes {
             if let Some(status) = node.guard.as_mut().map_or(Ok(None), Guard::ended)? {
                 return Err(format!("a node ended with {status}; see {}", node.log(&self.folder).display()));
@@ -132,7 +141,7 @@ impl Node {
     }
 
     fn log(&self, folder: &Path) -> PathBuf {
-        folder.with_file_name(format!("node-{}.log", self.port))
+        folder.with_file_name(format!("node-{}.log", self.port.number))
     }
 }
 
