@@ -20,7 +20,8 @@ pub(super) struct Pace {
     backoff: IoBackoff,
 }
 
-/// The pace of one job.
+/// The pace of one thread of a job.
+#[derive(Clone)]
 pub(super) struct Steps {
     reader: LogReader,
     threads: bool,
@@ -79,6 +80,11 @@ impl Steps {
             std::thread::sleep(self.backoff.pause(self.reader.stats().syncs.view()));
         }
         Ok(())
+    }
+
+    /// Whether producers wait for this job, and it may use a second thread.
+    pub(super) fn is_urgent(&self) -> bool {
+        self.threads && self.hurried.load(Relaxed)
     }
 
     /// Fails if the broker stops, or the job gives way.

@@ -1,13 +1,15 @@
 //! Rewriting of the tail: batches of the log go into runs. The log has them in the order of arrival, a run by
 //! partition. So the job reads through the log, collects in memory as many of the next batches of the run as fit, and
-//! then writes them in the run's order.
+//! then writes them in the run's order. While producers wait for the job, a second thread collects the next window
+//! during that write.
 
 use super::error::JobError;
 use super::job::{BatchToWrite, Job, JobResult, OpenPart, Output};
+use super::pace::Steps;
 use crate::stored::{marker_bytes, read_objects};
 use bytes::Bytes;
 use ottla_core::partitions::{Install, TailRange};
-use ottla_store::{BatchHead, PartCutter, ReadMode};
+use ottla_store::{BatchHead, LogReader, PartCutter, ReadMode};
 use ottla_types::LogPosition;
 use ottla_types::record::{BatchPlace, StoredBatch};
 
@@ -46,33 +48,60 @@ struct Open {
     part: OpenPart,
 }
 
+/// The runs that a job has written so far.
+struct TailOutput<'a> {
+    ranges: &'a [TailRange],
+    runs: Output,
+    open: Option<Open>,
+}
+
 impl Job {
     pub(super) fn write_tail(&mut self, ranges: &[TailRange]) -> Result<JobResult, JobError> {
         let all = ranges.iter().enumerate();
         let all: Vec<RangedBatch<'_>> =
             all.flat_map(|(number, range)| range.batches.iter().map(move |batch| (number, batch))).collect();
-        let mut output = Output::new(self.runs.clone());
-        let mut window = Window::default();
-        let mut open: Option<Open> = None;
-        let mut rest = &all[..];
-        while !rest.is_empty() {
-            let (now, later) = rest.split_at(fitting(rest, self.buffer));
-            self.gather(now, &mut window)?;
-            let batches: Vec<_> = now.iter().map(|(_, batch)| *batch).collect();
-            let mut in_objects = read_objects(&self.reader, &batches, ReadMode::Blocking)?.into_iter();
-            for (index, (number, batch)) in now.iter().enumerate() {
-                if open.as_ref().is_none_or(|open| open.number != *number) {
-                    close(open.take(), &mut output)?;
-                    open = ranges.get(*number).map(|range| begin(*number, range, &mut output)).transpose()?;
-                }
-                if let Some(open) = &mut open {
-                    self.write(batch, (window.get(index), &mut in_objects), open, &mut output)?;
-                }
+        let mut output = TailOutput { ranges, runs: Output::new(self.runs.clone()), open: None };
+        let (mut window, mut next) = (Window::default(), Window::default());
+        let (mut current, mut rest) = all.split_at(fitting(&all, self.buffer));
+        window.gather(current, &self.reader, &mut self.pace)?;
+        while !current.is_empty() {
+            let following;
+            (following, rest) = rest.split_at(fitting(rest, self.buffer));
+            if self.pace.is_urgent() && !following.is_empty() {
+                let (reader, mut pace) = (self.reader.clone(), self.pace.clone());
+                in_parallel(
+                    || next.gather(following, &reader, &mut pace),
+                    || self.write_window(current, &window, &mut output),
+                )?;
+                std::mem::swap(&mut window, &mut next);
+            } else {
+                self.write_window(current, &window, &mut output)?;
+                window.gather(following, &self.reader, &mut self.pace)?;
             }
-            rest = later;
+            current = following;
         }
-        close(open, &mut output)?;
-        output.finish()
+        close(output.open, &mut output.runs)?;
+        output.runs.finish()
+    }
+
+    fn write_window(
+        &mut self,
+        batches: &[RangedBatch<'_>],
+        window: &Window,
+        TailOutput { ranges, runs, open }: &mut TailOutput<'_>,
+    ) -> Result<(), JobError> {
+        let stored: Vec<_> = batches.iter().map(|(_, batch)| *batch).collect();
+        let mut in_objects = read_objects(&self.reader, &stored, ReadMode::Blocking)?.into_iter();
+        for (index, (number, batch)) in batches.iter().enumerate() {
+            if open.as_ref().is_none_or(|open| open.number != *number) {
+                close(open.take(), runs)?;
+                *open = ranges.get(*number).map(|range| begin(*number, range, runs)).transpose()?;
+            }
+            if let Some(open) = open {
+                self.write(batch, (window.get(index), &mut in_objects), open, runs)?;
+            }
+        }
+        Ok(())
     }
 
     fn write(
@@ -102,27 +131,33 @@ impl Job {
         output.push(&mut open.part, &mut open.install, moved)?;
         self.pace.step(bytes.len() as u64)
     }
+}
 
+impl Window {
     /// Fills the window with the batches that lie in the log.
-    fn gather(&mut self, wanted: &[RangedBatch<'_>], window: &mut Window) -> Result<(), JobError> {
+    fn gather(
+        &mut self,
+        wanted: &[RangedBatch<'_>],
+        reader: &LogReader,
+        pace: &mut Steps,
+    ) -> Result<(), JobError> {
         let mut places = Vec::with_capacity(wanted.len());
         let mut at = 0;
-        window.ends.clear();
+        self.ends.clear();
         for (_, batch) in wanted {
             if let BatchPlace::Log { position, size } = batch.place {
                 places.push(Place { position: position.0, size: size as usize, at });
                 at += size as usize;
             }
-            window.ends.push(at);
+            self.ends.push(at);
         }
-        if window.memory.len() < at {
+        if self.memory.len() < at {
             // The old buffer is dropped first, and the new one is no larger than needed: both at once would take too
             // much memory.
-            window.memory = Vec::new();
-            window.memory = vec![0; at];
+            self.memory = Vec::new();
+            self.memory = vec![0; at];
         }
         places.sort_unstable_by_key(|place| place.position);
-        let reader = self.reader.clone();
         let segment = |place: &Place| reader.segment_of(LogPosition(place.position));
         let is_near =
             |one: &Place, next: &Place| next.position <= one.end() + GAP && segment(one) == segment(next);
@@ -131,16 +166,14 @@ impl Job {
         let ranges: Vec<_> = places.chunk_by(is_near).filter_map(range).collect();
         let (mut remaining, mut paced) = (&places[..], Ok(()));
         let scanned = reader.scan(&ranges, &mut |position, piece| {
-            remaining = copy(remaining, position.0, piece, &mut window.memory);
-            paced = self.pace.step(piece.len() as u64);
+            remaining = copy(remaining, position.0, piece, &mut self.memory);
+            paced = pace.step(piece.len() as u64);
             if paced.is_err() { Err(std::io::ErrorKind::Interrupted.into()) } else { Ok(()) }
         });
         paced?;
         Ok(scanned?)
     }
-}
 
-impl Window {
     /// The bytes of a batch; none for a batch without bytes in the log (a marker).
     fn get(&self, index: usize) -> &[u8] {
         let end = self.ends.get(index).copied().unwrap_or(0);
@@ -149,7 +182,20 @@ impl Window {
     }
 }
 
-/// How many of the first batches fit into so many bytes; one at least.
+/// Runs `read` on a new thread and `write` on this one.
+fn in_parallel(
+    read: impl FnOnce() -> Result<(), JobError> + Send,
+    write: impl FnOnce() -> Result<(), JobError>,
+) -> Result<(), JobError> {
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().name("ottla-gather".to_owned());
+        let reading = thread.spawn_scoped(scope, read).map_err(JobError::Thread)?;
+        let written = write();
+        written.and(reading.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })
+}
+
+/// How many of the first batches fit into `most` bytes; at least one, if there is one.
 fn fitting(batches: &[RangedBatch<'_>], most: u64) -> usize {
     let mut bytes = 0;
     let mut fits = |(_, batch): &RangedBatch<'_>| {
@@ -159,7 +205,7 @@ fn fitting(batches: &[RangedBatch<'_>], most: u64) -> usize {
         };
         bytes <= most
     };
-    batches.iter().take_while(|batch| fits(batch)).count().max(1)
+    batches.iter().take_while(|batch| fits(batch)).count().max(1).min(batches.len())
 }
 
 /// Copies what a piece of the log has of these batches, which come in the order of the log; returns those that are not
