@@ -145,13 +145,12 @@ fn a_start_is_refused_without_a_segment_of_adopted_batches() {
 }
 
 #[test]
-#[ignore = "known failure: no space is freed, and the cause is not found yet"]
 fn on_a_nearly_full_disk_deleting_a_third_of_each_segment_frees_space() {
     let mut world = world(&[]);
     fill(&mut world, 200, &[(1, LARGE), (2, LARGE), (3, LARGE)]);
     let used = |world: &World| world.files("").iter().map(|(_, size)| size).sum::<u64>();
     let before = used(&world);
-    world.medium.set_capacity(before + before / 12);
+    world.medium.set_spare(before / 12);
     world.delete(3);
     world.run(60);
     assert!(used(&world) < before - 2 * SEGMENT, "{} of {before}", used(&world));
