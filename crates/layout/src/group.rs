@@ -20,7 +20,7 @@ pub const GROUP_FORMAT: u16 = 0;
 /// Bytes of a group's header.
 pub const GROUP_HEADER: usize = 64;
 /// Size at which a group is closed, unless a single entry is larger.
-pub const GROUP_CAP: usize = 2 << 20;
+pub const GROUP_CAP: usize = 4 << 20;
 
 /// The header of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

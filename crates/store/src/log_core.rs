@@ -35,7 +35,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 /// Bytes of unused buffers that are kept.
-const POOL: usize = 8 << 20;
+const POOL: usize = 13 << 20;
 
 /// The stores of a log.
 pub(crate) struct Storage {

@@ -13,13 +13,12 @@ use crate::options::BucketOptions;
 use crate::stats::LogStats;
 use bytes::Bytes;
 use ottla_layout::slots::{Lease, MAX_IN_FLIGHT, PutBudget, Slot};
-use ottla_layout::{Geometry, align_up};
+use ottla_layout::{GROUP_CAP, Geometry, align_up};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-const MAX_GROUP_BYTES: u64 = 4 << 20;
 /// New data is refused while a slot has been in flight for this long, or while this many bytes wait for a slot.
 const MAX_STALL: Duration = Duration::from_secs(10);
 const MAX_BACKLOG_BYTES: u64 = 128 << 20;
@@ -139,7 +138,7 @@ impl GroupStore for Arc<SlotStore> {
 
     fn slot(&self, after: u64, len: usize) -> GroupSlot {
         let position = self.geometry().place_for(after, align_up(len as u64));
-        GroupSlot { position, limit: MAX_GROUP_BYTES.min(self.segment_end(position) - position) as usize }
+        GroupSlot { position, limit: (GROUP_CAP as u64).min(self.segment_end(position) - position) as usize }
     }
 
     fn padded_len(&self, len: usize) -> u64 {

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!               prepare: space, header, durable name                retire
-//!   new file ─────────────────────────▶ live ─────────────────────────────▶ spare (at most 2) or removed
+//!   new file ─────────────────────────▶ live ─────────────────────────────▶ spare, or removed
 //!      ▲                                  ▲                                    │
 //!      │ no spare and no leftover         └──────────── prepare ───────────────┤
 //!   leftover: a segment file after the end of the log, from an interrupted    ◀┘ renamed by prepare
@@ -15,11 +15,15 @@ use crate::names::{Listing, segment_name, spare_name};
 use ottla_layout::{BLOCK, Identity, SegmentHeader};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
+use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Freed segments whose files are kept for the next segments.
-const SPARES: usize = 2;
+/// Freed segments whose files are kept for the next segments: always, and at most. Retention frees many segments at
+/// once, and a disk overwrites a file faster than it extends one.
+const SPARES: RangeInclusive<usize> = 2..=16;
+/// The log must have this many segments for each further spare.
+const SEGMENTS_PER_SPARE: usize = 4;
 /// Bytes that new segments leave free, for snapshots that grow; at most a segment.
 const MARGIN: u64 = 16 << 20;
 /// Open handles that are kept.
@@ -174,11 +178,16 @@ impl SegmentFiles {
 
     /// Takes a segment out of use: its file becomes a spare, or is removed if there are enough spares.
     pub(crate) fn retire(&self, number: u64) -> io::Result<()> {
+        let has_room = self.has_room_for_spares();
         let mut table = self.table();
         if table.live.remove(&number).is_none() && !table.leftover.remove(&number) {
             return Ok(());
         }
-        let keep = table.spares.len() < SPARES;
+        let by_size = if has_room { table.live.len() / SEGMENTS_PER_SPARE } else { 0 };
+        let most = by_size.clamp(*SPARES.start(), *SPARES.end());
+        let keep = table.spares.len() < most;
+        let surplus: Vec<u64> = table.spares.iter().skip(most).copied().collect();
+        table.spares.retain(|spare| !surplus.contains(spare));
         if keep {
             table.spares.insert(number);
         }
@@ -188,7 +197,15 @@ impl SegmentFiles {
         } else {
             self.medium.remove(&segment_name(number))?;
         }
+        surplus.into_iter().try_for_each(|spare| self.medium.remove(&spare_name(spare)))?;
         self.medium.sync_names()
+    }
+
+    /// Whether the medium is a disk with several times the space that all spares would take.
+    fn has_room_for_spares(&self) -> bool {
+        let wanted = 8 * *SPARES.end() as u64 * self.identity.geometry.segment_size();
+        matches!(self.medium.capacity(), Ok(Some(_)))
+            && self.medium.free_space().is_ok_and(|free| free >= wanted)
     }
 
     /// Segment files after the end of the log.
@@ -225,6 +242,19 @@ mod tests {
         files.prepare(4, 1).unwrap();
         assert_eq!(medium.list().unwrap(), [segment_name(3), segment_name(4), spare_name(1)]);
         assert!(files.segment(0).is_err());
+    }
+
+    #[test]
+    fn a_long_log_on_a_roomy_disk_keeps_more_spares_until_it_shrinks() {
+        let folder = tempfile::tempdir().unwrap();
+        let medium = Arc::new(crate::DiskMedium::open(folder.path()).unwrap());
+        let files = SegmentFiles { medium: medium.clone(), ..files(&MemoryMedium::new()) };
+        let spares = || Listing::of(medium.list().unwrap()).spares.len();
+        (0..40).for_each(|number| assert!(files.prepare(number, 1).is_ok()));
+        (0..10).for_each(|number| files.retire(number).unwrap());
+        assert_eq!(spares(), 30 / SEGMENTS_PER_SPARE);
+        (10..39).for_each(|number| files.retire(number).unwrap());
+        assert_eq!(spares(), 2);
     }
 
     #[test]

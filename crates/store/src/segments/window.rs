@@ -11,14 +11,14 @@ use crate::buffer::{Buffer, Pool};
 use crate::error::OpenError;
 use crate::medium::MediumFile;
 use crate::names::segment_name;
-use ottla_layout::BLOCK;
+use ottla_layout::{BLOCK, GROUP_CAP};
 use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 /// Bytes that are read at once, unless the file is smaller. As many may be copied from the piece before: the size of a
 /// large group.
-const PIECE: usize = 2 << 20;
+const PIECE: usize = GROUP_CAP;
 /// Pieces that are read ahead, at most.
 const AHEAD: usize = 2;
 
