@@ -72,7 +72,7 @@ pub fn request<M: Request>(
     message: &M,
     version: i16,
 ) -> Result<Frame, EncodeError> {
-    let mut w = Writer::with_capacity(256);
+    let mut w = Writer::for_message();
     w.i32(0);
     let header = messages::RequestHeader {
         request_api_key: M::KEY.0,
@@ -104,7 +104,7 @@ pub fn response_with<M: Response>(
     message: &M,
     version: i16,
 ) -> Result<Frame, EncodeError> {
-    let mut w = Writer::with_capacity(256);
+    let mut w = Writer::for_message();
     w.i32(0);
     header.encode(&mut w, response_header_version(M::KEY, version).unwrap_or(0))?;
     message.encode(&mut w, version)?;

@@ -36,7 +36,7 @@ pub trait Message: Sized + Default {
     /// # Errors
     /// As [`Message::encode`].
     fn to_bytes(&self, version: i16) -> Result<Bytes, EncodeError> {
-        let mut w = Writer::with_capacity(256);
+        let mut w = Writer::for_message();
         self.encode(&mut w, version)?;
         Ok(w.into_bytes())
     }
