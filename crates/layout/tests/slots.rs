@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use ottla_layout::slots::{
-    Event, Follower, Inventory, Request, Response, Slot, SlotObject, SlotWriter, WriteOutcome,
+    Event, Follower, Inventory, Request, Response, Seal, Slot, SlotObject, SlotWriter, WriteOutcome,
 };
 use ottla_layout::{BLOCK, GROUP_HEADER, Geometry, GroupHeader, Identity, seal_group};
 use stateright::{Checker, Model, Property};
@@ -66,6 +66,7 @@ enum Action {
     Send { index: usize, is_response_lost: bool },
     Snapshot,
     Sweep,
+    Resign,
 }
 
 fn object(slot: Slot) -> SlotObject {
@@ -210,7 +211,7 @@ impl Model for Protocol {
                 Role::Follower { .. } => [&send(0)[..], &[Action::Claim]].concat(),
                 Role::Leader(leader) => (0..leader.in_flight.len())
                     .flat_map(send)
-                    .chain([Action::Append, Action::Snapshot, Action::Sweep])
+                    .chain([Action::Append, Action::Snapshot, Action::Sweep, Action::Resign])
                     .collect(),
             };
             actions.extend(possible.into_iter().map(|action| (node, action)));
@@ -241,6 +242,11 @@ impl Model for Protocol {
                     world.snapshot.max((object(*last).end(self.identity.geometry), node.1.clone()));
             }
             (Action::Sweep, Role::Leader(leader)) => self.sweep(&mut world, leader, &node.1),
+            (Action::Resign, Role::Leader(leader)) if leader.in_flight.is_empty() => {
+                let seal = Seal { slot: leader.next, nonce: leader.next.claim.nonce, is_resignation: true };
+                world.execute(Request::Create(seal.slot, seal.encode(self.identity.log_id)));
+                node = (Role::Stopped, Vec::new());
+            }
             _ => return None,
         }
         if let Action::Send { is_response_lost: true, .. } = action {

@@ -8,12 +8,14 @@ use super::{Backend, Host};
 use ottla_core::Shard;
 use ottla_store::{BucketOptions, FollowStep, LogFollower, OpenError, RecoveryReport};
 use ottla_types::LogPosition;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How often a replica without a session looks for the next slot.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How often a replica without a session looks for the next slot. It begins with the shortest interval, because a
+/// leader that stops ends the session first and then seals the log.
+const POLL_INTERVAL: Range<Duration> = Duration::from_millis(5)..Duration::from_millis(100);
 /// After this many slots, a replica forgets the objects that its state no longer refers to.
 const SLOTS_BETWEEN_CLEANUPS: u32 = 256;
 
@@ -107,6 +109,7 @@ fn lead(
 /// unless the leader is silent.
 fn follow(follower: &mut LogFollower, replica: &Replica) -> Result<bool, StartError> {
     let (mut items, mut slots, mut step) = (Vec::new(), 0, FollowStep::AtEnd);
+    let mut poll_interval = POLL_INTERVAL.start;
     loop {
         let news = replica.news();
         if news.is_stopped {
@@ -115,11 +118,13 @@ fn follow(follower: &mut LogFollower, replica: &Replica) -> Result<bool, StartEr
         let until_claim = follower.time_until_claim();
         if news.end.is_some_and(|end| follower.has_reached(end)) && !until_claim.is_zero() {
             follower.note_end();
+            poll_interval = POLL_INTERVAL.start;
             replica.wait_for_news(news, until_claim);
             continue;
         }
         if step == FollowStep::AtEnd {
-            replica.wait_for_news(news, until_claim.min(POLL_INTERVAL));
+            replica.wait_for_news(news, until_claim.min(poll_interval));
+            poll_interval = POLL_INTERVAL.end.min(2 * poll_interval);
         }
         if let slots @ [_, _, ..] = &replica.replace_next_slots(Vec::new())[..] {
             follower.set_next_slots(slots);

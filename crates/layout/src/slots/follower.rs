@@ -12,7 +12,8 @@
 //!             └── the seal is its own ──▶ Leader
 //! ```
 //! A slot is free either because the log ends there, or because its groups were deleted after a snapshot. Only a
-//! listing of the snapshots distinguishes the two. A seal in a slot of the second kind is void.
+//! listing of the snapshots distinguishes the two. A seal in a slot of the second kind is void. A leader
+//! knows where its log ends, so its resignation is never void and needs no listing.
 
 use super::inventory::SlotObject;
 use super::names::Slot;
@@ -134,7 +135,7 @@ impl Follower {
             (_, Response::NewestSnapshot(position)) if position > self.slot.position => Event::Outdated,
             (State::ConfirmingEnd, Response::NewestSnapshot(_)) => Event::End,
             (State::ConfirmingSeal { seal, is_own }, Response::NewestSnapshot(_)) => {
-                (self.slot, self.has_leader) = (seal.next_slot(), !seal.is_resignation);
+                (self.slot, self.has_leader) = (seal.next_slot(), true);
                 if *is_own { Event::Leader } else { Event::NewEpoch }
             }
             _ => return Ok(None),
@@ -146,6 +147,10 @@ impl Follower {
     fn read(&mut self, bytes: Bytes) -> Result<Option<Event>, SlotError> {
         let slot = self.slot;
         if let Some(seal) = Seal::decode(&bytes, self.identity.log_id, slot) {
+            if seal.is_resignation {
+                (self.slot, self.has_leader, self.state) = (seal.next_slot(), false, State::Reading);
+                return Ok(Some(Event::NewEpoch));
+            }
             self.state = State::ConfirmingSeal { seal, is_own: false };
             return Ok(None);
         }

@@ -12,13 +12,15 @@ use crate::reader::LogReader;
 use crate::remote::{BucketBlobs, BucketIdentity, Epoch, Remote, SlotStore, Usage};
 use crate::stats::LogStats;
 use ottla_layout::Identity;
-use ottla_layout::slots::{Event, TAKEOVER_AFTER};
+use ottla_layout::slots::{Event, Slot, TAKEOVER_AFTER};
 use ottla_types::LogPosition;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// A follower confirms the end of the log this long before it may claim, so that the claim takes one request.
+const CONFIRM_AHEAD: Duration = Duration::from_millis(400);
 
 /// Reads the log that another node writes to a bucket, and claims it when that node has become silent.
 pub struct LogFollower {
@@ -28,6 +30,10 @@ pub struct LogFollower {
     scan: BucketScan,
     /// The time on the bucket's clock at which the last slot was read.
     last_slot_read: Duration,
+    /// The last time at which this node knew that it had read all slots.
+    last_at_end: Option<Duration>,
+    /// A slot that no lost object can have occupied, so a claim of it needs no further check.
+    confirmed_end: Option<Slot>,
     /// The position of the last seal that was read, or 0.
     epoch_start: LogPosition,
     /// Exists from the first call of [`LogFollower::reader`].
@@ -73,6 +79,8 @@ impl LogFollower {
             identity,
             scan,
             last_slot_read,
+            last_at_end: None,
+            confirmed_end: None,
             epoch_start: LogPosition(0),
             replica: None,
         })
@@ -83,27 +91,43 @@ impl LogFollower {
     pub fn read_next(&mut self, replay: &mut dyn FnMut(ReplayItem)) -> Result<FollowStep, OpenError> {
         loop {
             let slot = self.scan.follower.slot();
+            if self.confirmed_end == Some(slot) && self.time_until_claim().is_zero() {
+                self.scan.follower.claim(self.bucket.nonce.wrapping_add(slot.position));
+            }
             let event = self.scan.next_event(&mut |item| {
                 self.replica.iter().for_each(|replica| replica.add_objects_of(&item));
                 replay(item);
             })?;
             match event {
-                Event::Absent if self.time_until_claim().is_zero() => self.scan.follower.confirm_end(),
+                Event::Absent
+                    if self.confirmed_end != Some(slot) && self.time_until_claim() <= CONFIRM_AHEAD =>
+                {
+                    self.scan.follower.confirm_end();
+                }
                 Event::Absent if self.scan.has_whole_snapshot() => return Ok(FollowStep::AtEnd),
                 Event::Absent => self.bucket.client.clock.sleep(POLL_INTERVAL),
-                Event::End => self.scan.follower.claim(self.bucket.nonce.wrapping_add(slot.position)),
+                Event::End => self.confirmed_end = Some(slot),
                 Event::Leader => return Ok(FollowStep::Claimed),
                 Event::Groups(_) | Event::NewEpoch | Event::Outdated => {
-                    if let (Some(replica), Event::Groups(bytes)) = (&self.replica, &event) {
-                        replica.add_groups(slot, bytes);
-                    }
-                    if event == Event::NewEpoch {
-                        self.epoch_start = self.end();
-                    }
-                    self.last_slot_read = self.bucket.client.clock.now();
+                    self.note_slot(slot, &event);
                     return Ok(FollowStep::Advanced);
                 }
             }
+        }
+    }
+
+    fn note_slot(&mut self, slot: Slot, event: &Event) {
+        self.last_slot_read = self.bucket.client.clock.now();
+        match (event, &self.replica) {
+            (Event::Groups(bytes), Some(replica)) => replica.add_groups(slot, bytes),
+            (Event::NewEpoch, _) => {
+                self.epoch_start = self.end();
+                // The leader has resigned a moment ago, so the store cannot have lost a later object yet.
+                let is_recent = self.last_at_end.is_some_and(|at| self.last_slot_read < at + TAKEOVER_AFTER);
+                let has_resigned = !self.scan.follower.has_leader();
+                self.confirmed_end = (is_recent && has_resigned).then(|| self.scan.follower.slot());
+            }
+            _ => {}
         }
     }
 
@@ -128,6 +152,7 @@ impl LogFollower {
 
     /// Call this when the leader has reported that the log ends here. The follower then lists no slots to read ahead.
     pub fn note_end(&mut self) {
+        self.last_at_end = Some(self.bucket.client.clock.now());
         self.scan.note_end();
     }
 
