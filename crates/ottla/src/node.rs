@@ -218,8 +218,13 @@ async fn serve(
     restore_stores(&host, &settings, sockets).await?;
     let advertised = sockets.kafka.first().map(|(_, served)| served.advertised().clone());
     let advertised = advertised.unwrap_or_else(|| AdvertisedAddress { host: String::new(), port: 0 });
+    let mut limits = Limits::of(&settings);
+    if config.is_cluster() {
+        let more = bytes(&settings, "ottla.bucket.queued.request.bytes");
+        limits.max_queued_bytes = limits.max_queued_bytes.saturating_add(more);
+    }
     let options = ContextOptions {
-        limits: Limits::of(&settings),
+        limits,
         trace: Trace::new(bytes(&settings, "ottla.trace.bytes")),
         faults: faults.clone(),
         ..ContextOptions::new(advertised, storage_name(config))

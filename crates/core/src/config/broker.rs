@@ -189,6 +189,12 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "the rate of small writes to the bucket that begin while another write is in flight",
     ),
     fixed(
+        "ottla.bucket.queued.request.bytes",
+        Kind::Long(0, 1 << 40),
+        "75497472",
+        "added to queued.max.request.bytes for a log in a bucket, where each request waits longer",
+    ),
+    fixed(
         "ottla.clamp.replication.factor",
         Kind::Boolean,
         "true",
