@@ -19,6 +19,7 @@ const SWITCH: &str = "OTTLA_PLANTED";
 /// The crate that every other one can ask, and what it is given.
 const ASKED: &str = "crates/types/src/lib.rs";
 const ASK: &str = r#"
+extern crate self as ottla_types;
 /// Whether the planted bug of this name is awake.
 pub fn planted(name: &str) -> bool {
     static AWAKE: std::sync::OnceLock<Option<String>> = std::sync::OnceLock::new();

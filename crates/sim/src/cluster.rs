@@ -11,6 +11,7 @@ mod node;
 use crate::Report;
 use crate::plan::ms;
 use crate::random::Random;
+use crate::schedule::{Schedule, Scheduled};
 use crate::world::hold;
 use history::History;
 use node::{Node, PeerMessage};
@@ -22,84 +23,62 @@ use ottla_core::Shard;
 use ottla_core::config::Settings;
 use ottla_store::{BucketOptions, MemoryMedium, OpenError, Options, Restore};
 use ottla_types::Millis;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
-const STEPS: u64 = 600;
-
 struct Cluster {
     bucket: MemoryBucket,
-    /// A node is locked while it runs or pauses.
-    nodes: Vec<Mutex<Option<Node>>>,
+    schedule: Schedule<Node>,
     /// The messages that no node has received yet.
     network: Mutex<Vec<PeerMessage>>,
-    random: Mutex<Random>,
-    pauses_per_mille: u64,
     history: Mutex<History>,
 }
 
 pub(crate) fn run(seed: u64) -> Report {
     let (mut random, bucket) = (Random::new(seed), MemoryBucket::new(seed));
     bucket.set_faults(random.pick(&[0, 10, 50]));
-    let cluster = Arc::new(Cluster {
-        bucket,
-        nodes: (0..random.within(3..6)).map(|_| Mutex::default()).collect(),
-        network: Mutex::default(),
-        pauses_per_mille: random.pick(&[5, 20, 60]),
-        random: random.into(),
-        history: Mutex::default(),
-    });
-    while hold(&cluster.history).steps < STEPS {
-        cluster.run_a_node();
-    }
-    cluster
-        .nodes
-        .iter()
-        .filter_map(|node| hold(node).take())
-        .for_each(|node| node.connection.disconnect_after(0));
+    let schedule = Schedule::new(bucket.clone(), random.within(3..6), random);
+    let cluster =
+        Arc::new(Cluster { bucket, schedule, network: Mutex::default(), history: Mutex::default() });
+    cluster.run_nodes();
+    cluster.schedule.take_nodes().into_iter().for_each(|node| node.connection.disconnect_after(0));
     if let Err(error) = cluster.check_the_end() {
         hold(&cluster.history).findings.push(format!("at the end, without faults: {error}"));
     }
-    let History { lines, findings, counts, .. } = std::mem::take(&mut *hold(&cluster.history));
-    let mut hasher = DefaultHasher::new();
-    lines.hash(&mut hasher);
-    Report { seed, hash: hasher.finish(), findings, figures: counts.into_iter().collect(), lines }
+    let History { findings, counts, .. } = std::mem::take(&mut *hold(&cluster.history));
+    let (lines, hash) = cluster.schedule.take_trace();
+    Report { seed, hash, findings, figures: counts.into_iter().collect(), lines }
+}
+
+impl Scheduled for Cluster {
+    type Node = Node;
+    const STEPS: u64 = 600;
+    const ACTIONS: u64 = 100;
+    const PROGRESS_ACTIONS: Range<u64> = 17..100;
+
+    fn schedule(&self) -> &Schedule<Node> {
+        &self.schedule
+    }
+
+    fn leads(node: &Node) -> bool {
+        node.leads()
+    }
+
+    fn step(self: &Arc<Self>, node: Option<Node>, action: u64, step: u64) -> Option<Node> {
+        match node {
+            None => self.start(step).inspect_err(|error| hold(&self.history).note_failure(error)).ok(),
+            Some(node) => node.step(self, action),
+        }
+    }
 }
 
 impl Cluster {
     fn random(&self, range: Range<u64>) -> u64 {
-        hold(&self.random).within(range)
+        self.schedule.random(range)
     }
 
     fn now(&self) -> Millis {
         Millis(1_700_000_000_000 + self.bucket.now().as_millis() as i64)
-    }
-
-    /// Lets a node that is not paused take some steps.
-    fn run_a_node(self: &Arc<Self>) {
-        let number = self.random(0..self.nodes.len() as u64) as usize;
-        let Ok(mut place) = self.nodes[number].try_lock() else { return };
-        for _ in 0..self.random(1..12) {
-            let (action, mut history) = (self.random(0..100), hold(&self.history));
-            history.steps += 1;
-            let step = history.steps;
-            history
-                .lines
-                .push(format!("{:?}: step {step}, node {number}, action {action}", self.bucket.now()));
-            drop(history);
-            *place = match place.take() {
-                None => self.start(step).inspect_err(|error| hold(&self.history).note_failure(error)).ok(),
-                Some(node) => node.step(self, action),
-            };
-        }
-    }
-
-    fn pause(self: &Arc<Self>, key: &str) {
-        hold(&self.history).lines.push(format!("  {key}"));
-        if hold(&self.history).steps < STEPS && self.random(0..1000) < self.pauses_per_mille {
-            (0..self.random(1..8)).for_each(|_| self.run_a_node());
-        }
     }
 
     /// Each process has settings of its own, because applying a record must not depend on them.
@@ -123,8 +102,7 @@ impl Cluster {
 
     /// `life` identifies the process.
     fn start(self: &Arc<Self>, life: u64) -> Result<Node, OpenError> {
-        let cluster = Arc::clone(self);
-        let connection = self.bucket.connect(move |key| cluster.pause(key));
+        let connection = self.connect();
         let bucket = BucketOptions {
             cache_bytes: self.random(0..3) * 10_000,
             delete_delay: ms(self.random(0..2) * 3000),

@@ -28,6 +28,7 @@ mod queue;
 mod random;
 mod reader;
 mod records;
+mod schedule;
 mod sender;
 mod table;
 mod takeovers;

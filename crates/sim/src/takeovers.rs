@@ -6,35 +6,29 @@
 use crate::Report;
 use crate::plan::ms;
 use crate::random::Random;
+use crate::schedule::{Schedule, Scheduled};
 use crate::world::hold;
 use ottla_bucket::{Bucket, Clock, MemoryBucket};
 use ottla_store::{BucketOptions, Callbacks, Location, Log, OpenError, Options, ReplayItem};
 use ottla_types::record::{GroupDeleted, GroupRecord, LogRecord};
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
-const STEPS: u64 = 400;
 /// Fills half of a segment.
 const LARGE_RECORD_BYTES: usize = 30_000;
 
 struct Cluster {
     bucket: MemoryBucket,
-    /// A node is locked while it runs or pauses.
-    nodes: [Mutex<Option<Node>>; 3],
-    random: Mutex<Random>,
-    pauses_per_mille: u64,
+    schedule: Schedule<Node>,
     history: Mutex<History>,
 }
 
 #[derive(Default)]
 struct History {
-    steps: u64,
     /// The longest state that a node has acknowledged.
     acknowledged: Vec<String>,
     takeovers: u64,
     depositions: u64,
-    lines: Vec<String>,
     findings: Vec<String>,
 }
 
@@ -47,86 +41,63 @@ struct Node {
 pub(crate) fn run(seed: u64) -> Report {
     let (mut random, bucket) = (Random::new(seed), MemoryBucket::new(seed));
     bucket.set_faults(random.pick(&[0, 20, 100]));
-    let pauses_per_mille = random.pick(&[5, 20, 60]);
-    let cluster = Arc::new(Cluster {
-        bucket,
-        nodes: Default::default(),
-        random: random.into(),
-        pauses_per_mille,
-        history: Mutex::default(),
-    });
-    while hold(&cluster.history).steps < STEPS {
-        cluster.run_a_node();
-    }
-    cluster
-        .nodes
-        .iter()
-        .filter_map(|node| hold(node).take())
-        .for_each(|node| node.connection.disconnect_after(0));
+    let schedule = Schedule::new(bucket.clone(), 3, random);
+    let cluster = Arc::new(Cluster { bucket, schedule, history: Mutex::default() });
+    cluster.run_nodes();
+    cluster.schedule.take_nodes().into_iter().for_each(|node| node.connection.disconnect_after(0));
     if cluster.sweep().is_none() {
         cluster.find("no node can lead although nothing fails".to_owned());
     }
-    let History { acknowledged, takeovers, depositions, lines, findings, .. } =
+    let History { acknowledged, takeovers, depositions, findings } =
         std::mem::take(&mut *hold(&cluster.history));
-    let mut hasher = DefaultHasher::new();
-    lines.hash(&mut hasher);
+    let (lines, hash) = cluster.schedule.take_trace();
     let mut figures = vec![
         ("records", acknowledged.len() as u64),
         ("takeovers", takeovers),
         ("deposed leaders", depositions),
     ];
     figures.push(("requests", cluster.bucket.properties().requests.values().sum()));
-    Report { seed, hash: hasher.finish(), findings, figures, lines }
+    Report { seed, hash, findings, figures, lines }
+}
+
+impl Scheduled for Cluster {
+    type Node = Node;
+    const STEPS: u64 = 400;
+    const ACTIONS: u64 = 24;
+    const PROGRESS_ACTIONS: Range<u64> = 9..24;
+
+    fn schedule(&self) -> &Schedule<Node> {
+        &self.schedule
+    }
+
+    fn leads(_: &Node) -> bool {
+        true
+    }
+
+    fn step(self: &Arc<Self>, node: Option<Node>, action: u64, step: u64) -> Option<Node> {
+        let Some(mut node) = node else { return self.start() };
+        if self.act(&mut node, action, step).is_some() {
+            return Some(node);
+        }
+        hold(&self.history).depositions += u64::from(node.log.reader().is_deposed());
+        if let Some(failure) = node.log.failure().filter(|failure| failure.error.contains("did not write")) {
+            self.find(format!("a leader reports damage: {failure}"));
+        }
+        None
+    }
 }
 
 impl Cluster {
     fn random(&self, range: Range<u64>) -> u64 {
-        hold(&self.random).within(range)
+        self.schedule.random(range)
     }
 
     fn find(&self, finding: String) {
         hold(&self.history).findings.push(finding);
     }
 
-    /// Lets a node that is not paused take some steps.
-    fn run_a_node(self: &Arc<Self>) {
-        let number = self.random(0..3) as usize;
-        let Ok(mut place) = self.nodes[number].try_lock() else { return };
-        for _ in 0..self.random(1..16) {
-            let (action, mut history) = (self.random(0..24), hold(&self.history));
-            history.steps += 1;
-            let step = history.steps;
-            history
-                .lines
-                .push(format!("{:?}: step {step}, node {number}, action {action}", self.bucket.now()));
-            drop(history);
-            match &mut *place {
-                None => *place = self.start(),
-                Some(node) => {
-                    if self.step(node, action, step).is_none() {
-                        hold(&self.history).depositions += u64::from(node.log.reader().is_deposed());
-                        if let Some(failure) =
-                            node.log.failure().filter(|failure| failure.error.contains("did not write"))
-                        {
-                            self.find(format!("a leader reports damage: {failure}"));
-                        }
-                        *place = None;
-                    }
-                }
-            }
-        }
-    }
-
-    fn pause(self: &Arc<Self>, key: &str) {
-        hold(&self.history).lines.push(format!("  {key}"));
-        if hold(&self.history).steps < STEPS && self.random(0..1000) < self.pauses_per_mille {
-            (0..self.random(1..5)).for_each(|_| self.run_a_node());
-        }
-    }
-
     fn start(self: &Arc<Self>) -> Option<Node> {
-        let (cluster, mut state) = (Arc::clone(self), Vec::new());
-        let connection = self.bucket.connect(move |key| cluster.pause(key));
+        let (connection, mut state) = (self.connect(), Vec::new());
         let location = Location::Bucket(BucketOptions::new(connection.client(), self.random(0..u64::MAX)));
         let options =
             Options { segment_size: 64 << 10, threads: false, log_id: Some(1), ..Options::memory() };
@@ -149,7 +120,7 @@ impl Cluster {
     }
 
     /// None if the node stops.
-    fn step(&self, node: &mut Node, action: u64, step: u64) -> Option<()> {
+    fn act(&self, node: &mut Node, action: u64, step: u64) -> Option<()> {
         match action {
             0 => return None,
             1 => node.connection.disconnect_after(self.random(0..4) as u32),
@@ -160,7 +131,9 @@ impl Cluster {
                 self.append(node, format!("run-{number}"), 0)?;
             }
             4..9 => self.reply(node)?,
-            9..15 => node.snapshot_and_free()?,
+            9..13 => node.snapshot_and_free()?,
+            // The first round finds the orphans of earlier epochs, and the second deletes them.
+            13..15 => (0..2).for_each(|_| node.log.drive_maintenance()),
             _ => self.append(node, step.to_string(), self.random(0..2) as usize * LARGE_RECORD_BYTES)?,
         }
         Some(())

@@ -12,7 +12,6 @@ pub(super) const PARTITIONS: usize = 3;
 
 #[derive(Default)]
 pub(super) struct History {
-    pub(super) steps: u64,
     /// The record at each offset that was acknowledged or read, without the header of its batch.
     records: [BTreeMap<Offset, Bytes>; PARTITIONS],
     /// A client has asked to delete the records before these offsets.
@@ -20,7 +19,6 @@ pub(super) struct History {
     /// The state that a node has had at each durable position.
     states: BTreeMap<LogPosition, Vec<LogRecord>>,
     pub(super) counts: BTreeMap<&'static str, u64>,
-    pub(super) lines: Vec<String>,
     pub(super) findings: Vec<String>,
 }
 

@@ -113,7 +113,7 @@ impl Node {
         node
     }
 
-    fn leads(&self) -> bool {
+    pub(super) fn leads(&self) -> bool {
         matches!(self.driven, DrivenNode::Leader(_))
     }
 
