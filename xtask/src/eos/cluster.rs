@@ -15,6 +15,8 @@ const NODES: usize = 3;
 /// Runs, snapshots and deletions happen within seconds.
 const SETTINGS: [&str; 3] =
     ["ottla.tail.max.batches=2000", "ottla.snapshot.bytes=4MiB", "ottla.bucket.delete.delay.ms=0"];
+/// The delay in each direction between a node and the store. Without it, the clients' transactions keep a core busy.
+const STORE_DELAY: Duration = Duration::from_millis(8);
 
 pub(super) struct Cluster {
     nodes: Vec<Node>,
@@ -163,8 +165,9 @@ fn relay(store_port: u16, gate: Arc<RwLock<()>>) -> std::io::Result<u16> {
 
 fn copy(mut from: &TcpStream, mut to: &TcpStream, gate: &RwLock<()>) -> std::io::Result<()> {
     to.set_nodelay(true)?;
-    let mut buffer = vec![0; 64 << 10];
+    let mut buffer = vec![0; 1 << 20];
     while let Ok(len @ 1..) = from.read(&mut buffer) {
+        sleep(STORE_DELAY);
         drop(gate.read());
         to.write_all(&buffer[..len])?;
     }

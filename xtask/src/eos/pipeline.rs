@@ -17,6 +17,8 @@ pub(crate) const MIX: &str = "eos-mix";
 const AHEAD: u64 = 600;
 /// How many records are asked for at once.
 const PORTION: u64 = 50;
+/// The input may be used up if nothing has moved for this long.
+const STARVED: Duration = Duration::from_secs(2);
 /// A pipeline in which nothing moves for so long is broken. Longer than a session and a transaction may take to time
 /// out.
 const STUCK: Duration = Duration::from_secs(60);
@@ -164,7 +166,7 @@ impl<'a> Pipeline<'a> {
         let mut last = self.scene.ledger.moved();
         let (goal, mut moved_at) = (last + records, Instant::now());
         while last < goal {
-            self.feed(last)?;
+            self.feed(last, moved_at)?;
             self.watch()?;
             let now = self.scene.ledger.moved();
             if now > last {
@@ -177,10 +179,10 @@ impl<'a> Pipeline<'a> {
         Ok(())
     }
 
-    /// Asks for more records when the workers may run dry. A worker that was killed after a commit did not say so;
-    /// hence more also after a while.
-    fn feed(&mut self, moved: u64) -> Result<(), String> {
-        let hungry = self.fed < moved + AHEAD || self.fed_at.elapsed() > Duration::from_millis(500);
+    /// Asks for more records when the workers may run dry. A worker that was killed after a commit did not report
+    /// it, so the input also grows while nothing moves.
+    fn feed(&mut self, moved: u64, moved_at: Instant) -> Result<(), String> {
+        let hungry = self.fed < moved + AHEAD || self.fed_at.max(moved_at).elapsed() > STARVED;
         if hungry {
             self.filler.say(&PORTION.to_string())?;
             self.fed += PORTION;
@@ -303,16 +305,21 @@ impl<'a> Pipeline<'a> {
         while !self.filler.has_ended()? {
             self.watch()?;
         }
+        self.filler.finish(STUCK).map_err(|error| format!("the filler {error}"))?;
         let (scene, seconds) = (self.scene, STUCK.as_secs().to_string());
         let words = ["drained", &scene.bootstrap, GROUP, INPUT, &seconds];
-        let mut drained = scene.start(Client::FranzGo, "drained", &words)?;
-        while !drained.has_ended()? || !self.sleepers.is_empty() || !self.zombies.is_empty() {
-            self.watch()?;
+        loop {
+            let (moved, mut drained) =
+                (scene.ledger.moved(), scene.start(Client::FranzGo, "drained", &words)?);
+            while !drained.has_ended()? || !self.sleepers.is_empty() || !self.zombies.is_empty() {
+                self.watch()?;
+            }
+            // On a busy machine, the workers may need longer than one wait.
+            let (outcome, now_moved) = (drained.finish(STUCK), scene.ledger.moved());
+            if outcome.is_ok() || now_moved == moved || now_moved > self.fed {
+                return outcome.map_err(|error| format!("the input is not consumed; drained {error}"));
+            }
         }
-        let good = |what: &str, e: String| format!("{what} {e}");
-        self.filler.finish(STUCK).map_err(|e| good("the filler", e))?;
-        drained.finish(STUCK).map_err(|e| good("the input is not consumed; drained", e))?;
-        Ok(())
     }
 
     /// Ends the workers cleanly.
