@@ -73,7 +73,7 @@ def bench(command, node, **settings):
     words = [f"{name}={value}" for name, value in settings.items()]
     line = subprocess.check_output([BENCH, command, f"broker={node.address}", *words], text=True)
     figures = dict(word.split("=") for word in line.split() if "=" in word)
-    return {name: float(figures[name]) for name in ["bytes", "p50"] if name in figures}
+    return {name: float(figures[name]) for name in ["bytes", "seconds", "p50"] if name in figures}
 
 
 def start_load(nodes, bytes_per_second, seconds, batch_bytes=16 << 10):
@@ -108,12 +108,13 @@ def speed(world):
     for number in range(3):
         store = json.loads(world.ottla("bucket probe s3://events --speed -o json"))["speed"]
         node = leader_of(Node(world, f"--bucket s3://events/speed-{number}"))
-        clients = [producer(node) for _ in range(16)]
-        send(clients, 1)
-        latency.append(statistics.median(send(clients[:1], 1000) for _ in range(64)) / store["put_seconds"])
-        throughput.append(16 * 16 * 990_000 / send(clients, 990_000, 16) / store["bytes_per_second"])
+        send([client := producer(node)], 1)
+        latency.append(statistics.median(send([client], 1000) for _ in range(64)) / store["put_seconds"])
+        bench("topic", node, do="create", partitions=16)
+        load = bench("produce", node, partitions=16, connections=16, batch=1_000_000, inflight=5, warm=0, bytes=256 << 20, millis=60_000)
+        throughput.append(load["bytes"] / load["seconds"] / store["bytes_per_second"])
         node.kill()
-    report_median("K1 throughput of a burst / that of the store", throughput, at_least=0.8)
+    report_median("K1 throughput of 256 MiB / that of the store", throughput, at_least=0.8)
     report_median("K2 idle latency / that of a PUT", latency, at_most=1.3)
 
 
@@ -147,6 +148,8 @@ def takeovers(world, count):
         seconds = []
         for _ in range(count):
             wait_until(lambda: sum(node.is_replica() for node in nodes) == 2, "two replicas have joined")
+            # The client learns of the node that has just returned.
+            client.list_topics()
             send([client], 1)
             leader, begun = leader_of(*nodes), time.monotonic()
             leader.process.send_signal(event)

@@ -154,7 +154,7 @@ fn note(section: Section) -> &'static str {
         }
         Section::Consumers => {
             "A consumer fetches at most 1 MiB at a time, compares every checksum, and begins again at the end. \"What was just written\" is 8 MiB.\n\
-             Each of the 100 consumers reads the same 32 MiB."
+             Each of the 100 consumers reads the same 32 MiB. The sink sends one prepared response again and again, so it shows the limit."
         }
         Section::Commands => {
             "Each tool sends a file from standard input to its own topic of one partition, and reads that topic to `/dev/null`. The broker syncs.\n\

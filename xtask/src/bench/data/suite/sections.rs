@@ -3,7 +3,7 @@
 use super::tasks::{Background, Task};
 use crate::bench::data::cells::{self, LARGE, Load, PACED, REQUEST, Rate, Work, several};
 use crate::bench::data::sides::Side::{
-    KafkaCache, KafkaFlush, Kfake, OttlaDisk, OttlaOs, Sink, SinkTransactions,
+    KafkaCache, KafkaFlush, Kfake, OttlaDisk, OttlaOs, Sink, SinkDiscard, SinkTransactions,
 };
 use crate::bench::data::sides::{Properties, Side};
 use clap::ValueEnum;
@@ -211,7 +211,7 @@ fn partitions() -> Vec<Scenario> {
 fn consumers() -> Vec<Scenario> {
     let one = |key, name, mebibytes: u64, consumers| {
         let task = Task::Data(Work::Fetch { preload: mebibytes << 20, cold: false, consumers });
-        Scenario::new(key, name, task, &[OttlaDisk, KafkaCache])
+        Scenario::new(key, name, task, &[OttlaDisk, KafkaCache, SinkDiscard])
     };
     vec![
         Scenario { warms_java: true, ..one("tail", cells::TAIL, 8, 1) },
