@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime};
 /// C-21.
 const MAX_CLOCK_SKEW: Duration = Duration::from_secs(30);
 const BODY_SIZES: [usize; 2] = [64, 1 << 20];
+const DELETION_ATTEMPTS: usize = 4;
 
 /// How thoroughly a store is checked.
 #[derive(Clone, Copy, Debug)]
@@ -107,9 +108,25 @@ fn check_object(client: &Client, folder: &str, key: &str) -> Result<(), ProbeErr
     require(get(Some(3..6))?.as_deref() == Some(b"345"), "a read of a range returned other bytes")?;
     check_settings(&client.bucket.properties())?;
     require(create(client, key, &other)? == Creation::Exists, "a PUT with If-None-Match replaced an object")?;
-    client.retry(|bucket| bucket.delete(&[key.to_owned()]))?;
-    create(client, key, &other)?;
-    require(get(None)? == Some(other), "a deleted key could not be created again")
+    check_deletion(client, folder)
+}
+
+/// A create or delete that timed out may still take effect later, and a good store then fails an attempt. So each
+/// attempt has its own key, and only a store that fails all of them is refused.
+fn check_deletion(client: &Client, folder: &str) -> Result<(), ProbeError> {
+    let [first, second] = [b"1", b"2"].map(|body| Bytes::from_static(body));
+    for attempt in 0..DELETION_ATTEMPTS {
+        let keys @ [key] = &[format!("{folder}deleted-{attempt}")];
+        create(client, key, &first)?;
+        client.retry(|bucket| bucket.delete(keys))?;
+        create(client, key, &second)?;
+        let found = client.retry(|bucket| bucket.get(key, None))?;
+        client.retry(|bucket| bucket.delete(keys))?;
+        if found.as_ref() == Some(&second) {
+            return Ok(());
+        }
+    }
+    Err(ProbeError::Guarantee("a deleted key could not be created again".to_owned()))
 }
 
 fn require(holds: bool, violation: &str) -> Result<(), ProbeError> {
@@ -150,6 +167,20 @@ mod tests {
     fn c_34_a_good_store_passes_and_keeps_no_object() {
         let bucket = MemoryBucket::new(1);
         Probe::SHORT.run(&bucket.client(), &[bucket.client()]).unwrap();
+        assert!(bucket.with_objects(|objects| objects.is_empty()));
+    }
+
+    #[test]
+    fn c_34_a_create_that_takes_effect_late_does_not_fail_a_good_store() {
+        let bucket = MemoryBucket::new(1);
+        let store = bucket.clone();
+        let connection = bucket.connect(move |key| {
+            // The first body is there again whenever the probe uses its first key after the deletion.
+            if key.ends_with("deleted-0") {
+                store.with_objects(|objects| objects.insert(key.to_owned(), Bytes::from_static(b"1")));
+            }
+        });
+        Probe::SHORT.run(&connection.client(), &[]).unwrap();
         assert!(bucket.with_objects(|objects| objects.is_empty()));
     }
 
