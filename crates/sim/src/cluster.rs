@@ -26,6 +26,9 @@ use ottla_types::Millis;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
+/// How often the last leader works without faults: at least, and at most.
+const END_ROUNDS: Range<u32> = 30..100;
+
 struct Cluster {
     bucket: MemoryBucket,
     schedule: Schedule<Node>,
@@ -117,22 +120,32 @@ impl Cluster {
         self.bucket.complete_late_writes();
         hold(&self.network).clear();
         let mut node = self.start(u64::MAX)?;
-        for _ in 0..30 {
+        // A job may release an object in any round, and the sweep follows some rounds later.
+        for round in 0..END_ROUNDS.end {
+            if round >= END_ROUNDS.start && self.orphans(&node)?.is_empty() {
+                break;
+            }
             self.bucket.sleep(ms(3000));
             node = node.work(self).ok_or(OpenError::Refused("the last node has ended"))?;
         }
+        let orphans = self.orphans(&node)?;
+        hold(&self.history).findings.extend(orphans.into_iter().map(|key| format!("orphan: {key}")));
+        node::read_everything(self, &node.driven);
+        node::read_everything(self, &self.restore()?);
+        Ok(())
+    }
+
+    /// The keys of the data objects that the leader's state does not refer to.
+    fn orphans(&self, node: &Node) -> Result<Vec<String>, OpenError> {
         let DrivenNode::Leader(leader) = &node.driven else {
             return Err(OpenError::Refused("no node leads"));
         };
         let referenced = leader.shard().needed_objects().referenced;
-        let orphans = self.bucket.list("data/", "")?.into_iter().filter(|object| {
-            !object.key.trim_start_matches("data/").parse().is_ok_and(|number| referenced.contains(&number))
-        });
-        let orphans: Vec<_> = orphans.map(|object| format!("orphan: {}", object.key)).collect();
-        hold(&self.history).findings.extend(orphans);
-        node::read_everything(self, &node.driven);
-        node::read_everything(self, &self.restore()?);
-        Ok(())
+        let is_needed = |key: &str| {
+            key.trim_start_matches("data/").parse().is_ok_and(|number| referenced.contains(&number))
+        };
+        let keys = self.bucket.list("data/", "")?.into_iter().map(|object| object.key);
+        Ok(keys.filter(|key| !is_needed(key)).collect())
     }
 
     fn restore(&self) -> Result<DrivenNode, OpenError> {

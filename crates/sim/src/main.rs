@@ -82,9 +82,11 @@ fn one(seed: u64, text: bool) -> ExitCode {
 }
 
 fn add(totals: &mut Vec<(&'static str, u64)>, report: &Report) {
-    totals.resize(report.figures.len(), ("", 0));
-    for (total, figure) in totals.iter_mut().zip(&report.figures) {
-        *total = (figure.0, total.1 + figure.1);
+    for &(name, count) in &report.figures {
+        match totals.iter_mut().find(|(known, _)| *known == name) {
+            Some((_, total)) => *total += count,
+            None => totals.push((name, count)),
+        }
     }
 }
 
