@@ -4,18 +4,17 @@
 //!   announces a large request therefore takes no memory.
 //! - A large request may hold at most an eighth of what it leaves free. Clients that send half of a large request and
 //!   stop therefore leave memory for small requests. While a request waits for memory, such clients get less time.
-//! - Requests that wait get memory in the order in which they began to wait. A request that fits may pass one that
-//!   does not.
+//! - Large requests that wait get memory in the order in which they began to wait. One that fits may pass one that does
+//!   not. The task that frees memory pays for them, so a connection that is blocked elsewhere holds up no other.
 //! - Large requests that wait for each other could deadlock. One turn exists that lets a request read to its end
 //!   without paying, so one of them always completes. The memory for the turn, as much as the largest request takes, is
 //!   set aside from the budget, and is borrowed from the log's cache of recent groups while the turn is taken.
 
 use crate::Limits;
 use ottla_store::{LogReader, MemoryReservation};
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 
 /// A large request may hold one part in this many of what it leaves free.
 const SHARE: usize = 8;
@@ -36,68 +35,61 @@ pub(crate) struct RequestBudget {
 #[derive(Debug)]
 struct Common {
     left: AtomicUsize,
-    /// The length of the queue, readable without its lock.
+    /// The requests that wait, in the queue or for their first bytes.
     waiting: AtomicUsize,
-    queue: Mutex<Queue>,
-}
-
-/// The requests that wait, by their tickets.
-#[derive(Debug, Default)]
-struct Queue {
-    next_ticket: u64,
-    waiters: BTreeMap<u64, Waiter>,
+    /// Wakes the requests that wait for their first bytes.
+    freed: Notify,
+    /// The large requests that wait, oldest first.
+    queue: Mutex<Vec<Waiter>>,
 }
 
 #[derive(Debug)]
 struct Waiter {
-    /// The request can pay when this many bytes are free.
-    needed: usize,
-    wakeup: Arc<Notify>,
+    bytes: usize,
+    /// Bytes that must remain free after the payment.
+    reserve: usize,
+    paid: oneshot::Sender<RequestCharge>,
 }
 
 impl Common {
-    fn queue(&self) -> MutexGuard<'_, Queue> {
+    fn queue(&self) -> MutexGuard<'_, Vec<Waiter>> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The first request in the queue that can pay now.
-    fn first_able(&self) -> Option<(u64, Arc<Notify>)> {
-        let (queue, left) = (self.queue(), self.left.load(SeqCst));
-        let (ticket, waiter) = queue.waiters.iter().find(|(_, waiter)| waiter.needed <= left)?;
-        Some((*ticket, Arc::clone(&waiter.wakeup)))
+    /// Takes the bytes if they are available and `reserve` bytes remain free afterwards.
+    fn take(&self, bytes: usize, reserve: usize) -> bool {
+        let take = |left: usize| left.checked_sub(bytes).filter(|after| *after >= reserve);
+        self.left.fetch_update(SeqCst, SeqCst, take).is_ok()
     }
 
-    fn wake_next(&self) {
-        if self.waiting.load(SeqCst) > 0
-            && let Some((_, wakeup)) = self.first_able()
-        {
-            wakeup.notify_one();
+    /// Pays for all waiters that fit.
+    fn serve_queue(self: &Arc<Self>) {
+        let mut queue = self.queue();
+        queue.retain(|waiter| !waiter.paid.is_closed());
+        let served: Vec<_> = queue.extract_if(.., |waiter| self.take(waiter.bytes, waiter.reserve)).collect();
+        // A charge that its waiter no longer takes is dropped, which locks the queue again.
+        drop(queue);
+        for Waiter { bytes, paid, .. } in served {
+            let mut charge = RequestCharge::default();
+            charge.paid = Some((Arc::clone(self), bytes));
+            drop(paid.send(charge));
         }
     }
 }
 
-/// A request's place in the queue. Dropping it wakes the next request.
-struct QueuePlace<'a> {
-    common: &'a Common,
-    ticket: u64,
-}
+/// Counts a waiting request, until dropped.
+struct RequestWait<'a>(&'a Common);
 
-impl QueuePlace<'_> {
-    fn new<'a>(common: &'a Common, needed: usize, wakeup: &Arc<Notify>) -> QueuePlace<'a> {
-        let mut queue = common.queue();
-        let ticket = queue.next_ticket;
-        queue.next_ticket += 1;
-        queue.waiters.insert(ticket, Waiter { needed, wakeup: Arc::clone(wakeup) });
+impl RequestWait<'_> {
+    fn new(common: &Common) -> RequestWait<'_> {
         common.waiting.fetch_add(1, SeqCst);
-        QueuePlace { common, ticket }
+        RequestWait(common)
     }
 }
 
-impl Drop for QueuePlace<'_> {
+impl Drop for RequestWait<'_> {
     fn drop(&mut self) {
-        self.common.queue().waiters.remove(&self.ticket);
-        self.common.waiting.fetch_sub(1, SeqCst);
-        self.common.wake_next();
+        self.0.waiting.fetch_sub(1, SeqCst);
     }
 }
 
@@ -120,34 +112,40 @@ impl RequestBudget {
     pub(crate) fn new(total: usize, largest: usize) -> RequestBudget {
         let total = total.saturating_sub(largest);
         let left = AtomicUsize::new(total);
-        let common = Arc::new(Common { left, waiting: AtomicUsize::new(0), queue: Mutex::default() });
+        let common = Arc::new(Common {
+            left,
+            waiting: AtomicUsize::new(0),
+            freed: Notify::new(),
+            queue: Mutex::default(),
+        });
         RequestBudget { total, common, turn: Arc::new(Semaphore::new(1)), largest, lender: None }
     }
 
     /// Pays for the first bytes of a request. Waits until they are available.
     pub(crate) async fn admit(&self, charge: &mut RequestCharge, bytes: usize) {
-        self.pay_in_order(charge, bytes, 0).await;
+        let mut waiting = None;
+        loop {
+            // Registered before the attempt, so that bytes returned after the attempt wake this task.
+            let freed = self.common.freed.notified();
+            if charge.pay(&self.common, bytes, 0) {
+                return;
+            }
+            waiting.get_or_insert_with(|| RequestWait::new(&self.common));
+            freed.await;
+        }
     }
 
-    /// Waits until `reserve` bytes remain free after the payment, and no earlier request can pay.
+    /// Waits in the queue until `reserve` bytes remain free after the payment.
     async fn pay_in_order(&self, charge: &mut RequestCharge, bytes: usize, reserve: usize) {
         if !self.has_waiting() && charge.pay(&self.common, bytes, reserve) {
             return;
         }
-        let wakeup = Arc::new(Notify::new());
-        let place = QueuePlace::new(&self.common, bytes.saturating_add(reserve), &wakeup);
-        loop {
-            match self.common.first_able() {
-                Some((ticket, _)) if ticket == place.ticket => {
-                    if charge.pay(&self.common, bytes, reserve) {
-                        return;
-                    }
-                    continue;
-                }
-                Some((_, other)) => other.notify_one(),
-                None => {}
-            }
-            wakeup.notified().await;
+        let (_waiting, (paid, payment)) = (RequestWait::new(&self.common), oneshot::channel());
+        self.common.queue().push(Waiter { bytes, reserve, paid });
+        self.common.serve_queue();
+        // The queue drops a sender only after its receiver.
+        if let Some((common, bytes)) = payment.await.ok().and_then(|mut payment| payment.paid.take()) {
+            charge.paid = Some((common, charge.paid() + bytes));
         }
     }
 
@@ -200,8 +198,7 @@ impl RequestCharge {
 
     /// Pays if the bytes are available and `reserve` bytes remain free afterwards.
     fn pay(&mut self, common: &Arc<Common>, bytes: usize, reserve: usize) -> bool {
-        let take = |left: usize| left.checked_sub(bytes).filter(|after| *after >= reserve);
-        if common.left.fetch_update(SeqCst, SeqCst, take).is_err() {
+        if !common.take(bytes, reserve) {
             return false;
         }
         self.paid = Some((Arc::clone(common), self.paid() + bytes));
@@ -213,7 +210,10 @@ impl Drop for RequestCharge {
     fn drop(&mut self) {
         if let Some((common, paid)) = self.paid.take() {
             common.left.fetch_add(paid, SeqCst);
-            common.wake_next();
+            if common.waiting.load(SeqCst) > 0 {
+                common.serve_queue();
+            }
+            common.freed.notify_waiters();
         }
     }
 }
@@ -255,20 +255,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_that_waits_is_not_passed_by_later_ones_of_its_size() {
+    async fn large_requests_get_memory_in_order_even_if_the_first_is_not_polled() {
         let budget = RequestBudget::new(200, 100);
-        let [mut holder, mut first, mut second, mut small] = [(); 4].map(|()| RequestCharge::default());
-        budget.admit(&mut holder, 90).await;
-        let waiting = budget.admit(&mut first, 60);
-        tokio::pin!(waiting);
-        assert!(waits(&mut waiting).await);
-        budget.admit(&mut small, 5).await;
+        let _turn = budget.turn.acquire().await;
+        let [mut holder, mut first, mut second, mut third] = [(); 4].map(|()| RequestCharge::default());
+        budget.admit(&mut holder, 95).await;
+        let (blocked, later, small) =
+            (budget.pay(&mut first, 11), budget.pay(&mut second, 11), budget.pay(&mut third, 5));
+        tokio::pin!(blocked, later, small);
+        assert!(waits(&mut blocked).await && waits(&mut later).await && waits(&mut small).await);
         drop(holder);
-        let later = budget.admit(&mut second, 60);
-        tokio::pin!(later);
-        assert!(waits(&mut later).await, "the memory is free, but the first request has waited longer");
-        waiting.await;
-        assert_eq!(budget.left(), 35);
+        assert!(waits(&mut later).await, "the first request has the memory");
+        assert!(!waits(&mut small).await, "it fits");
+        assert_eq!(budget.left(), 100 - 11 - 5);
     }
 
     #[tokio::test]
