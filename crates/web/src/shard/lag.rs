@@ -58,9 +58,10 @@ impl PartitionLag<'_> {
     }
 }
 
+/// Does not wait for the log, because an idle leader on a bucket would have to renew its lease with a write.
 pub(crate) async fn of_all_groups(broker: &Context) -> Result<Vec<GroupLag>, HostGone> {
     let host = broker.shards().groups();
-    let listed = host.read(|shard, _| {
+    let listed = host.peek(|shard, _, _| {
         let groups = shard.groups().list().map(|group| GroupLag {
             id: group.group_id.to_owned(),
             state: group.state.name(),
@@ -72,7 +73,7 @@ pub(crate) async fn of_all_groups(broker: &Context) -> Result<Vec<GroupLag>, Hos
     let (mut remaining, mut all) = (listed.await?.into_iter(), Vec::new());
     while remaining.len() > 0 {
         let mut groups: Vec<_> = remaining.by_ref().take(GROUPS_PER_READ).collect();
-        let read = host.read(move |shard, _| {
+        let read = host.peek(move |shard, _, _| {
             groups.iter_mut().for_each(|group| group.topics = by_topic(&of_group(shard, &group.id)));
             groups
         });

@@ -93,11 +93,10 @@ pub(super) fn newest_ms(partition: &Partition) -> Option<i64> {
     Some(partition.find_latest_time(Isolation::Uncommitted)?.max_timestamp().0).filter(|millis| *millis >= 0)
 }
 
-/// The id and the name of every topic.
+/// The id and the name of every topic. Like [`super::lag::of_all_groups`], it does not wait for the log.
 pub(crate) async fn names(broker: &Context) -> Result<Vec<(TopicId, String)>, HostGone> {
-    let all =
-        |shard: &Shard, _| shard.catalog().topics().map(|topic| (topic.id, topic.name.clone())).collect();
-    broker.shards().catalog().read(all).await
+    let all = |shard: &Shard| shard.catalog().topics().map(|topic| (topic.id, topic.name.clone())).collect();
+    broker.shards().catalog().peek(move |shard, _, _| all(shard)).await
 }
 
 impl TopicRow {
