@@ -10,6 +10,7 @@ use std::process::ExitCode;
 
 mod connection;
 mod load;
+mod memory;
 mod null;
 mod producer;
 mod setup;

@@ -1,12 +1,21 @@
 //! Large buffers aligned to 4 KiB, as O_DIRECT requires. They are pooled, because newly allocated memory costs a page
 //! fault every 4 KiB.
+//!
+//! The largest ones lie in huge pages. Direct I/O hands the device one segment for each run of contiguous physical
+//! memory: up to 256 for a MiB of ordinary pages, and one for a huge page (decision 25).
 
+use memmap2::MmapMut;
 use ottla_layout::{BLOCK, align_up};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const ALIGN: usize = BLOCK as usize;
 /// The smallest capacity of a buffer, in bytes.
 const SMALLEST: usize = 64 << 10;
+/// Bytes of a huge page.
+const HUGE_PAGE: usize = 2 << 20;
+/// Only buffers of more bytes are worth a huge page.
+const WORTH_HUGE_PAGE: usize = 768 << 10;
 
 /// Rounds up to a power of two or to the middle between two of them, so that a returned buffer fits later requests of a
 /// similar size.
@@ -16,38 +25,134 @@ fn size_class(capacity: usize) -> usize {
     if (SMALLEST..=half_step).contains(&capacity) { half_step } else { power }
 }
 
+/// Aligned memory, zero at first. It is never reallocated, so that its start stays aligned.
+#[derive(Debug, Default)]
+struct Memory {
+    allocation: Allocation,
+    /// The aligned part of the allocation.
+    start: usize,
+    capacity: usize,
+}
+
+#[derive(Debug)]
+enum Allocation {
+    Heap(Vec<u8>),
+    Huge(MmapMut),
+}
+
+impl Default for Allocation {
+    fn default() -> Allocation {
+        Allocation::Heap(Vec::new())
+    }
+}
+
+impl Memory {
+    fn on_heap(capacity: usize) -> Memory {
+        let bytes = vec![0; capacity + ALIGN];
+        let start = bytes.as_ptr().align_offset(ALIGN).min(ALIGN);
+        Memory { allocation: Allocation::Heap(bytes), start, capacity }
+    }
+
+    /// `capacity` is a multiple of a huge page. None if the system refuses the mapping.
+    fn in_huge_pages(capacity: usize) -> Option<Memory> {
+        // The bytes around the aligned part are never touched, and take no physical memory.
+        let map = MmapMut::map_anon(capacity + HUGE_PAGE).ok()?;
+        let start = map.as_ptr().align_offset(HUGE_PAGE).min(HUGE_PAGE);
+        // A kernel without transparent huge pages refuses this, and the mapping has ordinary pages.
+        #[cfg(target_os = "linux")]
+        let _ = map.advise_range(memmap2::Advice::HugePage, start, capacity);
+        Some(Memory { allocation: Allocation::Huge(map), start, capacity })
+    }
+
+    fn is_huge(&self) -> bool {
+        matches!(self.allocation, Allocation::Huge(_))
+    }
+
+    fn bytes(&self) -> &[u8] {
+        match &self.allocation {
+            Allocation::Heap(bytes) => &bytes[self.start..],
+            Allocation::Huge(map) => &map[self.start..],
+        }
+    }
+
+    fn bytes_mut(&mut self) -> &mut [u8] {
+        match &mut self.allocation {
+            Allocation::Heap(bytes) => &mut bytes[self.start..],
+            Allocation::Huge(map) => &mut map[self.start..],
+        }
+    }
+}
+
 /// Keeps returned memory for the next buffer, up to a limit.
 #[derive(Debug)]
 pub(crate) struct Pool {
     limit: usize,
-    spare: Mutex<Vec<Vec<u8>>>,
+    spare: Mutex<Vec<Memory>>,
+    /// Bytes of huge pages that the pool may still map.
+    huge_left: AtomicUsize,
 }
 
 impl Pool {
     /// A pool that keeps at most `limit` bytes of unused memory.
     pub(crate) fn new(limit: usize) -> Arc<Pool> {
-        Arc::new(Pool { limit, spare: Mutex::new(Vec::new()) })
+        Pool::with_huge_pages(limit, 0)
+    }
+
+    /// The same, and large buffers lie in huge pages as long as those take at most `huge_bytes`, used or unused. Such a
+    /// buffer may take 2.7 times the memory that was asked for.
+    pub(crate) fn with_huge_pages(limit: usize, huge_bytes: usize) -> Arc<Pool> {
+        Arc::new(Pool { limit, spare: Mutex::new(Vec::new()), huge_left: AtomicUsize::new(huge_bytes) })
     }
 
     /// An empty buffer with capacity for at least `capacity` bytes.
     pub(crate) fn take(self: &Arc<Pool>, capacity: usize) -> Buffer {
-        let capacity = size_class(capacity);
-        let memory = self.reuse(capacity).unwrap_or_else(|| vec![0; capacity + ALIGN]);
-        let start = memory.as_ptr().align_offset(ALIGN).min(ALIGN);
-        Buffer { pool: Arc::clone(self), memory, start, len: 0 }
+        let memory = self.huge_memory(capacity).unwrap_or_else(|| {
+            let capacity = size_class(capacity);
+            self.reuse(capacity).unwrap_or_else(|| Memory::on_heap(capacity))
+        });
+        Buffer { pool: Arc::clone(self), memory, len: 0 }
     }
 
-    fn reuse(&self, capacity: usize) -> Option<Vec<u8>> {
-        let mut spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner);
-        let found = spare.iter().position(|memory| memory.len() == capacity + ALIGN)?;
-        Some(spare.swap_remove(found))
+    fn huge_memory(&self, capacity: usize) -> Option<Memory> {
+        let capacity = (capacity > WORTH_HUGE_PAGE).then(|| capacity.next_multiple_of(HUGE_PAGE))?;
+        self.reuse(capacity).or_else(|| {
+            self.huge_left.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(capacity)).ok()?;
+            Memory::in_huge_pages(capacity).or_else(|| {
+                self.huge_left.fetch_add(capacity, Relaxed);
+                None
+            })
+        })
     }
 
-    fn put_back(&self, memory: Vec<u8>) {
-        let mut spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner);
-        let kept: usize = spare.iter().map(Vec::len).sum();
-        if kept + memory.len() <= self.limit {
+    fn spare(&self) -> MutexGuard<'_, Vec<Memory>> {
+        self.spare.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn reuse(&self, capacity: usize) -> Option<Memory> {
+        let mut spare = self.spare();
+        let found = spare.iter().rposition(|memory| memory.capacity == capacity)?;
+        Some(spare.remove(found))
+    }
+
+    /// Keeps the memory, and frees what has been unused for longest until the limit holds. So sizes that are no longer
+    /// asked for do not keep their place.
+    fn put_back(&self, memory: Memory) {
+        let mut spare = self.spare();
+        let freed = if memory.capacity > self.limit {
+            vec![memory]
+        } else {
             spare.push(memory);
+            let mut kept: usize = spare.iter().map(|memory| memory.capacity).sum();
+            let is_surplus = |memory: &mut Memory| {
+                let is_surplus = kept > self.limit;
+                kept -= if is_surplus { memory.capacity } else { 0 };
+                is_surplus
+            };
+            spare.extract_if(.., is_surplus).collect()
+        };
+        drop(spare);
+        for memory in freed.into_iter().filter(Memory::is_huge) {
+            self.huge_left.fetch_add(memory.capacity, Relaxed);
         }
     }
 }
@@ -56,9 +161,7 @@ impl Pool {
 #[derive(Debug)]
 pub(crate) struct Buffer {
     pool: Arc<Pool>,
-    /// Never reallocated, so that the start stays aligned.
-    memory: Vec<u8>,
-    start: usize,
+    memory: Memory,
     len: usize,
 }
 
@@ -68,14 +171,14 @@ impl Buffer {
     }
 
     pub(crate) fn capacity(&self) -> usize {
-        self.memory.len() - ALIGN
+        self.memory.capacity
     }
 
     /// Appends `bytes`.
     pub(crate) fn write(&mut self, bytes: &[u8]) {
         let end = self.len + bytes.len();
         self.reserve(end);
-        self.memory[self.start + self.len..self.start + end].copy_from_slice(bytes);
+        self.memory.bytes_mut()[self.len..end].copy_from_slice(bytes);
         self.len = end;
     }
 
@@ -83,7 +186,7 @@ impl Buffer {
     pub(crate) fn resize(&mut self, len: usize) {
         self.reserve(len);
         if len > self.len {
-            self.memory[self.start + self.len..self.start + len].fill(0);
+            self.memory.bytes_mut()[self.len..len].fill(0);
         }
         self.len = len;
     }
@@ -107,7 +210,7 @@ impl Buffer {
             return;
         }
         let mut larger = self.pool.take(capacity);
-        larger.memory[larger.start..larger.start + self.len].copy_from_slice(self.as_ref());
+        larger.memory.bytes_mut()[..self.len].copy_from_slice(self.as_ref());
         larger.len = self.len;
         std::mem::swap(self, &mut larger);
     }
@@ -115,13 +218,13 @@ impl Buffer {
 
 impl AsRef<[u8]> for Buffer {
     fn as_ref(&self) -> &[u8] {
-        &self.memory[self.start..self.start + self.len]
+        &self.memory.bytes()[..self.len]
     }
 }
 
 impl AsMut<[u8]> for Buffer {
     fn as_mut(&mut self) -> &mut [u8] {
-        &mut self.memory[self.start..self.start + self.len]
+        &mut self.memory.bytes_mut()[..self.len]
     }
 }
 
@@ -176,5 +279,33 @@ mod tests {
         let buffers = [pool.take(1), pool.take(1), pool.take(1)];
         drop(buffers);
         assert_eq!(pool.spare.lock().unwrap().len(), 1);
+    }
+
+    #[test]
+    fn the_memory_that_was_unused_for_longest_is_freed_first() {
+        let pool = Pool::new(200 << 10);
+        drop([64, 96, 96, 256].map(|kib| pool.take(kib << 10)));
+        let kept: Vec<usize> = pool.spare().iter().map(|memory| memory.capacity >> 10).collect();
+        assert_eq!(kept, [96, 96]);
+    }
+
+    #[test]
+    fn a_buffer_grows_into_huge_pages() {
+        let mut buffer = Pool::with_huge_pages(0, 8 << 20).take(WORTH_HUGE_PAGE);
+        buffer.write(&vec![7; WORTH_HUGE_PAGE]);
+        assert!(!buffer.memory.is_huge());
+        buffer.write(&[7]);
+        assert!(buffer.memory.is_huge());
+        assert_eq!((buffer.capacity(), buffer.as_ref().as_ptr().align_offset(HUGE_PAGE)), (HUGE_PAGE, 0));
+        assert!(buffer.as_ref() == vec![7; WORTH_HUGE_PAGE + 1]);
+    }
+
+    #[test]
+    fn huge_pages_are_bounded_and_count_again_once_they_are_freed() {
+        let pool = Pool::with_huge_pages(HUGE_PAGE, 2 * HUGE_PAGE);
+        for _ in 0..3 {
+            let buffers = [0; 3].map(|_| pool.take(1 << 20));
+            assert_eq!(buffers.each_ref().map(|buffer| buffer.memory.is_huge()), [true, true, false]);
+        }
     }
 }

@@ -147,6 +147,10 @@ pub(crate) trait GroupStore: Send + Sync {
 
     /// The level of space if `bytes` more are appended after `end`.
     fn space(&self, end: u64, bytes: u64) -> SpaceForecast;
+    /// Whether the store keeps space that [`GroupStore::maintain`] gives back if the medium fills up.
+    fn holds_extra_space(&self) -> bool {
+        false
+    }
     /// Reserves no space for groups unless `bytes` stay free for the next snapshot.
     fn keep_free(&self, bytes: u64);
     /// Bytes that can still be stored, as far as known.

@@ -57,7 +57,7 @@ impl Log {
         if !driven {
             log.spawn("ottla-wal", |core| core.write_until_stopped())?;
             log.core.read_ahead.begin();
-            log.spawn("ottla-ahead", |core| core.read_ahead.run(&core.pool, &core.stats.syncs))?;
+            log.spawn("ottla-ahead", |core| core.read_ahead.run(&core.read_pool, &core.stats.syncs))?;
             log.spawn("ottla-fill", |core| core.maintain_until_stopped())?;
             if log.core.remote.is_some() {
                 log.spawn("ottla-bucket", |core| core.work_on_bucket_until_stopped())?;

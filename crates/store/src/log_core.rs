@@ -34,8 +34,11 @@ use state::PendingFree;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
-/// Bytes of unused buffers that are kept.
-const POOL: usize = 13 << 20;
+/// Bytes of unused buffers that are kept for groups: a few of each size.
+const GROUP_POOL: usize = 20 << 20;
+/// The same for reads, and also the limit of their huge pages: slow consumers hold buffers for long, and the memory
+/// for responses counts only the bytes that they get.
+const READ_POOL: usize = 12 << 20;
 
 /// The stores of a log.
 pub(crate) struct Storage {
@@ -56,7 +59,10 @@ pub(crate) struct LogCore {
     pub(crate) runs: Arc<RunFiles>,
     pub(crate) read_ahead: Arc<ReadAhead>,
     pub(crate) remote: Option<Remote>,
+    /// The memory of groups.
     pub(crate) pool: Arc<Pool>,
+    /// The memory of reads, and of runs that are being written.
+    pub(crate) read_pool: Arc<Pool>,
     pub(crate) recent: RecentGroups,
     pub(crate) stats: Arc<LogStats>,
     state: Mutex<State>,
@@ -93,7 +99,9 @@ impl LogCore {
             runs: storage.runs,
             read_ahead: storage.read_ahead,
             remote: storage.remote,
-            pool: Pool::new(POOL),
+            // The recent groups count a buffer with its capacity, and so bound these huge pages.
+            pool: Pool::with_huge_pages(GROUP_POOL, usize::MAX),
+            read_pool: Pool::with_huge_pages(READ_POOL, READ_POOL),
             recent: RecentGroups::new(options.recent),
             stats,
             state: Mutex::new(state),
@@ -127,7 +135,7 @@ impl LogCore {
     /// The runs of this log.
     pub(crate) fn runs(self: &Arc<Self>) -> Runs {
         let queue = Arc::clone(self) as Arc<dyn FreeQueue>;
-        Runs::new(Arc::clone(&self.runs), Arc::clone(&self.pool), Some(queue))
+        Runs::new(Arc::clone(&self.runs), Arc::clone(&self.read_pool), Some(queue))
     }
 
     /// Publishes that everything before `end` is durable.

@@ -19,6 +19,8 @@ use std::sync::Arc;
 const MOST_GAP: u64 = 32 << 10;
 /// The largest access for several ranges, in bytes.
 const MOST_SPAN: u64 = 5 << 18;
+/// Reads of fewer bytes are copied out of their buffer: half of the smallest one.
+const COPIED: usize = 32 << 10;
 
 /// On a bucket, a scan reads this many pieces in parallel, each of at most this many bytes.
 const PARALLEL_PIECES: usize = 16;
@@ -258,7 +260,11 @@ impl LogReader {
         {
             let blocks = range.start / BLOCK * BLOCK..align_up(range.end);
             let target = ReadTarget::Log(Arc::clone(&self.core.store));
-            ahead.request(ReadSource { target, end: blocks.end, cached: false }, blocks, &self.core.pool);
+            ahead.request(
+                ReadSource { target, end: blocks.end, cached: false },
+                blocks,
+                &self.core.read_pool,
+            );
         }
     }
 
@@ -298,7 +304,7 @@ impl LogReader {
         let store = &self.core.store;
         let end = self.core.durable().min(store.segment_end(range.start)) / BLOCK * BLOCK;
         let source = ReadSource { target: ReadTarget::Log(Arc::clone(store)), end, cached };
-        self.core.read_ahead.note_read(source, range, &self.core.pool);
+        self.core.read_ahead.note_read(source, range, &self.core.read_pool);
     }
 
     /// Reads a range by way of the whole blocks that hold it.
@@ -316,11 +322,11 @@ impl LogReader {
     }
 
     fn read_store(&self, position: u64, len: usize, mode: ReadMode) -> io::Result<Bytes> {
-        let mut buffer = self.core.pool.take(len);
+        let mut buffer = self.core.read_pool.take(len);
         buffer.resize_for_read(len);
         self.core.store.read(position, buffer.as_mut(), mode)?;
         // A few bytes must not hold a large buffer in memory.
-        if buffer.capacity() > 2 * len {
+        if len < COPIED {
             return Ok(Bytes::copy_from_slice(buffer.as_ref()));
         }
         Ok(Bytes::from_owner(buffer))

@@ -287,6 +287,10 @@ impl GroupStore for SegmentStore {
         SpaceForecast { level, pending: is_pending.then(|| geometry.end_of(preparation.prepared)) }
     }
 
+    fn holds_extra_space(&self) -> bool {
+        self.files.has_extra_spares()
+    }
+
     fn keep_free(&self, bytes: u64) {
         self.files.keep_free(bytes);
     }

@@ -20,7 +20,7 @@ const FULL_TAIL: [&str; 4] =
     ["--set", "ottla.tail.max.bytes=1073741824", "--set", "ottla.snapshot.bytes=1073741824"];
 /// Bytes that the raw scan reads at once.
 const PIECE: usize = 1 << 20;
-const ALIGN: usize = 4096;
+const HUGE_PAGE: usize = 2 << 20;
 
 /// A start: milliseconds from exec to the first answer, MiB that are resident a second later.
 struct Sample {
@@ -107,8 +107,11 @@ fn scan(folder: &Path) -> Result<f64, String> {
 
 /// Reads a file from front to back, past the page cache.
 pub(super) fn read_direct(path: &Path) -> io::Result<()> {
-    let mut memory = vec![0; PIECE + ALIGN];
-    let start = memory.as_ptr().align_offset(ALIGN).min(ALIGN);
+    // A huge page, as Ottla uses: with ordinary pages the time depends on how fragmented the memory is.
+    let mut memory = memmap2::MmapMut::map_anon(2 * HUGE_PAGE)?;
+    #[cfg(target_os = "linux")]
+    let _ = memory.advise(memmap2::Advice::HugePage);
+    let start = memory.as_ptr().align_offset(HUGE_PAGE).min(HUGE_PAGE);
     let piece = &mut memory[start..start + PIECE];
     let flags = rustix::fs::OFlags::DIRECT.bits() as i32;
     let file: File = OpenOptions::new().read(true).custom_flags(flags).open(path)?;

@@ -1,5 +1,6 @@
 //! Group commit: everything that arrived while the last group was written goes to the disk with one write and one sync.
 
+use crate::memory::DiskMemory;
 use rustix::event::{EventfdFlags, eventfd};
 use std::fs::{File, OpenOptions};
 use std::io::Write;
@@ -13,24 +14,19 @@ const FILE: u64 = 256 << 20;
 /// The most that one group holds.
 const GROUP: usize = 4 << 20;
 
-/// Memory that starts at a block of the disk.
+/// A group.
 struct Buffer {
-    memory: Vec<u8>,
-    start: usize,
+    memory: DiskMemory,
     filled: usize,
 }
 
 impl Buffer {
-    fn new() -> Buffer {
-        // Not zero, so that every page is there before the clock starts.
-        let memory = vec![7; GROUP + 2 * BLOCK];
-        let start = memory.as_ptr().align_offset(BLOCK);
-        Buffer { memory, start, filled: 0 }
+    fn new() -> std::io::Result<Buffer> {
+        Ok(Buffer { memory: DiskMemory::new(GROUP)?, filled: 0 })
     }
 
     fn push(&mut self, bytes: &[u8]) {
-        let at = self.start + self.filled;
-        if let Some(room) = self.memory.get_mut(at..at + bytes.len()) {
+        if let Some(room) = self.memory.get_mut(self.filled..self.filled + bytes.len()) {
             room.copy_from_slice(bytes);
             self.filled += bytes.len();
         }
@@ -39,7 +35,7 @@ impl Buffer {
     /// What is filled, up to the end of its last block.
     fn blocks(&self) -> &[u8] {
         let length = self.filled.next_multiple_of(BLOCK);
-        self.memory.get(self.start..self.start + length).unwrap_or_default()
+        self.memory.get(..length).unwrap_or_default()
     }
 }
 
@@ -64,7 +60,7 @@ impl Disk {
     /// Fills the file and starts the thread, which ends the program when the disk fails.
     pub(super) fn start(path: &str) -> std::io::Result<Disk> {
         let file = zeroed(path)?;
-        let state = State { open: Buffer::new(), number: 1, durable: 0 };
+        let state = State { open: Buffer::new()?, number: 1, durable: 0 };
         let signal = eventfd(0, EventfdFlags::NONBLOCK)?;
         let shared = Arc::new(WriterState { state: Mutex::new(state), work: Condvar::new(), signal });
         let writer = Arc::clone(&shared);
@@ -113,7 +109,7 @@ impl WriterState {
     }
 
     fn write_groups(&self, file: &File) -> std::io::Result<()> {
-        let mut spare = Buffer::new();
+        let mut spare = Buffer::new()?;
         let mut place = 0;
         loop {
             let number = {

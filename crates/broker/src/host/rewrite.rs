@@ -17,6 +17,7 @@ mod job;
 mod merge;
 mod object_sweep;
 mod outside_runs;
+mod overlap;
 mod pace;
 mod tail;
 mod task;

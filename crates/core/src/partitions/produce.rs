@@ -39,12 +39,26 @@ impl Partitions {
     ) -> ProduceReply {
         let Produce { transactional_id, check, is_internal, batches } = command;
         let mut entries = entries(transactional_id.is_some(), is_internal, batches, others.catalog);
+        if entries.len() > 1 {
+            self.prefetch(&entries);
+        }
         if let Some(transactional_id) = transactional_id {
             let mut admission = Admission { now, check, transactional_id, others, out };
             self.admit_batches(&mut entries, &mut admission);
         }
         let append = |entry: Entry| self.append_batch((others.wall, check), entry, others.catalog, out);
         entries.into_iter().map(append).collect()
+    }
+
+    /// Loads what the appends will need into the processor's cache. With thousands of partitions, each append is a chain
+    /// of cache misses; in this short loop the chains of all batches overlap.
+    fn prefetch(&self, entries: &[Entry]) {
+        let partitions: Vec<_> = entries.iter().filter_map(|entry| self.get(entry.place.ok()?)).collect();
+        for partition in partitions {
+            partition.producers.prefetch();
+            partition.index.tail().prefetch();
+            std::hint::black_box((partition.next_offset, partition.index.adopted_end));
+        }
     }
 
     /// Asks the transaction about the transactional batches that are left (T-62 to T-72).

@@ -58,6 +58,13 @@ impl Producers {
         self.newest.as_ref().filter(|newest| newest.producer_id == id).or_else(|| self.older.get(&id))
     }
 
+    /// Loads the batches of the newest producer into the processor's cache.
+    pub(super) fn prefetch(&self) {
+        for batch in self.newest.iter().flat_map(|newest| &newest.batches) {
+            std::hint::black_box(batch.last_sequence);
+        }
+    }
+
     fn get_or_create(&mut self, id: ProducerId) -> &mut ProducerState {
         if let Some(previous) = self.newest.take_if(|newest| newest.producer_id < id) {
             self.older.insert(previous.producer_id, previous);

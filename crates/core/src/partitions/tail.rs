@@ -105,6 +105,11 @@ impl Chunk {
 }
 
 impl Tail {
+    /// Loads the last entry into the processor's cache.
+    pub(super) fn prefetch(&self) {
+        std::hint::black_box(self.chunks.back().and_then(|chunk| chunk.entries.last()).map(|last| last.size));
+    }
+
     pub(super) fn push(&mut self, batch: &StoredBatch) {
         if let BatchPlace::Marker(marker) = batch.place {
             self.markers.push_back((batch.base_offset, marker));

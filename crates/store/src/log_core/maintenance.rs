@@ -12,6 +12,8 @@ use std::time::Duration;
 
 /// How long to wait before asking again for space, or for permission to free.
 const RETRY: Duration = Duration::from_millis(200);
+/// How often an idle log checks whether the disk still has room for its spare segments.
+const SPACE_CHECK: Duration = Duration::from_secs(1);
 
 /// The outcome of a step of background work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +50,10 @@ impl LogCore {
             return !waited.unwrap_or_else(PoisonError::into_inner).0.stop;
         }
         while last == Maintenance::Idle && !state.stop && !self.maintenance_is_due(&state) {
+            if self.store.holds_extra_space() {
+                let waited = self.maintenance.wait_timeout(state, SPACE_CHECK);
+                return !waited.unwrap_or_else(PoisonError::into_inner).0.stop;
+            }
             state = self.maintenance.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
         !state.stop

@@ -23,7 +23,7 @@ pub struct DiskMedium {
     /// Why files are not written with O_DIRECT, if they are not: at the caller's request, or because the file system
     /// refused.
     buffered: Option<String>,
-    /// With `buffered`: large writes to segments bypass the page cache nevertheless.
+    /// With `buffered`: runs, and large writes to segments, bypass the page cache nevertheless.
     large_direct: bool,
     /// Whether files are opened for reading only.
     read_only: bool,
@@ -95,8 +95,8 @@ impl DiskMedium {
         })
     }
 
-    /// The same folder, written through the page cache: a write does not wait for the disk, a sync does. Large writes
-    /// to segments still bypass the cache where the file system allows that, because they are faster then.
+    /// The same folder, written through the page cache: a write does not wait for the disk, a sync does. Runs, and
+    /// large writes to segments, still bypass the cache where the file system allows that, because they are faster then.
     #[must_use]
     pub fn through_page_cache(self) -> DiskMedium {
         let large_direct = self.buffered.is_none();
@@ -107,7 +107,7 @@ impl DiskMedium {
         // Only what is written in whole blocks gains from O_DIRECT.
         let in_blocks = ["segment-", "run-"].iter().any(|prefix| name.starts_with(prefix));
         let large_only = self.large_direct && name.starts_with("segment-");
-        let wanted = (self.buffered.is_none() && in_blocks) || large_only;
+        let wanted = (self.buffered.is_none() || self.large_direct) && in_blocks;
         let direct = wanted.then(|| open_direct(&self.folder.join(name), !self.read_only).ok()).flatten();
         Arc::new(DiskFile { plain, direct, large_only, _lock: Arc::clone(&self.lock) })
     }

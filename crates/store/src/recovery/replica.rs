@@ -51,7 +51,7 @@ impl ReplicaLog {
             core.read_ahead.begin();
             let (core, thread) =
                 (Arc::clone(&core), std::thread::Builder::new().name("ottla-ahead".to_owned()));
-            let spawned = thread.spawn(move || core.read_ahead.run(&core.pool, &core.stats.syncs));
+            let spawned = thread.spawn(move || core.read_ahead.run(&core.read_pool, &core.stats.syncs));
             spawned.map_err(OpenError::medium("the log", "starting a thread for"))?;
         }
         Ok(ReplicaLog { core, epoch })

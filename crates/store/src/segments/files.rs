@@ -178,27 +178,46 @@ impl SegmentFiles {
 
     /// Takes a segment out of use: its file becomes a spare, or is removed if there are enough spares.
     pub(crate) fn retire(&self, number: u64) -> io::Result<()> {
-        let has_room = self.has_room_for_spares();
         let mut table = self.table();
         if table.live.remove(&number).is_none() && !table.leftover.remove(&number) {
             return Ok(());
         }
-        let by_size = if has_room { table.live.len() / SEGMENTS_PER_SPARE } else { 0 };
-        let most = by_size.clamp(*SPARES.start(), *SPARES.end());
-        let keep = table.spares.len() < most;
-        let surplus: Vec<u64> = table.spares.iter().skip(most).copied().collect();
-        table.spares.retain(|spare| !surplus.contains(spare));
-        if keep {
-            table.spares.insert(number);
-        }
+        drop(table);
+        let most = self.most_spares();
+        let mut table = self.table();
+        let keep = table.spares.len() < most && table.spares.insert(number);
         drop(table);
         if keep {
             self.medium.rename(&segment_name(number), &spare_name(number))?;
         } else {
             self.medium.remove(&segment_name(number))?;
         }
-        surplus.into_iter().try_for_each(|spare| self.medium.remove(&spare_name(spare)))?;
+        self.trim_spares()?;
         self.medium.sync_names()
+    }
+
+    /// Whether there are spares that a fuller disk would have no room for.
+    pub(crate) fn has_extra_spares(&self) -> bool {
+        self.table().spares.len() > *SPARES.start()
+    }
+
+    /// Removes the spares that the log is too short for, or the disk too full.
+    pub(crate) fn trim_spares(&self) -> io::Result<()> {
+        if !self.has_extra_spares() {
+            return Ok(());
+        }
+        let most = self.most_spares();
+        let mut table = self.table();
+        let surplus: Vec<u64> = table.spares.iter().skip(most).copied().collect();
+        table.spares.retain(|spare| !surplus.contains(spare));
+        drop(table);
+        surplus.into_iter().try_for_each(|spare| self.medium.remove(&spare_name(spare)))
+    }
+
+    fn most_spares(&self) -> usize {
+        let by_size =
+            if self.has_room_for_spares() { self.table().live.len() / SEGMENTS_PER_SPARE } else { 0 };
+        by_size.clamp(*SPARES.start(), *SPARES.end())
     }
 
     /// Whether the medium is a disk with several times the space that all spares would take.

@@ -11,8 +11,11 @@ use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 
-/// Zeros are written in pieces of this size.
+/// Zeros are written in pieces of at most this size.
 const PIECE: u64 = 1 << 20;
+/// A piece is this part of the distance ahead. A group that arrives during its write waits for it, so a slow log gets
+/// small pieces.
+const PIECES_AHEAD: u64 = 4;
 /// How far ahead of the writer zeros are written: at first, and when the writer is fast.
 const AHEAD: Range<u64> = PIECE..8 * PIECE;
 /// Above this average size of groups no zeros are written: the change of metadata takes less time than writing
@@ -87,6 +90,7 @@ impl Reserver {
             return Ok(step);
         }
         sync_left_segments(store, log)?;
+        store.files.trim_spares().map_err(|error| failure(0, "removing a spare of", error))?;
         if self.zero_fill {
             self.measure_groups(store);
             if !self.groups_are_large && self.fill(store, log)? {
@@ -155,7 +159,7 @@ impl Reserver {
     fn write_zeros(&mut self, store: &SegmentStore, number: u64, range: &Range<u64>) -> io::Result<()> {
         let zeros = self.zeros.get_or_insert_with(|| {
             // Newly allocated memory is zero, and takes no physical memory until it is written to.
-            let mut zeros = Pool::new(0).take(PIECE as usize);
+            let mut zeros = Pool::with_huge_pages(0, usize::MAX).take(PIECE as usize);
             zeros.resize_for_read(PIECE as usize);
             zeros
         });
@@ -199,7 +203,8 @@ impl Reserver {
             if filled < end {
                 self.ahead = (self.ahead * 2).min(AHEAD.end);
             }
-            return Ok(claim(store, filled.max(align_up(log.end())), limit));
+            let len = (self.ahead / PIECES_AHEAD).min(PIECE);
+            return Ok(claim(store, filled.max(align_up(log.end())), len, limit));
         }
         Ok(None)
     }
@@ -239,10 +244,10 @@ impl Reserver {
 }
 
 /// Claims a piece from `start` on, or after the last group whose write has begun.
-fn claim(store: &SegmentStore, start: u64, limit: u64) -> Option<Range<u64>> {
+fn claim(store: &SegmentStore, start: u64, len: u64, limit: u64) -> Option<Range<u64>> {
     let mut preparation = store.preparation();
     let start = start.max(preparation.begun);
-    let range = start..(start + PIECE).min(limit);
+    let range = start..(start + len).min(limit);
     if range.is_empty() {
         return None;
     }

@@ -32,7 +32,8 @@ pub(crate) struct SegmentReader {
 impl SegmentReader {
     /// With `threads`, a thread reads ahead.
     pub(crate) fn new(threads: bool) -> SegmentReader {
-        SegmentReader { pool: Pool::new((AHEAD + 1) * 3 * PIECE), threads, open: None }
+        let pool = Pool::with_huge_pages((AHEAD + 1) * 3 * PIECE, usize::MAX);
+        SegmentReader { pool, threads, open: None }
     }
 
     /// The bytes at a position of the log; fewer, or none, where there is no file.

@@ -104,6 +104,32 @@ fn a_full_medium_refuses_data_keeps_small_records_and_recovers_when_segments_are
 }
 
 #[test]
+fn an_idle_log_gives_its_extra_spares_back_when_something_else_fills_the_disk() {
+    let medium = FaultMedium::new(1);
+    medium.set_capacity(1 << 30);
+    let (mut opened, _) = open(&medium, Options { threads: true, ..quiet() }).unwrap();
+    for number in 0..80 {
+        opened.log.append(&batch(number, 30_000)).unwrap();
+        opened.log.flush().unwrap();
+    }
+    opened.log.snapshotter().write(opened.log.end(), &mut std::iter::empty()).unwrap();
+    assert_eq!(opened.log.free_segments(&[0, 1, 2, 3, 4, 5]).len(), 6);
+    opened.log.append(&small(0)).unwrap();
+    opened.log.flush().unwrap();
+    let await_spares = |is_enough: fn(usize) -> bool| {
+        let names = || ottla_store::Medium::list(&medium).unwrap();
+        let reached = (0..6000).any(|_| {
+            std::thread::sleep(std::time::Duration::from_millis(10));
+            is_enough(names().iter().filter(|name| name.starts_with("spare-")).count())
+        });
+        assert!(reached, "{:?}", names());
+    };
+    await_spares(|spares| spares >= 5);
+    medium.set_spare(1 << 20);
+    await_spares(|spares| spares == 2);
+}
+
+#[test]
 fn when_even_the_reserve_is_used_up_an_append_is_refused_and_the_log_goes_on() {
     let medium = FaultMedium::new(1);
     medium.set_capacity(3 * (64 << 10));

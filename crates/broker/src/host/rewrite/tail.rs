@@ -5,6 +5,7 @@
 
 use super::error::JobError;
 use super::job::{BatchToWrite, Job, JobResult, OpenPart, Output};
+use super::overlap::read_and_write;
 use super::pace::Steps;
 use crate::stored::{marker_bytes, read_objects};
 use bytes::Bytes;
@@ -61,25 +62,13 @@ impl Job {
         let all: Vec<RangedBatch<'_>> =
             all.flat_map(|(number, range)| range.batches.iter().map(move |batch| (number, batch))).collect();
         let mut output = TailOutput { ranges, runs: Output::new(self.runs.clone()), open: None };
-        let (mut window, mut next) = (Window::default(), Window::default());
-        let (mut current, mut rest) = all.split_at(fitting(&all, self.buffer));
-        window.gather(current, &self.reader, &mut self.pace)?;
-        while !current.is_empty() {
-            let following;
-            (following, rest) = rest.split_at(fitting(rest, self.buffer));
-            if self.pace.is_urgent() && !following.is_empty() {
-                let (reader, mut pace) = (self.reader.clone(), self.pace.clone());
-                in_parallel(
-                    || next.gather(following, &reader, &mut pace),
-                    || self.write_window(current, &window, &mut output),
-                )?;
-                std::mem::swap(&mut window, &mut next);
-            } else {
-                self.write_window(current, &window, &mut output)?;
-                window.gather(following, &self.reader, &mut self.pace)?;
-            }
-            current = following;
-        }
+        let (reader, mut pace, urgency) = (self.reader.clone(), self.pace.clone(), self.pace.clone());
+        read_and_write(
+            &split(&all, self.buffer),
+            || urgency.is_urgent(),
+            |batches, window: &mut Window| window.gather(batches, &reader, &mut pace),
+            |batches, window| self.write_window(batches, window, &mut output),
+        )?;
         close(output.open, &mut output.runs)?;
         output.runs.finish()
     }
@@ -182,17 +171,15 @@ impl Window {
     }
 }
 
-/// Runs `read` on a new thread and `write` on this one.
-fn in_parallel(
-    read: impl FnOnce() -> Result<(), JobError> + Send,
-    write: impl FnOnce() -> Result<(), JobError>,
-) -> Result<(), JobError> {
-    std::thread::scope(|scope| {
-        let thread = std::thread::Builder::new().name("ottla-gather".to_owned());
-        let reading = thread.spawn_scoped(scope, read).map_err(JobError::Thread)?;
-        let written = write();
-        written.and(reading.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-    })
+/// Splits the batches into windows of at most `most` bytes, or of one batch.
+fn split<'a, 'b>(mut batches: &'a [RangedBatch<'b>], most: u64) -> Vec<&'a [RangedBatch<'b>]> {
+    let mut windows = Vec::new();
+    while !batches.is_empty() {
+        let window;
+        (window, batches) = batches.split_at(fitting(batches, most));
+        windows.push(window);
+    }
+    windows
 }
 
 /// How many of the first batches fit into `most` bytes; at least one, if there is one.
