@@ -50,8 +50,8 @@ impl Partitions {
         entries.into_iter().map(append).collect()
     }
 
-    /// Loads what the appends will need into the processor's cache. With thousands of partitions, each append is a chain
-    /// of cache misses; in this short loop the chains of all batches overlap.
+    /// Loads what the appends will need into the processor's cache. With thousands of partitions, each append is a
+    /// chain of cache misses; in this short loop the chains of all batches overlap.
     fn prefetch(&self, entries: &[Entry]) {
         let partitions: Vec<_> = entries.iter().filter_map(|entry| self.get(entry.place.ok()?)).collect();
         for partition in partitions {

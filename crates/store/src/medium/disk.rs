@@ -96,7 +96,7 @@ impl DiskMedium {
     }
 
     /// The same folder, written through the page cache: a write does not wait for the disk, a sync does. Runs, and
-    /// large writes to segments, still bypass the cache where the file system allows that, because they are faster then.
+    /// large writes to segments, still bypass the cache where the file system allows that, because that is faster.
     #[must_use]
     pub fn through_page_cache(self) -> DiskMedium {
         let large_direct = self.buffered.is_none();
