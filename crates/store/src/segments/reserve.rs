@@ -1,5 +1,5 @@
 //! Background work of the segment store: prepares the next segment, fills it with zeros ahead of the writer, and syncs
-//! segments behind the writer. It runs only when the end of the log is close to the end of the prepared space.
+//! the log behind the writer. It runs only when the log has reached the position at which one of these is due.
 
 use super::{SegmentStore, failure};
 use crate::buffer::{Buffer, Pool};
@@ -13,9 +13,12 @@ use std::ops::Range;
 
 /// Zeros are written in pieces of at most this size.
 const PIECE: u64 = 1 << 20;
-/// A piece is this part of the distance ahead. A group that arrives during its write waits for it, so a slow log gets
-/// small pieces.
+/// A piece is this part of the distance ahead: a group that arrives during its write waits for it.
 const PIECES_AHEAD: u64 = 4;
+/// Up to this average size of groups, pieces are whole. They are rare then, and each costs a sync of metadata.
+const SMALL_GROUP: u64 = 6 << 10;
+/// Without a sync for each group: bytes of log between two syncs. A write can wait for all that one sync has queued.
+const SYNC_INTERVAL: u64 = 4 * PIECE;
 /// How far ahead of the writer zeros are written: at first, and when the writer is fast.
 const AHEAD: Range<u64> = PIECE..8 * PIECE;
 /// Above this average size of groups no zeros are written: the change of metadata takes less time than writing
@@ -66,7 +69,8 @@ pub(super) struct Reserver {
     zeros: Option<Buffer>,
     /// Number and bytes of the written groups when their average size was last computed.
     counted: (u64, u64),
-    groups_are_large: bool,
+    /// That average, in bytes.
+    average_group: u64,
 }
 
 impl Reserver {
@@ -77,7 +81,7 @@ impl Reserver {
             ahead: AHEAD.start,
             zeros: None,
             counted: (0, 0),
-            groups_are_large: false,
+            average_group: 0,
         }
     }
 
@@ -89,16 +93,16 @@ impl Reserver {
         if let Some(step) = self.prepare(store, log)? {
             return Ok(step);
         }
-        sync_left_segments(store, log)?;
+        let next_sync = sync_behind(store, log)?;
         store.files.trim_spares().map_err(|error| failure(0, "removing a spare of", error))?;
         if self.zero_fill {
             self.measure_groups(store);
-            if !self.groups_are_large && self.fill(store, log)? {
+            if self.average_group <= LARGE_GROUP && self.fill(store, log)? {
                 return Ok(MaintenanceStep::Done);
             }
         }
         self.zeros = None;
-        Ok(MaintenanceStep::Idle { due: self.due(store, log) })
+        Ok(MaintenanceStep::Idle { due: self.due(store, log).min(next_sync) })
     }
 
     /// Prepares the next segment when less than three quarters of a segment remain, or an append waits for it.
@@ -175,7 +179,7 @@ impl Reserver {
         let counted = (sizes.count(), sizes.sum);
         let (groups, bytes) = (counted.0 - self.counted.0, counted.1 - self.counted.1);
         if let Some(average) = bytes.checked_div(groups) {
-            self.groups_are_large = average > LARGE_GROUP;
+            self.average_group = average;
             self.counted = counted;
         }
     }
@@ -203,7 +207,8 @@ impl Reserver {
             if filled < end {
                 self.ahead = (self.ahead * 2).min(AHEAD.end);
             }
-            let len = (self.ahead / PIECES_AHEAD).min(PIECE);
+            let is_whole = self.average_group <= SMALL_GROUP;
+            let len = if is_whole { PIECE } else { (self.ahead / PIECES_AHEAD).min(PIECE) };
             return Ok(claim(store, filled.max(align_up(log.end())), len, limit));
         }
         Ok(None)
@@ -231,7 +236,7 @@ impl Reserver {
         if !self.zero_fill {
             return due;
         }
-        if self.groups_are_large {
+        if self.average_group > LARGE_GROUP {
             return due.min(end + LOOK);
         }
         let ahead = self.filled.iter().map(|(number, size)| geometry.start_of(*number) + size).max();
@@ -255,12 +260,15 @@ fn claim(store: &SegmentStore, start: u64, len: u64, limit: u64) -> Option<Range
     Some(range)
 }
 
-/// Without a sync for each group, segments behind the writer are synced here, where no caller waits for it.
-fn sync_left_segments(store: &SegmentStore, log: &dyn LogProgress) -> Result<(), LogFailure> {
+/// Without a sync for each group, the log is synced here, where no caller waits for it. Returns the position at which
+/// that is due again.
+fn sync_behind(store: &SegmentStore, log: &dyn LogProgress) -> Result<u64, LogFailure> {
     if store.syncs_each_group() {
-        return Ok(());
+        return Ok(u64::MAX);
     }
     let geometry = store.geometry();
-    let in_use = geometry.replay_segment(log.durable());
-    store.sync_up_to(geometry.start_of(in_use))
+    let durable = log.durable();
+    let whole = durable / SYNC_INTERVAL * SYNC_INTERVAL;
+    store.sync_up_to(whole.max(geometry.start_of(geometry.replay_segment(durable))))?;
+    Ok(whole + SYNC_INTERVAL)
 }

@@ -131,6 +131,23 @@ fn without_syncs_a_prefix_comes_back() {
 }
 
 #[test]
+fn without_syncs_the_log_is_synced_behind_the_writer_within_a_segment() {
+    let options = Options { durability: Durability::Os, zero_fill: false, segment_size: 64 << 20, ..quiet() };
+    for seed in 0..4 {
+        let medium = FaultMedium::new(seed);
+        let (mut opened, _) = open(&medium, options).unwrap();
+        // The 14th batch lies across the end of the first 4 MiB.
+        for number in 0..17 {
+            opened.log.append(&batch(number, 300_000)).unwrap();
+            opened.log.kick();
+            opened.log.drive();
+        }
+        let (_, replay) = open(&medium.crash(), options).unwrap();
+        assert!(replay.entries.len() >= 14, "{} batches with seed {seed}", replay.entries.len());
+    }
+}
+
+#[test]
 fn no_space_at_every_step() {
     every_step(400..402, quiet(), Fault::NoSpace, End::Power);
 }
