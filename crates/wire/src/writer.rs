@@ -58,7 +58,7 @@ impl Writer {
 
     /// An empty frame with the spare buffer of this thread, or a new one.
     #[inline]
-    pub(crate) fn for_message() -> Writer {
+    pub fn for_message() -> Writer {
         let mut out = SPARE.try_with(Cell::take).unwrap_or_default();
         out.reserve_exact(SPARE_BYTES);
         Writer { out, ..Writer::default() }

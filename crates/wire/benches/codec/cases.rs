@@ -111,7 +111,7 @@ fn encode_anew<O: Message + 'static, P: Encodable + 'static>(version: i16, ours:
 }
 
 fn encoded<O: Message>(message: &O, version: i16) -> Result<Writer, EncodeError> {
-    let mut w = Writer::with_capacity(256);
+    let mut w = Writer::for_message();
     message.encode(&mut w, version).map(|()| w)
 }
 
