@@ -24,8 +24,10 @@ use std::ops::Range;
 pub const FIRST_LEVEL: i16 = 1;
 /// The level from which replicas write data objects and run jobs.
 pub const DATA_OBJECTS_LEVEL: i16 = 2;
+/// The level from which the log holds the settings that all nodes share, and the configuration of single brokers.
+pub const SETTINGS_LEVEL: i16 = 3;
 /// The highest level that this version can read.
-pub const MAX_LEVEL: i16 = DATA_OBJECTS_LEVEL;
+pub const MAX_LEVEL: i16 = SETTINGS_LEVEL;
 
 /// How many numbers of data objects one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;
@@ -138,6 +140,11 @@ impl Nodes {
     /// Which kinds of records may be written (C-37).
     pub fn level(&self) -> i16 {
         self.level.unwrap_or(FIRST_LEVEL)
+    }
+
+    /// Whether records of this level may be written. A log on a disk has no other node that must read them.
+    pub fn allows(&self, level: i16) -> bool {
+        self.table.is_empty() || self.level() >= level
     }
 
     /// Whether a batch may refer to the data object with this number.
