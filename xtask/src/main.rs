@@ -26,6 +26,7 @@ mod sim;
 mod streams;
 mod tidy;
 mod tools;
+mod torn;
 
 /// `cargo xtask`: the chores of the repository.
 #[derive(Parser)]
@@ -65,6 +66,8 @@ enum Chore {
     Pages,
     /// Prove exactly-once under `kill -9` of the broker and of the workers.
     Eos(eos::Options),
+    /// Show whether librdkafka's abort without a flush tears the next transaction, on Apache Kafka and on Ottla.
+    Torn(torn::Options),
     /// Let system calls, disks and peers fail under the release build.
     Faults(faults::Options),
     /// Prove a Kafka Streams application exactly-once under `kill -9` of the broker and of its instances.
@@ -88,6 +91,7 @@ fn main() -> ExitCode {
         Chore::Compaction(options) => compaction::run(&options),
         Chore::Pages => pages::run(),
         Chore::Eos(options) => eos::run(&options),
+        Chore::Torn(options) => torn::run(&options),
         Chore::Faults(options) => faults::run(&options),
         Chore::Streams(options) => streams::run(&options),
         Chore::Sim(options) => sim::run(&options),

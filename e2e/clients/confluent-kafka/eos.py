@@ -7,7 +7,7 @@ import time
 from confluent_kafka import OFFSET_BEGINNING, Consumer, IsolationLevel, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, OffsetSpec
 
-from eos_common import CALL, Abort, History, asked, calm, common, flush, insist, note, run, send, transaction, transactional, watch
+from eos_common import CALL, Abort, History, asked, calm, common, insist, note, run, send, transaction, transactional, watch
 from eos_mix import Mixer
 
 BATCH = 20  # records in one transaction, at most
@@ -124,7 +124,6 @@ class Worker:
         member = self.consumer.consumer_group_metadata()
         insist(self.producer.send_offsets_to_transaction, offsets, member, CALL)
         if self.chance.random() < 0.1:
-            flush(self.producer)
             raise Abort("on purpose")
 
     def rewind(self):

@@ -124,13 +124,6 @@ def insist(call, *arguments):
                 raise
 
 
-def flush(producer):
-    """Waits for the outcome of every record. An abort would drop a record that waits for a retry, and librdkafka would
-    then use its sequence number again: see docs/guide/exactly-once-limits.md."""
-    while insist(producer.flush, CALL):
-        pass
-
-
 def transaction(history, producer, body):
     """Runs `body` in a transaction; `body` raises Abort when it must not commit. Returns whether it was committed."""
     history.begin("txn")

@@ -4,7 +4,7 @@ import random
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from eos_common import CALL, Abort, History, asked, calm, common, flush, insist, note, send, transaction, transactional, watch
+from eos_common import CALL, Abort, History, asked, calm, common, insist, note, send, transaction, transactional, watch
 
 REASSIGN = 1 / 64  # how often an operation is a new assignment
 
@@ -86,7 +86,6 @@ class Mixer:
             else:
                 self.poll()
         if self.chance.random() < 0.15:
-            flush(self.atomic)
             raise Abort("on purpose")
 
     def step(self):

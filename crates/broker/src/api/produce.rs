@@ -5,6 +5,7 @@
 //! The command is submitted at the first poll, so that requests that overlap on a connection keep their order.
 
 mod check;
+mod duplicate;
 mod reference;
 
 pub(crate) use reference::upload;
@@ -329,9 +330,18 @@ impl BatchChecks {
         };
         let mut refused = results.iter().filter_map(|result| result.as_ref().err().copied());
         let of_request = refused.find(|refused| refused.error == ProduceError::NoTransactionalId);
-        let results = results.into_iter().map(|result| result.map_err(|error| self.explain(error)));
+        let mut results: Vec<_> =
+            results.into_iter().map(|result| result.map_err(|error| self.explain(error))).collect();
+        for result in &mut results {
+            if let Ok(appended) = result
+                && let Some(batch) = appended.presumed_duplicate.take()
+                && let Some(refusal) = Box::pin(duplicate::refusal(ctx, *batch, appended.base_offset)).await?
+            {
+                *result = Err(refusal);
+            }
+        }
         let mute = i32::try_from(mute.0).unwrap_or(i32::MAX);
-        Ok(SubmitOutcome { results: results.collect(), of_request, mute })
+        Ok(SubmitOutcome { results, of_request, mute })
     }
 
     /// The refusal of the core with Kafka's error code (T-220).
@@ -366,6 +376,8 @@ impl BatchChecks {
             }
             ProduceError::OutsideTransaction => ErrorCode::INVALID_TXN_STATE,
             ProduceError::OutOfOrder => ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
+            // After this code clients abort and raise their epoch. OUT_OF_ORDER_SEQUENCE_NUMBER is fatal for some.
+            ProduceError::FalseDuplicate => return BatchRefusal::new(ErrorCode::UNKNOWN_PRODUCER_ID, why),
             ProduceError::TooLarge { most } => {
                 return BatchRefusal::new(ErrorCode::MESSAGE_TOO_LARGE, format!("{why}, which is {most}"));
             }

@@ -1,6 +1,7 @@
 //! Rules and bug reports, tested through the protocol. The name of each test says what it shows.
 
 mod compacting;
+mod duplicates;
 mod ends;
 mod markers;
 mod offsets;

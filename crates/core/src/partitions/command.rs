@@ -63,7 +63,7 @@ pub struct ProduceBatch {
 pub type ProduceReply = Vec<Result<AppendResult, Rejection<ProduceError>>>;
 
 /// A batch that is in the log, by this request or an earlier one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct AppendResult {
     /// Offset of its first record.
     pub base_offset: Offset,
@@ -72,6 +72,9 @@ pub struct AppendResult {
     pub log_append_time: Millis,
     /// The first offset of the partition that can be read.
     pub log_start: Offset,
+    /// The batch, if it was not appended and only its sequence numbers say that it is a duplicate. The caller must
+    /// compare its records with the stored ones before it acknowledges it (T-59).
+    pub presumed_duplicate: Option<Box<ProduceBatch>>,
 }
 
 /// Why a batch was not appended.
@@ -101,6 +104,8 @@ pub enum ProduceError {
     OutsideTransaction,
     /// The sequence numbers do not follow (T-42, T-45 to T-48).
     OutOfOrder,
+    /// It has the sequence numbers of another batch (T-59).
+    FalseDuplicate,
     /// The batch is above `max.message.bytes`.
     TooLarge {
         /// The bound, in bytes.
@@ -134,6 +139,7 @@ words! { ProduceError:
     ProduceError::NotInTransaction => "the partition is not in it",
     ProduceError::OutsideTransaction => "a batch outside it cannot be appended",
     ProduceError::OutOfOrder => "out of order",
+    ProduceError::FalseDuplicate => "another batch has these sequence numbers; abort the transaction and repeat it",
     ProduceError::TooLarge { .. } => "the batch is larger than max.message.bytes",
     ProduceError::BadTimestamp { .. } => "a timestamp is further from the broker's clock than the topic allows",
     ProduceError::NotItsTime => "the batch says that its timestamps are of the append, which is the broker's to say",
@@ -157,6 +163,7 @@ impl From<ProducerRefusal> for ProduceError {
         match refusal {
             ProducerRefusal::StaleEpoch => ProduceError::StaleEpoch,
             ProducerRefusal::OutOfOrder => ProduceError::OutOfOrder,
+            ProducerRefusal::FalseDuplicate => ProduceError::FalseDuplicate,
             ProducerRefusal::OutsideTransaction => ProduceError::OutsideTransaction,
         }
     }

@@ -8,7 +8,7 @@ use crate::config::TopicSettings;
 use crate::effect::Effects;
 use crate::refusal::{Facts, Rejection};
 use crate::transactions::{TransactionCheck, TransactionClaim};
-use ottla_types::record::{BatchAppended, BatchReferenced, ProducerBatch};
+use ottla_types::record::{BatchAppended, BatchReferenced};
 use ottla_types::{BatchSummary, Millis, ProducerEpoch, ProducerId, TimestampType, TopicPartition};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -121,7 +121,16 @@ impl Partitions {
         let from_zero = batch.summary.transactional && check == TransactionCheck::Add;
         let judged = partition.judge_batch(&batch.summary, from_zero);
         match judged.map_err(|refusal| refusal.map(ProduceError::from))? {
-            Verdict::Duplicate(original) => Ok(already_there(partition, &original)),
+            Verdict::Duplicate(original) => {
+                // At transaction version 2 the epoch shows that the original is of the same transaction.
+                let may_differ = batch.summary.transactional && check == TransactionCheck::Verify;
+                Ok(AppendResult {
+                    base_offset: original.first_offset,
+                    log_append_time: original.timestamp,
+                    log_start: partition.log_start(),
+                    presumed_duplicate: may_differ.then(|| Box::new(batch)),
+                })
+            }
             Verdict::Append => {
                 let (leader_epoch, address) = (catalog.leader_epoch(at), batch.address);
                 let (record, appended) = placed((now, leader_epoch), topic, (at, partition), batch);
@@ -276,14 +285,6 @@ fn placed(
     };
     let base_offset = partition.next_offset();
     let record = BatchAppended { partition: at, base_offset, leader_epoch, at: now, summary, payload };
-    let appended = AppendResult { base_offset, log_append_time, log_start: partition.log_start() };
+    let appended = AppendResult { base_offset, log_append_time, log_start: partition.log_start(), presumed_duplicate: None };
     (record, appended)
-}
-
-fn already_there(partition: &Partition, original: &ProducerBatch) -> AppendResult {
-    AppendResult {
-        base_offset: original.first_offset,
-        log_append_time: original.timestamp,
-        log_start: partition.log_start(),
-    }
 }

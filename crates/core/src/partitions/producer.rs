@@ -1,4 +1,4 @@
-//! What a partition remembers of each producer, and what it lets it append (T-40 to T-58).
+//! What a partition remembers of each producer, and what it lets it append (T-40 to T-59).
 //!
 //! ```text
 //!              batch, any sequence (T-46)          batch, next sequence
@@ -32,6 +32,8 @@ pub(crate) enum ProducerRefusal {
     StaleEpoch,
     /// Its first sequence number does not follow the last (T-42, T-45 to T-48).
     OutOfOrder,
+    /// It is transactional, and has the sequence numbers of a batch from before the open transaction (T-59).
+    FalseDuplicate,
     /// It is outside the transaction that its producer has open here (T-55).
     OutsideTransaction,
 }
@@ -89,6 +91,15 @@ impl Producers {
             return if fits { Ok(Verdict::Append) } else { Err(out_of_order("T-46", batch, 0)) };
         };
         if let Some(original) = duplicate_of(known, batch) {
+            let is_in_transaction = known.transaction_start.is_some_and(|start| start <= original.first_offset);
+            if batch.transactional && !is_in_transaction {
+                let facts = Facts::Sequence {
+                    producer_id: batch.producer_id,
+                    given: batch.base_sequence,
+                    expected: expected_sequence(known, batch.producer_epoch),
+                };
+                return Err(Rejection::by("T-59", ProducerRefusal::FalseDuplicate, facts));
+            }
             return Ok(Verdict::Duplicate(*original));
         }
         if batch.producer_epoch < known.epoch {

@@ -142,7 +142,7 @@ impl Play<'_> {
             let end = world.shard.partitions().get(at(0)).unwrap().next_offset();
             let ask = self.kind.batch(pair, self.batch);
             let result = produced(world.ask(ask.clone()));
-            self.check(result);
+            self.check(result.clone());
             let now = knowledge(&world, pair.0);
             let grown = world.shard.partitions().get(at(0)).unwrap().next_offset().0 - end.0;
             match result {
@@ -176,6 +176,7 @@ impl Play<'_> {
                 match refused.error {
                     ProduceError::StaleEpoch => "fenced",
                     ProduceError::OutOfOrder => "order",
+                    ProduceError::FalseDuplicate => "false",
                     ProduceError::OutsideTransaction => "mixed",
                     ProduceError::NotInTransaction => "out",
                     ProduceError::Invalid(_) => "invalid",
@@ -215,7 +216,7 @@ impl Play<'_> {
         for length in from..=world.log.len() {
             let mut left = world.crashed(length);
             let again = produced(left.ask(ask.clone()));
-            assert_eq!(kind(again), kind(result), "{}: after {length} records", self.name);
+            assert_eq!(kind(again), kind(result.clone()), "{}: after {length} records", self.name);
             left.check_law(length);
         }
     }

@@ -8,11 +8,11 @@ fn codes(api: &str) -> Vec<&'static str> {
 }
 
 #[test]
-fn t_43_two_codes_are_never_sent() {
+fn t_43_duplicate_sequence_number_is_never_sent_and_unknown_producer_id_only_by_produce() {
     assert!(codes("Produce").contains(&"OUT_OF_ORDER_SEQUENCE_NUMBER"), "the table is what it says");
-    for never in ["UNKNOWN_PRODUCER_ID", "DUPLICATE_SEQUENCE_NUMBER"] {
-        assert!(!ERRORS.contains(never), "{never}");
-    }
+    assert!(!ERRORS.contains("DUPLICATE_SEQUENCE_NUMBER"));
+    assert!(codes("Produce").contains(&"UNKNOWN_PRODUCER_ID"));
+    assert_eq!(ERRORS.matches("UNKNOWN_PRODUCER_ID").count(), 1);
 }
 
 #[test]

@@ -53,6 +53,40 @@ impl Batch {
         self.walk_compressed(codec, cap.min(LARGE_WINDOW_CAP), true, &mut once)
     }
 
+    /// The CRC-32C of the offset deltas, keys, values and headers of the records. It does not depend on timestamps, the
+    /// codec or the header, so it recognizes a batch that a client has encoded again. Decompresses at most `cap` bytes.
+    ///
+    /// # Errors
+    /// The codec is undefined, the data is not data of the codec, it is larger than the limit, or a record is cut off.
+    pub fn content_checksum(&self, cap: usize) -> Result<u32, BatchError> {
+        let codec = self.header().compression()?;
+        match self.checksum_stream(codec, cap, false) {
+            Err(BatchError::Codec(CodecError::Malformed { .. })) if codec == Compression::Zstd => {
+                self.checksum_stream(codec, cap.min(LARGE_WINDOW_CAP), true)
+            }
+            result => result,
+        }
+    }
+
+    fn checksum_stream(&self, codec: Compression, cap: usize, large: bool) -> Result<u32, BatchError> {
+        let opened = codec::decoder(codec, &self.bytes()[HEADER_SIZE..], large)?.take(cap as u64 + 1);
+        let mut stream = Stream { from: BufReader::with_capacity(STEP, opened), at: 0, end: usize::MAX };
+        let mut checksum = 0;
+        for record in 0..self.header().record_count {
+            let offset = stream.at;
+            let is_whole = stream
+                .content(|bytes| checksum = crc32c::crc32c_append(checksum, bytes))
+                .map_err(|why| CodecError::Malformed { codec, problem: why.to_string() })?;
+            if stream.at > cap {
+                return Err(CodecError::TooLarge { codec, cap }.into());
+            }
+            if !is_whole {
+                return Err(BatchError::Record { record, offset, problem: "it is cut off" });
+            }
+        }
+        Ok(checksum)
+    }
+
     fn walk_plain(&self, cap: usize, visit: &mut dyn FnMut(RecordSummary) -> bool) -> Result<(), BatchError> {
         for record in self.records(cap)?.iter() {
             let record = record?;
@@ -129,15 +163,22 @@ impl<R: Read> Stream<R> {
     }
 
     /// Skips `count` bytes; false if there are fewer.
-    fn skip(&mut self, mut count: usize) -> io::Result<bool> {
+    fn skip(&mut self, count: usize) -> io::Result<bool> {
+        self.pass(count, |_| {})
+    }
+
+    /// Passes `count` bytes to `take`, in pieces; false if there are fewer.
+    fn pass(&mut self, mut count: usize, mut take: impl FnMut(&[u8])) -> io::Result<bool> {
         if count > self.end - self.at {
             return Ok(false);
         }
         while count > 0 {
-            let some = self.from.fill_buf()?.len().min(count);
+            let buffer = self.from.fill_buf()?;
+            let some = buffer.len().min(count);
             if some == 0 {
                 return Ok(false);
             }
+            take(&buffer[..some]);
             self.from.consume(some);
             self.at += some;
             count -= some;
@@ -193,6 +234,16 @@ impl<R: Read> Stream<R> {
         });
         self.end = usize::MAX;
         Ok(inside)
+    }
+
+    /// Passes the bytes of the next record that follow its timestamp to `take`; false if the record is not whole.
+    fn content(&mut self, take: impl FnMut(&[u8])) -> io::Result<bool> {
+        self.end = usize::MAX;
+        let Some(length) = self.int()?.and_then(|length| usize::try_from(length).ok()) else {
+            return Ok(false);
+        };
+        self.end = self.at + length;
+        Ok(self.byte()?.is_some() && self.number()?.is_some() && self.pass(self.end - self.at, take)?)
     }
 
     fn fields(&mut self) -> io::Result<Result<RecordSummary, &'static str>> {
@@ -284,6 +335,27 @@ mod tests {
             let batch = batch(codec, &records(), 200);
             assert_eq!(seen(&batch).unwrap().len(), 200);
             assert_eq!(seen(&batch), iterated(&batch), "{codec:?}");
+        }
+    }
+
+    #[test]
+    fn the_content_checksum_depends_on_keys_values_and_headers_only() {
+        let checksum = |codec, timestamp, key: &[u8], value: &[u8], header: &[u8]| {
+            let mut builder = BatchBuilder::new(codec);
+            builder.push(&NewRecord::default());
+            let headers = [Header { key: b"h", value: Some(header) }];
+            builder.push(&NewRecord { timestamp, key: Some(key), value: Some(value), headers: &headers });
+            Batch::only(&builder.build().unwrap()).unwrap().content_checksum(CAP).unwrap()
+        };
+        let original = checksum(Compression::None, 1, b"k", b"v", b"x");
+        for codec in Compression::ALL {
+            assert_eq!(checksum(codec, 1_000_000, b"k", b"v", b"x"), original, "{codec:?}");
+            assert_ne!(checksum(codec, 1, b"K", b"v", b"x"), original);
+            assert_ne!(checksum(codec, 1, b"k", b"V", b"x"), original);
+            assert_ne!(checksum(codec, 1, b"k", b"v", b"X"), original);
+            assert_ne!(checksum(codec, 1, b"kv", b"", b"x"), original);
+            assert!(batch(codec, &records(), 201).content_checksum(CAP).is_err());
+            assert!(batch(codec, &records(), 200).content_checksum(1000).is_err());
         }
     }
 

@@ -1,0 +1,86 @@
+//! Compares a batch that has the sequence numbers of a stored one with that batch (T-59).
+//!
+//! At transaction versions 0 and 1, a batch of an aborted transaction may arrive late and enter the next transaction.
+//! If the client has given its sequence numbers to another batch, only the records show that this one is no retry.
+//! Timestamps and the codec do not count, because some clients encode a retry again with the current time.
+
+use super::check::{BatchRefusal, MOST_RECORDS};
+use crate::api::subject::Reason;
+use crate::context::Context;
+use crate::host::HostGone;
+use crate::reading::{PartitionRead, ReadBounds, ReadError};
+use crate::stored;
+use bytes::Bytes;
+use ottla_core::partitions::{Isolation, ProduceBatch, ProduceError};
+use ottla_store::ReadMode;
+use ottla_types::record::{BatchPlace, StoredBatch};
+use ottla_types::{Millis, Offset, TopicPartition};
+use ottla_wire::ErrorCode;
+use ottla_wire::batch::{Batch, HEADER_SIZE};
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// The refusal of `batch`, unless the batch that is stored at `offset` has the same records.
+pub(super) async fn refusal(
+    ctx: &Context,
+    batch: ProduceBatch,
+    offset: Offset,
+) -> Result<Option<BatchRefusal>, HostGone> {
+    let topic = batch.topic.clone();
+    let found = ctx.shards.catalog().read(move |shard, _| Some(shard.catalog().topic_by(&topic)?.id));
+    let Some(topic) = found.await? else { return Ok(Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.into())) };
+    let reads = Arc::new(vec![PartitionRead::new(TopicPartition { topic, partition: batch.partition }, offset, 1)]);
+    let bounds = ReadBounds { max_bytes: 1, min_bytes: 0, isolation: Isolation::Uncommitted };
+    let (mut results, _charge) = ctx.record_reader().read(&reads, bounds, Instant::now()).await?;
+    let original = match results.pop() {
+        // The records at these offsets are deleted, whichever they were.
+        Some(Err(ReadError::OutOfRange(range))) if offset < range.log_start => return Ok(None),
+        Some(Ok(records)) => records.batches().ok().and_then(|batches| batches.into_iter().next()),
+        Some(Err(_)) | None => None,
+    };
+    let is_same = match original {
+        Some(original) => compare(ctx, batch, original).await,
+        None => None,
+    };
+    Ok(match is_same {
+        Some(true) => None,
+        Some(false) => Some(with_reason(ErrorCode::UNKNOWN_PRODUCER_ID, ProduceError::FalseDuplicate.to_string())),
+        // Clients retry after this code.
+        None => Some(with_reason(
+            ErrorCode::KAFKA_STORAGE_ERROR,
+            "the batch with the same sequence numbers cannot be read at the moment".to_owned(),
+        )),
+    })
+}
+
+fn with_reason(code: ErrorCode, why: String) -> BatchRefusal {
+    BatchRefusal { reason: Some(Box::new(Reason(Some("T-59"), why.clone()))), ..BatchRefusal::new(code, why) }
+}
+
+/// Whether both batches have the same records; none if one cannot be read.
+async fn compare(ctx: &Context, batch: ProduceBatch, original: Batch) -> Option<bool> {
+    if batch.payload.get(HEADER_SIZE..) == original.bytes().get(HEADER_SIZE..) {
+        return Some(true);
+    }
+    let reader = ctx.reader.clone();
+    let work = move || {
+        let bytes: Bytes = match in_data_object(&batch) {
+            Some(stored) => stored::read_objects(&reader, &[&stored], ReadMode::Blocking).ok()?.pop()?,
+            None => batch.payload,
+        };
+        let checksum = |batch: &Batch| batch.content_checksum(MOST_RECORDS).ok();
+        Some(checksum(&Batch::only(&bytes).ok()?)? == checksum(&original)?)
+    };
+    if ctx.reader.is_driven() { work() } else { tokio::task::spawn_blocking(work).await.ok()? }
+}
+
+/// The place of a batch that a replica has sent by reference.
+fn in_data_object(batch: &ProduceBatch) -> Option<StoredBatch> {
+    Some(StoredBatch {
+        base_offset: Offset(0),
+        last_offset: Offset(batch.summary.last_offset_delta.into()),
+        max_timestamp: batch.summary.max_timestamp,
+        appended: Millis::NONE,
+        place: BatchPlace::Object { address: batch.address?, size: batch.summary.size, has_append_time: false },
+    })
+}
