@@ -3,9 +3,11 @@
 //! A topic has two states: it exists from `TopicCreated` to `TopicDeleted`. Its id is never used again, its name may
 //! be.
 
+mod broker_configs;
 mod command;
 mod judge;
 
+pub use broker_configs::{ANY_BROKER, BrokerConfigs};
 pub use command::{
     AlterConfigs, AlterConfigsReply, CatalogCommand, ConfigChange, ConfigOp, ConfigTarget,
     CreateOffsetsTopic, CreateOffsetsTopicReply, CreatePartitions, CreatePartitionsReply, CreateTopics,
@@ -13,7 +15,7 @@ pub use command::{
 };
 pub use judge::check_name;
 
-use crate::config::{GroupConfig, Settings, TopicSettings};
+use crate::config::{GroupConfig, Settings, TOPIC_KEYS, TopicSettings};
 use crate::reach::Reach;
 use ottla_types::record::{
     BrokerConfigured, CatalogRecord, ClientMetricsConfigured, ClusterCreated, GroupConfigured, LogRecord,
@@ -57,7 +59,7 @@ pub type NamedConfigs = BTreeMap<String, BTreeMap<String, String>>;
 pub struct Catalog {
     given: Settings,
     settings: Settings,
-    broker_configs: BTreeMap<String, String>,
+    broker_configs: BrokerConfigs,
     client_metrics: NamedConfigs,
     group_configs: NamedConfigs,
     /// How often topics were created, deleted or extended since the start. Volatile.
@@ -76,7 +78,7 @@ impl Catalog {
         Catalog {
             given: settings.clone(),
             settings,
-            broker_configs: BTreeMap::new(),
+            broker_configs: BrokerConfigs::default(),
             client_metrics: BTreeMap::new(),
             group_configs: BTreeMap::new(),
             topic_changes: 0,
@@ -99,7 +101,7 @@ impl Catalog {
     }
 
     /// Configuration of the broker that was set while running, by Kafka's names.
-    pub fn broker_configs(&self) -> &BTreeMap<String, String> {
+    pub fn broker_configs(&self) -> &BrokerConfigs {
         &self.broker_configs
     }
 
@@ -252,10 +254,22 @@ impl Catalog {
     }
 
     fn apply_broker_configs(&mut self, configured: &BrokerConfigured) {
-        self.broker_configs = configured.configs.iter().cloned().collect();
-        self.settings = self.given.overlaid(&self.broker_configs);
-        for topic in self.topics.values_mut() {
-            topic.settings = TopicSettings::resolve(&self.settings, &topic.configs);
+        self.broker_configs = BrokerConfigs::from_record(configured);
+        let before =
+            std::mem::replace(&mut self.settings, self.given.overlaid(&self.broker_configs.in_force()));
+        let inherited = |settings: &Settings| -> Vec<_> {
+            TOPIC_KEYS.iter().filter_map(|key| settings.value(key.broker_key?)).collect()
+        };
+        if inherited(&before) == inherited(&self.settings) {
+            return;
+        }
+        // Most topics have one of a few configurations.
+        let mut resolved = BTreeMap::new();
+        for Topic { configs, settings, .. } in self.topics.values_mut() {
+            let configs = &*configs;
+            settings.clone_from(
+                resolved.entry(configs).or_insert_with(|| TopicSettings::resolve(&self.settings, configs)),
+            );
         }
     }
 
@@ -268,9 +282,8 @@ impl Catalog {
     pub(crate) fn snapshot_broker(&self, rows: &mut Vec<LogRecord>) {
         let cluster_id = self.cluster_id.clone();
         rows.extend(cluster_id.map(|cluster_id| LogRecord::from(ClusterCreated { cluster_id })));
-        if !self.broker_configs.is_empty() {
-            let configs = pairs(&self.broker_configs);
-            rows.push(LogRecord::Catalog(CatalogRecord::BrokerConfigured(BrokerConfigured { configs })));
+        if self.broker_configs != BrokerConfigs::default() {
+            rows.push(self.broker_configs.to_record().into());
         }
         for (group_id, configs) in &self.group_configs {
             rows.push(GroupConfigured { group_id: group_id.clone(), configs: pairs(configs) }.into());

@@ -280,7 +280,7 @@ fn server_error(source: io::Error) -> StartError {
 
 /// Loads the keystores and truststores that clients configured before this start (S-40).
 async fn restore_stores(host: &Host, settings: &Settings, sockets: &Sockets) -> Result<(), StartError> {
-    let dynamic = host.read(|shard, _| shard.catalog().broker_configs().clone()).await;
+    let dynamic = host.read(|shard, _| shard.catalog().broker_configs().in_force()).await;
     let dynamic = dynamic.map_err(|gone| server_error(io::Error::other(gone)))?;
     sockets.kafka.iter().try_for_each(|(_, served)| served.restore_stores(settings, &dynamic)).map_err(
         |error| {

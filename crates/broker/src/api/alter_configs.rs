@@ -1,6 +1,6 @@
 //! AlterConfigs 0-2: replaces the configuration of topics (resource type 2), of the broker (4), of subscriptions to
 //! client metrics (16) and of groups (32).
-//! The broker's id and the empty name, which is the cluster's default, change the same configuration.
+//! What is set under a broker's id overrides the cluster's default, which has the empty name.
 //! Left out: the keys of share groups and streams groups.
 
 mod broker;
@@ -11,10 +11,10 @@ use super::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOP
 use super::{AnswerError, named_once, topic_error};
 use crate::audit;
 use crate::authorizer::Rights;
-use crate::context::Context;
+use crate::context::{Context, Role};
 use crate::session::Session;
 use crate::telemetry::ClientSelector;
-use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp, ConfigTarget, TopicError};
+use ottla_core::catalog::{ANY_BROKER, AlterConfigs, ConfigChange, ConfigOp, ConfigTarget, TopicError};
 use ottla_core::config::{ConfigError, listener_of_store_key};
 use ottla_types::acl::Operation;
 use ottla_wire::messages::{
@@ -257,7 +257,14 @@ fn parse(ctx: &Context, asked: ResourceChange) -> Result<Alteration, Rejection> 
                 ctx.node_id
             )))
         }
-        BROKER => Ok(Alteration::Broker(ConfigChange { target: ConfigTarget::Broker, replace, ops })),
+        BROKER => {
+            let target = match name.parse() {
+                Err(_) => ConfigTarget::ClusterDefault,
+                Ok(_) if matches!(ctx.role, Role::Single) => ConfigTarget::Broker(ANY_BROKER),
+                Ok(id) => ConfigTarget::Broker(id),
+            };
+            Ok(Alteration::Broker(ConfigChange { target, replace, ops }))
+        }
         BROKER_LOGGER if replace => {
             Err(invalid_request("log levels are changed with IncrementalAlterConfigs"))
         }

@@ -1,12 +1,11 @@
 //! Configuration as clients see it: each key with its value, the source of the value, and its synonyms.
 
 use crate::authorizer::{Resource, Rights};
-use crate::context::Context;
+use crate::context::{Context, Role};
 use crate::loggers::Loggers;
 use ottla_core::Shard;
 use ottla_core::config::{
-    BrokerKey, CLIENT_METRICS_KEYS, Kind, Settings, TOPIC_KEYS, TopicKey, broker_key, broker_keys,
-    group_keys, listener_of_store_key,
+    BrokerKey, CLIENT_METRICS_KEYS, Kind, Settings, TOPIC_KEYS, TopicKey, broker_key, broker_keys, group_keys,
 };
 use ottla_types::acl::Operation;
 use ottla_wire::{ErrorCode, Text};
@@ -23,8 +22,8 @@ pub(super) const GROUP: i8 = 32;
 pub(super) fn check_name(ctx: &Context, resource_type: i8, name: &str) -> Result<(), String> {
     match resource_type {
         BROKER if name.is_empty() => Ok(()),
-        // The dynamic configuration of brokers is the same for all nodes.
-        BROKER if name.parse().is_ok_and(|id| ctx.has_node(id)) => Ok(()),
+        // The dynamic configuration of brokers is the same for all nodes. That of an absent node can still be deleted.
+        BROKER if name.parse().is_ok_and(|id: i32| id >= 0) && !matches!(ctx.role, Role::Single) => Ok(()),
         BROKER | BROKER_LOGGER if name.parse() != Ok(ctx.node_id) => {
             Err(format!("the broker that answers is {}, not '{name}'", ctx.node_id))
         }
@@ -67,7 +66,7 @@ pub(super) enum Source {
     Topic = 1,
     /// Set for the broker while it runs.
     DynamicBroker = 2,
-    /// The same, requested without naming the broker.
+    /// Set for all brokers while they run.
     DynamicDefault = 3,
     /// Given to the broker at its start.
     Static = 4,
@@ -147,7 +146,8 @@ pub(super) fn loggers(loggers: &Loggers) -> Vec<Row> {
 pub(super) struct Layers {
     now: Settings,
     given: Settings,
-    dynamic: BTreeMap<String, String>,
+    of_brokers: BTreeMap<String, String>,
+    cluster_default: BTreeMap<String, String>,
 }
 
 impl Layers {
@@ -156,7 +156,8 @@ impl Layers {
         Layers {
             now: catalog.settings().clone(),
             given: catalog.given_settings().clone(),
-            dynamic: catalog.broker_configs().clone(),
+            of_brokers: catalog.broker_configs().of_brokers(),
+            cluster_default: catalog.broker_configs().cluster_default().clone(),
         }
     }
 
@@ -226,7 +227,8 @@ impl Layers {
     fn listener_row(&self, name: &str) -> Option<Row> {
         let general = self.broker_row(&broker_key(name).filter(|key| key.name != name)?);
         let layers = [
-            (self.dynamic.get(name), Source::DynamicBroker),
+            (self.of_brokers.get(name), Source::DynamicBroker),
+            (self.cluster_default.get(name), Source::DynamicDefault),
             (self.given.all_given().get(name), Source::Static),
         ];
         let own = layers
@@ -248,13 +250,13 @@ impl Layers {
         }
     }
 
-    /// The dynamic configuration of the broker, shown as the cluster's default: this broker is the cluster.
+    /// The keys that have a dynamic default.
     pub(super) fn cluster_default(&self) -> Vec<Row> {
         let mut rows = self.broker();
         rows.retain_mut(|row| {
-            row.synonyms.retain(|synonym| synonym.source == Source::DynamicBroker);
-            row.synonyms.iter_mut().for_each(|synonym| synonym.source = Source::DynamicDefault);
-            !row.synonyms.is_empty() && listener_of_store_key(&row.name).is_none()
+            row.synonyms.retain(|synonym| synonym.source == Source::DynamicDefault);
+            row.value = self.cluster_default.get(&*row.name).cloned();
+            row.value.is_some()
         });
         rows
     }
@@ -272,7 +274,10 @@ impl Layers {
             }
         };
         for name in &names {
-            push(name, self.dynamic.get(*name).map(String::as_str), Source::DynamicBroker);
+            push(name, self.of_brokers.get(*name).map(String::as_str), Source::DynamicBroker);
+        }
+        for name in &names {
+            push(name, self.cluster_default.get(*name).map(String::as_str), Source::DynamicDefault);
         }
         for name in &names {
             push(name, self.given.given(name), Source::Static);

@@ -1,6 +1,6 @@
 //! DescribeConfigs 1-4: configuration of topics (resource type 2), of the broker (4), of its loggers (8), of
-//! subscriptions to client metrics (16) and of groups (32). Configuration that was set while the broker runs is shown
-//! under the broker's id and, as the cluster's default, under an empty name.
+//! subscriptions to client metrics (16) and of groups (32). The empty name of a broker stands for the cluster's
+//! default.
 
 use super::authorization::{Verdict, denied_text};
 use super::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Layers, Row, Source, TOPIC};

@@ -216,7 +216,7 @@ impl LiveSettings {
 
     fn read_broker(&self, shard: &Shard) {
         self.connections.configure(shard.catalog().settings());
-        self.name_keys(shard.catalog().broker_configs().keys().map(String::as_str));
+        self.name_keys(shard.catalog().broker_configs().in_force().keys().map(String::as_str));
     }
 
     /// Logs keys without effect, each once.

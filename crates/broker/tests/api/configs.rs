@@ -210,22 +210,54 @@ async fn a_broker_key_set_while_it_runs_reaches_its_topics() {
     let server = broker(&[]).await;
     let mut peer = Peer::connect(&server).await;
     make_topic(&mut peer, "t").await;
-    for (name, wanted) in [("1", "700000"), ("", "800000")] {
+    for (name, wanted, sources) in [("", "800000", &[3][..]), ("1", "700000", &[2, 3])] {
         let set = [("log.retention.ms", SET, Some(wanted))];
         assert_eq!(alter(&mut peer, (BROKER, name), &set).await, ErrorCode::NONE);
-        let behind = vec![("log.retention.ms".to_owned(), 2), ("log.retention.hours".to_owned(), 5)];
-        let expected = (wanted.to_owned(), 2, behind);
+        let dynamic = sources.iter().map(|source| ("log.retention.ms".to_owned(), *source));
+        let behind = dynamic.chain([("log.retention.hours".to_owned(), 5)]).collect();
+        let expected = (wanted.to_owned(), sources[0], behind);
         assert_eq!(value(&mut peer, (TOPIC, "t"), "retention.ms").await, expected);
         assert_eq!(value(&mut peer, (BROKER, "1"), "log.retention.ms").await, expected);
     }
     let default = describe(&mut peer, (BROKER, ""), None, 4).await;
     assert_eq!((default.configs.len(), default.configs[0].config_source), (1, 3));
+    assert_eq!(default.configs[0].value.as_deref(), Some("800000"));
     for unset in ["log.roll.ms", "log.flush.interval.ms"] {
         assert_eq!(describe(&mut peer, (BROKER, "1"), Some(&[unset]), 4).await.configs[0].value, None);
     }
     for (key, wanted) in [("num.partitions", "7"), ("node.id", "7"), ("log.retention.ms", "x")] {
         let refused = alter(&mut peer, (BROKER, "1"), &[(key, SET, Some(wanted))]).await;
         assert_eq!(refused, ErrorCode::INVALID_REQUEST, "{key}");
+    }
+}
+
+#[tokio::test]
+async fn a_change_of_one_layer_of_the_broker_leaves_the_other() {
+    let server = broker(&[]).await;
+    let mut peer = Peer::connect(&server).await;
+    make_topic(&mut peer, "t").await;
+    for (kept, other, source) in [("", "1", 3), ("1", "", 2)] {
+        let delete = [("log.retention.ms", DELETE, None)];
+        let set = [("log.retention.ms", SET, Some("-1"))];
+        assert_eq!(alter(&mut peer, (BROKER, kept), &set).await, ErrorCode::NONE);
+        assert_eq!(alter(&mut peer, (BROKER, other), &delete).await, ErrorCode::NONE);
+        let config = alter_configs_request::AlterableConfig {
+            name: "max.connections".into(),
+            value: Some("500".into()),
+            ..Default::default()
+        };
+        let resource = alter_configs_request::AlterConfigsResource {
+            resource_type: BROKER,
+            resource_name: other.into(),
+            configs: vec![config],
+            ..Default::default()
+        };
+        let replace = AlterConfigsRequest { resources: vec![resource], ..Default::default() };
+        assert_eq!(peer.call(&replace, 2).await.responses[0].error_code, 0);
+        let (retention, from, _) = value(&mut peer, (TOPIC, "t"), "retention.ms").await;
+        assert_eq!((&*retention, from), ("-1", source));
+        assert_eq!(alter(&mut peer, (BROKER, kept), &delete).await, ErrorCode::NONE);
+        assert_eq!(value(&mut peer, (TOPIC, "t"), "retention.ms").await.0, "604800000");
     }
 }
 

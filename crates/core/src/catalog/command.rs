@@ -68,8 +68,10 @@ pub struct CreatePartitions {
 pub enum ConfigTarget {
     /// A topic's.
     Topic(String),
-    /// The broker's.
-    Broker,
+    /// The default of all brokers.
+    ClusterDefault,
+    /// That of the broker with this id, or of [`super::ANY_BROKER`].
+    Broker(i32),
     /// That of the subscription to client metrics with this name.
     ClientMetrics(String),
     /// That of the group with this id.

@@ -1,8 +1,8 @@
 //! The catalog's judgements: what may be created, changed and deleted.
 
 use super::{
-    AlterConfigs, AlterConfigsReply, Catalog, CatalogCommand, ConfigChange, ConfigOp, ConfigTarget,
-    CreatePartitions, CreatePartitionsReply, CreateTopics, CreateTopicsReply, DeleteTopics,
+    AlterConfigs, AlterConfigsReply, BrokerConfigs, Catalog, CatalogCommand, ConfigChange, ConfigOp,
+    ConfigTarget, CreatePartitions, CreatePartitionsReply, CreateTopics, CreateTopicsReply, DeleteTopics,
     DeleteTopicsReply, NewTopic, OFFSETS_TOPIC, TopicError, TopicRef, TopicResult, is_internal, metric_name,
     pairs,
 };
@@ -10,8 +10,8 @@ use crate::config::{self, ConfigError, TopicSettings};
 use crate::effect::Effects;
 use ottla_types::Millis;
 use ottla_types::record::{
-    BrokerConfigured, CatalogRecord, ClientMetricsConfigured, GroupConfigured, LogRecord, PartitionsAdded,
-    TopicConfigured, TopicCreated, TopicDeleted,
+    CatalogRecord, ClientMetricsConfigured, GroupConfigured, LogRecord, PartitionsAdded, TopicConfigured,
+    TopicCreated, TopicDeleted,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -229,8 +229,8 @@ impl Catalog {
                     configs: pairs(&configs),
                 })))
             }
-            ConfigTarget::Broker => {
-                Ok(BrokerConfigured { configs: pairs(&self.broker_configs_after(change)?) }.into())
+            ConfigTarget::ClusterDefault | ConfigTarget::Broker(_) => {
+                Ok(self.broker_configs_after(change)?.to_record().into())
             }
             ConfigTarget::Group(group_id) => {
                 let settings = &self.settings.groups;
@@ -251,13 +251,16 @@ impl Catalog {
     ///
     /// # Errors
     /// A key or value is not legal, or the result contradicts itself.
-    pub fn broker_configs_after(
-        &self,
-        change: &ConfigChange,
-    ) -> Result<BTreeMap<String, String>, TopicError> {
-        let configs = changed(&self.broker_configs, change, config::check_dynamic_broker_config)?;
-        self.given.overlaid(&configs).check()?;
-        Ok(configs)
+    pub fn broker_configs_after(&self, change: &ConfigChange) -> Result<BrokerConfigs, TopicError> {
+        let layers = &self.broker_configs;
+        let changed = |current| changed(current, change, config::check_dynamic_broker_config);
+        let after = match change.target {
+            ConfigTarget::Broker(id) => layers.with_broker(id, changed(&layers.of_broker(id))?),
+            _ => layers.with_cluster_default(changed(layers.cluster_default())?),
+        };
+        self.given.overlaid(after.cluster_default()).check()?;
+        self.given.overlaid(&after.in_force()).check()?;
+        Ok(after)
     }
 }
 

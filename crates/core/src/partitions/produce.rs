@@ -285,6 +285,11 @@ fn placed(
     };
     let base_offset = partition.next_offset();
     let record = BatchAppended { partition: at, base_offset, leader_epoch, at: now, summary, payload };
-    let appended = AppendResult { base_offset, log_append_time, log_start: partition.log_start(), presumed_duplicate: None };
+    let appended = AppendResult {
+        base_offset,
+        log_append_time,
+        log_start: partition.log_start(),
+        presumed_duplicate: None,
+    };
     (record, appended)
 }

@@ -91,7 +91,8 @@ impl Producers {
             return if fits { Ok(Verdict::Append) } else { Err(out_of_order("T-46", batch, 0)) };
         };
         if let Some(original) = duplicate_of(known, batch) {
-            let is_in_transaction = known.transaction_start.is_some_and(|start| start <= original.first_offset);
+            let is_in_transaction =
+                known.transaction_start.is_some_and(|start| start <= original.first_offset);
             if batch.transactional && !is_in_transaction {
                 let facts = Facts::Sequence {
                     producer_id: batch.producer_id,

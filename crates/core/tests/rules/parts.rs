@@ -442,12 +442,12 @@ fn retention_that_is_changed_counts_from_the_next_look() {
     let topic = || ConfigTarget::Topic("topic-1".to_owned());
     world.pass(400_000);
     assert_eq!(start(&world), 0, "seven days");
-    change(&mut world, ConfigTarget::Broker, "log.retention.bytes", Some("350"));
+    change(&mut world, ConfigTarget::ClusterDefault, "log.retention.bytes", Some("350"));
     assert_eq!(start(&world), 0);
     world.pass(300_000);
     assert_eq!(start(&world), 4, "the broker's default");
     change(&mut world, topic(), "retention.bytes", Some("-1"));
-    change(&mut world, ConfigTarget::Broker, "log.retention.ms", Some("1000"));
+    change(&mut world, ConfigTarget::ClusterDefault, "log.retention.ms", Some("1000"));
     change(&mut world, topic(), "retention.ms", Some("900000000"));
     world.pass(300_000);
     assert_eq!(start(&world), 4, "the topic's own");

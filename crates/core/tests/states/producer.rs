@@ -146,7 +146,7 @@ impl Play<'_> {
             let now = knowledge(&world, pair.0);
             let grown = world.shard.partitions().get(at(0)).unwrap().next_offset().0 - end.0;
             match result {
-                Ok(appended) if self.cell == "ok" => {
+                Ok(ref appended) if self.cell == "ok" => {
                     assert_eq!(
                         (appended.base_offset, grown),
                         (end, i64::from(self.batch.1)),

@@ -75,7 +75,7 @@ pub struct TopicConfigured {
 /// The broker's dynamic configuration, replaced whole.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerConfigured {
-    /// All dynamic configuration of the broker, sorted by name.
+    /// The default of the cluster; then, for each broker, the pair of `~broker` and its id, and its own keys.
     pub configs: Vec<(String, String)>,
 }
 

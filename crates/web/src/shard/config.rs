@@ -109,7 +109,7 @@ fn source(catalog: &Catalog, name: &str) -> &'static str {
     let given = catalog.given_settings();
     let in_coarser_unit =
         |unit| name.strip_suffix(".ms").and_then(|stem| given.given(&format!("{stem}.{unit}")));
-    if catalog.broker_configs().contains_key(name) {
+    if catalog.broker_configs().in_force().contains_key(name) {
         "dynamic"
     } else if given
         .given(name)

@@ -7,7 +7,7 @@ use crate::context::Context;
 use crate::host::HostGone;
 use crate::password_encoder;
 use crate::tls::{Tls, TlsStores};
-use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp};
+use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp, ConfigTarget};
 use ottla_core::config::{Settings, listener_of_store_key};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,6 +35,9 @@ pub(super) async fn alter(
 
 /// The listeners with TLS whose stores the change names, or may reset.
 fn affected_listeners(ctx: &Context, change: &ConfigChange) -> Result<Vec<Arc<Tls>>, Rejection> {
+    if change.target == ConfigTarget::ClusterDefault {
+        return Ok(Vec::new());
+    }
     let mut listeners: Vec<Arc<Tls>> = ctx.listeners.iter().filter_map(|served| served.tls.clone()).collect();
     // The keys of a listener that no longer exists can still be deleted.
     for (key, _) in change.ops.iter().filter(|(_, op)| *op != ConfigOp::Delete) {
@@ -67,7 +70,7 @@ async fn alter_stores(
         .read(move |shard, _| shard.catalog().broker_configs_after(&planned))
         .await?
     {
-        Ok(dynamic) => dynamic,
+        Ok(layers) => layers.in_force(),
         Err(error) => return Ok(Err(rejection(BROKER, error))),
     };
     let given = Arc::clone(&ctx.given_settings);

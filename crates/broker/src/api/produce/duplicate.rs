@@ -29,7 +29,8 @@ pub(super) async fn refusal(
     let topic = batch.topic.clone();
     let found = ctx.shards.catalog().read(move |shard, _| Some(shard.catalog().topic_by(&topic)?.id));
     let Some(topic) = found.await? else { return Ok(Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.into())) };
-    let reads = Arc::new(vec![PartitionRead::new(TopicPartition { topic, partition: batch.partition }, offset, 1)]);
+    let reads =
+        Arc::new(vec![PartitionRead::new(TopicPartition { topic, partition: batch.partition }, offset, 1)]);
     let bounds = ReadBounds { max_bytes: 1, min_bytes: 0, isolation: Isolation::Uncommitted };
     let (mut results, _charge) = ctx.record_reader().read(&reads, bounds, Instant::now()).await?;
     let original = match results.pop() {
@@ -44,7 +45,9 @@ pub(super) async fn refusal(
     };
     Ok(match is_same {
         Some(true) => None,
-        Some(false) => Some(with_reason(ErrorCode::UNKNOWN_PRODUCER_ID, ProduceError::FalseDuplicate.to_string())),
+        Some(false) => {
+            Some(with_reason(ErrorCode::UNKNOWN_PRODUCER_ID, ProduceError::FalseDuplicate.to_string()))
+        }
         // Clients retry after this code.
         None => Some(with_reason(
             ErrorCode::KAFKA_STORAGE_ERROR,
@@ -81,6 +84,10 @@ fn in_data_object(batch: &ProduceBatch) -> Option<StoredBatch> {
         last_offset: Offset(batch.summary.last_offset_delta.into()),
         max_timestamp: batch.summary.max_timestamp,
         appended: Millis::NONE,
-        place: BatchPlace::Object { address: batch.address?, size: batch.summary.size, has_append_time: false },
+        place: BatchPlace::Object {
+            address: batch.address?,
+            size: batch.summary.size,
+            has_append_time: false,
+        },
     })
 }

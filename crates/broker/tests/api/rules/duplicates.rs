@@ -42,7 +42,13 @@ impl Producer {
         self.send_encoded(sequence, value, Compression::None, NOW).await
     }
 
-    async fn send_encoded(&mut self, sequence: i32, value: &str, codec: Compression, time: i64) -> (ErrorCode, i64) {
+    async fn send_encoded(
+        &mut self,
+        sequence: i32,
+        value: &str,
+        codec: Compression,
+        time: i64,
+    ) -> (ErrorCode, i64) {
         let mut builder =
             BatchBuilder::new(codec).producer(self.owner.0, self.owner.1, sequence).transactional(true);
         for timestamp in [NOW, time] {
