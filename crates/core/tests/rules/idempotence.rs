@@ -21,7 +21,7 @@ fn plain_batches_follow_one_another() {
 fn one_request_with_a_partition_twice_appends_once() {
     let mut world = World::new();
     let results = world.produce(None, TransactionCheck::Add, &[(at(1, 0), plain(1)), (at(1, 0), plain(1))]);
-    assert_eq!(results[0].unwrap().base_offset.0, 0);
+    assert_eq!(results[0].as_ref().unwrap().base_offset.0, 0);
     assert_eq!(results[1], Err(ProduceError::RepeatedPartition));
 }
 

@@ -64,7 +64,7 @@ fn t_94_after_a_part_of_a_step_its_retry_does_the_rest() {
         world.refuse(room, producing(Some("t"), TransactionCheck::Add, &batches));
     }
     let results = world.produce(Some("t"), TransactionCheck::Add, &batches);
-    let offsets: Vec<_> = results.iter().map(|result| result.unwrap().base_offset.0).collect();
+    let offsets: Vec<_> = results.iter().map(|result| result.as_ref().unwrap().base_offset.0).collect();
     assert_eq!(offsets, [0, 0], "each batch is there once");
     world.end("t", me, true, true).unwrap();
     for partition in 0..2 {

@@ -14,7 +14,9 @@ fn producer(world: &World) -> ProducerState {
 
 fn offsets(answers: &[Answer]) -> Vec<Result<i64, ProduceError>> {
     let one = |answer: &Answer| match answer {
-        Answer::Produce(results) => results[0].map(|one| one.base_offset.0).map_err(|refused| refused.error),
+        Answer::Produce(results) => {
+            results[0].as_ref().map(|one| one.base_offset.0).map_err(|refused| refused.error)
+        }
         other => panic!("{other:?}"),
     };
     answers.iter().map(one).collect()

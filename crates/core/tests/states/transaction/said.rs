@@ -64,9 +64,9 @@ impl From<Answer> for Said {
             Answer::EndTxn(result) => result.map_or_else(|no| refused(no, end_word), Said::Owner),
             Answer::AddPartitionsToTxn(results) => of_transaction(results[0]),
             Answer::AddOffsetsToTxn(result) => of_transaction(result),
-            Answer::Produce(results) => {
-                results[0].clone().map_or_else(|no| refused(no, produce_word), |placed| Said::At(placed.base_offset))
-            }
+            Answer::Produce(results) => results[0]
+                .clone()
+                .map_or_else(|no| refused(no, produce_word), |placed| Said::At(placed.base_offset)),
             Answer::StageOffsets(results) => {
                 results[0][0].map_or_else(|no| refused(no, stage_word), |()| Said::Ok)
             }
