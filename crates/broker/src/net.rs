@@ -20,7 +20,7 @@ pub(crate) use connection::{CloseReason, Connection, ConnectionInfo};
 pub(crate) use frame_bounds::FrameBounds;
 pub(crate) use handshake::HandshakeThread;
 pub(crate) use listener::{ListenerTask, SharedByListeners};
-pub(crate) use request_budget::RequestBudget;
+pub(crate) use request_budget::{RequestBudget, RequestCharge};
 pub(crate) use request_reader::RequestReader;
 pub(crate) use response_budget::{ResponseBudget, ResponseCharge};
 pub(crate) use response_writer::ResponseWriter;

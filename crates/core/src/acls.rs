@@ -14,6 +14,7 @@ pub use filter::{AclFilter, PatternFilter};
 pub use index::{Access, AclIndex, Decision};
 
 use crate::effect::Effects;
+use crate::memory::Growth;
 use ottla_types::acl::Acl;
 use ottla_types::record::{AclRecord, AclsChanged, LogRecord};
 use std::collections::BTreeSet;
@@ -21,14 +22,24 @@ use std::collections::BTreeSet;
 /// The most ACLs in one row of a snapshot.
 const ACLS_A_ROW: usize = 1000;
 
+/// The memory of an ACL in the table, in the index and in the copy of the index, in bytes.
+fn acl_bytes(acl: &Acl) -> usize {
+    4096 + 3 * (acl.resource_name.len() + acl.principal.len() + acl.host.len())
+}
+
 /// All ACLs.
 #[derive(Debug, Default)]
 pub struct Acls {
     acls: BTreeSet<Acl>,
     index: AclIndex,
+    bytes: usize,
 }
 
 impl Acls {
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// All ACLs, by resource, principal, host and operation.
     pub fn all(&self) -> impl Iterator<Item = &Acl> {
         self.acls.iter()
@@ -67,9 +78,10 @@ impl Acls {
         let mut added = BTreeSet::new();
         let mut results = Vec::with_capacity(command.acls.len());
         for acl in command.acls {
-            let judged = command::check(&acl);
-            if judged.is_ok() && !self.acls.contains(&acl) {
-                added.insert(acl);
+            let mut judged = command::check(&acl);
+            if judged.is_ok() && !self.acls.contains(&acl) && !added.contains(&acl) {
+                judged = out.room.take(Growth::Existing, acl_bytes(&acl)).map_err(|_| AclError::NoMemory);
+                added.extend(judged.is_ok().then_some(acl));
             }
             results.push(judged);
         }
@@ -92,9 +104,15 @@ impl Acls {
     pub(crate) fn apply(&mut self, record: &AclRecord) {
         let AclRecord::AclsChanged(changed) = record;
         for acl in &changed.removed {
-            self.acls.remove(acl);
+            if self.acls.remove(acl) {
+                self.bytes -= acl_bytes(acl);
+            }
         }
-        self.acls.extend(changed.added.iter().cloned());
+        for acl in &changed.added {
+            if self.acls.insert(acl.clone()) {
+                self.bytes += acl_bytes(acl);
+            }
+        }
         self.index.apply(changed);
     }
 

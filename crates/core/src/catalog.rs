@@ -16,6 +16,7 @@ pub use command::{
 pub use judge::check_name;
 
 use crate::config::{GroupConfig, Settings, TOPIC_KEYS, TopicSettings};
+use crate::memory::config_bytes;
 use crate::reach::Reach;
 use ottla_types::record::{
     BrokerConfigured, CatalogRecord, ClientMetricsConfigured, ClusterCreated, GroupConfigured, LogRecord,
@@ -48,6 +49,28 @@ impl Topic {
     }
 }
 
+/// The memory of a topic without its name, configuration and partitions, in bytes.
+const TOPIC_BYTES: usize = 1536;
+/// How often the name of a topic is in memory.
+const NAME_COPIES: usize = 7;
+/// The memory of a partition once it has been written to, without the entries of its batches, in bytes.
+const PARTITION_BYTES: usize = 1024;
+
+fn partitions_bytes(count: i32) -> usize {
+    usize::try_from(count).unwrap_or(0) * PARTITION_BYTES
+}
+
+fn topic_bytes(name: &str, partitions: i32, configs: &BTreeMap<String, String>) -> usize {
+    TOPIC_BYTES + NAME_COPIES * name.len() + partitions_bytes(partitions) + config_bytes(configs)
+}
+
+/// The memory of the configuration of a group or of a subscription, in bytes.
+fn named_config_bytes(name: &str, configs: Option<&BTreeMap<String, String>>) -> usize {
+    configs
+        .filter(|configs| !configs.is_empty())
+        .map_or(0, |configs| 2 * (name.len() + config_bytes(configs)))
+}
+
 /// Leader epoch of a partition whose leader has never changed.
 pub const LEADER_EPOCH: i32 = 0;
 
@@ -71,6 +94,8 @@ pub struct Catalog {
     cluster_id: Option<String>,
     /// Leader epoch of every partition. It is 0 as long as one node leads all partitions.
     leader_epoch: i32,
+    /// The estimated memory of topics, partitions and configurations.
+    bytes: usize,
 }
 
 impl Catalog {
@@ -87,7 +112,12 @@ impl Catalog {
             by_metric_name: BTreeSet::new(),
             cluster_id: None,
             leader_epoch: LEADER_EPOCH,
+            bytes: 0,
         }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// The broker's settings in force: given at start, then changed while running.
@@ -189,10 +219,20 @@ impl Catalog {
             CatalogRecord::TopicConfigured(configured) => self.apply_topic_configs(configured),
             CatalogRecord::BrokerConfigured(configured) => self.apply_broker_configs(configured),
             CatalogRecord::GroupConfigured(configured) => {
-                replace_configs(&mut self.group_configs, &configured.group_id, &configured.configs);
+                replace_configs(
+                    &mut self.group_configs,
+                    &configured.group_id,
+                    &configured.configs,
+                    &mut self.bytes,
+                );
             }
             CatalogRecord::ClientMetricsConfigured(configured) => {
-                replace_configs(&mut self.client_metrics, &configured.name, &configured.configs);
+                replace_configs(
+                    &mut self.client_metrics,
+                    &configured.name,
+                    &configured.configs,
+                    &mut self.bytes,
+                );
             }
         }
     }
@@ -212,6 +252,7 @@ impl Catalog {
         self.topic_changes += 1;
         let configs: BTreeMap<_, _> = created.configs.iter().cloned().collect();
         let settings = TopicSettings::resolve(&self.settings, &configs);
+        self.bytes += topic_bytes(&created.name, created.partitions, &configs);
         self.by_name.insert(created.name.clone(), created.id);
         if let Some(metric_name) = metric_name(&created.name) {
             self.by_metric_name.insert((metric_name, created.name.clone()));
@@ -232,6 +273,7 @@ impl Catalog {
     fn apply_deleted(&mut self, deleted: &TopicDeleted) {
         self.topic_changes += 1;
         if let Some(topic) = self.topics.remove(&deleted.id) {
+            self.bytes -= topic_bytes(&topic.name, topic.partitions, &topic.configs);
             self.by_name.remove(&topic.name);
             if let Some(metric_name) = metric_name(&topic.name) {
                 self.by_metric_name.remove(&(metric_name, topic.name));
@@ -242,19 +284,24 @@ impl Catalog {
     fn apply_partitions(&mut self, added: &PartitionsAdded) {
         self.topic_changes += 1;
         if let Some(topic) = self.topics.get_mut(&added.id) {
+            self.bytes = self.bytes + partitions_bytes(added.partitions) - partitions_bytes(topic.partitions);
             topic.partitions = added.partitions;
         }
     }
 
     fn apply_topic_configs(&mut self, configured: &TopicConfigured) {
         if let Some(topic) = self.topics.get_mut(&configured.id) {
+            self.bytes -= config_bytes(&topic.configs);
             topic.configs = configured.configs.iter().cloned().collect();
+            self.bytes += config_bytes(&topic.configs);
             topic.settings = TopicSettings::resolve(&self.settings, &topic.configs);
         }
     }
 
     fn apply_broker_configs(&mut self, configured: &BrokerConfigured) {
+        self.bytes -= self.broker_configs.bytes();
         self.broker_configs = BrokerConfigs::from_record(configured);
+        self.bytes += self.broker_configs.bytes();
         let before =
             std::mem::replace(&mut self.settings, self.given.overlaid(&self.broker_configs.in_force()));
         let inherited = |settings: &Settings| -> Vec<_> {
@@ -321,12 +368,14 @@ fn metric_name(name: &str) -> Option<String> {
     name.contains(['.', '_']).then(|| name.replace('.', "_"))
 }
 
-fn replace_configs(all: &mut NamedConfigs, name: &str, configs: &[(String, String)]) {
+fn replace_configs(all: &mut NamedConfigs, name: &str, configs: &[(String, String)], bytes: &mut usize) {
+    *bytes -= named_config_bytes(name, all.get(name));
     if configs.is_empty() {
         all.remove(name);
     } else {
         all.insert(name.to_owned(), configs.iter().cloned().collect());
     }
+    *bytes += named_config_bytes(name, all.get(name));
 }
 
 fn pairs(configs: &BTreeMap<String, String>) -> Vec<(String, String)> {

@@ -9,12 +9,14 @@ mod group_key;
 mod ignored;
 mod key;
 mod lists;
+mod memory;
 mod offset_reset;
 mod security;
+mod settings;
 mod topic;
 mod topic_key;
 
-pub use broker::{BROKER_KEYS, Settings, broker_keys, find as broker_key};
+pub use broker::{BROKER_KEYS, broker_keys, find as broker_key};
 pub use check::{ConfigError, Kind, items as list_items};
 pub use client_metrics::CLIENT_METRICS_KEYS;
 pub use consistency::connections_of_addresses;
@@ -22,8 +24,10 @@ pub use group::{GroupConfig, ShareConfig};
 pub use group_key::{GROUP_BROKER_KEYS, group_keys};
 pub use ignored::IGNORED_BROKER_KEYS;
 pub use key::BrokerKey;
+pub use memory::{MEMORY_LIMIT, MIN_MEMORY_LIMIT, MemoryPlan, Process};
 pub use offset_reset::OffsetReset;
 pub use security::{SECURITY_KEYS, listener_of_store_key};
+pub use settings::Settings;
 pub use topic::{CompactionLimits, TopicCompression, TopicSettings};
 pub use topic_key::{TOPIC_KEYS, TopicKey};
 

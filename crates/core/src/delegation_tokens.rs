@@ -6,6 +6,7 @@
 
 use crate::config::Settings;
 use crate::effect::{Effects, Ticket};
+use crate::memory::{Growth, NoMemory, text_bytes};
 use ottla_types::Millis;
 use ottla_types::record::{DelegationToken, DelegationTokenRecord, DelegationTokensRemoved, LogRecord};
 use std::collections::BTreeMap;
@@ -59,7 +60,7 @@ pub enum TokenRefusal {
 }
 
 /// The token that was created.
-pub type CreateTokenReply = DelegationToken;
+pub type CreateTokenReply = Result<DelegationToken, NoMemory>;
 /// When the token ends now.
 pub type RenewTokenReply = Result<Millis, TokenRefusal>;
 /// When the token ends now.
@@ -82,9 +83,19 @@ pub struct DelegationTokens {
     by_id: BTreeMap<String, DelegationToken>,
     /// When tokens that are over are looked for; volatile.
     next_sweep: Option<Millis>,
+    bytes: usize,
+}
+
+/// The memory of a token and of its copy with the credentials, in bytes.
+fn token_bytes(token: &DelegationToken) -> usize {
+    2 * (1024 + text_bytes([&token.owner, &token.requester].into_iter().chain(&token.renewers)))
 }
 
 impl DelegationTokens {
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// The tokens, by id.
     pub fn all(&self) -> impl Iterator<Item = &DelegationToken> {
         self.by_id.values()
@@ -101,8 +112,11 @@ impl DelegationTokens {
         match command {
             DelegationTokenCommand::CreateToken(command, ticket) => {
                 let token = created(command, wall, settings);
-                out.append(token.clone());
-                out.reply(ticket, token);
+                let admitted = out.room.take(Growth::New, token_bytes(&token));
+                if admitted.is_ok() {
+                    out.append(token.clone());
+                }
+                out.reply(ticket, admitted.map(|()| token));
             }
             DelegationTokenCommand::RenewToken(command, ticket) => {
                 let reply = self.renew(&command, wall, settings, out);
@@ -169,9 +183,13 @@ impl DelegationTokens {
     /// Takes a record.
     pub fn apply(&mut self, record: &DelegationTokenRecord) {
         match record {
-            DelegationTokenRecord::Stored(token) => drop(self.by_id.insert(token.id.clone(), token.clone())),
+            DelegationTokenRecord::Stored(token) => {
+                let old = self.by_id.insert(token.id.clone(), token.clone());
+                self.bytes = self.bytes + token_bytes(token) - old.as_ref().map_or(0, token_bytes);
+            }
             DelegationTokenRecord::Removed(removed) => {
-                removed.ids.iter().for_each(|id| drop(self.by_id.remove(id)));
+                let tokens = removed.ids.iter().filter_map(|id| self.by_id.remove(id));
+                self.bytes -= tokens.map(|token| token_bytes(&token)).sum::<usize>();
             }
         }
     }
@@ -266,7 +284,7 @@ mod tests {
                 renewers: vec!["User:renewer".to_owned()],
                 max_lifetime: Millis(max_lifetime),
             };
-            self.send(|ticket| DelegationTokenCommand::CreateToken(command, ticket))
+            self.send(|ticket| DelegationTokenCommand::CreateToken(command, ticket)).unwrap()
         }
 
         fn renew(&mut self, caller: &str, period: i64) -> RenewTokenReply {

@@ -1,5 +1,6 @@
 //! What a step gives to the host: records to append, replies to send, readers to wake.
 
+use crate::memory::Room;
 use ottla_types::record::LogRecord;
 use ottla_types::{LogPosition, TopicPartition};
 use std::any::Any;
@@ -106,6 +107,8 @@ pub enum Effect {
 #[derive(Debug, Default)]
 pub struct Effects {
     queue: Vec<Effect>,
+    /// The memory that the records of the current step may add.
+    pub(crate) room: Room,
 }
 
 impl Effects {

@@ -21,6 +21,7 @@ mod membership;
 mod reconcile;
 pub mod share;
 mod share_requests;
+mod sizes;
 pub mod streams;
 mod streams_heartbeat;
 mod streams_requests;
@@ -37,6 +38,7 @@ pub use command::{
 pub use consumer_heartbeat::{ConsumerHeartbeat, ConsumerHeartbeatReply, HeartbeatOutcome, MemberStatus};
 pub(crate) use group::{Group, RetentionStart};
 pub use membership::MembershipError;
+pub(crate) use sizes::empty_group_bytes;
 pub use streams_heartbeat::{
     EndpointPartitions, NamedPartitions, OwnedTasks, StatusCode, StreamsHeartbeat, StreamsHeartbeatReply,
     StreamsRequest, StreamsResponse, TaskOffset,
@@ -47,12 +49,17 @@ use crate::catalog::Catalog;
 use crate::config::Settings;
 use crate::effect::{Effects, Ticket};
 use crate::refusal::{Facts, Rejection};
+use crate::topic_index::TopicIndex;
 use classic::ClassicGroup;
 use ottla_types::record::{ClassicGroupUpdated, GroupDeleted, LogRecord};
 use ottla_types::{Millis, TopicPartition};
+use sizes::GroupSizes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use turn::{Proposal, Rules, Turn};
+
+/// Groups whose timers one tick runs at most. The deadline stays in the past while others are due.
+const EXPIRE_AT_ONCE: usize = 256;
 
 /// All groups.
 #[derive(Debug)]
@@ -65,10 +72,9 @@ pub struct Groups {
     timers: BTreeSet<(Millis, String)>,
     /// Groups with members whose timers have not started, because a record has no steady time.
     unarmed: BTreeSet<String>,
-    /// What members of all groups say of themselves and are assigned takes no more than this, in bytes.
-    most_bytes: usize,
-    /// At least what it takes now.
-    bytes: usize,
+    sizes: GroupSizes,
+    /// The share groups that have partitions of each topic.
+    share_topics: TopicIndex,
 }
 
 impl Groups {
@@ -85,38 +91,25 @@ impl Groups {
             successor: None,
             timers: BTreeSet::new(),
             unarmed: BTreeSet::new(),
-            most_bytes: settings.group_bytes,
-            bytes: 0,
+            sizes: GroupSizes::default(),
+            share_topics: TopicIndex::default(),
         }
-    }
-
-    /// Counts the bytes that a request adds; the refusal if it is too much. Bytes that went are only taken off when it
-    /// matters.
-    fn count<E>(&mut self, bytes: usize, error: E) -> Result<(), Rejection<E>> {
-        if bytes == 0 {
-            return Ok(());
-        }
-        if self.bytes.saturating_add(bytes) > self.most_bytes {
-            self.bytes = self.groups.values().map(Group::bytes).sum();
-        }
-        let after = self.bytes.saturating_add(bytes);
-        if after > self.most_bytes {
-            let most = i64::try_from(self.most_bytes).unwrap_or(i64::MAX);
-            let given = i64::try_from(after).unwrap_or(i64::MAX);
-            return Err(Rejection::on(error, Facts::Most { given, most }));
-        }
-        self.bytes = after;
-        Ok(())
     }
 
     /// Appends the record of a proposal, if the memory limit allows it.
     fn adopt<R, E>(
-        &mut self,
+        &self,
+        group_id: &str,
         proposal: Proposal<R>,
         no_memory: E,
         out: &mut Effects,
     ) -> Result<R, Rejection<E>> {
-        self.count(proposal.added_bytes, no_memory)?;
+        self.take_room(
+            group_id,
+            proposal.added_bytes + self.derived_growth(proposal.record.as_ref()),
+            no_memory,
+            out,
+        )?;
         if let Some(record) = proposal.record {
             out.append(record);
         }
@@ -205,7 +198,13 @@ impl Groups {
         if !known && !command.member_id.is_empty() {
             return turn.refuse_join(ticket, &command.member_id, JoinError::UnknownMember);
         }
-        if let Err(refused) = self.count(classic::size(&command.protocols), JoinError::NoMemory) {
+        let bytes = match self.groups.get(&command.group_id) {
+            Some(Group::Classic(group)) => group.join_growth(&command),
+            // Its proposal says how much it adds.
+            Some(Group::Consumer(group)) if !group.is_empty() => 0,
+            _ => classic::join_bytes(&command),
+        };
+        if let Err(refused) = self.take_room(&command.group_id, bytes, JoinError::NoMemory, turn.out) {
             return turn.refuse_join(ticket, &command.member_id, refused);
         }
         match self.groups.get(&command.group_id) {
@@ -221,6 +220,7 @@ impl Groups {
         let group_id = command.group_id.clone();
         self.classic_or_new(&group_id);
         self.with_classic(&group_id, |group| group.join(command, ticket, turn));
+        self.note_change(&group_id, bytes);
     }
 
     fn sync(&mut self, command: SyncGroup, ticket: Ticket<SyncGroupReply>, turn: &mut Turn) {
@@ -228,8 +228,10 @@ impl Groups {
         if group_id.is_empty() {
             return turn.reply_sync(ticket, Err(SyncError::InvalidGroupId.into()));
         }
-        let assigned = command.assignments.iter().map(|(_, bytes)| bytes.len()).sum();
-        if let Err(refused) = self.count(assigned, SyncError::NoMemory) {
+        if let Some(Group::Classic(group)) = self.groups.get(&group_id)
+            && let Err(refused) =
+                self.take_room(&group_id, group.sync_growth(&command), SyncError::NoMemory, turn.out)
+        {
             return turn.reply_sync(ticket, Err(refused));
         }
         let found = self.with(&group_id, |group| match group {
@@ -265,6 +267,7 @@ impl Groups {
             Group::Consumer(group) => Some(group.classic_leave(&ask.members, turn)),
             Group::Share(_) | Group::Streams(_) => None,
         });
+        self.note_change(&ask.group_id, ask.members.len() * classic::size(&[]));
         results.flatten().ok_or(LeaveError::UnknownGroup)
     }
 
@@ -345,11 +348,12 @@ impl Groups {
 
     pub(crate) fn tick(&mut self, (now, wall): (Millis, Millis), catalog: &Catalog, out: &mut Effects) {
         self.start_timers(now, catalog);
-        let due = self.timers.iter().take_while(|(at, _)| *at <= now);
+        let due = self.timers.iter().take_while(|(at, _)| *at <= now).take(EXPIRE_AT_ONCE);
         let due: Vec<String> = due.map(|(_, group_id)| group_id.clone()).collect();
         for group_id in due {
             let mut turn = Turn { now, wall, rules: self.rules, catalog, out };
             self.with(&group_id, |group| group.expire(&mut turn));
+            self.recount(&group_id);
         }
     }
 
@@ -373,9 +377,13 @@ impl Groups {
         }
     }
 
-    /// The groups that have a stored state, by id.
-    pub(crate) fn stored(&self) -> impl Iterator<Item = (&String, &Group)> {
-        self.groups.iter().filter(|(_, group)| group.is_stored())
+    /// The groups that follow this one and have a stored state, by id; all of them for none.
+    pub(crate) fn stored_after(
+        &self,
+        after: Option<&str>,
+    ) -> impl Iterator<Item = (&String, &Group)> + use<'_> {
+        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        self.groups.range::<str, _>((from, Bound::Unbounded)).filter(|(_, group)| group.is_stored())
     }
 
     /// Sees to it that a group of this id exists: a new one is classic.
@@ -383,6 +391,7 @@ impl Groups {
         if !self.groups.contains_key(group_id) {
             let group = Group::Classic(ClassicGroup::new(group_id));
             self.groups.insert(group_id.to_owned(), group);
+            self.recount(group_id);
         }
     }
 
@@ -405,6 +414,7 @@ impl Groups {
         self.move_timer(group_id, before, next);
         if is_nothing {
             self.groups.remove(group_id);
+            self.sizes.remove(group_id);
         }
         Some(result)
     }

@@ -5,6 +5,7 @@
 
 mod command;
 mod expire;
+mod group;
 mod judge;
 
 pub use command::{
@@ -15,30 +16,16 @@ pub use command::{
 use crate::catalog::Catalog;
 use crate::groups::Groups;
 use crate::reach::Reach;
+use crate::topic_index::{TopicIndex, all_partitions};
 use crate::transactions::Transactions;
+use group::{ByPartition, GroupOffsets, PositionedOffset};
 use ottla_types::record::{
     CatalogRecord, CommittedOffset, GroupDeleted, GroupRecord, LogRecord, OffsetRecord, OffsetsCommitted,
     OffsetsDeleted, OffsetsRestored, OffsetsStaged, SnapshotUnit, StagedRestored, TransactionRecord,
 };
 use ottla_types::{LogPosition, Millis, ProducerId, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
-
-/// An offset, and where in the log it was set: the later record wins (T-185).
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct PositionedOffset {
-    value: CommittedOffset,
-    position: LogPosition,
-}
-
-type ByPartition = BTreeMap<TopicPartition, PositionedOffset>;
-
-/// The offsets of one group.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct GroupOffsets {
-    committed: ByPartition,
-    staged: BTreeMap<ProducerId, ByPartition>,
-}
+use std::ops::{Bound, RangeInclusive};
 
 /// All offsets.
 #[derive(Debug, Default)]
@@ -48,6 +35,14 @@ pub struct Offsets {
     stagers: BTreeMap<ProducerId, BTreeSet<String>>,
     /// When old offsets are looked for next; none until the first event after start.
     next_expiry: Option<Millis>,
+    /// The last group that the search for old offsets has seen, while it is not complete.
+    expired_up_to: Option<String>,
+    /// The groups that have an offset of each topic.
+    by_topic: TopicIndex,
+    /// The sum of [`GroupOffsets::bytes`].
+    group_bytes: usize,
+    /// The memory of the group ids in `stagers`.
+    stager_bytes: usize,
 }
 
 /// What OffsetFetch finds for a partition.
@@ -71,6 +66,10 @@ pub(crate) struct Others<'a> {
 }
 
 impl Offsets {
+    pub(crate) fn bytes(&self) -> usize {
+        self.group_bytes + self.stager_bytes + self.by_topic.bytes()
+    }
+
     /// One partition's offset (OffsetFetch). An unknown group has none (T-184).
     pub fn fetch(&self, group_id: &str, partition: TopicPartition, require_stable: bool) -> OffsetLookup<'_> {
         let Some(group) = self.groups.get(group_id) else { return OffsetLookup::None };
@@ -85,13 +84,16 @@ impl Offsets {
     ) -> impl Iterator<Item = (TopicPartition, OffsetLookup<'_>)> {
         let group = self.groups.get(group_id);
         group.into_iter().flat_map(move |group| {
-            group.committed.keys().map(move |partition| (*partition, group.fetch(*partition, require_stable)))
+            group
+                .committed()
+                .keys()
+                .map(move |partition| (*partition, group.fetch(*partition, require_stable)))
         })
     }
 
     /// A value that changes whenever the committed offsets of a group do.
     pub fn version(&self, group_id: &str) -> (usize, u64) {
-        let committed = self.groups.get(group_id).into_iter().flat_map(|group| group.committed.values());
+        let committed = self.groups.get(group_id).into_iter().flat_map(|group| group.committed().values());
         committed.fold((0, 0), |(count, sum), offset| (count + 1, sum.wrapping_add(offset.position.0)))
     }
 
@@ -103,7 +105,7 @@ impl Offsets {
     ) -> impl Iterator<Item = (&str, TopicPartition, &CommittedOffset)> {
         let groups = self.stagers.get(&producer_id).into_iter().flatten();
         let staged = groups.filter_map(move |group_id| {
-            Some((group_id.as_str(), self.groups.get(group_id)?.staged.get(&producer_id)?))
+            Some((group_id.as_str(), self.groups.get(group_id)?.staged().get(&producer_id)?))
         });
         staged.flat_map(|(group_id, offsets)| {
             offsets.iter().map(move |(at, placed)| (group_id, *at, &placed.value))
@@ -112,28 +114,35 @@ impl Offsets {
 
     /// The producers whose open transactions have an offset staged for this partition of a group.
     pub fn stagers(&self, group_id: &str, partition: TopicPartition) -> impl Iterator<Item = ProducerId> {
-        let staged = self.groups.get(group_id).into_iter().flat_map(|group| &group.staged);
-        staged
-            .filter(move |(_, offsets)| offsets.contains_key(&partition))
-            .map(|(producer_id, _)| *producer_id)
+        let group = self.groups.get(group_id).into_iter();
+        group.flat_map(move |group| group.stagers(partition..=partition)).map(|(_, producer_id)| producer_id)
     }
 
     pub(crate) fn apply(&mut self, position: LogPosition, record: &OffsetRecord, reach: &Reach) {
         let covers = |group_id: &String| reach.covers(|| SnapshotUnit::Offsets(group_id.clone()));
         match record {
-            OffsetRecord::OffsetsCommitted(committed) => {
-                if covers(&committed.group_id) {
-                    self.apply_committed(position, committed);
+            OffsetRecord::OffsetsCommitted(OffsetsCommitted { group_id, offsets }) => {
+                if covers(group_id) {
+                    self.put(group_id, None, offsets.iter().map(|(at, value)| (*at, value, position)));
                 }
             }
-            OffsetRecord::OffsetsStaged(staged) => {
-                if covers(&staged.group_id) {
-                    self.apply_staged(position, staged);
+            OffsetRecord::OffsetsStaged(OffsetsStaged { group_id, producer_id, offsets, .. }) => {
+                if covers(group_id) {
+                    self.put(
+                        group_id,
+                        Some(*producer_id),
+                        offsets.iter().map(|(at, value)| (*at, value, position)),
+                    );
                 }
             }
             OffsetRecord::OffsetsDeleted(deleted) => self.apply_deleted(deleted),
-            OffsetRecord::OffsetsRestored(restored) => self.apply_restored(restored),
-            OffsetRecord::StagedRestored(restored) => self.apply_staged_restored(restored),
+            OffsetRecord::OffsetsRestored(OffsetsRestored { group_id, offsets }) => {
+                self.put(group_id, None, offsets.iter().map(|(at, value, position)| (*at, value, *position)));
+            }
+            OffsetRecord::StagedRestored(StagedRestored { group_id, producer_id, offsets }) => {
+                let offsets = offsets.iter().map(|(at, value, position)| (*at, value, *position));
+                self.put(group_id, Some(*producer_id), offsets);
+            }
         }
     }
 
@@ -176,33 +185,20 @@ impl Offsets {
         }
     }
 
-    fn apply_committed(&mut self, position: LogPosition, record: &OffsetsCommitted) {
-        let committed = &mut self.groups.entry(record.group_id.clone()).or_default().committed;
-        for (partition, value) in &record.offsets {
-            committed.insert(*partition, PositionedOffset { value: value.clone(), position });
-        }
+    fn apply_deleted(&mut self, OffsetsDeleted { group_id, partitions }: &OffsetsDeleted) {
+        partitions.iter().for_each(|at| self.forget(group_id, *at..=*at));
     }
 
-    fn apply_staged(&mut self, position: LogPosition, record: &OffsetsStaged) {
-        let offsets = record.offsets.iter().map(|(partition, value)| (*partition, value.clone(), position));
-        self.stage(&record.group_id, record.producer_id, offsets);
-    }
-
-    fn apply_deleted(&mut self, record: &OffsetsDeleted) {
-        self.edit(&record.group_id, |group| {
-            record.partitions.iter().for_each(|partition| group.forget(|candidate| candidate == partition));
-        });
-    }
-
-    fn apply_group_deleted(&mut self, record: &GroupDeleted) {
-        self.edit(&record.group_id, |group| *group = GroupOffsets::default());
+    fn apply_group_deleted(&mut self, GroupDeleted { group_id }: &GroupDeleted) {
+        let topics: BTreeSet<_> =
+            self.groups.get(group_id).into_iter().flat_map(GroupOffsets::topics).collect();
+        topics.into_iter().for_each(|topic| self.forget(group_id, all_partitions(topic)));
     }
 
     /// A topic is gone, and every offset of its partitions (T-191).
     fn apply_topic_deleted(&mut self, topic: TopicId) {
-        let groups: Vec<String> = self.groups.keys().cloned().collect();
-        for group_id in &groups {
-            self.edit(group_id, |group| group.forget(|partition| partition.topic == topic));
+        for group_id in self.by_topic.groups_of(topic).map(str::to_owned).collect::<Vec<_>>() {
+            self.forget(&group_id, all_partitions(topic));
         }
     }
 
@@ -210,24 +206,9 @@ impl Offsets {
     /// (T-192).
     fn end_transaction(&mut self, producer_id: ProducerId, commit: bool) {
         for group_id in self.stagers.remove(&producer_id).unwrap_or_default() {
-            self.edit(&group_id, |group| {
-                let staged = group.staged.remove(&producer_id).unwrap_or_default();
-                if commit {
-                    group.commit_staged(staged);
-                }
-            });
+            self.stager_bytes -= group_id.len();
+            self.shrink(&group_id, |group| group.end_transaction(producer_id, commit));
         }
-    }
-
-    fn apply_restored(&mut self, row: &OffsetsRestored) {
-        let committed = &mut self.groups.entry(row.group_id.clone()).or_default().committed;
-        for (partition, value, position) in &row.offsets {
-            committed.insert(*partition, PositionedOffset { value: value.clone(), position: *position });
-        }
-    }
-
-    fn apply_staged_restored(&mut self, row: &StagedRestored) {
-        self.stage(&row.group_id, row.producer_id, row.offsets.iter().cloned());
     }
 
     /// The group with offsets that follows this one, or the first.
@@ -241,14 +222,14 @@ impl Offsets {
             offsets.iter().map(|(partition, at)| (*partition, at.value.clone(), at.position)).collect()
         };
         let Some(group) = self.groups.get(group_id) else { return };
-        if !group.committed.is_empty() {
-            let offsets = triples(&group.committed);
+        if !group.committed().is_empty() {
+            let offsets = triples(group.committed());
             rows.push(LogRecord::Offsets(OffsetRecord::OffsetsRestored(OffsetsRestored {
                 group_id: group_id.to_owned(),
                 offsets,
             })));
         }
-        for (producer_id, staged) in &group.staged {
+        for (producer_id, staged) in group.staged() {
             rows.push(LogRecord::Offsets(OffsetRecord::StagedRestored(StagedRestored {
                 group_id: group_id.to_owned(),
                 producer_id: *producer_id,
@@ -257,76 +238,61 @@ impl Offsets {
         }
     }
 
-    fn stage(
+    /// Commits offsets, or stages them for a producer.
+    fn put<'a>(
         &mut self,
         group_id: &str,
-        producer_id: ProducerId,
-        offsets: impl Iterator<Item = (TopicPartition, CommittedOffset, LogPosition)>,
+        stager: Option<ProducerId>,
+        offsets: impl Iterator<Item = (TopicPartition, &'a CommittedOffset, LogPosition)>,
     ) {
-        self.stagers.entry(producer_id).or_default().insert(group_id.to_owned());
+        let mut offsets = offsets.peekable();
+        if offsets.peek().is_none() {
+            return;
+        }
+        if stager.is_some_and(|producer_id| {
+            self.stagers.entry(producer_id).or_default().insert(group_id.to_owned())
+        }) {
+            self.stager_bytes += group_id.len();
+        }
         let group = self.groups.entry(group_id.to_owned()).or_default();
-        let staged = group.staged.entry(producer_id).or_default();
-        for (partition, value, position) in offsets {
-            staged.insert(partition, PositionedOffset { value, position });
+        self.group_bytes -= group.bytes();
+        for (at, value, position) in offsets {
+            if group.put(stager, at, PositionedOffset { value: value.clone(), position }) {
+                self.by_topic.insert(at.topic, group_id);
+            }
+        }
+        self.group_bytes += group.bytes();
+    }
+
+    /// Drops the committed and staged offsets of some partitions of one topic.
+    fn forget(&mut self, group_id: &str, partitions: RangeInclusive<TopicPartition>) {
+        let mut finished = Vec::new();
+        self.shrink(group_id, |group| {
+            finished = group.forget(partitions.clone());
+            vec![partitions.start().topic]
+        });
+        for producer_id in finished {
+            let Some(groups) = self.stagers.get_mut(&producer_id) else { continue };
+            if groups.remove(group_id) {
+                self.stager_bytes -= group_id.len();
+            }
+            if groups.is_empty() {
+                self.stagers.remove(&producer_id);
+            }
         }
     }
 
-    /// Changes a group, then forgets what became empty: the group, and who had staged in it.
-    fn edit(&mut self, group_id: &str, change: impl FnOnce(&mut GroupOffsets)) {
+    /// Runs a change that returns the topics of which the group has lost offsets, and forgets what became empty.
+    fn shrink(&mut self, group_id: &str, change: impl FnOnce(&mut GroupOffsets) -> Vec<TopicId>) {
         let Some(group) = self.groups.get_mut(group_id) else { return };
-        let stagers: Vec<ProducerId> = group.staged.keys().copied().collect();
-        change(group);
-        for producer_id in stagers.iter().filter(|producer_id| !group.staged.contains_key(producer_id)) {
-            if let Some(groups) = self.stagers.get_mut(producer_id) {
-                groups.remove(group_id);
-                if groups.is_empty() {
-                    self.stagers.remove(producer_id);
-                }
-            }
+        self.group_bytes -= group.bytes();
+        let topics = change(group);
+        self.group_bytes += group.bytes();
+        for topic in topics.into_iter().filter(|topic| !group.has(all_partitions(*topic))) {
+            self.by_topic.remove(topic, group_id);
         }
-        if group.is_nothing() {
+        if group.is_empty() {
             self.groups.remove(group_id);
-        }
-    }
-}
-
-impl GroupOffsets {
-    fn fetch(&self, partition: TopicPartition, require_stable: bool) -> OffsetLookup<'_> {
-        if require_stable && self.is_staged(partition) {
-            return OffsetLookup::Unstable;
-        }
-        self.committed
-            .get(&partition)
-            .map_or(OffsetLookup::None, |placed| OffsetLookup::Offset(&placed.value))
-    }
-
-    fn is_staged(&self, partition: TopicPartition) -> bool {
-        self.staged.values().any(|staged| staged.contains_key(&partition))
-    }
-
-    /// True if the partition has an offset, committed or staged.
-    fn has(&self, partition: TopicPartition) -> bool {
-        self.committed.contains_key(&partition) || self.is_staged(partition)
-    }
-
-    fn is_nothing(&self) -> bool {
-        self.committed.is_empty() && self.staged.is_empty()
-    }
-
-    /// Drops committed and staged offsets of some partitions.
-    fn forget(&mut self, gone: impl Fn(&TopicPartition) -> bool) {
-        self.committed.retain(|partition, _| !gone(partition));
-        self.staged.values_mut().for_each(|staged| staged.retain(|partition, _| !gone(partition)));
-        self.staged.retain(|_, staged| !staged.is_empty());
-    }
-
-    /// A staged offset takes effect unless the committed one was set by a later record (T-185).
-    fn commit_staged(&mut self, staged: ByPartition) {
-        for (partition, placed) in staged {
-            let outdated = self.committed.get(&partition).is_some_and(|now| now.position > placed.position);
-            if !outdated {
-                self.committed.insert(partition, placed);
-            }
         }
     }
 }

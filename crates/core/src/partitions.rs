@@ -38,6 +38,7 @@ pub use view::{Isolation, OutOfRange, ReadPlan};
 
 use crate::catalog::Catalog;
 use crate::effect::{Effects, RecordPosition};
+use crate::memory::PRODUCER_BYTES;
 use crate::reach::Reach;
 use crate::transactions::Transactions;
 use index::ReleasedData;
@@ -71,6 +72,8 @@ pub struct Partitions {
     runs: Runs,
     lru: ProducerLru,
     sweeps: Sweeps,
+    /// The sum of [`Partition::index_bytes`].
+    index_bytes: usize,
 }
 
 /// The other machines, as far as commands for partitions need them.
@@ -103,6 +106,12 @@ impl Partitions {
                 records.into_iter().for_each(|record| out.append(record));
             }
         }
+    }
+
+    /// The memory of parts, aborted transactions and producers with transactions, in bytes. Other producers and the
+    /// entries of batches have limits of their own.
+    pub(crate) fn bytes(&self) -> usize {
+        self.index_bytes.saturating_sub(self.lru.len() * PRODUCER_BYTES)
     }
 
     /// The partition, if it exists.
@@ -162,11 +171,35 @@ impl Partitions {
 
     fn apply_topic_deleted(&mut self, topic: TopicId) {
         for partition in self.table.remove_topic(topic) {
+            self.index_bytes -= partition.index_bytes();
             self.release(&partition.release());
         }
     }
 
     pub(crate) fn apply(&mut self, at: RecordPosition, record: &PartitionRecord) {
+        let partition = match record {
+            // These count their own bytes, without further lookups.
+            PartitionRecord::BatchAppended(_)
+            | PartitionRecord::BatchReferenced(_)
+            | PartitionRecord::MarkerAppended(_)
+            | PartitionRecord::BatchesAdopted(_)
+            | PartitionRecord::PartitionRestored(_)
+            | PartitionRecord::BatchesRestored(_) => None,
+            PartitionRecord::LogStartMoved(LogStartMoved { partition, .. })
+            | PartitionRecord::ProducersExpired(ProducersExpired { partition, .. })
+            | PartitionRecord::PartsInstalled(PartsInstalled { partition, .. })
+            | PartitionRecord::PartsRestored(PartsRestored { partition, .. })
+            | PartitionRecord::ProducerRestored(ProducerRestored { partition, .. })
+            | PartitionRecord::AbortedRestored(AbortedRestored { partition, .. }) => Some(*partition),
+        };
+        let bytes =
+            |table: &PartitionTable| partition.and_then(|at| table.get(at)).map_or(0, Partition::index_bytes);
+        let before = bytes(&self.table);
+        self.apply_record(at, record);
+        self.index_bytes = self.index_bytes + bytes(&self.table) - before;
+    }
+
+    fn apply_record(&mut self, at: RecordPosition, record: &PartitionRecord) {
         match record {
             PartitionRecord::BatchAppended(batch) => {
                 let place = BatchPlace::Log { position: at.payload, size: batch.summary.size };
@@ -237,6 +270,7 @@ impl Partitions {
         if partition.producer_count() > known
             && let Some(state) = partition.producer(appended.summary.producer_id)
         {
+            self.index_bytes += PRODUCER_BYTES;
             self.lru.note(appended.partition, state);
         }
         let end = partition.next_offset();
@@ -245,7 +279,9 @@ impl Partitions {
 
     fn apply_marker(&mut self, position: LogPosition, at: TopicPartition, marker: &Marker, offset: Offset) {
         let Some(partition) = self.table.get_mut(at) else { return };
+        let before = partition.index_bytes();
         partition.apply_marker(marker, offset);
+        self.index_bytes += partition.index_bytes() - before;
         self.live.tail_entries += 1;
         self.pending.push_back(Pending { position, partition: at, end: partition.next_offset() });
     }

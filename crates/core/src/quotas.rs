@@ -3,6 +3,7 @@
 //! An entity has limits from the record that sets one to the record that leaves none.
 
 use crate::effect::{Effects, Ticket};
+use crate::memory::{Growth, NoMemory, text_bytes};
 use ottla_types::record::{LogRecord, QuotaRecord, QuotasChanged};
 use std::collections::BTreeMap;
 
@@ -26,9 +27,13 @@ pub struct AlterQuotas {
     pub changes: Vec<QuotaChange>,
 }
 
-/// The changes are made.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AlterQuotasReply;
+/// All changes are made, or none.
+pub type AlterQuotasReply = Result<(), NoMemory>;
+
+/// The memory of an entity with its limits and of their copies, in bytes.
+fn entity_bytes(entity: &QuotaEntity) -> usize {
+    2 * (1536 + text_bytes(entity.values().flatten()))
+}
 
 /// A command for quotas, with the ticket of its reply.
 #[derive(Clone, Debug, PartialEq)]
@@ -41,9 +46,14 @@ pub enum QuotaCommand {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Quotas {
     limits: BTreeMap<QuotaEntity, BTreeMap<String, f64>>,
+    bytes: usize,
 }
 
 impl Quotas {
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Every entity that has limits, with its limits by key.
     pub fn all(&self) -> impl Iterator<Item = (&QuotaEntity, &BTreeMap<String, f64>)> {
         self.limits.iter()
@@ -57,6 +67,14 @@ impl Quotas {
     /// Judges a command and replies to it.
     pub(crate) fn step(&mut self, command: QuotaCommand, out: &mut Effects) {
         let QuotaCommand::AlterQuotas(command, ticket) = command;
+        let is_new = |change: &&QuotaChange| {
+            !self.limits.contains_key(&change.entity)
+                && change.limits.iter().any(|(_, limit)| limit.is_some())
+        };
+        let added = command.changes.iter().filter(is_new).map(|change| entity_bytes(&change.entity)).sum();
+        if let Err(refusal) = out.room.take(Growth::Existing, added) {
+            return out.reply(ticket, Err(refusal));
+        }
         for change in command.changes {
             let before = self.limits.get(&change.entity).cloned().unwrap_or_default();
             let mut limits = before.clone();
@@ -70,7 +88,7 @@ impl Quotas {
                 out.append(record(&change.entity, &limits));
             }
         }
-        out.reply(ticket, AlterQuotasReply);
+        out.reply(ticket, Ok(()));
     }
 
     /// Takes a record.
@@ -79,9 +97,11 @@ impl Quotas {
         let entity: QuotaEntity = changed.entity.iter().cloned().collect();
         let limits = changed.limits.iter().map(|(key, bits)| (key.clone(), f64::from_bits(*bits)));
         let limits: BTreeMap<String, f64> = limits.collect();
-        if limits.is_empty() {
-            self.limits.remove(&entity);
-        } else {
+        if self.limits.remove(&entity).is_some() {
+            self.bytes -= entity_bytes(&entity);
+        }
+        if !limits.is_empty() {
+            self.bytes += entity_bytes(&entity);
             self.limits.insert(entity, limits);
         }
     }

@@ -10,6 +10,7 @@ use crate::delegation_tokens::DelegationTokens;
 use crate::effect::{Effects, RecordPosition, TicketId};
 use crate::groups::Groups;
 use crate::input::Input;
+use crate::memory::{Room, StateBytes};
 use crate::nodes::Nodes;
 use crate::offsets::Offsets;
 use crate::partitions::{Partition, Partitions, Planner, RunBounds, RunEnds, RunsPlan, TailPlan, TailRange};
@@ -38,6 +39,10 @@ pub struct Shard {
     pub(crate) reach: Reach,
     /// Wall time less the time that steps are given. Volatile.
     wall_offset: Millis,
+    /// The bytes of the state at the first step. Volatile.
+    bytes_at_start: Option<usize>,
+    /// The steps that were refused something for lack of memory. Volatile.
+    memory_refusals: u64,
 }
 
 /// A change of the wall clock of at least this much counts as a correction, not as drift.
@@ -59,6 +64,8 @@ impl Shard {
             catalog: Catalog::new(settings),
             reach: Reach::ALL,
             wall_offset: Millis(0),
+            bytes_at_start: None,
+            memory_refusals: 0,
         }
     }
 
@@ -88,6 +95,34 @@ impl Shard {
 
     /// Judges an input. Changes volatile facts only; what is to last is pushed to `out` as records.
     pub fn step(&mut self, now: Millis, input: Input, out: &mut Effects) {
+        let used = self.state_bytes().total();
+        let at_start = *self.bytes_at_start.get_or_insert(used);
+        out.room = Room::new(self.catalog.settings().memory.state, at_start, used);
+        self.route(now, input, out);
+        self.memory_refusals += u64::from(out.room.has_refused);
+    }
+
+    /// The estimated memory of the stored state.
+    pub fn state_bytes(&self) -> StateBytes {
+        StateBytes {
+            topics: self.catalog.bytes(),
+            partitions: self.partitions.bytes(),
+            transactions: self.transactions.bytes(),
+            groups: self.groups.bytes(),
+            offsets: self.offsets.bytes(),
+            access: self.acls.bytes()
+                + self.users.bytes()
+                + self.quotas.bytes()
+                + self.delegation_tokens.bytes(),
+        }
+    }
+
+    /// How many commands since the start were refused, wholly or in part, for lack of memory.
+    pub fn memory_refusals(&self) -> u64 {
+        self.memory_refusals
+    }
+
+    fn route(&mut self, now: Millis, input: Input, out: &mut Effects) {
         match input {
             Input::Tick => self.tick(now, out),
             Input::Durable(position) => self.partitions.durable(position, out),

@@ -48,6 +48,19 @@ pub(crate) struct Others<'a> {
 /// Ids that one tick forgets at most: a bound on the size of a step.
 const FORGET_AT_ONCE: usize = 1000;
 
+/// The memory of a partition in an open transaction, in bytes.
+const PARTITION_BYTES: usize = 64;
+
+/// The memory of a transactional id without the partitions of its transaction, in bytes.
+fn id_bytes(transactional_id: &str) -> usize {
+    640 + 3 * transactional_id.len()
+}
+
+fn transaction_bytes(transaction: &Transaction) -> usize {
+    let partitions = transaction.partitions.len() + transaction.offset_partitions.len();
+    id_bytes(&transaction.state.transactional_id) + partitions * PARTITION_BYTES
+}
+
 /// All transactional ids of a shard.
 #[derive(Debug)]
 pub struct Transactions {
@@ -61,6 +74,7 @@ pub struct Transactions {
     expiration: Millis,
     /// Epoch of the coordinator in markers (T-121). It is 0 as long as one node coordinates all transactional ids.
     coordinator_epoch: i32,
+    bytes: usize,
 }
 
 impl Transactions {
@@ -73,7 +87,12 @@ impl Transactions {
             max_timeout: settings.transaction_max_timeout,
             expiration: settings.transactional_id_expiration,
             coordinator_epoch: 0,
+            bytes: 0,
         }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// What is known of a transactional id.
@@ -192,8 +211,10 @@ impl Transactions {
 
     fn apply_extended(&mut self, extended: &TransactionExtended) {
         if let Some(known) = self.table.get_mut(&extended.transactional_id) {
+            self.bytes -= transaction_bytes(known);
             known.partitions.extend(&extended.partitions);
             known.offset_partitions.extend(&extended.offset_partitions);
+            self.bytes += transaction_bytes(known);
             known.state.updated = extended.at;
         }
     }
@@ -208,6 +229,7 @@ impl Transactions {
 
     fn apply_forgotten(&mut self, forgotten: &TransactionForgotten) {
         if let Some(gone) = self.table.remove(&forgotten.transactional_id) {
+            self.bytes -= transaction_bytes(&gone);
             self.unlist(&gone.state);
         }
     }
@@ -235,6 +257,7 @@ impl Transactions {
     fn put(&mut self, next: Transaction) {
         let name = next.state.transactional_id.clone();
         if let Some(before) = self.table.get(&name) {
+            self.bytes -= transaction_bytes(before);
             let before = before.state.clone();
             self.unlist(&before);
         }
@@ -242,6 +265,7 @@ impl Transactions {
             (true, at) => self.open.insert((at, name.clone())),
             (false, at) => self.idle.insert((at, name.clone())),
         };
+        self.bytes += transaction_bytes(&next);
         self.table.insert(name, next);
     }
 

@@ -4,6 +4,7 @@
 //! request changes any number of credentials with one record.
 
 use crate::effect::{Effects, Ticket};
+use crate::memory::Growth;
 use ottla_types::record::{LogRecord, ScramChanged, ScramCredential, ScramMechanism, UserRecord};
 use std::collections::BTreeMap;
 
@@ -26,12 +27,22 @@ pub struct AlterScram {
     pub changes: Vec<ScramChange>,
 }
 
-/// There is no credential to remove.
+/// Why a credential was not changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NoSuchCredential;
+pub enum ScramError {
+    /// There is no credential to remove.
+    NoSuchCredential,
+    /// The stored state has no room for it.
+    NoMemory,
+}
+
+/// The memory of a credential and of its copy, in bytes.
+fn credential_bytes(credential: &ScramCredential) -> usize {
+    2 * (2048 + 2 * credential.user.len() + credential.salt.len())
+}
 
 /// A result for each change, in order.
-pub type AlterScramReply = Vec<Result<(), NoSuchCredential>>;
+pub type AlterScramReply = Vec<Result<(), ScramError>>;
 
 /// A command for users, with the ticket of its reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,9 +55,14 @@ pub enum UserCommand {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Users {
     scram: BTreeMap<String, BTreeMap<ScramMechanism, ScramCredential>>,
+    bytes: usize,
 }
 
 impl Users {
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// The users, by name, with their credentials. Each has at least one.
     pub fn all(&self) -> impl Iterator<Item = (&str, &BTreeMap<ScramMechanism, ScramCredential>)> {
         self.scram.iter().map(|(user, credentials)| (user.as_str(), credentials))
@@ -75,12 +91,24 @@ impl Users {
             match change {
                 ScramChange::Remove(user, mechanism) => {
                     if self.credential(&user, mechanism).is_none() {
-                        results.push(Err(NoSuchCredential));
+                        results.push(Err(ScramError::NoSuchCredential));
                         continue;
                     }
                     changed.removed.push((user, mechanism));
                 }
-                ScramChange::Store(credential) => changed.stored.push(credential),
+                ScramChange::Store(credential) => {
+                    let old =
+                        self.credential(&credential.user, credential.mechanism).map_or(0, credential_bytes);
+                    if out
+                        .room
+                        .take(Growth::Existing, credential_bytes(&credential).saturating_sub(old))
+                        .is_err()
+                    {
+                        results.push(Err(ScramError::NoMemory));
+                        continue;
+                    }
+                    changed.stored.push(credential);
+                }
             }
             results.push(Ok(()));
         }
@@ -95,7 +123,7 @@ impl Users {
         let UserRecord::ScramChanged(changed) = record;
         for (user, mechanism) in &changed.removed {
             if let Some(credentials) = self.scram.get_mut(user) {
-                credentials.remove(mechanism);
+                self.bytes -= credentials.remove(mechanism).as_ref().map_or(0, credential_bytes);
                 if credentials.is_empty() {
                     self.scram.remove(user);
                 }
@@ -103,7 +131,8 @@ impl Users {
         }
         for credential in &changed.stored {
             let credentials = self.scram.entry(credential.user.clone()).or_default();
-            credentials.insert(credential.mechanism, credential.clone());
+            let old = credentials.insert(credential.mechanism, credential.clone());
+            self.bytes = self.bytes + credential_bytes(credential) - old.as_ref().map_or(0, credential_bytes);
         }
     }
 

@@ -4,6 +4,7 @@
 #[cfg(feature = "cli")]
 mod file;
 mod kafka;
+mod process;
 #[cfg(feature = "cli")]
 mod properties;
 mod units;
@@ -12,7 +13,7 @@ mod units;
 pub use properties::parse_properties;
 pub use units::without_unit;
 
-use ottla_core::config::{ConfigError, Settings, broker_key, broker_keys, check_broker_config};
+use ottla_core::config::{ConfigError, Process, Settings, broker_key, broker_keys, check_broker_config};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use strsim::levenshtein;
@@ -210,7 +211,9 @@ impl Config {
     /// # Errors
     /// A key is unknown or does not take its value.
     pub fn settings(&self) -> Result<Settings, BadConfig> {
+        let process = Process { memory_bytes: process::memory_bytes(), is_in_cluster: self.is_cluster() };
         Settings::from_configs(&kafka::without_controller(&self.broker, &self.ignored))
+            .map(|settings| settings.in_process(process))
             .map_err(|error| BadConfig::new("broker configuration", explain(&error)))
     }
 }

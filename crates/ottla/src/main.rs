@@ -6,6 +6,7 @@ use std::time::Instant;
 
 mod cli;
 mod logging;
+mod resources;
 mod serve;
 mod signals;
 mod terminal;

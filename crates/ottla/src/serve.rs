@@ -1,6 +1,7 @@
 //! `ottla serve`: runs a broker until a signal stops it or its log fails.
 
 use crate::logging::{LogFormat, Logging};
+use crate::resources;
 use crate::signals::{reload_signal, stop_signal};
 use crate::terminal::{last_output, say};
 use ottla::{BadConfig, Broker, Config, Durability, Http, StartError, Storage};
@@ -92,6 +93,7 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
     let config = match config(args) {
         Ok((config, unknown)) => {
             log_configuration(&config, &unknown);
+            resources::log_memory(&config);
             if let Some(warning) = ignored_listen(args, &config) {
                 tracing::warn!("{warning}");
             }
@@ -99,6 +101,7 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
         }
         Err(error) => return refused(error),
     };
+    resources::raise_open_files();
     ottla_store::stalls::set_threshold(Duration::from_millis(args.stalls.unwrap_or(0)));
     match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime.block_on(serve(&config, &logging, started)).err().unwrap_or(ExitCode::SUCCESS),

@@ -77,3 +77,30 @@ fn the_default_address_is_done_without_if_it_is_taken() {
     let broker = Broker::start(&config).unwrap();
     assert_eq!(broker.http_address(), None);
 }
+
+#[test]
+fn a_broker_that_can_read_no_request_is_not_ready() {
+    let broker =
+        Broker::in_memory().http("127.0.0.1:0").set("socket.request.max.bytes", "10").start().unwrap();
+    let answer = get(broker.http_address().unwrap(), "/ready");
+    assert!(
+        answer.starts_with("HTTP/1.1 503") && answer.contains("socket.request.max.bytes is 10"),
+        "{answer}"
+    );
+}
+
+#[test]
+fn the_metrics_show_the_memory_of_the_state_and_its_refusals() {
+    let broker =
+        Broker::in_memory().http("127.0.0.1:0").set("ottla.memory.limit.bytes", "128MiB").start().unwrap();
+    let refusal = broker.create_topic("large", 100_000).unwrap_err();
+    assert!(refusal.to_string().contains("ottla.memory.limit.bytes"), "{refusal}");
+    let metrics = get(broker.http_address().unwrap(), "/metrics");
+    for line in [
+        "ottla_state_refusals_total 1",
+        "ottla_process_memory_limit_bytes 134217728",
+        "ottla_state_bytes{of=\"topics\"} 0",
+    ] {
+        assert!(metrics.contains(line), "{line}");
+    }
+}

@@ -204,6 +204,7 @@ pub(super) fn code(error: TransactionError, version: i16) -> ErrorCode {
         TransactionError::UnknownProducer => ErrorCode::INVALID_PRODUCER_ID_MAPPING,
         TransactionError::Fenced if version <= 1 => ErrorCode::INVALID_PRODUCER_EPOCH,
         TransactionError::Fenced => ErrorCode::PRODUCER_FENCED,
+        TransactionError::NoMemory => ErrorCode::POLICY_VIOLATION,
         TransactionError::NotInTransaction if version <= 3 => ErrorCode::INVALID_TXN_STATE,
         TransactionError::NotInTransaction => ErrorCode::TRANSACTION_ABORTABLE,
     }

@@ -10,7 +10,8 @@ use crate::session::Session;
 use bytes::Bytes;
 use ottla_auth::scram::{Credential, Mechanism};
 use ottla_auth::secret::Secret;
-use ottla_core::users::{AlterScram, ScramChange};
+use ottla_core::NoMemory;
+use ottla_core::users::{AlterScram, ScramChange, ScramError};
 use ottla_types::acl::Operation;
 use ottla_types::record::{ScramCredential, ScramMechanism};
 use ottla_wire::messages::alter_user_scram_credentials_request::{
@@ -73,7 +74,8 @@ pub(crate) async fn answer(
             audit::change(session, "SCRAM credentials changed", &name);
             AlterUserScramCredentialsResult { user: name, error_message: None, ..Default::default() }
         }
-        Err(_) => {
+        Err(ScramError::NoMemory) => row(name, ErrorCode::POLICY_VIOLATION, &NoMemory.to_string()),
+        Err(ScramError::NoSuchCredential) => {
             row(name, ErrorCode::RESOURCE_NOT_FOUND, "the user has no credential of this mechanism to delete")
         }
     }));

@@ -7,7 +7,7 @@ use crate::audit;
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::session::Session;
-use ottla_core::acls::CreateAcls;
+use ottla_core::acls::{AclError, CreateAcls};
 use ottla_types::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use ottla_wire::messages::create_acls_request::AclCreation;
 use ottla_wire::messages::create_acls_response::AclCreationResult;
@@ -44,6 +44,7 @@ pub(crate) async fn answer(
                 audit::change(session, "ACL created", &acl);
                 row(ErrorCode::NONE, "")
             }
+            Some(Err(error @ AclError::NoMemory)) => row(ErrorCode::POLICY_VIOLATION, &error.to_string()),
             Some(Err(error)) => row(ErrorCode::INVALID_REQUEST, &error.to_string()),
             None => row(ErrorCode::UNKNOWN_SERVER_ERROR, "the ACL was not judged"),
         },

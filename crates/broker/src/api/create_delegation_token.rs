@@ -39,7 +39,9 @@ pub(crate) async fn answer(
         renewers: renewers.map(|one| format!("{}:{}", one.principal_type, one.principal_name)).collect(),
         max_lifetime: Millis(request.max_lifetime_ms),
     };
-    let token = ctx.shards.catalog().submit(command).await?;
+    let Ok(token) = ctx.shards.catalog().submit(command).await? else {
+        return Ok(CreateDelegationTokenResponse { error_code: ErrorCode::POLICY_VIOLATION.0, ..base });
+    };
     audit::change(session, "delegation token created", format_args!("{} for {}", token.id, token.owner));
     let hmac = ctx.shards.settings().access().tokens().hmac(&token.id);
     Ok(CreateDelegationTokenResponse {

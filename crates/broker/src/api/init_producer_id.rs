@@ -77,6 +77,7 @@ fn code(error: InitError, version: i16) -> ErrorCode {
         // T-38
         InitError::Fenced if version <= 3 => ErrorCode::INVALID_PRODUCER_EPOCH,
         InitError::Fenced => ErrorCode::PRODUCER_FENCED,
+        InitError::NoMemory => ErrorCode::POLICY_VIOLATION,
         InitError::Concurrent => ErrorCode::CONCURRENT_TRANSACTIONS,
     }
 }

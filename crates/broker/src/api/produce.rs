@@ -378,6 +378,7 @@ impl BatchChecks {
             ProduceError::OutOfOrder => ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
             // After this code clients abort and raise their epoch. OUT_OF_ORDER_SEQUENCE_NUMBER is fatal for some.
             ProduceError::FalseDuplicate => return BatchRefusal::new(ErrorCode::UNKNOWN_PRODUCER_ID, why),
+            ProduceError::NoMemory => return BatchRefusal::new(ErrorCode::POLICY_VIOLATION, why),
             ProduceError::TooLarge { most } => {
                 return BatchRefusal::new(ErrorCode::MESSAGE_TOO_LARGE, format!("{why}, which is {most}"));
             }

@@ -1,6 +1,7 @@
 //! Kafka's error codes and messages for refusals of the catalog.
 
 use crate::direct::DirectError;
+use ottla_core::NoMemory;
 use ottla_core::catalog::{TopicError, check_name};
 use ottla_core::config::ConfigError;
 use ottla_wire::ErrorCode;
@@ -25,6 +26,11 @@ pub(super) fn explain(error: &TopicError) -> (ErrorCode, String) {
         TopicError::BadAssignment(why) => (ErrorCode::INVALID_REPLICA_ASSIGNMENT, why.clone()),
         TopicError::BadConfig(error) => (config_code(error), error.to_string()),
         TopicError::BadRequest(why) => (ErrorCode::INVALID_REQUEST, why.clone()),
+        TopicError::NoMemory => (ErrorCode::POLICY_VIOLATION, NoMemory.to_string()),
+        TopicError::TooManyPartitions(most) => (
+            ErrorCode::POLICY_VIOLATION,
+            format!("one request may create {most} partitions in all; send the remaining topics in another"),
+        ),
         TopicError::DeletionDisabled => (
             ErrorCode::TOPIC_DELETION_DISABLED,
             "topics cannot be deleted here: delete.topic.enable is false".to_owned(),

@@ -128,6 +128,7 @@ fn code(error: OffsetError, version: i16) -> ErrorCode {
             TransactionError::NoId => ErrorCode::INVALID_REQUEST,
             TransactionError::UnknownProducer => ErrorCode::INVALID_PRODUCER_ID_MAPPING,
             TransactionError::Fenced => ErrorCode::INVALID_PRODUCER_EPOCH,
+            TransactionError::NoMemory => ErrorCode::INVALID_COMMIT_OFFSET_SIZE,
             TransactionError::NotInTransaction if version >= 4 => ErrorCode::TRANSACTION_ABORTABLE,
             TransactionError::NotInTransaction => ErrorCode::INVALID_TXN_STATE,
         },

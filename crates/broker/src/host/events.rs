@@ -1,7 +1,7 @@
 //! The lines of the broker's log that say what happened to topics, groups and transactions.
 
 use crate::log_limit::LogLimit;
-use ottla_core::Shard;
+use ottla_core::{NoMemory, Shard};
 use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, TransactionRecord};
 use std::time::Instant;
 use tracing::{info, warn};
@@ -16,6 +16,8 @@ pub(super) struct EventLog {
     aborts: LogLimit,
     timeouts: LogLimit,
     rebalances: LogLimit,
+    no_memory: LogLimit,
+    memory_refusals: u64,
 }
 
 impl EventLog {
@@ -39,6 +41,17 @@ impl EventLog {
             }
             _ => {}
         }
+    }
+
+    /// Logs it if the last step was refused something for lack of memory.
+    pub(super) fn log_memory_refusal(&mut self, shard: &Shard) {
+        if std::mem::replace(&mut self.memory_refusals, shard.memory_refusals()) == shard.memory_refusals() {
+            return;
+        }
+        limited(&self.no_memory, |suppressed| {
+            let limit_bytes = shard.catalog().settings().memory.state;
+            warn!(target: TARGET, used = ?shard.state_bytes(), limit_bytes, suppressed, "new state was refused: {NoMemory}");
+        });
     }
 
     fn log_group(&self, record: &GroupRecord) {

@@ -393,6 +393,7 @@ impl Machine {
     pub(super) fn step(&mut self, now: Millis, input: Input) {
         self.events.is_timer = matches!(input, Input::Tick);
         self.shard.step(now, input, &mut self.effects);
+        self.events.log_memory_refusal(&self.shard);
         self.carry_out();
     }
 

@@ -3,6 +3,7 @@
 
 use super::meter::{Rate, Windows};
 use ottla_core::config::{Settings, connections_of_addresses};
+use rustix::process::{Resource, getrlimit};
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -43,6 +44,7 @@ pub(crate) struct ConnectionLimits {
 #[derive(Debug)]
 struct Configured {
     settings: Settings,
+    max_by_open_files: usize,
     of_addresses: BTreeMap<IpAddr, usize>,
     windows: Windows,
 }
@@ -64,6 +66,12 @@ impl ConnectionLimits {
         let most = configured.number(None, "max.connections");
         if open.all >= most {
             return Admission::Rejected(format!("max.connections ({most}) are open already"));
+        }
+        if open.all >= configured.max_by_open_files {
+            return Admission::Rejected(format!(
+                "{} connections are open, and the limit of open files allows no more; raise its hard limit",
+                open.all
+            ));
         }
         let most = configured.number(Some(listener), "max.connections");
         if open.of_listener >= most {
@@ -107,12 +115,23 @@ impl ConnectionLimits {
 /// Kafka's default of the limits, which limits nothing.
 const UNLIMITED: usize = i32::MAX as usize;
 
+/// File descriptors that connections leave for the log, the runs, the bucket and HTTP, if the limit is four times that.
+const RESERVED_FILES: u64 = 1024;
+
+/// The connections that a limit of open files allows. On a replica, each has another one to the leader.
+fn max_connections(open_files: Option<u64>, is_in_cluster: bool) -> usize {
+    let Some(open_files) = open_files else { return UNLIMITED };
+    let available = open_files - RESERVED_FILES.min(open_files / 4);
+    usize::try_from(if is_in_cluster { available / 2 } else { available }).unwrap_or(UNLIMITED)
+}
+
 impl Configured {
     fn of(settings: &Settings) -> Configured {
         let (count, seconds) = settings.quota_windows;
         let text = settings.value("max.connections.per.ip.overrides").unwrap_or_default();
         Configured {
             settings: settings.clone(),
+            max_by_open_files: max_connections(getrlimit(Resource::Nofile).current, settings.is_in_cluster()),
             // What is not legal was refused when it was set.
             of_addresses: connections_of_addresses(&text).unwrap_or_default(),
             windows: Windows { count, seconds: f64::from(seconds) },

@@ -3,6 +3,7 @@
 use super::filter::AclFilter;
 use super::host::HostPattern;
 use crate::effect::Ticket;
+use crate::memory::NO_MEMORY;
 use ottla_types::acl::{Acl, CLUSTER_NAME, ResourceType};
 use std::fmt;
 
@@ -35,7 +36,7 @@ pub enum AclCommand {
     DeleteAcls(DeleteAcls, Ticket<DeleteAclsReply>),
 }
 
-/// Why an ACL is not legal (S-212).
+/// Why an ACL is not created (S-212).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AclError {
     /// The resource has no name.
@@ -46,11 +47,14 @@ pub enum AclError {
     Principal(String),
     /// No address equals the host, and none lies in it.
     Host(String),
+    /// The ACL is legal, and the stored state has no room for it.
+    NoMemory,
 }
 
 impl fmt::Display for AclError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            AclError::NoMemory => f.write_str(NO_MEMORY),
             AclError::NoName => f.write_str("the resource has no name"),
             AclError::ClusterName(name) => {
                 write!(f, "the only name of a resource of type CLUSTER is {CLUSTER_NAME}, not '{name}'")

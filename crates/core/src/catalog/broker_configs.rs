@@ -5,6 +5,7 @@
 //! and stays set until it is deleted for each broker that it was set for.
 
 use crate::config::listener_of_store_key;
+use crate::memory::config_bytes;
 use ottla_types::record::BrokerConfigured;
 use std::collections::BTreeMap;
 
@@ -41,6 +42,11 @@ impl BrokerConfigs {
         let mut configs = self.default.clone();
         configs.append(&mut self.of_brokers());
         configs
+    }
+
+    /// The memory of both layers and of their copies in the settings, in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        3 * self.by_broker.values().chain([&self.default]).map(config_bytes).sum::<usize>()
     }
 
     /// The keys that a change of this broker begins with.

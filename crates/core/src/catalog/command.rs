@@ -145,6 +145,10 @@ pub enum TopicError {
     BadRequest(String),
     /// Topics may not be deleted here.
     DeletionDisabled,
+    /// The request creates more partitions than this, in all its topics.
+    TooManyPartitions(i32),
+    /// The stored state has no room for it.
+    NoMemory,
 }
 
 /// A command for the catalog, with the ticket of its reply.

@@ -4,10 +4,11 @@ use super::{
     AlterConfigs, AlterConfigsReply, BrokerConfigs, Catalog, CatalogCommand, ConfigChange, ConfigOp,
     ConfigTarget, CreatePartitions, CreatePartitionsReply, CreateTopics, CreateTopicsReply, DeleteTopics,
     DeleteTopicsReply, NewTopic, OFFSETS_TOPIC, TopicError, TopicRef, TopicResult, is_internal, metric_name,
-    pairs,
+    named_config_bytes, pairs, partitions_bytes, topic_bytes,
 };
 use crate::config::{self, ConfigError, TopicSettings};
 use crate::effect::Effects;
+use crate::memory::{Growth, NoMemory, config_bytes};
 use ottla_types::Millis;
 use ottla_types::record::{
     CatalogRecord, ClientMetricsConfigured, GroupConfigured, LogRecord, PartitionsAdded, TopicConfigured,
@@ -19,6 +20,22 @@ use std::collections::{BTreeMap, BTreeSet};
 const MAX_NAME: usize = 249;
 /// More partitions than this in one topic is taken for a slip.
 const MAX_PARTITIONS: i32 = 100_000;
+
+/// Counts the partitions that one request creates, so that its step stays short.
+#[derive(Default)]
+struct NewPartitions(i32);
+
+impl NewPartitions {
+    /// Admits `count` more partitions that take `bytes` of memory.
+    fn admit(&mut self, count: i32, bytes: usize, out: &mut Effects) -> Result<(), TopicError> {
+        if count > MAX_PARTITIONS - self.0 {
+            return Err(TopicError::TooManyPartitions(MAX_PARTITIONS));
+        }
+        out.room.take(Growth::New, bytes)?;
+        self.0 += count;
+        Ok(())
+    }
+}
 
 impl Catalog {
     /// Judges a command and replies to it.
@@ -56,6 +73,7 @@ impl Catalog {
         let mut results = Vec::with_capacity(ask.topics.len());
         // Of the topics of this request that can be created.
         let mut metric_names = BTreeMap::new();
+        let mut partitions = NewPartitions::default();
         for topic in &ask.topics {
             if twice.contains(&topic.name) {
                 results.push(Err(TopicError::BadRequest(format!("topic '{}' is named twice", topic.name))));
@@ -67,6 +85,11 @@ impl Catalog {
                 Some(other) if other != topic.name => Err(collision(&topic.name, other)),
                 _ => self.judge_new(now, topic),
             };
+            let judged = judged.and_then(|created| {
+                let configs = created.configs.iter().cloned().collect();
+                let bytes = topic_bytes(&created.name, created.partitions, &configs);
+                partitions.admit(created.partitions, bytes, out).map(|()| created)
+            });
             if let (Ok(_), Some(metric_name)) = (&judged, metric_name) {
                 metric_names.insert(metric_name, topic.name.as_str());
             }
@@ -174,11 +197,15 @@ impl Catalog {
     fn create_partitions(&self, ask: &CreatePartitions, out: &mut Effects) -> CreatePartitionsReply {
         let twice = names_given_twice(ask.topics.iter().map(|(name, _)| name.as_str()));
         let mut results = Vec::with_capacity(ask.topics.len());
+        let mut partitions = NewPartitions::default();
         for (name, count) in &ask.topics {
             let judged = if twice.contains(name) {
                 Err(TopicError::BadRequest(format!("topic '{name}' is named twice")))
             } else {
-                self.judge_growth(name, *count)
+                self.judge_growth(name, *count).and_then(|result| {
+                    let added = count - self.topic(result.id).map_or(0, |topic| topic.partitions);
+                    partitions.admit(added, partitions_bytes(added), out).map(|()| result)
+                })
             };
             if let (Ok(result), false) = (&judged, ask.validate_only) {
                 let added = PartitionsAdded { id: result.id, partitions: *count };
@@ -203,7 +230,7 @@ impl Catalog {
     fn alter_configs(&self, ask: &AlterConfigs, out: &mut Effects) -> AlterConfigsReply {
         let mut results = Vec::with_capacity(ask.changes.len());
         for change in &ask.changes {
-            let judged = self.judge_change(change);
+            let judged = self.judge_change(change, out);
             let result = match judged {
                 Ok(record) => {
                     if !ask.validate_only {
@@ -218,30 +245,38 @@ impl Catalog {
         results
     }
 
-    fn judge_change(&self, change: &ConfigChange) -> Result<LogRecord, TopicError> {
+    fn judge_change(&self, change: &ConfigChange, out: &mut Effects) -> Result<LogRecord, TopicError> {
+        let mut admit = |growth, old: usize, new: usize| out.room.take(growth, new.saturating_sub(old));
         match &change.target {
             ConfigTarget::Topic(name) => {
                 let topic = self.topic_named(name).ok_or_else(|| TopicError::UnknownName(name.clone()))?;
                 let configs = changed(&topic.configs, change, config::check_topic_config)?;
                 TopicSettings::resolve(&self.settings, &configs).check()?;
+                admit(Growth::Existing, config_bytes(&topic.configs), config_bytes(&configs))?;
                 Ok(LogRecord::Catalog(CatalogRecord::TopicConfigured(TopicConfigured {
                     id: topic.id,
                     configs: pairs(&configs),
                 })))
             }
             ConfigTarget::ClusterDefault | ConfigTarget::Broker(_) => {
-                Ok(self.broker_configs_after(change)?.to_record().into())
+                let after = self.broker_configs_after(change)?;
+                admit(Growth::Existing, self.broker_configs.bytes(), after.bytes())?;
+                Ok(after.to_record().into())
             }
             ConfigTarget::Group(group_id) => {
                 let settings = &self.settings.groups;
                 let current = self.group_configs.get(group_id).cloned().unwrap_or_default();
                 let configs = changed(&current, change, |name, value| settings.check_key(name, value))?;
                 settings.of_group(Some(&configs)).check()?;
+                let bytes = |configs| named_config_bytes(group_id, Some(configs));
+                admit(Growth::New, bytes(&current), bytes(&configs))?;
                 Ok(GroupConfigured { group_id: group_id.clone(), configs: pairs(&configs) }.into())
             }
             ConfigTarget::ClientMetrics(name) => {
                 let current = self.client_metrics.get(name).cloned().unwrap_or_default();
                 let configs = changed(&current, change, config::check_client_metrics_config)?;
+                let bytes = |configs| named_config_bytes(name, Some(configs));
+                admit(Growth::New, bytes(&current), bytes(&configs))?;
                 Ok(ClientMetricsConfigured { name: name.clone(), configs: pairs(&configs) }.into())
             }
         }
@@ -301,6 +336,12 @@ fn judge_configs(given: &BTreeMap<String, Option<String>>) -> Result<BTreeMap<St
         configs.insert(name.clone(), value.clone());
     }
     Ok(configs)
+}
+
+impl From<NoMemory> for TopicError {
+    fn from(_: NoMemory) -> TopicError {
+        TopicError::NoMemory
+    }
 }
 
 impl From<ConfigError> for TopicError {

@@ -1,14 +1,12 @@
-//! Broker configuration: the keys that decide something here, and what they come to.
+//! Broker configuration: the keys that decide something here.
 
 use super::Kind;
-use super::group::GroupSettings;
 use super::group_key::GROUP_BROKER_KEYS;
 use super::ignored::IGNORED_BROKER_KEYS;
 use super::key::BrokerKey;
+use super::memory::{MEMORY_LIMIT, MIN_MEMORY_LIMIT};
 use super::security::{SECURITY_KEYS, without_listener};
 use super::topic_key::TOPIC_KEYS;
-use ottla_types::Millis;
-use std::collections::BTreeMap;
 
 const fn fixed(name: &'static str, kind: Kind, default: &'static str, doc: &'static str) -> BrokerKey {
     BrokerKey { name, kind, default, dynamic: false, has_effect: true, doc }
@@ -231,11 +229,20 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "3",
         "the highest level of a cluster that this node joins, and the level of a cluster that it creates",
     ),
+    BrokerKey {
+        name: "ottla.group.bytes",
+        kind: Kind::Long(0, i64::MAX),
+        default: "",
+        dynamic: false,
+        has_effect: false,
+        doc: "accepted, has no effect: groups count against ottla.memory.limit.bytes",
+    },
     fixed(
-        "ottla.group.bytes",
-        Kind::Long(0, i64::MAX),
-        "16777216",
-        "bytes of metadata and assignments of the members of all groups",
+        MEMORY_LIMIT,
+        Kind::Long(MIN_MEMORY_LIMIT as i64, i64::MAX),
+        "",
+        "the memory of the whole process; by default the limit of its cgroup, else half of the machine's memory. \
+         Below 1 GiB the buffers shrink",
     ),
     fixed(
         "ottla.producers.max",
@@ -298,10 +305,10 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     ),
     fixed(
         "queued.max.request.bytes",
-        Kind::Long(1, i64::MAX),
+        Kind::Long(-1, i64::MAX),
         "92274688",
-        "requests received or being answered, of all connections. One of the largest size is counted \
-         separately",
+        "requests received or being answered, of all connections, including one of socket.request.max.bytes. A \
+         value that is not above that size is added to it. Without a value, or with -1 or 0, it is 24 MiB above",
     ),
     fixed(
         "quota.window.num",
@@ -370,209 +377,11 @@ pub fn find(name: &str) -> Option<BrokerKey> {
     own.or_else(|| TOPIC_KEYS.iter().filter(|key| key.broker_key == Some(name)).find_map(of_topic_key))
 }
 
-/// The broker's settings.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Settings {
-    given: BTreeMap<String, String>,
-    pub(crate) groups: GroupSettings,
-    /// `node.id`.
-    pub node_id: i32,
-    /// `num.partitions`.
-    pub num_partitions: i32,
-    /// `default.replication.factor`.
-    pub default_replication_factor: i16,
-    /// `ottla.clamp.replication.factor`.
-    pub clamp_replication_factor: bool,
-    /// `auto.create.topics.enable`.
-    pub auto_create_topics: bool,
-    /// `delete.topic.enable`.
-    pub delete_topic_enable: bool,
-    /// `log.retention.check.interval.ms`.
-    pub retention_check_interval: Millis,
-    /// `log.cleaner.backoff.ms`.
-    pub cleaner_backoff: Millis,
-    /// `log.cleaner.dedupe.buffer.size`.
-    pub cleaner_buffer: usize,
-    /// `transaction.max.timeout.ms`.
-    pub transaction_max_timeout: Millis,
-    /// `transactional.id.expiration.ms`.
-    pub transactional_id_expiration: Millis,
-    /// `producer.id.expiration.ms`.
-    pub producer_id_expiration: Millis,
-    /// `ottla.producers.max`.
-    pub producers_max: usize,
-    /// `offsets.retention.minutes`, in milliseconds.
-    pub offsets_retention: Millis,
-    /// `offsets.retention.check.interval.ms`.
-    pub offsets_retention_check_interval: Millis,
-    /// `offset.metadata.max.bytes`, counted in UTF-16 units as Kafka does (T-166).
-    pub offset_metadata_max: usize,
-    /// `offsets.topic.num.partitions`.
-    pub offsets_partitions: i32,
-    /// `group.initial.rebalance.delay.ms`.
-    pub group_initial_rebalance_delay: Millis,
-    /// `group.min.session.timeout.ms`.
-    pub group_min_session_timeout: Millis,
-    /// `group.max.session.timeout.ms`.
-    pub group_max_session_timeout: Millis,
-    /// `group.max.size`.
-    pub group_max_size: usize,
-    /// `ottla.tail.max.bytes`.
-    pub tail_max_bytes: u64,
-    /// `ottla.tail.max.batches`.
-    pub tail_max_batches: usize,
-    /// `ottla.adopt.max.batches`.
-    pub adopt_max_batches: u64,
-    /// `ottla.adopt.min.batch.bytes`.
-    pub adopt_min_batch_bytes: u64,
-    /// `ottla.cluster.level.max`.
-    pub cluster_level_max: i16,
-    /// `ottla.rewrite.buffer.bytes`.
-    pub rewrite_buffer: u64,
-    /// `ottla.runs.max`.
-    pub runs_max: usize,
-    /// `ottla.group.bytes`.
-    pub group_bytes: usize,
-    /// `delegation.token.max.lifetime.ms`.
-    pub token_max_lifetime: Millis,
-    /// `delegation.token.expiry.time.ms`.
-    pub token_expiry_time: Millis,
-    /// `delegation.token.expiry.check.interval.ms`.
-    pub token_expiry_check_interval: Millis,
-    /// `quota.window.num` and `quota.window.size.seconds`.
-    pub quota_windows: (u32, u32),
-    /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
-    pub controller_quota_windows: (u32, u32),
-}
-
-impl Default for Settings {
-    fn default() -> Settings {
-        Settings::resolve(BTreeMap::new())
-    }
-}
-
-impl Settings {
-    /// These settings with some keys replaced.
-    pub fn overlaid(&self, more: &BTreeMap<String, String>) -> Settings {
-        let mut given = self.given.clone();
-        given.extend(more.iter().map(|(name, value)| (name.clone(), value.clone())));
-        Settings::resolve(given)
-    }
-
-    /// All that was given, by key.
-    pub fn all_given(&self) -> &BTreeMap<String, String> {
-        &self.given
-    }
-
-    /// What was given for a key.
-    pub fn given(&self, name: &str) -> Option<&str> {
-        self.given.get(name).map(String::as_str)
-    }
-
-    /// The value in force of a broker key: as given, by itself or in another unit, else its default; none if it has
-    /// neither.
-    pub fn value(&self, name: &str) -> Option<String> {
-        match name {
-            "log.retention.ms" => return Some(self.retention_ms().to_string()),
-            "log.roll.ms" => return Some(self.roll_ms().to_string()),
-            _ => {}
-        }
-        let default = || find(name).map(|key| key.default).filter(|text| !text.is_empty());
-        self.given(name).or_else(default).map(str::to_owned)
-    }
-
-    /// The value of a key for one listener: given for the listener and the mechanism, for the listener, or for all,
-    /// else its default (S-14).
-    pub fn value_for(&self, listener: &str, mechanism: Option<&str>, name: &str) -> Option<String> {
-        let listener = listener.to_lowercase();
-        let of_mechanism = mechanism
-            .and_then(|of| self.given(&format!("listener.name.{listener}.{}.{name}", of.to_lowercase())));
-        let of_listener = of_mechanism.or_else(|| self.given_for(&listener, name));
-        of_listener.map(str::to_owned).or_else(|| self.value(name))
-    }
-
-    /// What was given for a key for this listener alone.
-    pub fn given_for(&self, listener: &str, name: &str) -> Option<&str> {
-        self.given(&format!("listener.name.{}.{name}", listener.to_lowercase()))
-    }
-
-    /// Retention by the finest unit given: milliseconds, minutes, hours; -1 means no limit.
-    pub(super) fn retention_ms(&self) -> i64 {
-        let given = |name: &str| self.given(name).and_then(|text| text.trim().parse::<i64>().ok());
-        let (count, unit) = match (given("log.retention.ms"), given("log.retention.minutes")) {
-            (Some(ms), _) => (ms, 1),
-            (None, Some(minutes)) => (minutes, 60_000),
-            (None, None) => (given("log.retention.hours").unwrap_or(168), 3_600_000),
-        };
-        if count < 0 { -1 } else { count.saturating_mul(unit) }
-    }
-
-    /// The time that a part of a partition spans at most, by the finest unit given.
-    fn roll_ms(&self) -> i64 {
-        let given = |name: &str| self.given(name).and_then(|text| text.trim().parse::<i64>().ok());
-        given("log.roll.ms")
-            .unwrap_or_else(|| given("log.roll.hours").unwrap_or(168).saturating_mul(3_600_000))
-    }
-
-    pub(super) fn resolve(given: BTreeMap<String, String>) -> Settings {
-        let text = |name: &str| -> String {
-            let default = || find(name).map_or("", |key| key.default).to_owned();
-            given.get(name).map(|value| value.trim().to_owned()).unwrap_or_else(default)
-        };
-        let number = |name: &str| text(name).parse::<i64>().unwrap_or_default();
-        let int = |name: &str| i32::try_from(number(name)).unwrap_or(i32::MAX);
-        let millis = |name: &str| Millis(number(name));
-        let size = |name: &str| u64::try_from(number(name)).unwrap_or_default();
-        let count = |name: &str| usize::try_from(number(name)).unwrap_or(usize::MAX);
-        let few = |name: &str| u32::try_from(number(name)).unwrap_or(u32::MAX);
-        let windows =
-            |of: &str| (few(&format!("{of}.window.num")), few(&format!("{of}.window.size.seconds")));
-        let flag = |name: &str| text(name).eq_ignore_ascii_case("true");
-        Settings {
-            groups: GroupSettings::resolve(text),
-            node_id: int("node.id"),
-            num_partitions: int("num.partitions"),
-            default_replication_factor: i16::try_from(number("default.replication.factor")).unwrap_or(1),
-            clamp_replication_factor: flag("ottla.clamp.replication.factor"),
-            auto_create_topics: flag("auto.create.topics.enable"),
-            delete_topic_enable: flag("delete.topic.enable"),
-            retention_check_interval: millis("log.retention.check.interval.ms"),
-            cleaner_backoff: millis("log.cleaner.backoff.ms"),
-            cleaner_buffer: usize::try_from(number("log.cleaner.dedupe.buffer.size")).unwrap_or(usize::MAX),
-            transaction_max_timeout: millis("transaction.max.timeout.ms"),
-            transactional_id_expiration: millis("transactional.id.expiration.ms"),
-            producer_id_expiration: millis("producer.id.expiration.ms"),
-            producers_max: count("ottla.producers.max"),
-            offsets_retention: Millis(number("offsets.retention.minutes") * 60_000),
-            offsets_retention_check_interval: millis("offsets.retention.check.interval.ms"),
-            token_max_lifetime: millis("delegation.token.max.lifetime.ms"),
-            token_expiry_time: millis("delegation.token.expiry.time.ms"),
-            token_expiry_check_interval: millis("delegation.token.expiry.check.interval.ms"),
-            offset_metadata_max: count("offset.metadata.max.bytes"),
-            offsets_partitions: int("offsets.topic.num.partitions"),
-            group_initial_rebalance_delay: millis("group.initial.rebalance.delay.ms"),
-            group_min_session_timeout: millis("group.min.session.timeout.ms"),
-            group_max_session_timeout: millis("group.max.session.timeout.ms"),
-            group_max_size: count("group.max.size"),
-            tail_max_bytes: size("ottla.tail.max.bytes"),
-            tail_max_batches: count("ottla.tail.max.batches"),
-            adopt_max_batches: size("ottla.adopt.max.batches"),
-            adopt_min_batch_bytes: size("ottla.adopt.min.batch.bytes"),
-            cluster_level_max: count("ottla.cluster.level.max") as i16,
-            rewrite_buffer: size("ottla.rewrite.buffer.bytes"),
-            runs_max: count("ottla.runs.max"),
-            group_bytes: count("ottla.group.bytes"),
-            quota_windows: windows("quota"),
-            controller_quota_windows: windows("controller.quota"),
-            given,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use super::super::ConfigError;
+    use super::super::{ConfigError, Settings};
     use super::*;
+    use std::collections::BTreeMap;
 
     #[test]
     fn every_default_is_legal_and_keys_are_sorted() {

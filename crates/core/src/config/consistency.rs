@@ -1,6 +1,6 @@
 //! What keys say about each other, checked for settings as a whole.
 
-use super::{ConfigError, Settings, TopicSettings, check_broker_config};
+use super::{ConfigError, Process, Settings, TopicSettings, check_broker_config};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -13,7 +13,7 @@ impl Settings {
         for (name, value) in given {
             check_broker_config(name, value)?;
         }
-        let settings = Settings::resolve(given.clone());
+        let settings = Settings::resolve(given.clone(), Process::default());
         settings.check()?;
         Ok(settings)
     }

@@ -4,6 +4,7 @@ use super::Groups;
 use super::consumer::ConsumerGroup;
 use super::group::Group;
 use super::share::ShareGroup;
+use super::sizes::change_bytes;
 use super::streams::StreamsGroup;
 use crate::effect::TicketId;
 use crate::reach::Reach;
@@ -15,6 +16,17 @@ impl Groups {
         let group_id = record.group_id();
         if !reach.covers(|| SnapshotUnit::Group(group_id.to_owned())) {
             return;
+        }
+        self.apply_record(record);
+        self.note_change(group_id, change_bytes(record));
+    }
+
+    fn apply_record(&mut self, record: &GroupRecord) {
+        let group_id = record.group_id();
+        if let GroupRecord::ShareUpdated(updated) = record {
+            let topics = updated.initialized.chunk_by(|(one, _), (other, _)| one.topic == other.topic);
+            topics.for_each(|partitions| self.share_topics.insert(partitions[0].0.topic, group_id));
+            updated.deleted.iter().for_each(|topic| self.share_topics.remove(*topic, group_id));
         }
         match record {
             GroupRecord::ClassicUpdated(updated) => return self.apply_updated(updated),
@@ -59,9 +71,11 @@ impl Groups {
     /// Share groups lose their state of a deleted topic (G-95).
     pub(crate) fn apply_catalog(&mut self, record: &CatalogRecord) {
         let CatalogRecord::TopicDeleted(deleted) = record else { return };
-        for group in self.groups.values_mut() {
-            if let Group::Share(group) = group {
-                group.apply_deletion(deleted.id);
+        for group_id in self.share_topics.groups_of(deleted.id).map(str::to_owned).collect::<Vec<_>>() {
+            self.share_topics.remove(deleted.id, &group_id);
+            if let Some(Group::Share(group)) = self.groups.get_mut(&group_id) {
+                let bytes = group.apply_deletion(deleted.id);
+                self.note_change(&group_id, bytes);
             }
         }
     }
@@ -117,19 +131,25 @@ impl Groups {
         }
         for (group_id, group) in undone {
             let Group::Classic(group) = group else { continue };
-            group.next.map(|at| self.timers.remove(&(at, group_id)));
+            group.next.map(|at| self.timers.remove(&(at, group_id.clone())));
             waiting.extend(group.tickets());
             if let Some(stored) = &group.stored {
                 self.apply_updated(stored);
             }
+            self.recount(&group_id);
         }
         waiting
     }
 
     fn remove(&mut self, group_id: &str) {
         self.unarmed.remove(group_id);
-        if let Some(at) = self.groups.remove(group_id).and_then(|group| group.next_timer()) {
+        self.sizes.remove(group_id);
+        let Some(group) = self.groups.remove(group_id) else { return };
+        if let Some(at) = group.next_timer() {
             self.timers.remove(&(at, group_id.to_owned()));
+        }
+        if let Group::Share(group) = group {
+            group.partitions().keys().for_each(|at| self.share_topics.remove(at.topic, group_id));
         }
     }
 }

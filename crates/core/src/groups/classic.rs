@@ -24,6 +24,7 @@
 
 mod expire;
 mod heartbeat;
+mod index;
 mod join;
 mod leave;
 mod member;
@@ -33,12 +34,15 @@ mod sync;
 mod upgrade;
 mod view;
 
-pub(super) use member::size;
+pub(super) use member::{join_bytes, size};
 
-use super::command::{JoinError, MemberError, SyncError};
+use super::command::{JoinError, JoinGroup, JoinGroupReply, MemberError, SyncError, SyncGroup};
+use super::sizes::TREES_BYTES;
 use super::turn::Turn;
-use crate::effect::TicketId;
+use crate::effect::{Ticket, TicketId};
+use crate::memory::text_bytes;
 use crate::refusal::Facts;
+use index::MemberIndex;
 use member::Member;
 use ottla_types::Millis;
 use ottla_types::record::ClassicGroupUpdated;
@@ -96,6 +100,7 @@ pub(crate) struct ClassicGroup {
     pub(super) protocol: Option<String>,
     pub(super) leader: Option<String>,
     pub(super) members: BTreeMap<String, Member>,
+    index: MemberIndex,
     /// Member ids that were handed out (KIP-394) and not used yet, and when each lapses.
     pub(super) promised: BTreeMap<String, Millis>,
     /// Topics the members subscribe to; none if that cannot be known.
@@ -111,7 +116,45 @@ pub(crate) struct ClassicGroup {
 impl ClassicGroup {
     /// Memory that its members take.
     pub(super) fn bytes(&self) -> usize {
-        self.members.values().map(Member::bytes).sum()
+        let texts = self.promised.keys().chain(self.subscribed.iter().flatten());
+        let protocol = self.protocol_type.iter().chain(&self.protocol);
+        let trees = if self.members.is_empty() { 0 } else { TREES_BYTES };
+        trees
+            + self.members.values().map(Member::bytes).sum::<usize>()
+            + 2 * text_bytes(texts.chain(protocol))
+    }
+
+    /// By how many bytes a JoinGroup enlarges the group.
+    pub(super) fn join_growth(&self, request: &JoinGroup) -> usize {
+        let by_instance = || self.static_member(request.instance_id.as_deref()?);
+        match self.members.get(&request.member_id).or_else(by_instance) {
+            Some(member) => size(&request.protocols).saturating_sub(size(&member.facts.protocols)),
+            None => join_bytes(request),
+        }
+    }
+
+    /// By how many bytes the assignments of a SyncGroup enlarge the group.
+    pub(super) fn sync_growth(&self, request: &SyncGroup) -> usize {
+        if !matches!(self.state, State::Completing(_)) || !self.is_leader(&request.member.member_id) {
+            return 0;
+        }
+        let new: usize = request.assignments.iter().map(|(_, assignment)| assignment.len()).sum();
+        let stored = self.stored.iter().flat_map(|stored| &stored.members);
+        new.saturating_sub(stored.map(|member| member.assignment.len()).sum())
+    }
+
+    fn insert(&mut self, member: Member) {
+        self.index.add(&member);
+        self.members.insert(member.facts.member_id.clone(), member);
+    }
+
+    fn take(&mut self, member_id: &str) -> Option<Member> {
+        self.members.remove(member_id).inspect(|member| self.index.remove(member))
+    }
+
+    /// Takes the ticket of a member's waiting JoinGroup.
+    fn take_joining(&mut self, member_id: &str) -> Option<Ticket<JoinGroupReply>> {
+        self.members.get_mut(member_id)?.joining.take().inspect(|_| self.index.joining -= 1)
     }
 
     /// The tickets of requests that wait for a reply.
@@ -128,6 +171,7 @@ impl ClassicGroup {
             protocol: None,
             leader: None,
             members: BTreeMap::new(),
+            index: MemberIndex::default(),
             promised: BTreeMap::new(),
             subscribed: None,
             next: None,
@@ -167,7 +211,7 @@ impl ClassicGroup {
 
     /// The member of a static id.
     pub(super) fn static_member(&self, instance_id: &str) -> Option<&Member> {
-        self.members.values().find(|member| member.facts.instance_id.as_deref() == Some(instance_id))
+        self.members.get(self.index.static_member(instance_id)?)
     }
 
     /// Checks the identity of a member (KIP-345): a static id decides first, then the member id.
@@ -192,12 +236,12 @@ impl ClassicGroup {
 
     /// Members whose JoinGroup waits.
     pub(super) fn joining_count(&self) -> usize {
-        self.members.values().filter(|member| member.joining.is_some()).count()
+        self.index.joining
     }
 
     /// True if the join phase waits for no member.
     pub(super) fn all_joined(&self) -> bool {
-        self.promised.is_empty() && self.members.values().all(|member| member.joining.is_some())
+        self.promised.is_empty() && self.index.joining == self.members.len()
     }
 
     /// The longest rebalance timeout of its members, at least a millisecond.
@@ -212,7 +256,7 @@ impl ClassicGroup {
         if let State::Completing(syncing) | State::Stable(syncing) = &mut self.state {
             syncing.missing.remove(member_id);
         }
-        let Some(member) = self.members.remove(member_id) else { return };
+        let Some(member) = self.take(member_id) else { return };
         if let Some(ticket) = member.joining {
             turn.refuse_join(ticket, "", JoinError::UnknownMember);
         }

@@ -4,6 +4,7 @@ use super::consumer_heartbeat::{ConsumerHeartbeat, ConsumerHeartbeatReply};
 use super::membership::MembershipError;
 use super::streams_heartbeat::{StreamsHeartbeat, StreamsHeartbeatReply};
 use crate::effect::Ticket;
+use crate::memory::NO_MEMORY;
 use crate::refusal::{Facts, Rejection, words};
 use bytes::Bytes;
 use ottla_types::Millis;
@@ -282,7 +283,7 @@ pub enum DeleteGroupError {
 }
 
 words! { JoinError:
-    JoinError::NoMemory => "what all groups keep of their members takes as many bytes as it may",
+    JoinError::NoMemory => NO_MEMORY,
     JoinError::InvalidGroupId => "the group id is empty",
     JoinError::InvalidSessionTimeout => "no session timeout that the broker allows, in milliseconds",
     JoinError::MemberIdRequired => "come back with the member id in the answer",
@@ -297,7 +298,7 @@ words! { JoinError:
 }
 
 words! { SyncError:
-    SyncError::NoMemory => "what all groups keep of their members takes as many bytes as it may",
+    SyncError::NoMemory => NO_MEMORY,
     SyncError::InvalidGroupId => "the group id is empty",
     SyncError::UnknownMember => "the group does not know the member",
     SyncError::FencedInstance => "another member has taken over the static id",

@@ -21,12 +21,14 @@ mod migration;
 mod subscriptions;
 mod timers;
 
+pub(super) use member::bytes as member_bytes;
 pub(super) use migration::upgrade;
 
 use super::command::MemberError;
 use super::consumer_protocol::PROTOCOL_TYPE;
 use super::fencing::OffsetFence;
 use super::member_timers::MemberTimers;
+use super::sizes::{TARGET_BYTES, TREES_BYTES};
 use super::view::{ConsumerGroupView, GroupListing, GroupState, GroupType};
 use super::{epochs, reconcile};
 use crate::catalog::Catalog;
@@ -142,9 +144,19 @@ impl ConsumerGroup {
         self.subscriptions.has_topic(topic)
     }
 
-    /// The memory of what the members have sent, in bytes.
+    /// The memory of the members, their partitions and the topics that their patterns match, in bytes.
     pub(super) fn bytes(&self) -> usize {
-        self.members.values().map(|member| member::bytes(&member.metadata)).sum()
+        let bytes = |member: &Consumer| {
+            let partitions = member.target.len().max(member.assignment.assigned.len());
+            member::bytes(&member.metadata) + partitions * TARGET_BYTES
+        };
+        self.members.values().map(bytes).sum::<usize>()
+            + self.subscriptions.resolution_bytes()
+            + if self.is_empty() { 0 } else { TREES_BYTES }
+    }
+
+    pub(super) fn target_len(&self, member_id: &str) -> usize {
+        self.members.get(member_id).map_or(0, |member| member.target.len())
     }
 
     pub(super) fn offset_fence(&self, member_id: &str) -> OffsetFence<'_, TopicPartition> {

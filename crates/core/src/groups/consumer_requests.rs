@@ -44,7 +44,8 @@ impl Groups {
         if let HeartbeatOutcome::ResolveRegex(_) = proposal.reply {
             return Ok(proposal.reply);
         }
-        self.count(proposal.added_bytes, MembershipError::NoMemory)?;
+        let bytes = proposal.added_bytes + self.derived_growth(proposal.record.as_ref());
+        self.take_room(&request.group_id, bytes, MembershipError::NoMemory, turn.out)?;
         self.with(&request.group_id, |group| match (group, &upgraded) {
             (Group::Consumer(group), _) => group.heartbeat_accepted(request, turn),
             (Group::Classic(classic), Some(upgraded)) => {
@@ -74,7 +75,8 @@ impl Groups {
             }
             Err(error) => return turn.refuse_join(ticket, "", error),
         };
-        if let Err(refused) = self.count(proposal.added_bytes, JoinError::NoMemory) {
+        let bytes = proposal.added_bytes + self.derived_growth(proposal.record.as_ref());
+        if let Err(refused) = self.take_room(&request.group_id, bytes, JoinError::NoMemory, turn.out) {
             return turn.refuse_join(ticket, "", refused);
         }
         self.with(&request.group_id, |group| {

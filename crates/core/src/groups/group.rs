@@ -84,6 +84,16 @@ impl Group {
         }
     }
 
+    /// How many partitions or tasks the broker has assigned to a member.
+    pub(super) fn target_len(&self, member_id: &str) -> usize {
+        match self {
+            Group::Classic(_) => 0,
+            Group::Consumer(group) => group.target_len(member_id),
+            Group::Share(group) => group.target_len(member_id),
+            Group::Streams(group) => group.target_len(member_id),
+        }
+    }
+
     /// True if records have added or changed members whose timers have not started.
     pub(super) fn has_unarmed_timers(&self) -> bool {
         match self {

@@ -2,6 +2,7 @@
 
 use super::member_epoch;
 use super::reconcile::assignment_epoch;
+use crate::memory::NO_MEMORY;
 use crate::refusal::{Facts, Rejection, words};
 use ottla_types::record::MemberAssignment;
 use std::fmt::{self, Display};
@@ -37,7 +38,7 @@ words! { MembershipError:
          assignor with user data"
     },
     MembershipError::GroupFull => "the group has reached the broker's group.<type>.max.size",
-    MembershipError::NoMemory => "the members of all groups take ottla.group.bytes of memory",
+    MembershipError::NoMemory => NO_MEMORY,
     MembershipError::UnknownMember => "the group does not know the member",
     MembershipError::FencedEpoch => "the member has to release its partitions and join again",
     MembershipError::FencedInstance => "another member has taken over the instance id",

@@ -20,9 +20,12 @@ pub use partition::SharePartition;
 
 use super::epochs;
 use super::member_timers::{MemberTimers, next_look};
-use super::turn::{Proposal, Turn, text_bytes};
+use super::sizes::{TARGET_BYTES, TREES_BYTES};
+use super::turn::{Proposal, Turn};
 use super::view::{GroupListing, GroupState, GroupType};
 use crate::catalog::Catalog;
+use crate::memory::text_bytes;
+use crate::topic_index::all_partitions;
 use ottla_types::record::{
     DeliveriesUpdated, DeliveryRange, GroupEpochs, LogRecord, PartitionDeliveries, RecordState,
     ShareGroupUpdated, ShareMember,
@@ -31,7 +34,12 @@ use ottla_types::{Millis, Offset, TopicId, TopicPartition};
 use std::collections::BTreeMap;
 
 /// The approximate memory of a partition without records in flight, in bytes.
-const PARTITION_BYTES: usize = 160;
+pub(super) const PARTITION_BYTES: usize = 192;
+
+/// The memory of a partition's records in flight and their locks, in bytes.
+pub(super) fn deliveries_bytes(ranges: usize) -> usize {
+    if ranges == 0 { 0 } else { 1024 + 256 * ranges }
+}
 
 /// New states of records, by partition.
 type StateChanges = Vec<(TopicPartition, Vec<DeliveryRange>)>;
@@ -93,7 +101,14 @@ impl ShareGroup {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.members().map(member_bytes).sum::<usize>() + self.partitions.len() * PARTITION_BYTES
+        let members = self.members().map(member_bytes);
+        let targets = self.targets.values().map(|target| target.len() * TARGET_BYTES);
+        let trees = if self.is_empty() { TREES_BYTES / 4 } else { TREES_BYTES };
+        trees + members.chain(targets).chain(self.partitions.values().map(partition_bytes)).sum::<usize>()
+    }
+
+    pub(super) fn target_len(&self, member_id: &str) -> usize {
+        self.targets.get(member_id).map_or(0, Vec::len)
     }
 
     pub(super) fn apply(&mut self, record: &ShareGroupUpdated) {
@@ -110,7 +125,9 @@ impl ShareGroup {
         self.targets.extend(record.targets.iter().cloned());
         self.partitions
             .extend(record.initialized.iter().map(|&(at, start)| (at, SharePartition::new(start))));
-        record.deleted.iter().for_each(|topic| self.apply_deletion(*topic));
+        for topic in &record.deleted {
+            self.apply_deletion(*topic);
+        }
     }
 
     pub(super) fn apply_deliveries(&mut self, record: &DeliveriesUpdated) {
@@ -127,10 +144,10 @@ impl ShareGroup {
         }
     }
 
-    pub(super) fn apply_deletion(&mut self, topic: TopicId) {
-        if self.has_topic(topic) {
-            self.partitions.retain(|at, _| at.topic != topic);
-        }
+    /// Drops the partitions of a topic, and returns their memory in bytes.
+    pub(super) fn apply_deletion(&mut self, topic: TopicId) -> usize {
+        let dropped = self.partitions.extract_if(all_partitions(topic), |_, _| true);
+        dropped.map(|(_, partition)| partition_bytes(&partition)).sum()
     }
 
     pub(super) fn snapshot(&self, rows: &mut Vec<LogRecord>) {
@@ -219,8 +236,12 @@ impl ShareGroup {
     }
 }
 
-fn member_bytes(member: &ShareMember) -> usize {
+fn partition_bytes(partition: &SharePartition) -> usize {
+    PARTITION_BYTES + deliveries_bytes(partition.range_count())
+}
+
+pub(super) fn member_bytes(member: &ShareMember) -> usize {
     let texts =
         [&member.member_id, &member.client_id].into_iter().chain(&member.rack_id).chain(&member.topics);
-    size_of::<ShareMember>() + text_bytes(texts)
+    4 * size_of::<ShareMember>() + text_bytes(texts)
 }

@@ -84,7 +84,7 @@ impl Groups {
             }
             _ => return Err(MembershipError::UnknownGroup.by("G-100")),
         };
-        let status = self.adopt(proposal, MembershipError::NoMemory, turn.out)?;
+        let status = self.adopt(&request.group_id, proposal, MembershipError::NoMemory, turn.out)?;
         self.with_share(&request.group_id, |group| group.heartbeat_accepted(request, turn));
         Ok(status)
     }
@@ -102,7 +102,7 @@ impl Groups {
         } else {
             ShareGroup::new(&group_id).initialize(starts)
         };
-        self.adopt(proposal, ShareOffsetsError::NoMemory, turn.out)
+        self.adopt(&group_id, proposal, ShareOffsetsError::NoMemory, turn.out)
     }
 
     fn delete_share_offsets(&self, command: &DeleteShareOffsets, turn: &mut Turn) -> DeleteShareOffsetsReply {

@@ -16,12 +16,14 @@ mod response;
 mod tasks;
 mod topology;
 
+pub(super) use member::bytes as member_bytes;
 pub use member::{StreamThread, TaskProgress};
 pub use topology::TopologyResolution;
 pub(super) use topology::check_topology;
 
 use super::fencing::OffsetFence;
 use super::member_timers::MemberTimers;
+use super::sizes::{TARGET_BYTES, TREES_BYTES};
 use super::turn::Turn;
 use super::view::{GroupListing, GroupState, GroupType};
 use super::{epochs, reconcile};
@@ -111,9 +113,16 @@ impl StreamsGroup {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        let members = self.members().map(|thread| member::bytes(&thread.metadata));
-        topology::bytes(&self.topology)
+        let members =
+            self.members().map(|thread| member::bytes(&thread.metadata) + thread.target.len() * TARGET_BYTES);
+        // The resolution of the topology is as large as the topology.
+        TREES_BYTES
+            + 2 * topology::bytes(&self.topology)
             + members.chain(self.progress.values().map(TaskProgress::bytes)).sum::<usize>()
+    }
+
+    pub(super) fn target_len(&self, member_id: &str) -> usize {
+        self.members.get(member_id).map_or(0, |member| member.target.len())
     }
 
     pub(super) fn apply(&mut self, record: &StreamsGroupUpdated) {

@@ -27,12 +27,18 @@ impl Groups {
             None => return self.create_streams_group(request, turn),
             Some(_) => return Err(MembershipError::UnknownGroup.by("G-05")),
         };
-        let response = self.adopt(proposal, MembershipError::NoMemory, turn.out)?;
-        self.with(&request.group_id.clone(), |group| {
+        let added_bytes = proposal.added_bytes;
+        let group_id = request.group_id.clone();
+        let response = self.adopt(&group_id, proposal, MembershipError::NoMemory, turn.out)?;
+        self.with(&group_id, |group| {
             if let Group::Streams(group) = group {
                 group.heartbeat_accepted(request, turn);
             }
         });
+        // The progress of its tasks is volatile, and has no record.
+        if added_bytes > 0 {
+            self.note_change(&group_id, added_bytes);
+        }
         Ok(response)
     }
 
@@ -42,7 +48,7 @@ impl Groups {
         let mut group = StreamsGroup::new(&request.group_id, topology);
         let mut proposal = group.heartbeat(&request, turn)?;
         proposal.added_bytes += group.bytes();
-        let response = self.adopt(proposal, MembershipError::NoMemory, turn.out)?;
+        let response = self.adopt(&request.group_id, proposal, MembershipError::NoMemory, turn.out)?;
         group.heartbeat_accepted(request, turn);
         self.successor = Some(Group::Streams(group));
         Ok(response)

@@ -62,8 +62,3 @@ impl<R> Proposal<R> {
         Proposal { reply, record, added_bytes: 0 }
     }
 }
-
-/// The memory of strings, in bytes.
-pub(super) fn text_bytes<'a>(texts: impl IntoIterator<Item = &'a String>) -> usize {
-    texts.into_iter().map(|text| size_of::<String>() + text.len()).sum()
-}

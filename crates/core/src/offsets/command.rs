@@ -3,6 +3,7 @@
 use crate::catalog::TopicRef;
 use crate::effect::Ticket;
 use crate::groups::{CommitFencing, MemberRef};
+use crate::memory::NO_MEMORY;
 use crate::refusal::Rejection;
 use crate::transactions::TransactionError;
 use ottla_types::{Offset, ProducerEpoch, ProducerId};
@@ -101,11 +102,14 @@ pub enum OffsetError {
     Transaction(TransactionError),
     /// The group does not take offsets from this member (T-165).
     Fenced(CommitFencing),
+    /// The stored state has no room for it.
+    NoMemory,
 }
 
 impl Display for OffsetError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            OffsetError::NoMemory => f.write_str(NO_MEMORY),
             OffsetError::UnknownTopic => f.write_str("there is no such topic"),
             OffsetError::UnknownPartition => f.write_str("the topic has no such partition"),
             OffsetError::MetadataTooLarge => {

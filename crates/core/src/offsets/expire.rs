@@ -7,6 +7,9 @@ use crate::groups::{Group, Groups, RetentionStart};
 use ottla_types::record::{GroupDeleted, OffsetsDeleted};
 use ottla_types::{Millis, TopicPartition};
 
+/// One tick ends its search for old offsets when it has seen this many groups and offsets. The next one continues.
+const EXPIRE_AT_ONCE: usize = 2048;
+
 impl Offsets {
     /// Looks for old offsets if it is time. `wall` is the wall time at `now`: offsets are judged by it.
     pub(crate) fn tick(
@@ -20,7 +23,15 @@ impl Offsets {
         match self.next_expiry {
             Some(at) if at > now => return,
             Some(_) => {
-                groups.stored().for_each(|(id, group)| self.expire_group(wall, id, group, catalog, out))
+                let mut work = 0;
+                for (group_id, group) in groups.stored_after(self.expired_up_to.take().as_deref()) {
+                    self.expire_group(wall, group_id, group, catalog, out);
+                    work += 1 + self.groups.get(group_id).map_or(0, |offsets| offsets.committed().len());
+                    if work >= EXPIRE_AT_ONCE {
+                        self.expired_up_to = Some(group_id.clone());
+                        return;
+                    }
+                }
             }
             None => {}
         }
@@ -34,7 +45,7 @@ impl Offsets {
 
     /// When old offsets have to be looked for; at once after start, to begin the interval.
     pub(crate) fn deadline(&self, groups: &Groups) -> Option<Millis> {
-        groups.stored().next()?;
+        groups.ids().next()?;
         Some(self.next_expiry.unwrap_or_default())
     }
 
@@ -61,10 +72,10 @@ impl Offsets {
                     && !offsets.is_staged(*partition)
             };
             let old =
-                offsets.committed.iter().filter(|(partition, placed)| is_old(partition, placed.value.at));
+                offsets.committed().iter().filter(|(partition, placed)| is_old(partition, placed.value.at));
             let old: Vec<TopicPartition> = old.map(|(partition, _)| *partition).collect();
-            let staged = offsets.staged.values().map(|staged| staged.len()).sum::<usize>();
-            let remaining = offsets.committed.len() - old.len() + staged;
+            let staged = offsets.staged().values().map(|staged| staged.len()).sum::<usize>();
+            let remaining = offsets.committed().len() - old.len() + staged;
             (old, remaining)
         });
         if remaining == 0 && group.is_idle() {

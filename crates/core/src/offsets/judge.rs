@@ -1,5 +1,6 @@
 //! The judgements on offsets: which are committed, staged and deleted.
 
+use super::group::{ByPartition, offset_bytes};
 use super::{
     CommitOffsets, CommitOffsetsReply, DeleteOffsets, DeleteOffsetsError, DeleteOffsetsReply, NewOffset,
     OffsetCommand, OffsetDeleteError, OffsetError, Offsets, Others, StageOffsets, StageOffsetsReply,
@@ -7,12 +8,14 @@ use super::{
 };
 use crate::catalog::{Catalog, Topic};
 use crate::effect::Effects;
-use crate::groups::{CommitKind, MemberRef};
+use crate::groups::{CommitKind, MemberRef, empty_group_bytes};
 use crate::hash::offsets_partition;
+use crate::memory::{Growth, NoMemory};
 use crate::refusal::{Facts, Rejection};
+use crate::topic_index::TopicIndex;
 use crate::transactions::{TransactionCheck, TransactionClaim};
 use ottla_types::record::{CommittedOffset, OffsetsCommitted, OffsetsDeleted, OffsetsStaged};
-use ottla_types::{Millis, TopicPartition};
+use ottla_types::{Millis, ProducerId, TopicId, TopicPartition};
 
 /// Results in the order asked.
 type Results<E> = Vec<Vec<Result<(), E>>>;
@@ -29,11 +32,11 @@ impl Offsets {
     ) {
         match command {
             OffsetCommand::CommitOffsets(command, ticket) => {
-                let reply = commit_offsets(now, command, &mut others, out);
+                let reply = commit_offsets(self, now, command, &mut others, out);
                 out.reply(ticket, reply);
             }
             OffsetCommand::StageOffsets(command, ticket) => {
-                let reply = stage_offsets(now, command, &mut others, out);
+                let reply = stage_offsets(self, now, command, &mut others, out);
                 out.reply(ticket, reply);
             }
             OffsetCommand::DeleteOffsets(command, ticket) => {
@@ -79,7 +82,7 @@ impl Offsets {
             if topic.is_some_and(|topic| group.is_subscribed(&topic.name)) {
                 return Err(OffsetDeleteError::Subscribed);
             }
-            gone.extend(offsets.filter(|offsets| offsets.has(at)).map(|_| at));
+            gone.extend(offsets.filter(|offsets| offsets.has(at..=at)).map(|_| at));
             Ok(())
         };
         let judged = ask.topics.iter().map(|(topic, asked)| {
@@ -91,6 +94,7 @@ impl Offsets {
 }
 
 fn commit_offsets(
+    table: &Offsets,
     now: Millis,
     ask: CommitOffsets,
     others: &mut Others<'_>,
@@ -102,7 +106,8 @@ fn commit_offsets(
     } else {
         Ok(())
     };
-    let (results, offsets) = judge_offsets(others.wall, others.catalog, ask.topics, gate);
+    let memory = OffsetMemory::new(table, others, &ask.member.group_id, None);
+    let (results, offsets) = judge_offsets(others, ask.topics, gate, memory, out);
     if !offsets.is_empty() {
         let group_id = ask.member.group_id;
         out.append(OffsetsCommitted { group_id, offsets });
@@ -111,6 +116,7 @@ fn commit_offsets(
 }
 
 fn stage_offsets(
+    table: &Offsets,
     now: Millis,
     ask: StageOffsets,
     others: &mut Others<'_>,
@@ -118,7 +124,8 @@ fn stage_offsets(
 ) -> StageOffsetsReply {
     let gate =
         if any_exists(others.catalog, &ask.topics) { admit_stage(now, &ask, others, out) } else { Ok(()) };
-    let (results, offsets) = judge_offsets(others.wall, others.catalog, ask.topics, gate);
+    let memory = OffsetMemory::new(table, others, &ask.member.group_id, Some(ask.producer_id));
+    let (results, offsets) = judge_offsets(others, ask.topics, gate, memory, out);
     if !offsets.is_empty() {
         out.append(OffsetsStaged {
             group_id: ask.member.group_id,
@@ -180,21 +187,64 @@ fn any_exists(catalog: &Catalog, topics: &[TopicOffsets]) -> bool {
     })
 }
 
+/// Takes room for the offsets of one request.
+struct OffsetMemory<'a> {
+    /// The offsets that those of the request replace.
+    old: Option<&'a ByPartition>,
+    growth: Growth,
+    /// What the first accepted offset adds besides itself, in bytes.
+    first_bytes: usize,
+    /// The same for each topic.
+    topic_bytes: usize,
+    last_topic: Option<TopicId>,
+}
+
+impl<'a> OffsetMemory<'a> {
+    fn new(table: &'a Offsets, others: &Others<'_>, group_id: &str, stager: Option<ProducerId>) -> Self {
+        let old = table.groups.get(group_id).and_then(|group| match stager {
+            None => Some(group.committed()),
+            Some(producer_id) => group.staged().get(&producer_id),
+        });
+        let is_new = old.is_none() && others.groups.get(group_id).is_none();
+        OffsetMemory {
+            old,
+            growth: if is_new { Growth::New } else { Growth::Existing },
+            first_bytes: if is_new { empty_group_bytes(group_id) } else { 0 },
+            topic_bytes: TopicIndex::pair_bytes(group_id),
+            last_topic: None,
+        }
+    }
+
+    fn take(&mut self, at: TopicPartition, metadata: &str, out: &mut Effects) -> Result<(), NoMemory> {
+        let bytes = match self.old.and_then(|old| old.get(&at)) {
+            Some(old) => metadata.len().saturating_sub(old.value.metadata.len()),
+            None if self.last_topic == Some(at.topic) => offset_bytes(metadata),
+            None => offset_bytes(metadata) + self.topic_bytes + self.first_bytes,
+        };
+        out.room.take(self.growth, bytes)?;
+        self.last_topic = Some(at.topic);
+        self.first_bytes = 0;
+        Ok(())
+    }
+}
+
 /// Each offset by itself: a partition that does not exist, what is wrong with the whole request, a note that is too
-/// long.
+/// long, and its memory.
 fn judge_offsets(
-    wall: Millis,
-    catalog: &Catalog,
+    Others { catalog, wall, .. }: &Others<'_>,
     topics: Vec<TopicOffsets>,
     gate: Result<(), Refusal>,
+    mut memory: OffsetMemory<'_>,
+    out: &mut Effects,
 ) -> (Results<Refusal>, Vec<(TopicPartition, CommittedOffset)>) {
     let mut passed = Vec::new();
     let results = topics.into_iter().map(|asked| {
         let topic = catalog.topic_by(&asked.topic);
         let judged = asked.offsets.into_iter().map(|new| {
             let at = judge_offset(catalog, topic, &new, gate)?;
+            memory.take(at, &new.metadata, out).map_err(|NoMemory| OffsetError::NoMemory)?;
             let NewOffset { offset, leader_epoch, metadata, .. } = new;
-            passed.push((at, CommittedOffset { offset, leader_epoch, metadata, at: wall }));
+            passed.push((at, CommittedOffset { offset, leader_epoch, metadata, at: *wall }));
             Ok(())
         });
         judged.collect()

@@ -4,6 +4,7 @@ use super::producer::ProducerRefusal;
 use super::{AdoptBatches, InstallParts};
 use crate::catalog::TopicRef;
 use crate::effect::Ticket;
+use crate::memory::NO_MEMORY;
 use crate::refusal::{Rejection, words};
 use crate::transactions::{TransactionCheck, TransactionError};
 use bytes::Bytes;
@@ -124,6 +125,8 @@ pub enum ProduceError {
     NeedsKeys,
     /// The batch contradicts itself: why.
     Invalid(&'static str),
+    /// The stored state has no room for more partitions in transactions.
+    NoMemory,
 }
 
 words! { ProduceError:
@@ -145,11 +148,13 @@ words! { ProduceError:
     ProduceError::NotItsTime => "the batch says that its timestamps are of the append, which is the broker's to say",
     ProduceError::NeedsKeys => "the topic is compacted, so every record needs a key",
     ProduceError::Invalid(why) => why,
+    ProduceError::NoMemory => NO_MEMORY,
 }
 
 impl From<TransactionError> for ProduceError {
     fn from(error: TransactionError) -> ProduceError {
         match error {
+            TransactionError::NoMemory => ProduceError::NoMemory,
             TransactionError::NoId => ProduceError::EmptyTransactionalId,
             TransactionError::UnknownProducer => ProduceError::UnknownProducer,
             TransactionError::Fenced => ProduceError::StaleEpoch,

@@ -11,6 +11,7 @@
 use super::index::{Index, ReleasedData};
 use super::open::{Holder, OpenTransactions};
 use super::producer::{ProducerRefusal, Producers, Verdict};
+use crate::memory::PRODUCER_BYTES;
 use crate::refusal::Rejection;
 use ottla_types::record::{
     AbortedRestored, AbortedTransaction, BatchAppended, BatchPlace, BatchesAdopted, BatchesRestored,
@@ -97,6 +98,12 @@ impl Partition {
     /// has no effect.
     pub fn takes(&self, installed: &PartsInstalled) -> bool {
         self.index.takes(installed)
+    }
+
+    /// The memory of its parts, producers and aborted transactions, in bytes. Their lists may be half empty.
+    pub(super) fn index_bytes(&self) -> usize {
+        let lists = size_of_val(self.parts()) + self.aborted.len() * size_of::<AbortedTransaction>();
+        2 * lists + self.producers.count() * PRODUCER_BYTES
     }
 
     /// How many producers are known.

@@ -1,11 +1,12 @@
 //! The regular work on partitions: old records, producers that are idle or too many.
 
-use super::Partitions;
 use super::retention::Keep;
+use super::table::PartitionTable;
+use super::{Partition, Partitions};
 use crate::catalog::Catalog;
 use crate::effect::Effects;
-use ottla_types::Millis;
 use ottla_types::record::{LogStartMoved, ProducersExpired};
+use ottla_types::{Millis, TopicPartition};
 
 /// How often idle producers are looked for (Kafka's interval).
 const PRODUCERS_EVERY: Millis = Millis(600_000);
@@ -13,11 +14,45 @@ const PRODUCERS_EVERY: Millis = Millis(600_000);
 /// Producers that one tick forgets at most because there are too many: a bound on the size of a step.
 const EVICT_AT_ONCE: usize = 1024;
 
-/// When the regular searches are next due. Volatile: a restart searches at once.
+/// Partitions that one tick searches at most.
+const PARTITIONS_AT_ONCE: usize = 2048;
+
+/// The regular searches. Volatile: a restart searches at once.
 #[derive(Debug, Default)]
 pub(super) struct Sweeps {
-    retention: Millis,
-    producers: Millis,
+    retention: Sweep,
+    producers: Sweep,
+}
+
+/// A search through all partitions, which may take several ticks.
+#[derive(Clone, Copy, Debug, Default)]
+struct Sweep {
+    due: Millis,
+    /// The last partition that the search has seen, while it is not complete.
+    after: Option<TopicPartition>,
+}
+
+impl Sweep {
+    /// Visits the next partitions if it is due. After the last one it is due again at `next`.
+    fn advance(
+        &mut self,
+        table: &PartitionTable,
+        now: Millis,
+        next: Millis,
+        mut visit: impl FnMut(TopicPartition, &Partition),
+    ) {
+        if self.due > now {
+            return;
+        }
+        let mut partitions = table.after(self.after);
+        for (at, partition) in partitions.by_ref().take(PARTITIONS_AT_ONCE) {
+            visit(at, partition);
+            self.after = Some(at);
+        }
+        if partitions.next().is_none() {
+            *self = Sweep { due: next, after: None };
+        }
+    }
 }
 
 impl Partitions {
@@ -26,37 +61,32 @@ impl Partitions {
         if self.has_producers_over(catalog.settings().producers_max) {
             return Millis(0);
         }
-        self.sweeps.retention.min(self.sweeps.producers)
+        self.sweeps.retention.due.min(self.sweeps.producers.due)
     }
 
     /// No idle producer is forgotten before this span is over.
     pub(crate) fn postpone_producers(&mut self, now: Millis, span: Millis) {
-        self.sweeps.producers = now.after(span);
+        self.sweeps.producers.due = now.after(span);
     }
 
     /// `wall` is the wall time at `now`: old records and idle producers are judged by it.
     pub(crate) fn tick(&mut self, (now, wall): (Millis, Millis), catalog: &Catalog, out: &mut Effects) {
         self.evict_producers(catalog, out);
-        if self.sweeps.retention <= now {
-            self.sweeps.retention = now.after(catalog.settings().retention_check_interval);
-            self.retain(wall, catalog, out);
-        }
-        if self.sweeps.producers <= now {
-            self.sweeps.producers = now.after(PRODUCERS_EVERY);
-            self.expire_producers(wall, catalog, out);
-        }
-    }
-
-    fn retain(&self, now: Millis, catalog: &Catalog, out: &mut Effects) {
-        for (at, partition) in self.iter() {
-            let Some(topic) = catalog.topic(at.topic).filter(|topic| topic.settings.delete) else {
-                continue;
-            };
+        let settings = catalog.settings();
+        let next = now.after(settings.retention_check_interval);
+        self.sweeps.retention.advance(&self.table, now, next, |at, partition| {
+            let Some(topic) = catalog.topic(at.topic).filter(|topic| topic.settings.delete) else { return };
             let keep = Keep { time: topic.settings.retention, bytes: topic.settings.retention_bytes };
-            if let Some(log_start) = partition.retained_from(now, keep) {
+            if let Some(log_start) = partition.retained_from(wall, keep) {
                 out.append(LogStartMoved { partition: at, log_start });
             }
-        }
+        });
+        self.sweeps.producers.advance(&self.table, now, now.after(PRODUCERS_EVERY), |partition, state| {
+            let producers = state.idle_producers(wall, settings.producer_id_expiration);
+            if !producers.is_empty() {
+                out.append(ProducersExpired { partition, producers });
+            }
+        });
     }
 
     /// Forgets the least recently used producers when there are too many. Those with transactions stay: theirs are
@@ -69,16 +99,6 @@ impl Partitions {
         // Some more than need be, so that not every new producer costs a record.
         for (partition, producers) in self.least_recently_used(most - most / 64, EVICT_AT_ONCE) {
             out.append(ProducersExpired { partition, producers });
-        }
-    }
-
-    fn expire_producers(&self, now: Millis, catalog: &Catalog, out: &mut Effects) {
-        let expiration = catalog.settings().producer_id_expiration;
-        for (partition, state) in self.iter() {
-            let producers = state.idle_producers(now, expiration);
-            if !producers.is_empty() {
-                out.append(ProducersExpired { partition, producers });
-            }
         }
     }
 }

@@ -1,12 +1,13 @@
 //! AddPartitionsToTxn and AddOffsetsToTxn: partitions join a transaction.
 
-use super::Transactions;
 use super::command::{
     AddOffsetsToTxn, AddOffsetsToTxnReply, AddPartitionsToTxn, AddPartitionsToTxnReply, TransactionCheck,
     TransactionClaim, TransactionError,
 };
+use super::{PARTITION_BYTES, Transactions};
 use crate::effect::Effects;
 use crate::hash::offsets_partition;
+use crate::memory::{Growth, PRODUCER_BYTES};
 use crate::refusal::{Facts, Rejection};
 use ottla_types::{Millis, TopicPartition};
 
@@ -58,7 +59,11 @@ impl Transactions {
         let unknown = || refused(TransactionError::UnknownProducer, Facts::UnknownId);
         let known = self.table.get(&claim.transactional_id).ok_or_else(unknown)?;
         let added = known.admit(claim, data, offsets, now)?;
-        added.into_iter().for_each(|record| out.append(record));
+        let Some(record) = added else { return Ok(()) };
+        // Each partition may also get a new producer.
+        let bytes = (data.len() + offsets.len()) * (PARTITION_BYTES + PRODUCER_BYTES);
+        out.room.take(Growth::Existing, bytes).map_err(|_| TransactionError::NoMemory)?;
+        out.append(record);
         Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! The commands for transactional ids and producer ids, their replies, and why they are refused.
 
 use crate::effect::Ticket;
+use crate::memory::NO_MEMORY;
 use crate::refusal::{Rejection, words};
 use ottla_types::{Millis, ProducerEpoch, ProducerId, TopicPartition};
 use std::fmt::{self, Display};
@@ -138,6 +139,8 @@ pub enum TransactionError {
     Fenced,
     /// The partition is not in the transaction.
     NotInTransaction,
+    /// The stored state has no room for more partitions in transactions.
+    NoMemory,
 }
 
 /// Why InitProducerId was refused.
@@ -151,6 +154,8 @@ pub enum InitError {
     Fenced,
     /// An open transaction was aborted; ask again (T-33).
     Concurrent,
+    /// The stored state has no room for another transactional id.
+    NoMemory,
 }
 
 /// Why EndTxn was refused.
@@ -171,6 +176,7 @@ words! { TransactionError:
     TransactionError::UnknownProducer => "the transactional id does not belong to this producer",
     TransactionError::Fenced => "fenced",
     TransactionError::NotInTransaction => "the partition is not in it",
+    TransactionError::NoMemory => NO_MEMORY,
 }
 
 words! { InitError:
@@ -178,6 +184,7 @@ words! { InitError:
     InitError::BadTimeout => "no transaction timeout that the broker allows, in milliseconds",
     InitError::Fenced => "fenced",
     InitError::Concurrent => "ask again for the next epoch",
+    InitError::NoMemory => NO_MEMORY,
 }
 
 words! { EndError:

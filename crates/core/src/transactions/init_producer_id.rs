@@ -2,8 +2,9 @@
 
 use super::command::{InitError, InitProducerId, InitProducerIdReply};
 use super::transaction::{Init, Transaction};
-use super::{MarkerContext, Transactions};
+use super::{MarkerContext, Transactions, id_bytes};
 use crate::effect::Effects;
+use crate::memory::Growth;
 use crate::refusal::{Facts, Rejection};
 use ottla_types::record::TransactionUpdated;
 use ottla_types::{Millis, ProducerEpoch};
@@ -39,7 +40,10 @@ impl Transactions {
             return Err(Rejection::by("T-25", InitError::BadTimeout, facts));
         }
         let state = match self.table.get(transactional_id) {
-            None => Transaction::created(transactional_id.to_owned(), self.ids.take(out), timeout, now),
+            None => {
+                out.room.take(Growth::New, id_bytes(transactional_id)).map_err(|_| InitError::NoMemory)?;
+                Transaction::created(transactional_id.to_owned(), self.ids.take(out), timeout, now)
+            }
             Some(known) => match known.init(given, timeout, now, || self.ids.take(out))? {
                 Init::Become(state) => state,
                 Init::Fence => {

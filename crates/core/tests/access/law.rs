@@ -6,7 +6,7 @@ use ottla_core::Shard;
 use ottla_core::acls::{AclFilter, CreateAcls, DeleteAcls, PatternFilter};
 use ottla_core::config::Settings;
 use ottla_core::quotas::{AlterQuotas, QuotaChange};
-use ottla_core::users::{AlterScram, NoSuchCredential, ScramChange};
+use ottla_core::users::{AlterScram, ScramChange, ScramError};
 use ottla_types::acl::{Operation, PatternType, Permission};
 use ottla_types::record::{ScramCredential, ScramMechanism};
 
@@ -41,7 +41,7 @@ fn s_001_a_snapshot_holds_acls_users_and_quotas() {
     submit(&mut shard, AlterScram { changes });
     let entity = [("user".to_owned(), None)].into_iter().collect();
     let limits = vec![("producer_byte_rate".to_owned(), Some(1000.0))];
-    submit(&mut shard, AlterQuotas { changes: vec![QuotaChange { entity, limits }] });
+    submit(&mut shard, AlterQuotas { changes: vec![QuotaChange { entity, limits }] }).unwrap();
     let other = restored(&shard);
     assert_eq!(shard.snapshot(), other.snapshot());
     assert_eq!(other.acls().all().count(), 2500);
@@ -57,7 +57,7 @@ fn s_146_removing_the_last_user_and_adding_another_loses_no_user() {
     let remove = |user: &str| ScramChange::Remove(user.to_owned(), mechanism);
     submit(&mut shard, AlterScram { changes: vec![store("a")] });
     let results = submit(&mut shard, AlterScram { changes: vec![remove("a"), store("b"), remove("c")] });
-    assert_eq!(results, [Ok(()), Ok(()), Err(NoSuchCredential)]);
+    assert_eq!(results, [Ok(()), Ok(()), Err(ScramError::NoSuchCredential)]);
     let other = restored(&shard);
     assert!(other.users().credential("a", mechanism).is_none());
     assert!(other.users().credential("b", mechanism).is_some());
@@ -74,9 +74,9 @@ fn q_01_an_entity_without_limits_is_gone() {
             limits: vec![("consumer_byte_rate".to_owned(), limit)],
         }],
     };
-    submit(&mut shard, change(Some(5.0)));
+    submit(&mut shard, change(Some(5.0))).unwrap();
     assert_eq!(shard.quotas().of(&entity).map(|limits| limits["consumer_byte_rate"]), Some(5.0));
-    submit(&mut shard, change(None));
+    submit(&mut shard, change(None)).unwrap();
     assert!(shard.quotas().of(&entity).is_none());
     assert_eq!(restored(&shard).quotas().all().count(), 0);
 }

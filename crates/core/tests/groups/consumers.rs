@@ -132,16 +132,11 @@ fn g_26_g_29_a_static_member_may_repeat_its_join_and_is_kept_until_its_session_e
 
 #[test]
 fn g_10_g_23_a_full_group_refuses_only_new_members() {
-    for (setting, error) in [
-        (("group.consumer.max.size", "1"), MembershipError::GroupFull),
-        (("ottla.group.bytes", "1000"), MembershipError::NoMemory),
-    ] {
-        let mut world = World::with(&[setting]);
-        world.consume(of_instance("i", join("a"))).unwrap();
-        assert_eq!(world.consume(join("b")), Err(error));
-        world.consume(of_instance("i", beat("a", -2))).unwrap();
-        world.consume(of_instance("i", join("b"))).unwrap();
-    }
+    let mut world = World::with(&[("group.consumer.max.size", "1")]);
+    world.consume(of_instance("i", join("a"))).unwrap();
+    assert_eq!(world.consume(join("b")), Err(MembershipError::GroupFull));
+    world.consume(of_instance("i", beat("a", -2))).unwrap();
+    world.consume(of_instance("i", join("b"))).unwrap();
 }
 
 #[test]

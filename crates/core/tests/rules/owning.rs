@@ -247,7 +247,11 @@ fn t_047_sequences_run_on_at_version_1_and_restart_at_version_2() {
     let me = world.init("t", None).unwrap();
     world.write_in("t", me, at(1, 0), 0).unwrap();
     world.end("t", me, true, false).unwrap();
-    assert_eq!(world.write_in("t", me, at(1, 0), 0), Ok(0), "a duplicate: the epoch is the same");
+    assert_eq!(
+        world.write_in("t", me, at(1, 0), 0),
+        Err(ProduceError::FalseDuplicate),
+        "the epoch is the same (T-59)"
+    );
     assert_eq!(world.write_in("t", me, at(1, 0), 1), Ok(2));
     let me = world.end("t", me, true, true).unwrap();
     assert_eq!(world.write_in("t", me, at(1, 0), 2), Err(ProduceError::OutOfOrder));

@@ -12,6 +12,7 @@ mod binary;
 mod bombs;
 mod full;
 mod handshakes;
+mod limits;
 mod memory;
 mod peers;
 mod rot;

@@ -1,4 +1,4 @@
-//! Clients that try to make the broker use much memory. With default settings it has at most 256 MiB resident;
+//! Clients that try to make the broker use much memory. With a limit of 256 MiB it has at most that resident;
 //! docs/guide/memory.md explains the parts. Each test prints the peak.
 
 use crate::binary::{LONG, Ottla, data};
@@ -109,7 +109,11 @@ impl AttackedBroker {
     async fn new(more: &[&str]) -> AttackedBroker {
         let (folder, data) = data();
         let more: Vec<String> =
-            ["--listen", "127.0.0.1:0"].iter().chain(more).map(|word| (*word).to_owned()).collect();
+            ["--listen", "127.0.0.1:0", "--set", &format!("ottla.memory.limit.bytes={LIMIT}")]
+                .iter()
+                .chain(more)
+                .map(|word| (*word).to_owned())
+                .collect();
         let ottla = Ottla::start_with(&[], &data, &more).unwrap();
         let client = work::client(&ottla.address, LONG).await.unwrap();
         AttackedBroker { ottla, client, _folder: folder }
@@ -167,7 +171,7 @@ impl AttackedBroker {
 #[tokio::test]
 async fn half_requests_of_many_stay_within_the_limit() {
     let target = AttackedBroker::new(&[]).await;
-    let half = [&(30i32 << 20).to_be_bytes()[..], &[0, 0, 0, 9, 0, 0, 0, 1, 0, 1, b'x', 0], &[1; 4 << 20]];
+    let half = [&(15i32 << 20).to_be_bytes()[..], &[0, 0, 0, 9, 0, 0, 0, 1, 0, 1, b'x', 0], &[1; 4 << 20]];
     let peers = crowd(&target.ottla.address, &half.concat().into(), 1).await;
     target.judge("half of a large request each").await;
     drop(peers);

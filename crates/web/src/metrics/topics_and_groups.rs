@@ -17,6 +17,7 @@ pub(super) fn write(
     write_topics(figures, metrics, encoder)?;
     write_partitions(figures, encoder)?;
     write_groups(figures, encoder)?;
+    write_memory(figures, encoder)?;
     encoder.gauge("ottla_transactions_open", "Transactions that are open", figures.open_transactions)?;
     encoder.gauge(
         "ottla_oldest_transaction_age_seconds",
@@ -37,6 +38,18 @@ pub(super) fn write(
     encoder.gauge("ottla_delegation_tokens", "Delegation tokens", figures.delegation_tokens)?;
     let what = "Topics, partitions, groups and offsets that have no series here, for there are too many";
     encoder.gauge("ottla_series_left_out", what, figures.left_out)
+}
+
+fn write_memory(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
+    let parts = figures.state_bytes.parts().map(|(name, bytes)| (vec![("of", name.into())], bytes));
+    encoder.gauges("ottla_state_bytes", "Estimated memory of the stored state", parts)?;
+    let what = "Memory of the stored state from which no new state is accepted";
+    encoder.gauge("ottla_state_limit_bytes", what, figures.state_limit_bytes)?;
+    let what = "Requests that were refused new state for lack of memory";
+    encoder.counter("ottla_state_refusals", what, figures.memory_refusals)?;
+    // A gauge has 63 bits.
+    let limit = figures.memory_limit_bytes.min(i64::MAX as u64);
+    encoder.gauge("ottla_process_memory_limit_bytes", "ottla.memory.limit.bytes", limit)
 }
 
 fn write_topics(figures: &ShardFigures, metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {

@@ -4,8 +4,8 @@ use super::lag::{self, TopicLag};
 use super::lag_age::OldestUnread;
 use ottla_broker::Context;
 use ottla_broker::host::HostGone;
-use ottla_core::Shard;
 use ottla_core::groups::{GroupListing, GroupState};
+use ottla_core::{Shard, StateBytes};
 use ottla_types::{Millis, TopicId};
 use std::collections::HashMap;
 use std::time::Duration;
@@ -42,6 +42,10 @@ pub(crate) struct ShardFigures {
     /// The number of topics in all of `groups`.
     group_topics: usize,
     pub(crate) producers: usize,
+    pub(crate) state_bytes: StateBytes,
+    pub(crate) state_limit_bytes: usize,
+    pub(crate) memory_limit_bytes: u64,
+    pub(crate) memory_refusals: u64,
     pub(crate) acls: usize,
     pub(crate) delegation_tokens: usize,
     /// Topics, partitions, groups and offsets beyond [`MAX_SERIES`].
@@ -104,6 +108,10 @@ impl ShardFigures {
             open_transactions: shard.transactions().open_count(),
             oldest_transaction_age_ms: ages.fold(0, i64::max),
             now_ms: now.0,
+            state_bytes: shard.state_bytes(),
+            state_limit_bytes: shard.catalog().settings().memory.state,
+            memory_limit_bytes: shard.catalog().settings().memory.limit,
+            memory_refusals: shard.memory_refusals(),
             acls: shard.acls().all().count(),
             delegation_tokens: shard.delegation_tokens().all().count(),
             ..ShardFigures::default()

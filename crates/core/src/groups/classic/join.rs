@@ -4,7 +4,6 @@ use super::member::Member;
 use super::{ClassicGroup, JoinPhase, State, Turn};
 use crate::effect::Ticket;
 use crate::groups::command::{JoinError, JoinGroup, JoinGroupReply};
-use crate::groups::common_protocols::common_protocols;
 use crate::refusal::{Facts, Rejection};
 use ottla_types::Millis;
 
@@ -59,9 +58,8 @@ impl ClassicGroup {
         if self.is_empty() {
             return !ask.protocol_type.is_empty() && !ask.protocols.is_empty();
         }
-        let others = self.members.values().map(|member| &member.facts.protocols);
         self.protocol_type.as_deref() == Some(ask.protocol_type.as_str())
-            && !common_protocols(&ask.protocols, others).is_empty()
+            && ask.protocols.iter().any(|(name, _)| self.index.supporters(name) == self.members.len())
     }
 
     /// A client without a member id.
@@ -95,7 +93,7 @@ impl ClassicGroup {
         member.deadline = Some(deadline);
         self.arm(deadline);
         self.leader.get_or_insert_with(|| member_id.clone());
-        self.members.insert(member_id, member);
+        self.insert(member);
         self.rebalance(turn);
     }
 
@@ -132,13 +130,14 @@ impl ClassicGroup {
 
     /// Takes over the request of a known member, which waits from now on.
     fn update(&mut self, member_id: &str, ask: JoinGroup, ticket: Ticket<JoinGroupReply>, turn: &mut Turn) {
-        let Some(member) = self.members.get_mut(member_id) else { return };
+        let Some(mut member) = self.take(member_id) else { return };
         member.facts.protocols = ask.protocols;
         member.facts.rebalance_timeout = ask.rebalance_timeout;
         member.facts.session_timeout = ask.session_timeout;
         if let Some(older) = member.joining.replace(ticket) {
             turn.refuse_join(older, member_id, JoinError::Superseded);
         }
+        self.insert(member);
     }
 
     /// A static member joins again without its member id: it gets a new one, and the client with the old one is fenced
@@ -164,7 +163,7 @@ impl ClassicGroup {
     }
 
     fn replace(&mut self, old_id: &str, new_id: &str, turn: &mut Turn) {
-        let Some(mut member) = self.members.remove(old_id) else { return };
+        let Some(mut member) = self.take(old_id) else { return };
         if let Some(ticket) = member.joining.take() {
             turn.refuse_join(ticket, old_id, JoinError::FencedInstance);
         }
@@ -181,7 +180,7 @@ impl ClassicGroup {
         }
         member.facts.member_id = new_id.to_owned();
         member.is_new = false;
-        self.members.insert(new_id.to_owned(), member);
+        self.insert(member);
     }
 
     /// Nothing changes for the others: the new member id is stored and the member told its place. A client that can
@@ -195,8 +194,7 @@ impl ClassicGroup {
             joined.leader = leader_before;
             joined.members = Vec::new();
         }
-        let waiting = self.members.get_mut(member_id).and_then(|member| member.joining.take());
-        if let Some(ticket) = waiting {
+        if let Some(ticket) = self.take_joining(member_id) {
             turn.reply_join(ticket, Ok(joined));
         }
     }

@@ -23,17 +23,35 @@ pub(crate) struct Member {
 }
 
 /// Approximate memory of a member in addition to what it sends, in bytes.
-const BESIDE: usize = 512;
+const BESIDE: usize = 1024;
+/// The same of each protocol, in the member, the stored generation and the index.
+const PROTOCOL_BYTES: usize = 256;
 
 /// The memory of a member that sends this, in bytes.
 pub(in crate::groups) fn size(protocols: &[(String, Bytes)]) -> usize {
-    BESIDE + protocols.iter().map(|(name, metadata)| name.len() + metadata.len()).sum::<usize>()
+    BESIDE
+        + protocols
+            .iter()
+            .map(|(name, metadata)| PROTOCOL_BYTES + 3 * name.len() + metadata.len())
+            .sum::<usize>()
 }
+
+/// The memory of the new member that a request may add, in bytes.
+pub(in crate::groups) fn join_bytes(request: &JoinGroup) -> usize {
+    let ids = [&request.proposed_id, &request.client_id, &request.protocol_type];
+    size(&request.protocols)
+        + ID_COPIES * ids.into_iter().chain(&request.instance_id).map(String::len).sum::<usize>()
+}
+
+/// How often the ids of a member are in memory, at most.
+const ID_COPIES: usize = 4;
 
 impl Member {
     /// Memory that it takes.
     pub(super) fn bytes(&self) -> usize {
-        size(&self.facts.protocols) + self.facts.assignment.len()
+        let ClassicMember { member_id, client_id, instance_id, protocols, assignment, .. } = &self.facts;
+        let ids: usize = [member_id, client_id].into_iter().chain(instance_id).map(String::len).sum();
+        size(protocols) + assignment.len() + ID_COPIES * ids
     }
 
     /// A member that has just sent its first JoinGroup.

@@ -132,7 +132,7 @@ impl ClassicGroup {
             let joined = self.joined(member_id);
             let Some(member) = self.members.get_mut(member_id) else { continue };
             member.is_new = false;
-            if let Some(ticket) = member.joining.take() {
+            if let Some(ticket) = self.take_joining(member_id) {
                 turn.reply_join(ticket, Ok(joined));
             }
             self.touch(member_id, turn.now);

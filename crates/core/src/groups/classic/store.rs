@@ -1,10 +1,10 @@
 //! The stored state of a group: the record that proposes it, and what applying that record changes.
 
+use super::index::MemberIndex;
 use super::member::Member;
 use super::{ClassicGroup, JoinPhase, State, SyncPhase, Turn};
 use ottla_types::Millis;
 use ottla_types::record::ClassicGroupUpdated;
-use std::collections::BTreeMap;
 
 impl ClassicGroup {
     /// The live generation as a record.
@@ -41,9 +41,8 @@ impl ClassicGroup {
             Some(member) => Member { facts: facts.clone(), ..member },
             None => Member::restored(facts),
         };
-        let members = updated.members.iter().map(member);
-        self.members =
-            members.map(|member| (member.facts.member_id.clone(), member)).collect::<BTreeMap<_, _>>();
+        self.index = MemberIndex::default();
+        updated.members.iter().map(member).for_each(|member| self.insert(member));
         self.subscribed = self.subscribed_topics();
         self.state = match std::mem::replace(&mut self.state, State::Empty) {
             _ if self.members.is_empty() => State::Empty,

@@ -2,9 +2,9 @@
 
 use crate::groups::membership::StaticMember;
 use crate::groups::reconcile::without_epochs;
-use crate::groups::turn::text_bytes;
 use crate::groups::view::ConsumerView;
 use crate::groups::{classic, member_epoch};
+use crate::memory::text_bytes;
 use ottla_types::TopicPartition;
 use ottla_types::record::{ConsumerMember, MemberAssignment};
 
@@ -48,9 +48,10 @@ impl StaticMember for Consumer {
 }
 
 /// The approximate memory of a member without its partitions, in bytes.
-pub(super) fn bytes(member: &ConsumerMember) -> usize {
+pub(in crate::groups) fn bytes(member: &ConsumerMember) -> usize {
     let texts = [&member.member_id, &member.client_id, &member.regex].into_iter();
     let texts = texts.chain(&member.instance_id).chain(&member.rack_id).chain(&member.topics);
     let protocols = member.classic.as_ref().map_or(&[][..], |classic| &classic.protocols);
-    classic::size(protocols) + text_bytes(texts)
+    // The group also counts its subscriptions and indexes its ids.
+    classic::size(protocols) + 2 * text_bytes(texts)
 }

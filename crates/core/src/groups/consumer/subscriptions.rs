@@ -2,6 +2,7 @@
 
 use crate::catalog::Catalog;
 use crate::groups::epochs;
+use crate::memory::text_bytes;
 use ottla_types::record::ConsumerMember;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -46,6 +47,10 @@ impl Subscriptions {
 
     pub(super) fn resolution(&self, regex: &str) -> Option<&[String]> {
         self.resolutions.get(regex).map(Vec::as_slice)
+    }
+
+    pub(super) fn resolution_bytes(&self) -> usize {
+        text_bytes(self.resolutions.values().flatten())
     }
 
     pub(super) fn resolutions(&self) -> Vec<(String, Vec<String>)> {

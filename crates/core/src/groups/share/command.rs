@@ -3,6 +3,7 @@
 use crate::effect::Ticket;
 use crate::groups::consumer_heartbeat::MemberStatus;
 use crate::groups::membership::MembershipError;
+use crate::memory::NO_MEMORY;
 use crate::refusal::{Rejection, words};
 use ottla_types::record::DeliveryRange;
 use ottla_types::{Millis, Offset, TopicId, TopicPartition};
@@ -225,5 +226,5 @@ words! { ShareOffsetsError:
     ShareOffsetsError::InvalidGroupId => "the group id is empty",
     ShareOffsetsError::UnknownGroup => "there is no share group with this id",
     ShareOffsetsError::NotEmpty => "the group has members; they have to leave first",
-    ShareOffsetsError::NoMemory => "all groups together take ottla.group.bytes of memory",
+    ShareOffsetsError::NoMemory => NO_MEMORY,
 }

@@ -59,6 +59,10 @@ impl SharePartition {
         self.deliveries.iter().map(|(offsets, delivery)| range(offsets.clone(), *delivery))
     }
 
+    pub(super) fn range_count(&self) -> usize {
+        self.deliveries.len()
+    }
+
     /// The same, split by lock: acquired records have their holder and the steady time at which the lock expires.
     pub fn in_flight_with_locks(&self) -> impl Iterator<Item = (DeliveryRange, Option<(&str, Millis)>)> {
         self.deliveries.iter().flat_map(|(offsets, &delivery)| {

@@ -3,7 +3,7 @@
 use crate::groups::member_epoch;
 use crate::groups::membership::StaticMember;
 use crate::groups::streams_heartbeat::{StreamsRequest, TaskOffset};
-use crate::groups::turn::text_bytes;
+use crate::memory::text_bytes;
 use ottla_types::record::{StreamsMember, Task, TaskAssignment};
 
 /// A member of a streams group: one thread of an instance of the application.
@@ -92,12 +92,12 @@ fn offsets_bytes(offsets: &[TaskOffset]) -> usize {
 }
 
 /// The approximate memory of a member without its tasks, in bytes.
-pub(super) fn bytes(member: &StreamsMember) -> usize {
+pub(in crate::groups) fn bytes(member: &StreamsMember) -> usize {
     let ids = [&member.member_id, &member.client_id, &member.process_id]
         .into_iter()
         .chain(&member.instance_id)
         .chain(&member.rack_id);
     let tags = member.tags.iter().flat_map(|(key, value)| [key, value]);
-    size_of::<StreamThread>()
+    3 * size_of::<StreamThread>()
         + text_bytes(ids.chain(tags).chain(member.endpoint.iter().map(|(host, _)| host)))
 }

@@ -3,7 +3,7 @@
 use crate::catalog::Catalog;
 use crate::groups::epochs;
 use crate::groups::streams_heartbeat::StatusCode;
-use crate::groups::turn::text_bytes;
+use crate::memory::text_bytes;
 use ottla_types::record::{InternalTopic, Subtopology, Topology};
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 

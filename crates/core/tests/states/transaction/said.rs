@@ -86,6 +86,7 @@ fn of_transaction(result: Result<(), Rejection<TransactionError>>) -> Said {
 
 fn init_word(error: InitError) -> &'static str {
     match error {
+        InitError::NoMemory => "memory",
         InitError::NoId => "no id",
         InitError::BadTimeout => "bad timeout",
         InitError::Fenced => "fenced",
@@ -108,6 +109,7 @@ fn transaction_word(error: TransactionError) -> &'static str {
         TransactionError::UnknownProducer => "owner",
         TransactionError::Fenced => "fenced",
         TransactionError::NotInTransaction => "out",
+        TransactionError::NoMemory => "memory",
     }
 }
 

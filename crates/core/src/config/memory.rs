@@ -1,0 +1,136 @@
+//! Divides `ottla.memory.limit.bytes` among the program, its buffers and the stored state (docs/guide/memory.md).
+
+use std::collections::BTreeMap;
+
+const MIB: u64 = 1 << 20;
+/// The key of the limit.
+pub const MEMORY_LIMIT: &str = "ottla.memory.limit.bytes";
+/// The smallest limit, in bytes.
+pub const MIN_MEMORY_LIMIT: u64 = 128 * MIB;
+/// From this limit on, in bytes, all buffers have their full default size.
+const FULL_SIZE_LIMIT: u64 = 1024 * MIB;
+/// What does not shrink, in bytes: the program, its threads, decompression, reading ahead.
+const FIXED_BYTES: u64 = 40 * MIB;
+/// The full size of the buffers without a key of their own, in bytes: the pools of the log, pages of runs, sessions.
+const UNNAMED_BYTES: u64 = 64 * MIB;
+/// The least memory that requests share besides the one large request, in bytes, and that responses have.
+const MIN_QUEUE_BYTES: u64 = MIB;
+/// What requests share besides the one large request by default, in bytes.
+const SHARED_REQUEST_BYTES: u64 = 24 * MIB;
+
+const LARGEST_REQUEST: &str = "socket.request.max.bytes";
+const QUEUED_REQUESTS: &str = "queued.max.request.bytes";
+
+/// A key that sizes a buffer.
+struct Buffer {
+    key: &'static str,
+    /// The memory of one unit of its value, in bytes.
+    unit_bytes: u64,
+    is_for_cluster: bool,
+}
+
+const fn buffer(key: &'static str, unit_bytes: u64) -> Buffer {
+    Buffer { key, unit_bytes, is_for_cluster: false }
+}
+
+const BUFFERS: [Buffer; 13] = [
+    buffer(LARGEST_REQUEST, 1),
+    // Here without the one large request.
+    buffer(QUEUED_REQUESTS, 1),
+    buffer("ottla.queued.max.response.bytes", 1),
+    buffer("ottla.recent.bytes", 1),
+    // Two windows are sorted while producers wait.
+    buffer("ottla.rewrite.buffer.bytes", 2),
+    buffer("log.cleaner.dedupe.buffer.size", 1),
+    buffer("ottla.trace.bytes", 1),
+    buffer("ottla.tail.max.batches", 32),
+    buffer("ottla.adopt.max.batches", 32),
+    buffer("ottla.producers.max", 320),
+    buffer("max.connections", 3 << 10),
+    Buffer { is_for_cluster: true, ..buffer("ottla.cluster.cache.bytes", 1) },
+    Buffer { is_for_cluster: true, ..buffer("ottla.bucket.queued.request.bytes", 1) },
+];
+
+/// What the settings need to know of the process that uses them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Process {
+    /// The default of [`MEMORY_LIMIT`], in bytes.
+    pub memory_bytes: u64,
+    /// Whether it is a node of a cluster.
+    pub is_in_cluster: bool,
+}
+
+impl Default for Process {
+    fn default() -> Process {
+        Process { memory_bytes: u64::MAX, is_in_cluster: false }
+    }
+}
+
+/// The limit, and its parts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemoryPlan {
+    /// [`MEMORY_LIMIT`], in bytes.
+    pub limit: u64,
+    /// The bytes of stored state from which no new state is accepted.
+    pub state: usize,
+    /// The keys that were given a value that does not fit, with the value in force.
+    pub corrected: Vec<(&'static str, u64)>,
+    values: BTreeMap<&'static str, u64>,
+}
+
+impl MemoryPlan {
+    /// `given` is the number that a key was given, if it is not negative; `default` is the default of a key.
+    pub(super) fn new(
+        process: Process,
+        given: impl Fn(&str) -> Option<u64>,
+        default: impl Fn(&str) -> u64,
+    ) -> MemoryPlan {
+        let limit = given(MEMORY_LIMIT).unwrap_or(process.memory_bytes).max(MIN_MEMORY_LIMIT);
+        let mut plan = MemoryPlan { limit, state: 0, corrected: Vec::new(), values: BTreeMap::new() };
+        let fitting = |key: &str| {
+            scaled(if key == QUEUED_REQUESTS { SHARED_REQUEST_BYTES } else { default(key) }, limit)
+        };
+        let largest = given(LARGEST_REQUEST).unwrap_or_else(|| fitting(LARGEST_REQUEST));
+        let wanted = |key: &str| match given(key) {
+            // A queue that is no larger than the largest request cannot have been meant to include it.
+            Some(all) if key == QUEUED_REQUESTS && all > largest => all - largest,
+            given => given.unwrap_or_else(|| fitting(key)),
+        };
+        let bytes = |value: &dyn Fn(&str) -> u64| -> u128 {
+            let used = BUFFERS.iter().filter(|buffer| process.is_in_cluster || !buffer.is_for_cluster);
+            used.map(|buffer| u128::from(value(buffer.key)) * u128::from(buffer.unit_bytes)).sum()
+        };
+        // What was given above the defaults shrinks until an eighth of the limit remains for the state.
+        let divisible = u128::from(limit - FIXED_BYTES - scaled(UNNAMED_BYTES, limit));
+        let base = |key: &str| wanted(key).min(fitting(key));
+        let extra = bytes(&wanted) - bytes(&base);
+        let granted = (divisible - u128::from(limit / 8)).saturating_sub(bytes(&base)).min(extra);
+        for Buffer { key, .. } in BUFFERS {
+            let more = (u128::from(wanted(key) - base(key)) * granted).checked_div(extra).unwrap_or(0);
+            let least = if key.contains("queued.max") { MIN_QUEUE_BYTES } else { 0 };
+            plan.values.insert(key, (base(key) + more as u64).max(least));
+        }
+        let remaining = divisible.saturating_sub(bytes(&|key| plan.value(key).unwrap_or(0)));
+        // The ceiling of the state is a quarter higher.
+        plan.state = usize::try_from(remaining.max(u128::from(limit / 8)) * 4 / 5).unwrap_or(usize::MAX);
+        let largest = plan.value(LARGEST_REQUEST).unwrap_or(0);
+        plan.values.entry(QUEUED_REQUESTS).and_modify(|shared| *shared = shared.saturating_add(largest));
+        let is_corrected = |(key, value): &(&str, u64)| given(key).is_some_and(|given| given != *value);
+        plan.corrected = plan.values.clone().into_iter().filter(is_corrected).collect();
+        plan
+    }
+
+    /// The value in force of a key that sizes a buffer; none for other keys.
+    pub fn value(&self, key: &str) -> Option<u64> {
+        self.values.get(key).copied()
+    }
+
+    /// The size under this limit of a buffer whose full size is `bytes`.
+    pub fn scale(&self, bytes: usize) -> usize {
+        scaled(bytes as u64, self.limit) as usize
+    }
+}
+
+fn scaled(full: u64, limit: u64) -> u64 {
+    (u128::from(full) * u128::from(limit.min(FULL_SIZE_LIMIT)) / u128::from(FULL_SIZE_LIMIT)) as u64
+}

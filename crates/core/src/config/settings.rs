@@ -1,0 +1,300 @@
+//! The values in force of the broker's configuration keys, with their types.
+
+use super::broker::find;
+use super::group::GroupSettings;
+use super::memory::{MemoryPlan, Process};
+use ottla_types::Millis;
+use std::collections::BTreeMap;
+
+/// The broker's settings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Settings {
+    given: BTreeMap<String, String>,
+    process: Process,
+    pub(crate) groups: GroupSettings,
+    /// `ottla.memory.limit.bytes`, and what follows from it.
+    pub memory: MemoryPlan,
+    /// `node.id`.
+    pub node_id: i32,
+    /// `num.partitions`.
+    pub num_partitions: i32,
+    /// `default.replication.factor`.
+    pub default_replication_factor: i16,
+    /// `ottla.clamp.replication.factor`.
+    pub clamp_replication_factor: bool,
+    /// `auto.create.topics.enable`.
+    pub auto_create_topics: bool,
+    /// `delete.topic.enable`.
+    pub delete_topic_enable: bool,
+    /// `log.retention.check.interval.ms`.
+    pub retention_check_interval: Millis,
+    /// `log.cleaner.backoff.ms`.
+    pub cleaner_backoff: Millis,
+    /// `log.cleaner.dedupe.buffer.size`.
+    pub cleaner_buffer: usize,
+    /// `transaction.max.timeout.ms`.
+    pub transaction_max_timeout: Millis,
+    /// `transactional.id.expiration.ms`.
+    pub transactional_id_expiration: Millis,
+    /// `producer.id.expiration.ms`.
+    pub producer_id_expiration: Millis,
+    /// `ottla.producers.max`.
+    pub producers_max: usize,
+    /// `offsets.retention.minutes`, in milliseconds.
+    pub offsets_retention: Millis,
+    /// `offsets.retention.check.interval.ms`.
+    pub offsets_retention_check_interval: Millis,
+    /// `offset.metadata.max.bytes`, counted in UTF-16 units as Kafka does (T-166).
+    pub offset_metadata_max: usize,
+    /// `offsets.topic.num.partitions`.
+    pub offsets_partitions: i32,
+    /// `group.initial.rebalance.delay.ms`.
+    pub group_initial_rebalance_delay: Millis,
+    /// `group.min.session.timeout.ms`.
+    pub group_min_session_timeout: Millis,
+    /// `group.max.session.timeout.ms`.
+    pub group_max_session_timeout: Millis,
+    /// `group.max.size`.
+    pub group_max_size: usize,
+    /// `ottla.tail.max.bytes`.
+    pub tail_max_bytes: u64,
+    /// `ottla.tail.max.batches`.
+    pub tail_max_batches: usize,
+    /// `ottla.adopt.max.batches`.
+    pub adopt_max_batches: u64,
+    /// `ottla.adopt.min.batch.bytes`.
+    pub adopt_min_batch_bytes: u64,
+    /// `ottla.cluster.level.max`.
+    pub cluster_level_max: i16,
+    /// `ottla.rewrite.buffer.bytes`.
+    pub rewrite_buffer: u64,
+    /// `ottla.runs.max`.
+    pub runs_max: usize,
+    /// `delegation.token.max.lifetime.ms`.
+    pub token_max_lifetime: Millis,
+    /// `delegation.token.expiry.time.ms`.
+    pub token_expiry_time: Millis,
+    /// `delegation.token.expiry.check.interval.ms`.
+    pub token_expiry_check_interval: Millis,
+    /// `quota.window.num` and `quota.window.size.seconds`.
+    pub quota_windows: (u32, u32),
+    /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
+    pub controller_quota_windows: (u32, u32),
+}
+
+impl Default for Settings {
+    fn default() -> Settings {
+        Settings::resolve(BTreeMap::new(), Process::default())
+    }
+}
+
+impl Settings {
+    /// These settings with some keys replaced.
+    pub fn overlaid(&self, more: &BTreeMap<String, String>) -> Settings {
+        let mut given = self.given.clone();
+        given.extend(more.iter().map(|(name, value)| (name.clone(), value.clone())));
+        Settings::resolve(given, self.process)
+    }
+
+    /// These settings in a process with this memory and this role.
+    pub fn in_process(self, process: Process) -> Settings {
+        Settings::resolve(self.given, process)
+    }
+
+    /// Whether the process is a node of a cluster.
+    pub fn is_in_cluster(&self) -> bool {
+        self.process.is_in_cluster
+    }
+
+    /// All that was given, by key.
+    pub fn all_given(&self) -> &BTreeMap<String, String> {
+        &self.given
+    }
+
+    /// What was given for a key.
+    pub fn given(&self, name: &str) -> Option<&str> {
+        self.given.get(name).map(String::as_str)
+    }
+
+    /// The value in force of a broker key: as given, by itself or in another unit, else its default; none if it has
+    /// neither. The size of a buffer is the one that fits the memory limit.
+    pub fn value(&self, name: &str) -> Option<String> {
+        match name {
+            "log.retention.ms" => return Some(self.retention_ms().to_string()),
+            "log.roll.ms" => return Some(self.roll_ms().to_string()),
+            _ => {}
+        }
+        if let Some(fitted) = self.memory.value(name) {
+            return Some(fitted.to_string());
+        }
+        let default = || find(name).map(|key| key.default).filter(|text| !text.is_empty());
+        self.given(name).or_else(default).map(str::to_owned)
+    }
+
+    /// The value of a key for one listener: given for the listener and the mechanism, for the listener, or for all,
+    /// else its default (S-14).
+    pub fn value_for(&self, listener: &str, mechanism: Option<&str>, name: &str) -> Option<String> {
+        let listener = listener.to_lowercase();
+        let of_mechanism = mechanism
+            .and_then(|of| self.given(&format!("listener.name.{listener}.{}.{name}", of.to_lowercase())));
+        let of_listener = of_mechanism.or_else(|| self.given_for(&listener, name));
+        of_listener.map(str::to_owned).or_else(|| self.value(name))
+    }
+
+    /// What was given for a key for this listener alone.
+    pub fn given_for(&self, listener: &str, name: &str) -> Option<&str> {
+        self.given(&format!("listener.name.{}.{name}", listener.to_lowercase()))
+    }
+
+    /// Retention by the finest unit given: milliseconds, minutes, hours; -1 means no limit.
+    pub(super) fn retention_ms(&self) -> i64 {
+        let given = |name: &str| self.given(name).and_then(|text| text.trim().parse::<i64>().ok());
+        let (count, unit) = match (given("log.retention.ms"), given("log.retention.minutes")) {
+            (Some(ms), _) => (ms, 1),
+            (None, Some(minutes)) => (minutes, 60_000),
+            (None, None) => (given("log.retention.hours").unwrap_or(168), 3_600_000),
+        };
+        if count < 0 { -1 } else { count.saturating_mul(unit) }
+    }
+
+    /// The time that a part of a partition spans at most, by the finest unit given.
+    fn roll_ms(&self) -> i64 {
+        let given = |name: &str| self.given(name).and_then(|text| text.trim().parse::<i64>().ok());
+        given("log.roll.ms")
+            .unwrap_or_else(|| given("log.roll.hours").unwrap_or(168).saturating_mul(3_600_000))
+    }
+
+    pub(super) fn resolve(given: BTreeMap<String, String>, process: Process) -> Settings {
+        let memory = memory_plan(&given, process);
+        let text = |name: &str| -> String {
+            if let Some(fitted) = memory.value(name) {
+                return fitted.to_string();
+            }
+            let default = || find(name).map_or("", |key| key.default).to_owned();
+            given.get(name).map(|value| value.trim().to_owned()).unwrap_or_else(default)
+        };
+        let number = |name: &str| text(name).parse::<i64>().unwrap_or_default();
+        let int = |name: &str| i32::try_from(number(name)).unwrap_or(i32::MAX);
+        let millis = |name: &str| Millis(number(name));
+        let size = |name: &str| u64::try_from(number(name)).unwrap_or_default();
+        let count = |name: &str| usize::try_from(number(name)).unwrap_or(usize::MAX);
+        let few = |name: &str| u32::try_from(number(name)).unwrap_or(u32::MAX);
+        let windows =
+            |of: &str| (few(&format!("{of}.window.num")), few(&format!("{of}.window.size.seconds")));
+        let flag = |name: &str| text(name).eq_ignore_ascii_case("true");
+        Settings {
+            groups: GroupSettings::resolve(text),
+            node_id: int("node.id"),
+            num_partitions: int("num.partitions"),
+            default_replication_factor: i16::try_from(number("default.replication.factor")).unwrap_or(1),
+            clamp_replication_factor: flag("ottla.clamp.replication.factor"),
+            auto_create_topics: flag("auto.create.topics.enable"),
+            delete_topic_enable: flag("delete.topic.enable"),
+            retention_check_interval: millis("log.retention.check.interval.ms"),
+            cleaner_backoff: millis("log.cleaner.backoff.ms"),
+            cleaner_buffer: usize::try_from(number("log.cleaner.dedupe.buffer.size")).unwrap_or(usize::MAX),
+            transaction_max_timeout: millis("transaction.max.timeout.ms"),
+            transactional_id_expiration: millis("transactional.id.expiration.ms"),
+            producer_id_expiration: millis("producer.id.expiration.ms"),
+            producers_max: count("ottla.producers.max"),
+            offsets_retention: Millis(number("offsets.retention.minutes") * 60_000),
+            offsets_retention_check_interval: millis("offsets.retention.check.interval.ms"),
+            token_max_lifetime: millis("delegation.token.max.lifetime.ms"),
+            token_expiry_time: millis("delegation.token.expiry.time.ms"),
+            token_expiry_check_interval: millis("delegation.token.expiry.check.interval.ms"),
+            offset_metadata_max: count("offset.metadata.max.bytes"),
+            offsets_partitions: int("offsets.topic.num.partitions"),
+            group_initial_rebalance_delay: millis("group.initial.rebalance.delay.ms"),
+            group_min_session_timeout: millis("group.min.session.timeout.ms"),
+            group_max_session_timeout: millis("group.max.session.timeout.ms"),
+            group_max_size: count("group.max.size"),
+            tail_max_bytes: size("ottla.tail.max.bytes"),
+            tail_max_batches: count("ottla.tail.max.batches"),
+            adopt_max_batches: size("ottla.adopt.max.batches"),
+            adopt_min_batch_bytes: size("ottla.adopt.min.batch.bytes"),
+            cluster_level_max: count("ottla.cluster.level.max") as i16,
+            rewrite_buffer: size("ottla.rewrite.buffer.bytes"),
+            runs_max: count("ottla.runs.max"),
+            quota_windows: windows("quota"),
+            controller_quota_windows: windows("controller.quota"),
+            given,
+            process,
+            memory,
+        }
+    }
+}
+
+fn memory_plan(given: &BTreeMap<String, String>, process: Process) -> MemoryPlan {
+    let given = |name: &str| {
+        let number = given.get(name)?.trim().parse().ok()?;
+        // For Kafka, 0 and -1 mean that there is no limit.
+        (number > 0 || name != "queued.max.request.bytes").then_some(number)
+    };
+    let default = |name: &str| find(name).and_then(|key| key.default.parse().ok()).unwrap_or(0);
+    MemoryPlan::new(process, given, default)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    fn settings(limit: u64, given: &[(&str, u64)]) -> Settings {
+        let given = given.iter().map(|(key, value)| ((*key).to_owned(), value.to_string())).collect();
+        Settings::from_configs(&given)
+            .unwrap()
+            .in_process(Process { memory_bytes: limit, is_in_cluster: false })
+    }
+
+    /// The largest request, and what all others share, in MiB.
+    fn requests(settings: &Settings) -> (u64, u64) {
+        let value = |key| settings.memory.value(key).unwrap() / MIB;
+        let largest = value("socket.request.max.bytes");
+        (largest, value("queued.max.request.bytes") - largest)
+    }
+
+    #[test]
+    fn requests_have_memory_whatever_their_two_limits_are() {
+        let largest = ("socket.request.max.bytes", 100 * MIB);
+        assert_eq!(requests(&Settings::default()), (64, 24));
+        assert_eq!(requests(&settings(4096 * MIB, &[largest])), (100, 24));
+        assert_eq!(requests(&settings(4096 * MIB, &[("queued.max.request.bytes", 50 * MIB)])), (64, 50));
+        assert_eq!(requests(&settings(4096 * MIB, &[("queued.max.request.bytes", 0)])), (64, 24));
+        assert_eq!(requests(&settings(4096 * MIB, &[("queued.max.request.bytes", 1)])), (64, 1));
+        assert_eq!(
+            requests(&settings(4096 * MIB, &[largest, ("queued.max.request.bytes", 100 * MIB + 1)])),
+            (100, 1)
+        );
+        assert_eq!(
+            requests(&settings(4096 * MIB, &[largest, ("queued.max.request.bytes", 150 * MIB)])),
+            (100, 50)
+        );
+    }
+
+    #[test]
+    fn buffers_shrink_with_the_limit_and_leave_memory_for_the_state() {
+        let full = settings(1024 * MIB, &[]);
+        assert_eq!(full.value("ottla.recent.bytes"), Settings::default().value("ottla.recent.bytes"));
+        let small = settings(128 * MIB, &[]);
+        assert_eq!((requests(&small), small.producers_max), ((8, 3), 12_500));
+        assert!(small.memory.corrected.is_empty());
+        assert!((16 << 20..32 << 20).contains(&small.memory.state), "{}", small.memory.state);
+        assert_eq!(settings(1, &[]).memory, small.memory);
+    }
+
+    #[test]
+    fn a_given_size_stands_if_it_fits_and_is_named_if_it_shrinks() {
+        let given = [("socket.request.max.bytes", 100 * MIB)];
+        assert_eq!(requests(&settings(512 * MIB, &given)).0, 100);
+        let small = settings(128 * MIB, &given);
+        assert!((9..40).contains(&requests(&small).0), "{small:?}");
+        assert_eq!(small.memory.corrected[0].0, "socket.request.max.bytes");
+        let huge = settings(
+            1024 * MIB,
+            &[("ottla.recent.bytes", i64::MAX as u64), ("max.connections", i32::MAX as u64)],
+        );
+        assert!(huge.memory.value("ottla.recent.bytes").unwrap() < 1024 * MIB);
+        assert!(huge.memory.state > 64 << 20);
+    }
+}

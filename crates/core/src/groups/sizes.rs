@@ -1,0 +1,158 @@
+//! The memory of all groups.
+//!
+//! Counting a group takes as long as it is large. So each change only adds its own size to the group's estimate, and
+//! the group is counted again when the changes amount to a quarter of it. The estimate is never too low.
+
+use super::group::Group;
+use super::{Groups, consumer, share, streams};
+use crate::effect::Effects;
+use crate::memory::{Growth, text_bytes};
+use crate::refusal::Rejection;
+use ottla_types::record::{GroupRecord, LogRecord};
+use std::collections::BTreeMap;
+
+/// The memory of a partition or a task that a member is to own, in its target and its assignment, in bytes.
+pub(super) const TARGET_BYTES: usize = 112;
+/// The memory of the first nodes of the trees that hold the members of a group and their timers, in bytes.
+pub(super) const TREES_BYTES: usize = 6144;
+/// What the removal of a member or of a topic counts as a change, in bytes.
+const REMOVAL_BYTES: usize = 1024;
+
+/// The memory of a group without members and offsets, in bytes.
+pub(crate) fn empty_group_bytes(group_id: &str) -> usize {
+    1536 + 8 * group_id.len()
+}
+
+/// The estimate of each group, and their sum.
+#[derive(Debug, Default)]
+pub(super) struct GroupSizes {
+    by_id: BTreeMap<String, GroupSize>,
+    total: usize,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct GroupSize {
+    counted: usize,
+    /// The bytes of the changes since it was counted.
+    changed: usize,
+}
+
+impl GroupSizes {
+    /// Notes a change of `bytes`, after it has happened; with `usize::MAX` the group is counted in any case.
+    fn note(&mut self, group_id: &str, group: Option<&Group>, bytes: usize) {
+        let Some(group) = group else { return self.remove(group_id) };
+        let size = match self.by_id.get_mut(group_id) {
+            Some(size) => size,
+            None => self.by_id.entry(group_id.to_owned()).or_default(),
+        };
+        self.total -= size.counted + size.changed;
+        size.changed = size.changed.saturating_add(bytes);
+        if size.changed >= size.counted / 4 {
+            *size = GroupSize { counted: empty_group_bytes(group_id) + group.bytes(), changed: 0 };
+        }
+        self.total += size.counted + size.changed;
+    }
+
+    pub(super) fn remove(&mut self, group_id: &str) {
+        self.total -= self.by_id.remove(group_id).map_or(0, |size| size.counted + size.changed);
+    }
+}
+
+impl Groups {
+    pub(crate) fn bytes(&self) -> usize {
+        self.sizes.total + self.share_topics.bytes()
+    }
+
+    /// Notes that a group has changed by at most `bytes`.
+    pub(super) fn note_change(&mut self, group_id: &str, bytes: usize) {
+        self.sizes.note(group_id, self.groups.get(group_id), bytes);
+    }
+
+    /// Counts a group again.
+    pub(super) fn recount(&mut self, group_id: &str) {
+        self.note_change(group_id, usize::MAX);
+    }
+
+    /// Takes room for what a request adds to a group, which need not exist.
+    pub(super) fn take_room<E>(
+        &self,
+        group_id: &str,
+        bytes: usize,
+        error: E,
+        out: &mut Effects,
+    ) -> Result<(), Rejection<E>> {
+        if bytes == 0 && self.groups.contains_key(group_id) {
+            return Ok(());
+        }
+        let (growth, bytes) = match self.groups.contains_key(group_id) {
+            true => (Growth::Existing, bytes),
+            false => (Growth::New, bytes + empty_group_bytes(group_id)),
+        };
+        out.room.take(growth, bytes).map_err(|_| error.into())
+    }
+
+    /// By how many bytes a record enlarges the targets of its group, and the topics that its patterns match. A
+    /// rebalance only moves partitions, and adds nothing.
+    pub(super) fn derived_growth(&self, record: Option<&LogRecord>) -> usize {
+        let Some(LogRecord::Groups(record)) = record else { return 0 };
+        let group = self.groups.get(record.group_id());
+        let (members, new): (Vec<&String>, usize) = match record {
+            GroupRecord::ConsumerUpdated(new) => {
+                (ids(&new.targets, &new.removed), targets_bytes(&new.targets))
+            }
+            GroupRecord::ShareUpdated(new) => (ids(&new.targets, &new.removed), targets_bytes(&new.targets)),
+            GroupRecord::StreamsUpdated(new) => {
+                (ids(&new.targets, &new.removed), targets_bytes(&new.targets))
+            }
+            GroupRecord::ClassicUpdated(_) | GroupRecord::DeliveriesUpdated(_) | GroupRecord::Deleted(_) => {
+                return 0;
+            }
+        };
+        let old: usize = members.into_iter().map(|id| group.map_or(0, |group| group.target_len(id))).sum();
+        let matches = match record {
+            GroupRecord::ConsumerUpdated(new) => {
+                new.regexes.iter().map(|(_, topics)| text_bytes(topics)).sum()
+            }
+            _ => 0,
+        };
+        new.saturating_sub(old * TARGET_BYTES) + matches
+    }
+}
+
+fn ids<'a, T>(targets: &'a [(String, Vec<T>)], removed: &'a [String]) -> Vec<&'a String> {
+    targets.iter().map(|(member_id, _)| member_id).chain(removed).collect()
+}
+
+fn targets_bytes<T>(targets: &[(String, Vec<T>)]) -> usize {
+    targets.iter().map(|(_, target)| target.len() * TARGET_BYTES).sum()
+}
+
+/// By how many bytes a record changes its group at most.
+pub(super) fn change_bytes(record: &GroupRecord) -> usize {
+    match record {
+        GroupRecord::ConsumerUpdated(record) => {
+            record.members.iter().map(consumer::member_bytes).sum::<usize>()
+                + record.regexes.iter().map(|(_, topics)| text_bytes(topics)).sum::<usize>()
+                + targets_bytes(&record.targets)
+                + record.removed.len() * REMOVAL_BYTES
+        }
+        GroupRecord::ShareUpdated(record) => {
+            record.members.iter().map(share::member_bytes).sum::<usize>()
+                + record.initialized.len() * share::PARTITION_BYTES
+                + targets_bytes(&record.targets)
+                + (record.removed.len() + record.deleted.len()) * REMOVAL_BYTES
+        }
+        GroupRecord::DeliveriesUpdated(record) => {
+            record.partitions.iter().map(|one| share::deliveries_bytes(one.ranges.len())).sum()
+        }
+        GroupRecord::StreamsUpdated(record) if record.topology.is_none() => {
+            record.members.iter().map(|(member, _)| streams::member_bytes(member)).sum::<usize>()
+                + targets_bytes(&record.targets)
+                + record.removed.len() * REMOVAL_BYTES
+        }
+        // These replace the group.
+        GroupRecord::StreamsUpdated(_) | GroupRecord::ClassicUpdated(_) | GroupRecord::Deleted(_) => {
+            usize::MAX
+        }
+    }
+}

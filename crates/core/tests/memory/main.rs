@@ -1,0 +1,141 @@
+//! The memory limit of the stored state, against what the state really allocates.
+#![cfg(test)]
+
+mod allocated;
+mod state;
+
+use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicError, TopicRef};
+use ottla_core::groups::share::ShareHeartbeat;
+use ottla_core::groups::{DeleteGroups, member_epoch};
+use ottla_types::TopicId;
+use state::{KINDS, Node, PARTITIONS, TOPIC, name};
+
+const SMALL: [(&str, &str); 1] = [("ottla.memory.limit.bytes", "134217728")];
+
+fn limit(node: &Node) -> usize {
+    node.shard.catalog().settings().memory.state
+}
+
+fn used(node: &Node) -> usize {
+    node.shard.state_bytes().total()
+}
+
+/// Commits offsets under new group ids until that is refused; returns how many groups there are.
+fn fill(node: &mut Node) -> usize {
+    (0..).take_while(|number| node.commit(&name(*number), TOPIC, PARTITIONS, 4000)).count()
+}
+
+#[test]
+fn the_estimate_of_each_kind_of_state_covers_what_it_allocates() {
+    let mut wrong = Vec::new();
+    for (title, add) in KINDS {
+        let (node, bytes) = allocated::by(|| {
+            let mut node = Node::new(&[]).with_topic();
+            (0..500).for_each(|number| assert!(add(&mut node, &name(number)), "{title}"));
+            node
+        });
+        // The broker has a second copy of some kinds.
+        if !(bytes..8 * bytes).contains(&used(&node)) {
+            wrong.push(format!("{title}: {bytes} bytes allocated, {} estimated", used(&node)));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn each_kind_of_state_ends_at_the_limit() {
+    for (title, add) in KINDS {
+        let mut node = Node::new(&SMALL).with_topic();
+        let ceiling = limit(&node) + limit(&node) / 4;
+        let ballast = i32::try_from((limit(&node) - (1 << 20)) / 1024).unwrap();
+        assert!(node.create_topic("ballast", ballast));
+        let count = (0..20_000).take_while(|number| add(&mut node, &name(*number))).count();
+        assert!((50..20_000).contains(&count), "{title}: {count}");
+        assert!(used(&node) <= ceiling + (64 << 10), "{title}: {} of {ceiling}", used(&node));
+        assert_eq!(node.shard.memory_refusals(), 1, "{title}");
+    }
+}
+
+#[test]
+fn at_the_limit_what_exists_keeps_working_and_deletions_make_room() {
+    let mut node = Node::new(&SMALL).with_topic();
+    let end = node.begin("shop", TOPIC, 1, "readers").unwrap();
+    node.ask(end).unwrap();
+    let groups = fill(&mut node);
+    assert!(!node.create_topic("new", 100) && !node.join_share("new", TOPIC));
+    assert!(node.commit(&name(0), TOPIC, PARTITIONS, 4000));
+    assert!(node.commit("readers", TOPIC, PARTITIONS, 100));
+    assert!(node.join_consumer("readers", "member") && node.join_classic(&name(1), "member", 100));
+    let end = node.begin("shop", TOPIC, PARTITIONS, &name(2)).unwrap();
+    node.ask(end).unwrap();
+    let results = node.ask(DeleteGroups { groups: (3..groups).map(name).collect() });
+    assert!(results.iter().all(Result::is_ok));
+    assert!(node.create_topic("new", 100) && node.join_share("new", TOPIC));
+}
+
+#[test]
+fn a_state_above_the_limit_opens_and_works() {
+    let mut large = Node::new(&[]);
+    large.log = Some(Vec::new());
+    let mut large = large.with_topic();
+    assert!(large.create_topic("large", 60_000) && large.commit("readers", TOPIC, 1, 0));
+    let mut node = Node::new(&SMALL);
+    large.log.take().unwrap().iter().for_each(|record| node.apply(record));
+    assert_eq!(node.shard.state_bytes(), large.shard.state_bytes());
+    assert!(used(&node) > 2 * limit(&node));
+    assert!(node.commit("readers", TOPIC, PARTITIONS, 0) && node.join_consumer("readers", "member"));
+    assert!(!node.commit("new", TOPIC, 1, 0));
+    assert!(node.ask(DeleteTopics { topics: vec![TopicRef::Name("large".to_owned())] })[0].is_ok());
+    assert!(node.commit("new", TOPIC, 1, 0));
+}
+
+#[test]
+fn deleting_everything_returns_its_bytes() {
+    let mut node = Node::new(&[]).with_topic();
+    assert!(node.commit("a", TOPIC, PARTITIONS, 10) && node.join_share("b", TOPIC));
+    let end = node.begin("t", TOPIC, PARTITIONS, "a").unwrap();
+    node.ask(end).unwrap();
+    node.begin("t", TOPIC, PARTITIONS, "c").unwrap();
+    leave_share(&mut node, "b");
+    assert!(node.ask(DeleteTopics { topics: vec![TopicRef::Name(TOPIC.to_owned())] })[0].is_ok());
+    let groups = ["a", "b", "c"].map(str::to_owned).into();
+    assert!(node.ask(DeleteGroups { groups }).iter().all(Result::is_ok));
+    assert_eq!(used(&node), node.shard.state_bytes().transactions, "{:?}", node.shard.state_bytes());
+}
+
+fn leave_share(node: &mut Node, group_id: &str) {
+    let leave = ShareHeartbeat {
+        group_id: group_id.to_owned(),
+        member_id: "member".to_owned(),
+        member_epoch: member_epoch::LEAVE,
+        ..Default::default()
+    };
+    node.ask(leave).unwrap();
+}
+
+#[test]
+fn abandoned_share_groups_do_not_lock_out_other_groups() {
+    let mut node = Node::new(&[("ottla.memory.limit.bytes", "1073741824")]).with_topic();
+    assert!(node.create_topic("queue", 1000));
+    for run in 0..200 {
+        assert!(node.join_share(&name(run), "queue"), "run {run}");
+        leave_share(&mut node, &name(run));
+    }
+    assert!(node.join_classic("classic", "member", 100) && node.join_consumer("consumer", "member"));
+}
+
+#[test]
+fn one_request_creates_a_bounded_number_of_partitions() {
+    let topic = |number: u8| NewTopic {
+        name: name(number.into()),
+        id: TopicId([number + 1; 16]),
+        partitions: 100_000,
+        replication_factor: 1,
+        assignments: Vec::new(),
+        configs: Default::default(),
+    };
+    let results =
+        Node::new(&[]).ask(CreateTopics { topics: (0..50).map(topic).collect(), validate_only: false });
+    assert!(results[0].is_ok());
+    assert!(results[1..].iter().all(|result| *result == Err(TopicError::TooManyPartitions(100_000))));
+}

@@ -1,0 +1,77 @@
+//! The memory that the system grants this process: the default of `ottla.memory.limit.bytes`.
+
+use std::fs;
+use std::path::Path;
+use std::sync::LazyLock;
+
+/// The limit of the process's cgroup, else half of the machine's memory, in bytes. No limit if neither is known.
+pub(super) fn memory_bytes() -> u64 {
+    static BYTES: LazyLock<u64> = LazyLock::new(|| memory_below(Path::new("/")));
+    *BYTES
+}
+
+fn memory_below(root: &Path) -> u64 {
+    let read = |path: &Path| fs::read_to_string(root.join(path)).unwrap_or_default();
+    let machine = machine_bytes(&read(Path::new("proc/meminfo"))).unwrap_or(u64::MAX);
+    let memberships = read(Path::new("proc/self/cgroup"));
+    let limits = memberships.lines().filter_map(hierarchy).flat_map(|(mount, file, group)| {
+        // A container sees its own cgroup at the mount point, whatever its path is. The limit may be a parent's.
+        group.ancestors().filter_map(move |group| read(&mount.join(group).join(file)).trim().parse().ok())
+    });
+    // Version 1 writes a huge number for no limit.
+    limits.min().filter(|limit| *limit < machine).unwrap_or(machine / 2)
+}
+
+fn machine_bytes(meminfo: &str) -> Option<u64> {
+    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
+    line.split_whitespace().next()?.parse::<u64>().ok()?.checked_mul(1024)
+}
+
+/// For a line of `/proc/self/cgroup` that concerns memory: the mount point, the file with the limit, and the group.
+fn hierarchy(line: &str) -> Option<(&'static Path, &'static str, &Path)> {
+    let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
+    let group = Path::new(group.trim_start_matches('/'));
+    if controllers.is_empty() {
+        return Some((Path::new("sys/fs/cgroup"), "memory.max", group));
+    }
+    let has_memory = controllers.split(',').any(|name| name == "memory");
+    has_memory.then_some((Path::new("sys/fs/cgroup/memory"), "memory.limit_in_bytes", group))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GIB: u64 = 1 << 30;
+
+    fn memory(cgroup: &str, limits: &[(&str, &str)]) -> u64 {
+        let root = tempfile::tempdir().unwrap();
+        let system = [("proc/meminfo", "MemTotal:        8388608 kB\n"), ("proc/self/cgroup", cgroup)];
+        for (path, text) in system.iter().chain(limits) {
+            let path = root.path().join(path);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        }
+        memory_below(root.path())
+    }
+
+    #[test]
+    fn the_lowest_limit_of_the_cgroup_and_its_parents_counts() {
+        let service = [
+            ("sys/fs/cgroup/system.slice/ottla.service/memory.max", "max\n"),
+            ("sys/fs/cgroup/system.slice/memory.max", "1073741824\n"),
+        ];
+        assert_eq!(memory("0::/system.slice/ottla.service\n", &service), GIB);
+        assert_eq!(memory("0::/\n", &[("sys/fs/cgroup/memory.max", "6442450944\n")]), 6 * GIB);
+        let container = [("sys/fs/cgroup/memory/memory.limit_in_bytes", "1073741824\n")];
+        assert_eq!(memory("5:cpu,cpuacct:/docker/1f\n4:memory:/docker/1f\n", &container), GIB);
+    }
+
+    #[test]
+    fn without_a_limit_it_is_half_of_the_machine() {
+        assert_eq!(memory("0::/\n", &[("sys/fs/cgroup/memory.max", "max\n")]), 4 * GIB);
+        let unlimited = [("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n")];
+        assert_eq!(memory("4:memory:/\n", &unlimited), 4 * GIB);
+        assert_eq!(memory("", &[]), 4 * GIB);
+    }
+}
