@@ -25,6 +25,9 @@ pub(crate) struct Cost {
     /// What all producers write, for example 50MB/s.
     #[arg(long, value_name = "BYTES/s", value_parser = bytes_per_second, group = "source")]
     rate: Option<f64>,
+    /// The average size of a Produce request. It matters only at rates of a few requests a second.
+    #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "http")]
+    request_bytes: u32,
     /// The number of nodes.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..), conflicts_with = "http")]
     nodes: u16,
@@ -71,7 +74,8 @@ impl Cost {
             Some(bytes_per_second) => {
                 let (nodes, zones, put_seconds) =
                     (self.nodes.into(), self.zones.into(), f64::from(self.put_ms) / 1e3);
-                Load { bytes_per_second, nodes, zones, put_seconds }.requests()
+                let request_bytes = self.request_bytes.into();
+                Load { bytes_per_second, request_bytes, nodes, zones, put_seconds }.requests()
             }
         };
         let price = |one: &Requests| one.per_second * SECONDS_PER_MONTH / 1e6 * prices[one.class];

@@ -26,6 +26,7 @@ const SWEEPS_PER_SECOND: f64 = 1.0 / 30.0;
 
 pub(super) struct Load {
     pub(super) bytes_per_second: f64,
+    pub(super) request_bytes: f64,
     pub(super) nodes: f64,
     pub(super) zones: f64,
     pub(super) put_seconds: f64,
@@ -33,14 +34,15 @@ pub(super) struct Load {
 
 impl Load {
     pub(super) fn requests(&self) -> Vec<Requests> {
-        let Load { bytes_per_second, nodes, zones, put_seconds } = *self;
+        let Load { bytes_per_second, request_bytes, nodes, zones, put_seconds } = *self;
         let (replicas, share) = (nodes - 1.0, bytes_per_second / nodes);
         let uploaders = if share > INLINE_BYTES_PER_SECOND { replicas } else { 0.0 };
         let objects = uploaders * OBJECTS_PER_SECOND.max(share / OBJECT_BYTES);
         // A group leaves when none is in flight, or within the budget, or when it is full.
-        let groups = GROUPS_PER_SECOND.max(1.0 / put_seconds).max(share * (nodes - uploaders) / GROUP_BYTES);
-        // An idle leader writes a heartbeat each second.
-        let (groups, is_busy) = if bytes_per_second > 0.0 { (groups, 1.0) } else { (1.0, 0.0) };
+        let most = GROUPS_PER_SECOND.max(1.0 / put_seconds).max(share * (nodes - uploaders) / GROUP_BYTES);
+        // A group with data needs a request.
+        let with_data = most.min(bytes_per_second / request_bytes);
+        let groups = with_data + heartbeats(with_data);
         let (jobs, runs_per_job) =
             (bytes_per_second / JOB_BYTES, replicas.clamp(1.0, JOB_BYTES / BUFFER_BYTES));
         let rows = [
@@ -53,7 +55,7 @@ impl Load {
             (
                 "rewriting",
                 "get",
-                objects * (JOB_BYTES - CACHE_BYTES) / BUFFER_BYTES + is_busy * groups * READS_PER_SLOT,
+                objects * (JOB_BYTES - CACHE_BYTES) / BUFFER_BYTES + with_data * READS_PER_SLOT,
             ),
             (
                 "runs and snapshots",
@@ -70,12 +72,23 @@ impl Load {
     }
 }
 
+/// Heartbeats a second, which follow each second without a write, if writes arrive at random at this rate.
+fn heartbeats(writes_per_second: f64) -> f64 {
+    if writes_per_second > 0.0 { writes_per_second / writes_per_second.exp_m1() } else { 1.0 }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn rate_of(purpose: &str, megabytes: f64, nodes: f64) -> f64 {
-        let load = Load { bytes_per_second: megabytes * 1e6, nodes, zones: 1.0, put_seconds: 0.2 };
+        let load = Load {
+            bytes_per_second: megabytes * 1e6,
+            request_bytes: 100.0,
+            nodes,
+            zones: 1.0,
+            put_seconds: 0.2,
+        };
         load.requests().iter().filter(|one| one.purpose == purpose).map(|one| one.per_second).sum()
     }
 
@@ -86,7 +99,13 @@ mod tests {
             [0.0, 0.0, 8.0]
         );
         assert_eq!(rate_of("data objects", 300.0, 3.0).round(), 24.0);
-        assert_eq!([0.0, 9.0].map(|rate| rate_of("log, read by replicas", rate, 3.0)), [2.0, 20.0]);
+        assert_eq!([0.0, 9.0].map(|rate| rate_of("log, read by replicas", rate, 3.0).round()), [2.0, 20.0]);
+    }
+
+    #[test]
+    fn a_trickle_costs_its_own_requests_and_the_heartbeats_between_them() {
+        let tenths = |bytes: f64| (10.0 * rate_of("log", bytes / 1e6, 3.0)).round();
+        assert_eq!([1.0, 100.0, 500.0, 100_000.0].map(tenths), [10.0, 16.0, 50.0, 100.0]);
     }
 
     #[test]
