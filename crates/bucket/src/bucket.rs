@@ -21,7 +21,8 @@ pub trait Bucket: std::fmt::Debug + Send + Sync {
     fn upload(&self, key: &str) -> io::Result<Box<dyn Upload>>;
     /// Reads an object, or a non-empty range inside it. None if the key has no object.
     fn get(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>>;
-    /// The objects below `folder`, which ends with a slash, whose keys sort after `after`. The order is arbitrary.
+    /// The objects below `folder`, which ends with a slash, whose keys sort after `after`. The order is arbitrary, and
+    /// a store without `start-after` returns the earlier keys too.
     fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>>;
     /// Deletes up to 1,000 objects. A key without an object is no error.
     fn delete(&self, keys: &[String]) -> io::Result<()>;
@@ -35,6 +36,8 @@ pub trait Upload: Send + Sync {
     fn put_part(&self, number: usize, bytes: &Bytes) -> io::Result<()>;
     /// Makes the object visible.
     fn complete(&self) -> io::Result<()>;
+    /// Discards the parts.
+    fn abort(&self) -> io::Result<()>;
 }
 
 /// The known outcomes of [`Bucket::create`].
@@ -66,6 +69,8 @@ pub struct Properties {
     pub locks_objects: bool,
     /// Deleted objects remain as versions.
     pub keeps_versions: bool,
+    /// The region of the bucket, if the store has named it in a refusal.
+    pub region: Option<String>,
     /// The number of requests by the class in which S3 bills them: `put`, `get`, `list` and `delete`.
     pub requests: std::collections::BTreeMap<&'static str, u64>,
 }

@@ -47,6 +47,19 @@ impl Client {
         }
     }
 
+    /// As [`Client::retry`], but an error that the configuration causes is returned at once.
+    pub(crate) fn retry_transient<T>(&self, attempt: impl Fn(&dyn Bucket) -> io::Result<T>) -> io::Result<T> {
+        use io::ErrorKind::{InvalidInput, NotFound, PermissionDenied, Unsupported};
+        self.retry(|bucket| match attempt(bucket) {
+            Err(error)
+                if !matches!(error.kind(), NotFound | PermissionDenied | Unsupported | InvalidInput) =>
+            {
+                Err(error)
+            }
+            result => Ok(result),
+        })?
+    }
+
     /// Reads an object that must exist. A range that the store returns incompletely is read again.
     pub fn read(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Bytes> {
         let found = self.retry(|bucket| match (bucket.get(key, range.clone())?, &range) {
@@ -61,6 +74,7 @@ impl Client {
     /// As [`Bucket::list`], sorted by key (C-35).
     pub fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
         let mut objects = self.retry(|bucket| bucket.list(folder, after))?;
+        objects.retain(|object| object.key.as_str() > after);
         objects.sort();
         Ok(objects)
     }

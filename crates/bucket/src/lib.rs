@@ -14,13 +14,14 @@ mod memory;
 mod probe;
 #[cfg(feature = "s3")]
 mod s3;
+mod scratch;
 mod speed;
 
 pub use bucket::{Bucket, Creation, Object, Properties, Upload};
 pub use client::{Backoff, Client};
 pub use clock::{Clock, SystemClock};
 pub use memory::{Flaw, MemoryBucket};
-pub use probe::{Probe, ProbeError};
+pub use probe::{Probe, ProbeError, ProbeReport, ProbeStep};
 #[cfg(feature = "s3")]
 pub use s3::S3Bucket;
 pub use speed::Speed;

@@ -257,4 +257,8 @@ impl Upload for MemoryUpload {
             drop(store.objects.insert(self.key.clone(), parts.concat().into()))
         })
     }
+
+    fn abort(&self) -> io::Result<()> {
+        self.bucket.request("delete", &self.key, |_| {})
+    }
 }

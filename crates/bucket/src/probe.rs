@@ -1,16 +1,20 @@
-//! Checks that a store has the guarantees on which the log depends (C-34). Several compatible stores have accepted
-//! `If-None-Match` without making it atomic, so the probe lets writers race.
+//! Checks that a store has every operation and guarantee on which the log depends (C-34). This file has the order of
+//! the checks and their limit of time.
 
-use crate::bucket::{Creation, Properties};
+mod checks;
+mod error;
+
+pub use error::ProbeError;
+
+use crate::bucket::Properties;
 use crate::client::Client;
-use bytes::Bytes;
-use std::io::{self, ErrorKind};
-use std::time::{Duration, SystemTime};
+use crate::scratch;
+use checks::Checks;
+use std::fmt;
+use std::time::Duration;
 
-/// C-21.
-const MAX_CLOCK_SKEW: Duration = Duration::from_secs(30);
+/// The sizes of the objects in the races, in turn. Each size has at least one race.
 const BODY_SIZES: [usize; 2] = [64, 1 << 20];
-const DELETION_ATTEMPTS: usize = 4;
 
 /// How thoroughly a store is checked.
 #[derive(Clone, Copy, Debug)]
@@ -19,149 +23,146 @@ pub struct Probe {
     pub rounds: usize,
     /// The number of writers in each race.
     pub writers: u8,
+    /// The size of the multipart upload.
+    pub upload_bytes: usize,
+    /// No step begins later than this. A store that has not had two races by then is refused.
+    pub time_limit: Duration,
+    /// Whether a store is refused that does not abort uploads. That costs money, but no data.
+    pub requires_abort: bool,
 }
 
-/// Why a store cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum ProbeError {
-    /// A request failed.
-    #[error("{} ({})", advice(.0), .0)]
-    Request(#[from] io::Error),
-    /// The store lacks a guarantee.
-    #[error("{0}; Ottla could lose acknowledged records on this store: upgrade it, or choose another")]
-    Guarantee(String),
-    /// A setting of the bucket or of this machine is wrong.
-    #[error("{0}")]
-    Setting(String),
+/// A step of the probe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProbeStep {
+    /// The first object, and the clock.
+    Create,
+    /// Ranges, a missing key, and listings.
+    Read,
+    /// A delete, after which the key is free.
+    Delete,
+    /// A multipart upload that is completed.
+    Upload,
+    /// A multipart upload that is aborted.
+    Abort,
+    /// A race, counted from 1.
+    Race(usize),
 }
 
-fn advice(error: &io::Error) -> &'static str {
-    match error.kind() {
-        ErrorKind::NotFound => "the bucket does not exist: create it, or correct its name",
-        ErrorKind::PermissionDenied => {
-            "access is denied: check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and the rights to put, get, list and delete"
-        }
-        _ => {
-            "the store cannot be used: check --bucket-endpoint and AWS_REGION, and that there are credentials"
+impl fmt::Display for ProbeStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ProbeStep::Create => f.write_str("creating an object"),
+            ProbeStep::Read => f.write_str("reading and listing"),
+            ProbeStep::Delete => f.write_str("deleting"),
+            ProbeStep::Upload => f.write_str("completing a multipart upload"),
+            ProbeStep::Abort => f.write_str("aborting a multipart upload"),
+            ProbeStep::Race(number) => write!(f, "race {number}"),
         }
     }
 }
 
+/// What is known of a store that has passed.
+#[derive(Clone, Debug)]
+pub struct ProbeReport {
+    /// What its responses have shown.
+    pub properties: Properties,
+    /// The number of races that began within the time limit.
+    pub races: usize,
+}
+
 impl Probe {
     /// The probe at each start of a broker.
-    pub const SHORT: Probe = Probe { rounds: 2, writers: 8 };
-    /// The probe of `ottla bucket probe`.
-    pub const FULL: Probe = Probe { rounds: 20, writers: 32 };
+    pub const SHORT: Probe =
+        Probe { rounds: 2, writers: 8, upload_bytes: 64, time_limit: Duration::MAX, requires_abort: false };
+    /// The probe of `ottla bucket probe`. Its upload is as large as the smallest run that is uploaded in parts.
+    pub const FULL: Probe = Probe {
+        rounds: 20,
+        writers: 32,
+        upload_bytes: 33 << 20,
+        time_limit: Duration::from_secs(45),
+        requires_abort: true,
+    };
 
     /// Writes and deletes objects below `probe/`. The writers use `client` and the `other_endpoints` in turn.
     ///
     /// # Errors
     /// The first check that fails.
     pub fn run(self, client: &Client, other_endpoints: &[Client]) -> Result<Properties, ProbeError> {
-        let folder = format!("probe/{:016x}/", fastrand::u64(..));
-        let keys: Vec<String> = (0..=self.rounds).map(|round| format!("{folder}{round}")).collect();
-        let first = create(client, &keys[0], &Bytes::from_static(b"0123456789"));
-        // A wrong clock also makes signatures invalid.
-        check_clock(&client.bucket.properties())?;
-        first?;
-        let endpoints: Vec<&Client> = std::iter::once(client).chain(other_endpoints).collect();
-        let mut races = keys[1..].iter().zip(BODY_SIZES.into_iter().cycle());
-        let result = check_object(client, &folder, &keys[0])
-            .and_then(|()| races.try_for_each(|(key, size)| self.race(&endpoints, key, size)));
-        let deleted = client.retry(|bucket| bucket.delete(&keys));
-        result?;
-        deleted?;
-        Ok(client.bucket.properties())
+        Ok(self.run_with(client, other_endpoints, &mut |_| true)?.properties)
     }
 
-    fn race(self, endpoints: &[&Client], key: &str, size: usize) -> Result<(), ProbeError> {
-        let bodies = (0..self.writers).map(|writer| Bytes::from(vec![writer; size]));
-        let writers: Vec<_> = bodies.zip(endpoints.iter().cycle()).collect();
-        let outcomes = endpoints[0].in_parallel(&writers, |(body, endpoint)| create(endpoint, key, body))?;
-        // There is no winner if its response was lost.
-        let winners: Vec<_> =
-            writers.iter().zip(outcomes).filter(|(_, outcome)| *outcome == Creation::Created).collect();
-        require(winners.len() <= 1, &format!("{} concurrent creates of one key succeeded", winners.len()))?;
-        for (((body, _), _), endpoint) in winners.iter().cycle().zip(endpoints) {
-            let found = endpoint.retry(|bucket| bucket.get(key, None))?;
-            require(found.as_ref() == Some(body), "a read did not return the object that was created")?;
+    /// As [`Probe::run`]. `may_begin` is called before each step, and stops the probe by returning false.
+    ///
+    /// # Errors
+    /// The first check that fails, or the probe was stopped. The objects are deleted in either case.
+    pub fn run_with(
+        self,
+        client: &Client,
+        other_endpoints: &[Client],
+        may_begin: &mut dyn FnMut(ProbeStep) -> bool,
+    ) -> Result<ProbeReport, ProbeError> {
+        let mut checks = Checks::new(client, other_endpoints);
+        let result = self.run_steps(&mut checks, may_begin);
+        let deleted = match checks.has_written {
+            true => scratch::delete(client, &checks.folder, &checks.keys),
+            false => Ok(()),
+        };
+        if let (Err(_), Err(error)) = (&result, &deleted) {
+            tracing::warn!(%error, folder = checks.folder, "the objects of the probe remain until a later probe");
         }
-        Ok(())
+        let races = result?;
+        deleted.map_err(|error| ProbeError::of(error, "deleting objects", "s3:DeleteObject"))?;
+        Ok(ProbeReport { properties: client.bucket.properties(), races })
     }
-}
 
-/// Does not repeat a request that the configuration makes fail.
-fn create(client: &Client, key: &str, bytes: &Bytes) -> io::Result<Creation> {
-    client.retry(|bucket| match bucket.create(key, bytes) {
-        Err(error) if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied) => {
-            Err(error)
+    /// Returns the number of races.
+    fn run_steps(
+        self,
+        checks: &mut Checks<'_>,
+        may_begin: &mut dyn FnMut(ProbeStep) -> bool,
+    ) -> Result<usize, ProbeError> {
+        use ProbeStep::{Abort, Create, Delete, Race, Read, Upload};
+        let clock = &checks.client.clock;
+        let begun = clock.now();
+        for step in [Create, Read, Delete, Upload, Abort].into_iter().chain((1..=self.rounds).map(Race)) {
+            if !may_begin(step) {
+                return Err(ProbeError::Setting("the probe was interrupted".to_owned()));
+            }
+            let is_late = clock.now() - begun >= self.time_limit;
+            match step {
+                Race(number) if is_late && number > BODY_SIZES.len() => return Ok(number - 1),
+                _ if is_late => {
+                    return Err(ProbeError::Setting(format!(
+                        "the store is too slow for a log: after {} s the probe had not begun with {step}; run it \
+                         where the broker will run",
+                        self.time_limit.as_secs()
+                    )));
+                }
+                Create => checks.create_first()?,
+                Read => checks.read_and_list()?,
+                Delete => checks.delete()?,
+                Upload => checks.upload(self.upload_bytes)?,
+                Abort if self.requires_abort => checks.abort()?,
+                Abort => checks.abort().unwrap_or_else(
+                    |error| tracing::warn!(%error, "the parts of failed uploads will remain in the bucket"),
+                ),
+                Race(number) => {
+                    checks.race(number, self.writers, BODY_SIZES[(number - 1) % BODY_SIZES.len()])?
+                }
+            }
+            // A lifecycle rule may match only objects of some sizes.
+            checks.settings()?;
         }
-        result => Ok(result),
-    })?
-}
-
-fn check_object(client: &Client, folder: &str, key: &str) -> Result<(), ProbeError> {
-    let (other, get) = (Bytes::from_static(b"other"), |range: Option<_>| {
-        client.retry(|bucket| bucket.get(key, range.clone()))
-    });
-    require(client.list(folder, "")?.iter().any(|object| object.key == key), "a new object was not listed")?;
-    require(get(Some(3..6))?.as_deref() == Some(b"345"), "a read of a range returned other bytes")?;
-    check_settings(&client.bucket.properties())?;
-    require(create(client, key, &other)? == Creation::Exists, "a PUT with If-None-Match replaced an object")?;
-    check_deletion(client, folder)
-}
-
-/// A create or delete that timed out may still take effect later, and a good store then fails an attempt. So each
-/// attempt has its own key, and only a store that fails all of them is refused.
-fn check_deletion(client: &Client, folder: &str) -> Result<(), ProbeError> {
-    let [first, second] = [b"1", b"2"].map(|body| Bytes::from_static(body));
-    for attempt in 0..DELETION_ATTEMPTS {
-        let keys @ [key] = &[format!("{folder}deleted-{attempt}")];
-        create(client, key, &first)?;
-        client.retry(|bucket| bucket.delete(keys))?;
-        create(client, key, &second)?;
-        let found = client.retry(|bucket| bucket.get(key, None))?;
-        client.retry(|bucket| bucket.delete(keys))?;
-        if found.as_ref() == Some(&second) {
-            return Ok(());
-        }
+        Ok(self.rounds)
     }
-    Err(ProbeError::Guarantee("a deleted key could not be created again".to_owned()))
-}
-
-fn require(holds: bool, violation: &str) -> Result<(), ProbeError> {
-    if holds { Ok(()) } else { Err(ProbeError::Guarantee(violation.to_owned())) }
-}
-
-fn check_clock(properties: &Properties) -> Result<(), ProbeError> {
-    let skew = properties
-        .date
-        .map(|date| SystemTime::now().duration_since(date).unwrap_or_else(|ahead| ahead.duration()));
-    match skew {
-        Some(skew) if skew > MAX_CLOCK_SKEW => Err(ProbeError::Setting(format!(
-            "the clock of this machine differs from the store's by {} s: synchronize the clocks",
-            skew.as_secs()
-        ))),
-        _ => Ok(()),
-    }
-}
-
-/// C-36.
-fn check_settings(properties: &Properties) -> Result<(), ProbeError> {
-    let why = if properties.expires_objects {
-        "a lifecycle rule deletes objects below this prefix: remove it, and limit the data with retention.ms"
-    } else if properties.locks_objects {
-        "object lock prevents the deletion of objects: choose a bucket without default retention"
-    } else {
-        return Ok(());
-    };
-    Err(ProbeError::Setting(why.to_owned()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::clock::Clock;
     use crate::memory::{Flaw, MemoryBucket};
+    use bytes::Bytes;
 
     #[test]
     fn c_34_a_good_store_passes_and_keeps_no_object() {
@@ -206,5 +207,49 @@ mod tests {
         let error =
             Probe::SHORT.run(&MemoryBucket::new(1).client(), &[MemoryBucket::new(2).client()]).unwrap_err();
         assert!(error.to_string().starts_with("2 concurrent creates"), "{error}");
+    }
+
+    #[test]
+    fn the_races_on_a_slow_store_end_at_the_time_limit() {
+        let bucket = MemoryBucket::new(1);
+        let clock = bucket.clone();
+        // Each request takes 200 ms, so a race of 32 writers takes 6.6 s.
+        let slow = bucket.connect(move |_| clock.sleep(Duration::from_millis(100)));
+        let report = Probe::FULL.run_with(&slow.client(), &[], &mut |_| true).unwrap();
+        assert!((2..10).contains(&report.races), "{report:?}");
+        assert!(bucket.with_objects(|objects| objects.is_empty()));
+    }
+
+    #[test]
+    fn a_store_too_slow_for_two_races_is_refused() {
+        let bucket = MemoryBucket::new(1);
+        let clock = bucket.clone();
+        let slow = bucket.connect(move |_| clock.sleep(Duration::from_secs(2)));
+        let error = Probe::FULL.run(&slow.client(), &[]).unwrap_err().to_string();
+        assert!(error.contains("too slow"), "{error}");
+        assert!(bucket.with_objects(|objects| objects.is_empty()));
+    }
+
+    #[test]
+    fn a_probe_that_is_stopped_at_any_step_keeps_no_object() {
+        for steps in 0..7 {
+            let (bucket, mut remaining) = (MemoryBucket::new(1), 0..steps);
+            let result = Probe::SHORT.run_with(&bucket.client(), &[], &mut |_| remaining.next().is_some());
+            assert!(result.unwrap_err().to_string().contains("interrupted"));
+            assert!(bucket.with_objects(|objects| objects.is_empty()));
+        }
+    }
+
+    #[test]
+    fn only_old_objects_of_other_probes_are_deleted() {
+        let bucket = MemoryBucket::new(1);
+        let running = format!("{}0", scratch::new_folder());
+        let keys = ["log/1", "probe/1000000000-00000000000000ff/0", &running];
+        bucket.with_objects(|objects| objects.extend(keys.map(|key| (key.to_owned(), Bytes::new()))));
+        Probe::SHORT.run(&bucket.client(), &[]).unwrap();
+        assert_eq!(
+            bucket.with_objects(|objects| Vec::from_iter(objects.keys().cloned())),
+            ["log/1", &running]
+        );
     }
 }

@@ -1,10 +1,12 @@
 //! A bucket of S3 or a compatible store, through the library object_store, whose own retries are off (C-05).
 
+mod errors;
 mod observer;
 
 use crate::bucket::{Bucket, Creation, Object, Properties, Upload};
 use crate::hedging::{Hedging, Request};
 use bytes::Bytes;
+use errors::explain;
 use futures_util::{StreamExt, TryStreamExt};
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::multipart::{MultipartStore, PartId};
@@ -103,13 +105,14 @@ impl Bucket for S3Bucket {
     }
 
     fn create(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
-        self.executor.run(|store| create(store, self.path(key), bytes.clone()))
+        let (path, bytes) = (self.path(key), bytes.clone());
+        self.executor.run(|store| async move { conflict_as_exists(create(store, path, bytes).await) })
     }
 
     fn create_hedged(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
         let (path, bytes, hedging) = (self.path(key), bytes.clone(), Arc::clone(&self.hedging));
         self.executor.run(|store| async move {
-            hedging.run(|| create(store.clone(), path.clone(), bytes.clone())).await
+            conflict_as_exists(hedging.run(|| create(store.clone(), path.clone(), bytes.clone())).await)
         })
     }
 
@@ -123,7 +126,7 @@ impl Bucket for S3Bucket {
             executor: self.executor.clone(),
             target,
             parts: Mutex::default(),
-            is_complete: false.into(),
+            has_ended: false.into(),
         }))
     }
 
@@ -169,16 +172,25 @@ impl Bucket for S3Bucket {
     }
 }
 
+/// HTTP 409 is an error here. The conflict may be with another attempt of a hedged request, which must continue.
 fn create(store: AmazonS3, path: Path, bytes: Bytes) -> Request<Creation, Error> {
     Box::pin(async move {
         match with_timeout(bytes.len() as u64, store.put_opts(&path, bytes.into(), PutMode::Create.into()))
             .await
         {
             Ok(_) => Ok(Creation::Created),
-            Err(Error::AlreadyExists { .. }) => Ok(Creation::Exists),
+            // object_store wraps its own error for HTTP 304 and 412.
+            Err(Error::AlreadyExists { source, .. }) if source.is::<Error>() => Ok(Creation::Exists),
             Err(error) => Err(error),
         }
     })
+}
+
+fn conflict_as_exists(result: Result<Creation, Error>) -> Result<Creation, Error> {
+    match result {
+        Err(Error::AlreadyExists { .. }) => Ok(Creation::Exists),
+        result => result,
+    }
 }
 
 impl std::fmt::Debug for S3Bucket {
@@ -199,7 +211,8 @@ struct S3Upload {
     /// The key and the id of the upload.
     target: (Path, String),
     parts: Mutex<BTreeMap<usize, PartId>>,
-    is_complete: AtomicBool,
+    /// It was completed or aborted.
+    has_ended: AtomicBool,
 }
 
 impl Upload for S3Upload {
@@ -219,21 +232,37 @@ impl Upload for S3Upload {
         // Some stores copy the parts now.
         let size = parts.len() as u64 * (2 << 20);
         self.executor.run(|store| async move {
-            with_timeout(size, store.complete_multipart(&path, &id, parts)).await
+            match with_timeout(size, store.complete_multipart(&path, &id, parts)).await {
+                // An earlier attempt may have succeeded without a response. No other writer uses the key.
+                Err(error @ (Error::Precondition { .. } | Error::NotFound { .. })) => {
+                    let first_byte = GetOptions::new().with_range(Some(0..1));
+                    with_timeout(0, store.get_opts(&path, first_byte)).await.map(drop).map_err(|_| error)
+                }
+                result => result.map(drop),
+            }
         })?;
-        self.is_complete.store(true, Relaxed);
+        self.has_ended.store(true, Relaxed);
+        Ok(())
+    }
+
+    fn abort(&self) -> io::Result<()> {
+        let (path, id) = self.target.clone();
+        self.executor.run(|store| async move {
+            match with_timeout(0, store.abort_multipart(&path, &id)).await {
+                Err(Error::NotFound { .. }) => Ok(()),
+                result => result,
+            }
+        })?;
+        self.has_ended.store(true, Relaxed);
         Ok(())
     }
 }
 
 impl Drop for S3Upload {
     fn drop(&mut self) {
-        if !*self.is_complete.get_mut() {
-            let (path, id) = self.target.clone();
+        if !*self.has_ended.get_mut() {
             // After a failure, as after a crash, the bucket's rule for incomplete uploads removes the parts.
-            let _ = self
-                .executor
-                .run(|store| async move { with_timeout(0, store.abort_multipart(&path, &id)).await });
+            let _ = self.abort();
         }
     }
 }
@@ -264,23 +293,4 @@ async fn with_timeout<T>(
     let timed_out =
         |_| Error::Generic { store: "S3", source: format!("no response within {limit:?}").into() };
     tokio::time::timeout(limit, request).await.map_err(timed_out)?
-}
-
-/// Keeps only code and message of a store's error document, because the rest may repeat the session token.
-fn explain(error: Error) -> io::Error {
-    let kind = match error {
-        Error::NotFound { .. } => ErrorKind::NotFound,
-        Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => ErrorKind::PermissionDenied,
-        _ => ErrorKind::Other,
-    };
-    let text = error.to_string();
-    let element = |start: &str| text.split_once(start)?.1.split('<').next();
-    if let Some(code) = element("<Code>") {
-        return io::Error::new(kind, format!("{code}: {}", element("<Message>").unwrap_or_default()));
-    }
-    let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |error| error.source());
-    match causes.last().map(ToString::to_string) {
-        Some(cause) if !text.contains(&cause) => io::Error::new(kind, format!("{text}: {cause}")),
-        _ => io::Error::new(kind, text),
-    }
 }

@@ -1,12 +1,15 @@
 //! Measures a store with the sizes and the concurrency of the log. No broker on it can be faster.
 
 use crate::client::Client;
+use crate::scratch;
 use bytes::Bytes;
 use std::io;
 use std::time::Duration;
 
 const OBJECTS: usize = 64;
 const LARGE_BYTES: usize = 4 << 20;
+/// For each size, no create begins later than this.
+const TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// The speed of creates.
 #[derive(Clone, Copy, Debug)]
@@ -23,21 +26,27 @@ impl Speed {
     /// # Errors
     /// A request fails for ten seconds.
     pub fn measure(client: &Client) -> io::Result<Speed> {
-        let (put, _) = write(&Client { parallelism: 1, ..client.clone() }, 1 << 10)?;
-        let (_, total) = write(&Client { parallelism: 8, ..client.clone() }, LARGE_BYTES)?;
-        Ok(Speed { put, bytes_per_second: (OBJECTS * LARGE_BYTES) as f64 / total.as_secs_f64() })
+        let (small, _) = write(&Client { parallelism: 1, ..client.clone() }, 1 << 10)?;
+        let (large, total) = write(&Client { parallelism: 8, ..client.clone() }, LARGE_BYTES)?;
+        Ok(Speed {
+            put: small.get(small.len() / 2).copied().unwrap_or(TIME_LIMIT),
+            bytes_per_second: (large.len() * LARGE_BYTES) as f64 / total.as_secs_f64(),
+        })
     }
 }
 
-/// Returns the median duration of a create, and the duration of all.
-fn write(client: &Client, size: usize) -> io::Result<(Duration, Duration)> {
-    let keys: Vec<String> = (0..OBJECTS).map(|_| format!("probe/{:016x}", fastrand::u64(..))).collect();
-    let (body, begun) = (Bytes::from(vec![1; size]), client.clock.now());
-    let durations = client.in_parallel(&keys, |key| {
-        let begun = client.clock.now();
-        client.retry(|bucket| bucket.create(key, &body)).map(|_| client.clock.now() - begun)
+/// Returns the sorted durations of the creates, and the duration of all.
+fn write(client: &Client, size: usize) -> io::Result<(Vec<Duration>, Duration)> {
+    let folder = scratch::new_folder();
+    let keys: Vec<String> = (0..OBJECTS).map(|number| format!("{folder}{number}")).collect();
+    let (body, first) = (Bytes::from(vec![1; size]), client.clock.now());
+    let durations = client.in_parallel(&keys, |key| match client.clock.now() {
+        begun if begun - first >= TIME_LIMIT => Ok(None),
+        begun => client.retry(|bucket| bucket.create(key, &body)).map(|_| Some(client.clock.now() - begun)),
     });
-    let total = client.clock.now() - begun;
-    client.retry(|bucket| bucket.delete(&keys))?;
-    Ok((*durations?.select_nth_unstable(OBJECTS / 2).1, total))
+    let total = client.clock.now() - first;
+    scratch::delete(client, &folder, &keys)?;
+    let mut durations: Vec<Duration> = durations?.into_iter().flatten().collect();
+    durations.sort_unstable();
+    Ok((durations, total))
 }

@@ -175,7 +175,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Config(command) => command.run(out),
             Command::Backup(command) => command.run(out),
             Command::Restore(command) => command.run(out),
-            Command::Bucket(command) => command.run(out),
+            Command::Bucket(command) => command.run(out).await,
             Command::Cost(command) => command.run(out),
             Command::Apis(command) => command.run(out),
             Command::Errors(command) => command.run(out),
