@@ -6,8 +6,6 @@ use super::progress::Progress;
 use bytesize::ByteSize;
 use ottla_store::{DiskMedium, Medium};
 use serde_json::json;
-use std::fs::DirBuilder;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -57,11 +55,9 @@ impl Backup {
 }
 
 pub(super) fn new_folder(folder: &Path) -> Result<DiskMedium, Failure> {
-    let refused = |why: &dyn std::fmt::Display| Failure::new(format!("{}: {why}", folder.display()));
-    // The log holds the credentials of users.
-    DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(|error| refused(&error))?;
-    if folder.read_dir().map_err(|error| refused(&error))?.next().is_some() {
-        return Err(refused(&"the folder is not empty; each copy needs a folder of its own"));
+    if folder.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+        let why = "the folder is not empty; each copy needs a folder of its own";
+        return Err(Failure::new(format!("{}: {why}", folder.display())));
     }
     Ok(DiskMedium::open(folder)?)
 }

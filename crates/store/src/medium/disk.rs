@@ -5,13 +5,16 @@ use super::{FreeingPermit, Medium, MediumFile, is_shortage};
 use crate::error::OpenError;
 use crate::names::IDENTITY;
 use ottla_layout::BLOCK;
-use std::fs::{File, OpenOptions, TryLockError};
+use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind, Read};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 const LOCK: &str = "lock";
+/// The log holds records and the keys of users, so new folders and files are for their owner only.
+const FOLDER_MODE: u32 = 0o700;
+const FILE_MODE: u32 = 0o600;
 /// Writes of at least this many bytes to segments bypass the page cache, even in a medium that uses it: the copy into
 /// the cache and its later write-back cost more than the wait for the disk.
 const LARGE_WRITE: usize = 256 << 10;
@@ -34,13 +37,14 @@ impl DiskMedium {
     /// Opens `folder`, makes it if it does not exist, and locks it.
     pub fn open(folder: &Path) -> Result<DiskMedium, OpenError> {
         let name = folder.display().to_string();
-        make_folder(folder).map_err(OpenError::medium(&name, "making the data folder"))?;
+        make_folder(folder, &mut sync_folder).map_err(OpenError::medium(&name, "making the data folder"))?;
         let path = folder.join(LOCK);
         let lock = OpenOptions::new()
             .read(true)
             .write(true)
             .create(true)
             .truncate(false)
+            .mode(FILE_MODE)
             .open(&path)
             .map_err(OpenError::medium(&path.display().to_string(), "opening the lock file"))?;
         take_lock(&lock, name)?;
@@ -117,7 +121,8 @@ impl DiskMedium {
 /// then the folder itself is locked.
 fn lock_file(folder: &Path) -> io::Result<File> {
     let path = folder.join(LOCK);
-    let writable = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path);
+    let writable =
+        OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(FILE_MODE).open(&path);
     writable.or_else(|_| File::open(&path)).or_else(|_| File::open(folder))
 }
 
@@ -131,14 +136,19 @@ fn take_lock(lock: &File, folder: String) -> Result<(), OpenError> {
     }
 }
 
-fn make_folder(folder: &Path) -> io::Result<()> {
-    if folder.is_dir() {
-        return Ok(());
-    }
-    std::fs::create_dir_all(folder)?;
-    match folder.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => File::open(parent)?.sync_all(),
-        _ => Ok(()),
+/// Makes the folder and those that lead to it. The name of each is durable only after a sync of its parent.
+fn make_folder(folder: &Path, sync: &mut dyn FnMut(&Path) -> io::Result<()>) -> io::Result<()> {
+    let folder = std::path::absolute(folder)?;
+    let missing: Vec<&Path> = folder.ancestors().take_while(|ancestor| !ancestor.is_dir()).collect();
+    DirBuilder::new().recursive(true).mode(FOLDER_MODE).create(&folder)?;
+    missing.iter().filter_map(|made| made.parent()).try_for_each(sync)
+}
+
+fn sync_folder(folder: &Path) -> io::Result<()> {
+    match File::open(folder) {
+        // A folder may let a user add entries, but not read them.
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(()),
+        opened => opened?.sync_all(),
     }
 }
 
@@ -209,6 +219,7 @@ impl Medium for DiskMedium {
             .write(true)
             .create(true)
             .truncate(true)
+            .mode(FILE_MODE)
             .open(self.folder.join(name))?;
         Ok(self.file(name, plain))
     }
@@ -381,13 +392,29 @@ fn punch(file: &File, offset: u64, len: u64) -> io::Result<()> {
         return Ok(());
     }
     match rustix::fs::fallocate(file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, offset, len) {
-        Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => Ok(()),
-        Err(error) => Err(error.into()),
+        Err(Errno::OPNOTSUPP | Errno::NOSYS) => write_zeros(file, offset, len),
+        other => Ok(other?),
     }
 }
 
 #[cfg(not(target_os = "linux"))]
-fn punch(_file: &File, _offset: u64, _len: u64) -> io::Result<()> {
+fn punch(file: &File, offset: u64, len: u64) -> io::Result<()> {
+    write_zeros(file, offset, len)
+}
+
+/// Where a file cannot have holes, the bytes are at least erased. The size of the file stays.
+fn write_zeros(file: &File, offset: u64, len: u64) -> io::Result<()> {
+    const PIECE: usize = 256 << 10;
+    let (end, mut buffer) = (file.metadata()?.len().min(offset.saturating_add(len)), vec![0; PIECE]);
+    for start in (offset..end).step_by(PIECE) {
+        let piece = &mut buffer[..(end - start).min(PIECE as u64) as usize];
+        file.read_exact_at(piece, start)?;
+        // A range that grows is freed again from its beginning.
+        if piece.iter().any(|byte| *byte != 0) {
+            piece.fill(0);
+            file.write_all_at(piece, start)?;
+        }
+    }
     Ok(())
 }
 
@@ -410,6 +437,29 @@ mod tests {
         assert!(error.contains(&folder.path().display().to_string()), "{error}");
         drop(first);
         DiskMedium::open(folder.path()).unwrap();
+    }
+
+    #[test]
+    fn the_parent_of_each_new_folder_is_synced() {
+        let (root, mut synced) = (tempfile::tempdir().unwrap(), Vec::new());
+        let mut sync = |folder: &Path| {
+            synced.push(folder.to_owned());
+            Ok(())
+        };
+        make_folder(&root.path().join("a/b/c"), &mut sync).unwrap();
+        make_folder(&root.path().join("a/b/c"), &mut sync).unwrap();
+        assert_eq!(synced, [root.path().join("a/b"), root.path().join("a"), root.path().to_owned()]);
+    }
+
+    #[test]
+    fn zeros_replace_a_range_and_do_not_extend_the_file() {
+        let mut file = tempfile::tempfile().unwrap();
+        file.write_all_at(b"0123456789", 0).unwrap();
+        write_zeros(&file, 2, 3).unwrap();
+        write_zeros(&file, 8, 100).unwrap();
+        let mut text = String::new();
+        file.read_to_string(&mut text).unwrap();
+        assert_eq!(text.replace('\0', "_"), "01___567__");
     }
 
     #[test]
