@@ -11,13 +11,10 @@ from pathlib import Path
 
 from harness.checks import Failure
 from harness.packages import ROOT
-from harness.processes import output_of
 from harness.run import Run
 
 # Each name is a module with a function `witness(run)`, which returns a summary or raises an exception.
-THIRDS = [["connect", "spring"], ["spark", "burrow"], ["flink", "tool-calls"]]
-FULL_RUN_ONLY = ["mirror-maker", "franz-go", "sarama", "kafka-go"]
-WITNESSES = [name for third in THIRDS for name in third] + FULL_RUN_ONLY
+WITNESSES = ["connect", "spring", "spark", "burrow", "flink", "tool-calls", "mirror-maker", "franz-go", "sarama", "kafka-go"]
 
 
 def parse_options():
@@ -25,26 +22,15 @@ def parse_options():
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"{', '.join(WITNESSES)} (default: all)")
     parser.add_argument("--binary", type=Path, default=ROOT / "target/release/ottla", metavar="PATH",
                         help="the build of Ottla (default: target/release/ottla)")
-    parser.add_argument("--third", action="store_true", help="run one of three fixed sets, chosen by the commit's hash")
     parser.add_argument("--against", choices=["ottla", "kafka"], default="ottla",
                         help="the broker under test (default: ottla)")
     options = parser.parse_args()
     for name in options.names:
         if name not in WITNESSES:
             parser.error(f"no witness {name}; there are {', '.join(WITNESSES)}")
-    if options.third and options.names:
-        parser.error("give either --third or names")
     if options.against == "ottla" and not options.binary.is_file():
         parser.error(f"{options.binary} does not exist; run `cargo build --release -p ottla` or give --binary")
     return options
-
-
-def third_of_commit():
-    try:
-        return THIRDS[int(output_of(["git", "rev-parse", "HEAD"], ROOT), 16) % len(THIRDS)]
-    except Failure:
-        print("this is not a git checkout, so the first set runs")
-        return THIRDS[0]
 
 
 def cpu_seconds():
@@ -70,7 +56,7 @@ def main():
     options = parse_options()
     # Unwinding ends the processes of the current witness.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-    names = third_of_commit() if options.third else options.names or WITNESSES
+    names = options.names or WITNESSES
     print(f"against {options.against}: {' '.join(names)}", flush=True)
     failures = [name for name in names if not passes(name, options)]
     print(f"{len(names) - len(failures)} passed, {len(failures)} failed", *failures)
