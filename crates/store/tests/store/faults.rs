@@ -160,8 +160,10 @@ fn with_threads_the_log_finds_out_by_itself_that_there_is_room_again() {
     let (mut opened, _) = open(&medium, options).unwrap();
     fill_up(&mut opened.log);
     medium.set_capacity(u64::MAX);
+    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(120);
     while opened.log.space() != SpaceLevel::Plenty {
-        std::thread::yield_now();
+        assert!(std::time::Instant::now() < deadline, "the log does not notice the free space");
+        std::thread::sleep(std::time::Duration::from_millis(1));
     }
     opened.log.append(&batch(1, 9000)).unwrap();
     opened.log.flush().unwrap();
