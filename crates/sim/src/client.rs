@@ -119,12 +119,25 @@ impl Client {
         version: i16,
         care: Care,
     ) -> Result<(), NoAnswer> {
-        let frame = self.frame(request, version);
+        self.post_all(std::slice::from_ref(request), version, care).await
+    }
+
+    /// Sends requests without a pause between them, so that one fault of the connection affects all.
+    pub(crate) async fn post_all<R: DebugRequest>(
+        &mut self,
+        requests: &[R],
+        version: i16,
+        care: Care,
+    ) -> Result<(), NoAnswer> {
+        let frames: Vec<Bytes> = requests.iter().map(|request| self.frame(request, version)).collect();
+        let frame = Bytes::from(frames.concat());
         self.connect().await?;
-        count(&self.world.figures.requests);
         self.world.note(R::KEY.0 as u64 + 100, &frame);
-        if self.world.is_loud() {
-            self.world.remark(format_args!("{} > {} v{version} {request:?}", self.name, R::KEY.name()));
+        for request in requests {
+            count(&self.world.figures.requests);
+            if self.world.is_loud() {
+                self.world.remark(format_args!("{} > {} v{version} {request:?}", self.name, R::KEY.name()));
+            }
         }
         if self.goes_wrong() {
             self.lose(frame, care).await;

@@ -28,6 +28,7 @@ mod queue;
 mod random;
 mod reader;
 mod records;
+mod repeater;
 mod schedule;
 mod sender;
 mod table;
@@ -65,6 +66,11 @@ pub const BUCKET_SEEDS: u64 = 1_000_000_000;
 pub const TAKEOVER_SEEDS: u64 = 2_000_000_000;
 /// The first seed of a cluster whose replicas serve reads and write data objects.
 pub const CLUSTER_SEEDS: u64 = 3_000_000_000;
+/// The first seed whose transactional producers behave as librdkafka when its application aborts without a flush.
+pub const LIBRDKAFKA_SEEDS: u64 = 4_000_000_000;
+/// The first seed in which such an abort may leave several batches of a partition on their way. Some of these seeds
+/// fail: with version 1 of transactions, the second batch is indistinguishable from one of the next transaction.
+pub const LATE_BATCHES_SEEDS: u64 = 9_000_000_000;
 
 /// The result of a seed.
 #[derive(Clone, Debug)]
@@ -97,10 +103,10 @@ pub fn run(seed: u64) -> Report {
 /// # Panics
 /// The system gives no timer, which it always does.
 pub fn run_once(seed: u64, text: bool) -> Report {
-    if seed >= CLUSTER_SEEDS {
+    if (CLUSTER_SEEDS..LIBRDKAFKA_SEEDS).contains(&seed) {
         return cluster::run(seed);
     }
-    if seed >= TAKEOVER_SEEDS {
+    if (TAKEOVER_SEEDS..CLUSTER_SEEDS).contains(&seed) {
         return takeovers::run(seed);
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
@@ -159,6 +165,9 @@ async fn work(world: &Arc<World>, random: &mut Random) {
     }
     for number in 0..crew.transactors {
         clients.spawn(transactor::run(Arc::clone(world), number, random.fork()));
+    }
+    for number in 0..crew.repeaters {
+        clients.spawn(repeater::run(Arc::clone(world), number, random.fork()));
     }
     for number in 0..crew.transformers {
         clients.spawn(transformer::run(Arc::clone(world), number, Manner::Alone, random.fork()));
@@ -267,6 +276,8 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("commits", get(&figures.commits)),
         ("aborts", get(&figures.aborts)),
         ("fenced", get(&figures.fenced)),
+        ("aborts with unanswered batches", get(&figures.purges)),
+        ("false duplicates refused", get(&figures.false_duplicates)),
         ("fetches of readers", get(&figures.reads)),
         ("audits of the table", get(&figures.audits)),
         ("rows seen compacted", get(&figures.compacted)),

@@ -2,6 +2,7 @@
 
 use crate::pipe::Latency;
 use crate::random::Random;
+use crate::{LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS};
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
 use ottla_store::{Durability, Options};
@@ -41,6 +42,18 @@ pub(crate) struct Plan {
     pub(crate) protocols: &'static [Protocol],
     /// `group.share.delivery.count.limit`.
     pub(crate) delivery_limit: i16,
+    /// All transactional producers behave as librdkafka, and their applications abort without a flush.
+    pub(crate) librdkafka: Option<Purge>,
+    /// Bytes that are added to each value.
+    pub(crate) padding: usize,
+}
+
+/// How many batches of one partition may be unanswered when an application of librdkafka aborts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purge {
+    OneBatch,
+    /// A later one of them can enter the next transaction, and version 1 of transactions cannot tell.
+    SeveralBatches,
 }
 
 /// The protocol of a member that owns partitions.
@@ -72,6 +85,8 @@ pub(crate) struct Cleaner {
 pub(crate) struct Crew {
     pub(crate) senders: u64,
     pub(crate) transactors: u64,
+    /// Transactional producers that send the records of an aborted transaction again.
+    pub(crate) repeaters: u64,
     /// Transformers that read partitions of their own.
     pub(crate) transformers: u64,
     /// Transformers that share partitions as a group.
@@ -92,6 +107,7 @@ pub(crate) struct Crew {
 const NO_CLIENTS: Crew = Crew {
     senders: 0,
     transactors: 0,
+    repeaters: 0,
     transformers: 0,
     members: 0,
     readers: 0,
@@ -165,6 +181,8 @@ impl Plan {
             exhausted_epochs: false,
             protocols: &[Protocol::Classic],
             delivery_limit: 5,
+            librdkafka: None,
+            padding: 0,
         };
         plan.crew.table_writers = c.pick(&[0, 1, 1, 2]);
         plan.cleaner = Cleaner {
@@ -177,7 +195,11 @@ impl Plan {
         plan.part_span = c.pick(&[1, 500, 604_800_000]);
         plan.slow_jobs = c.pick(&[0, 0, 500, 900]);
         plan.exhausted_epochs = c.per_mille(250) && seed < crate::BUCKET_SEEDS;
-        plan.specialize(c);
+        match seed {
+            ..LIBRDKAFKA_SEEDS => plan.specialize(c),
+            LIBRDKAFKA_SEEDS..LATE_BATCHES_SEEDS => plan.aborts_without_flush(Purge::OneBatch, c),
+            LATE_BATCHES_SEEDS.. => plan.aborts_without_flush(Purge::SeveralBatches, c),
+        }
         plan
     }
 
@@ -189,8 +211,36 @@ impl Plan {
             2 => self.rebalances(c),
             3 => self.broker_side_assignment(c),
             4 => (self.crew.share_consumers, self.delivery_limit) = (c.within(2..5), c.pick(&[2, 3, 5])),
+            5 if c.per_mille(400) => self.large_batches(c),
             _ => {}
         }
+    }
+
+    /// Batches that are large enough to be read ahead, and that readers do not find in memory.
+    fn large_batches(&mut self, c: &mut Random) {
+        self.crew = Crew { senders: 2, transactors: 1, readers: 2, ops: 8, ..NO_CLIENTS };
+        self.partitions = 1;
+        self.padding = c.pick(&[2500, 4500]);
+        self.segment_size = 64 << 10;
+        self.recent = 0;
+    }
+
+    /// Producers of librdkafka on a bad network, and a broker that often starts from a recent snapshot.
+    fn aborts_without_flush(&mut self, purge: Purge, c: &mut Random) {
+        self.librdkafka = Some(purge);
+        self.partitions = c.pick(&[1, 1, 2]);
+        self.crew = Crew {
+            transactors: c.within(1..3),
+            repeaters: 2,
+            transformers: c.within(0..2),
+            readers: 1,
+            ops: 25,
+            ..NO_CLIENTS
+        };
+        self.faults.network = c.pick(&[150, 300]);
+        self.faults.clients = c.pick(&[0, 10]);
+        self.faults.machine = c.pick(&[None, Some(2000), Some(5000)]);
+        self.snapshots.after = Millis(500);
     }
 
     /// Consumer groups, streams groups, or groups that migrate between the classic and the consumer protocol.

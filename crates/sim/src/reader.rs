@@ -26,7 +26,8 @@ pub(crate) async fn run(world: Arc<World>, number: u64, mut random: Random) {
     let mut life = 0;
     while left > 0 {
         life += 1;
-        let is_committed = random.per_mille(600);
+        // A repeater writes a value again after an abort, so only its committed copy has one offset.
+        let is_committed = random.per_mille(600) || world.plan.crew.repeaters > 0;
         let kind = if is_committed { Kind::Poll } else { Kind::Peek };
         let mut client = Client::new(&world, format!("r{number}.{life}"), random.fork());
         let process = world.history().process(&client.name);

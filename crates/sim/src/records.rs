@@ -31,6 +31,8 @@ pub(crate) struct Fresh {
     pub(crate) value: Value,
     /// Its row in a table; without one it has a key of its own.
     pub(crate) row: Option<Row>,
+    /// Bytes that are added to its record.
+    padding: usize,
 }
 
 impl World {
@@ -39,7 +41,7 @@ impl World {
         let fresh = (0..count).map(|_| {
             let name = format!("v{}", self.fresh());
             let value = self.history().value(&name);
-            Fresh { name, value, row: None }
+            Fresh { name, value, row: None, padding: self.plan.padding }
         });
         fresh.collect()
     }
@@ -51,7 +53,6 @@ pub(crate) fn batch(sender: Sender, sequence: i32, values: &[Fresh], random: &mu
     let mut builder = BatchBuilder::new(codec)
         .producer(sender.id, sender.epoch, sequence)
         .transactional(sender.transactional);
-    let filler = [b'.'; 700];
     for fresh in values {
         if let Some(row) = &fresh.row {
             let value = (!row.tombstone).then_some(fresh.name.as_bytes());
@@ -63,7 +64,7 @@ pub(crate) fn batch(sender: Sender, sequence: i32, values: &[Fresh], random: &mu
         builder.push(&NewRecord {
             timestamp: TIMESTAMP,
             key: Some(fresh.name.as_bytes()),
-            value: Some(&filler[..size as usize]),
+            value: Some(&vec![b'.'; size as usize + fresh.padding]),
             headers: &[],
         });
     }

@@ -53,7 +53,8 @@ impl Habit {
     }
 
     pub(crate) fn producer(&self, client: Client) -> Producer {
-        Producer::new(client, self.id.clone(), self.second, self.timeout)
+        let second = self.second && client.world.plan.librdkafka.is_none();
+        Producer::new(client, self.id.clone(), second, self.timeout)
     }
 }
 

@@ -1,13 +1,16 @@
 //! A transactional producer like those of real clients: it retries until it gets an answer, aborts after a failure, and
 //! starts again when it is fenced.
 
+mod librdkafka;
+
 use crate::client::{Care, Client, NoAnswer};
 use crate::member::Committer;
 use crate::place::{Place, TOPICS};
 use crate::plan::ms;
 use crate::records::{self, Fresh, Sender};
 use crate::world::{World, count, rest};
-use ottla_checker::OpId;
+use librdkafka::Purges;
+use ottla_checker::{OpId, Value};
 use ottla_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
@@ -60,11 +63,14 @@ pub(crate) struct Producer {
     begun: Option<Instant>,
     /// Other producers may have taken the id meanwhile.
     pub(crate) rivals: bool,
+    /// Only a producer that behaves as librdkafka has them.
+    purges: Option<Purges>,
 }
 
 impl Producer {
     pub(crate) fn new(client: Client, id: String, second: bool, timeout: u64) -> Producer {
         Producer {
+            purges: client.world.plan.librdkafka.map(|_| Purges::default()),
             client,
             id,
             second,
@@ -98,19 +104,25 @@ impl Producer {
         (self.producer, self.epoch) = (answer.producer_id, answer.producer_epoch);
         self.forget();
         self.sequences.clear();
+        self.purges.iter_mut().for_each(|purges| *purges = Purges::default());
         Ok(())
     }
 
     /// Sends batches of values, one for each place, in one request, and notes where they landed.
     pub(crate) async fn produce(&mut self, op: OpId, batches: &Batches) -> Result<(), Trouble> {
-        let places = self.deliver(batches).await?;
+        let offsets = self.send(batches).await?;
         let mut history = self.client.world.history();
-        for (values, base) in batches.values().zip(places) {
-            for (fresh, offset) in values.iter().zip(base..) {
-                history.ack(op, fresh.value, offset);
-            }
-        }
+        offsets.into_iter().for_each(|(value, offset)| history.ack(op, value, offset));
         Ok(())
+    }
+
+    /// Sends values, and returns the offset of each.
+    pub(crate) async fn send(&mut self, batches: &Batches) -> Result<Vec<(Value, i64)>, Trouble> {
+        if self.purges.is_some() {
+            return self.send_as_librdkafka(batches).await;
+        }
+        let bases = self.deliver(batches).await?;
+        Ok(batches.values().zip(bases).flat_map(|(values, base)| offsets_from(base, values)).collect())
     }
 
     /// Sends batches in one request; where each of them landed.
@@ -295,10 +307,10 @@ impl Producer {
     }
 
     /// Aborts after a failure. At version 1 it is then unknown which sequence numbers arrived: a new epoch starts them
-    /// afresh.
+    /// afresh. librdkafka asks for one only after the broker has refused a batch.
     pub(crate) async fn abort(&mut self) -> Result<(), Trouble> {
         self.end(false).await?;
-        if !self.second {
+        if !self.second && self.purges.as_ref().is_none_or(|purges| purges.needs_new_epoch) {
             // What it gave up may arrive before the new epoch is there.
             if self.client.random.per_mille(500) {
                 rest(&mut self.client.random, 8000).await;
@@ -360,6 +372,10 @@ impl Producer {
     fn ran_out(&self) -> bool {
         self.begun.is_some_and(|begun| begun.elapsed() + ms(1) >= ms(self.timeout))
     }
+}
+
+fn offsets_from(base: i64, values: &[Fresh]) -> impl Iterator<Item = (Value, i64)> {
+    values.iter().map(|fresh| fresh.value).zip(base..)
 }
 
 /// The row of a partition in an answer.

@@ -71,6 +71,10 @@ pub(crate) struct Figures {
     pub(crate) commits: AtomicU64,
     pub(crate) aborts: AtomicU64,
     pub(crate) fenced: AtomicU64,
+    /// Aborts after which a producer uses the sequence numbers of an unanswered batch again.
+    pub(crate) purges: AtomicU64,
+    /// Batches with such numbers that were answered UNKNOWN_PRODUCER_ID.
+    pub(crate) false_duplicates: AtomicU64,
     pub(crate) reads: AtomicU64,
     pub(crate) audits: AtomicU64,
     pub(crate) compacted: AtomicU64,
