@@ -11,7 +11,8 @@ use crate::context::{Context, Role};
 use crate::forwarding::LeaderRoute;
 use crate::host::{Host, HostGone};
 use crate::listeners::ServedListener;
-use crate::peer_tls::ClusterKey;
+use crate::peer::LiveNodes;
+use crate::peer_network::{ClusterKey, PeerListener};
 use crate::session::AdvertisedAddress;
 use crate::uploads::Uploads;
 use ottla_core::config::Settings;
@@ -20,7 +21,6 @@ use ottla_store::LogReader;
 use ottla_types::record::NodeAddress;
 use std::io;
 use std::sync::Arc;
-use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -45,7 +45,7 @@ pub struct Membership {
     node_id: i32,
     role: Role,
     /// Only the leader accepts other nodes, once it has a context.
-    listener: Option<(TcpListener, ClusterKey)>,
+    listener: Option<(PeerListener, ClusterKey)>,
     tasks: JoinSet<()>,
     stop: watch::Sender<bool>,
     is_isolated: watch::Sender<bool>,
@@ -60,7 +60,7 @@ impl Membership {
     pub async fn join(
         (host, reader): (&Host, &LogReader),
         options: NodeOptions,
-        socket: TcpListener,
+        socket: impl Into<PeerListener>,
     ) -> io::Result<Membership> {
         let NodeOptions { key, zone, listeners, internal, settings } = options;
         let (level, max_level) = (host.settings().level(), settings.cluster_level_max);
@@ -82,15 +82,17 @@ impl Membership {
             return Ok(Membership {
                 node_id,
                 role: Role::Leader,
-                listener: Some((socket, key)),
+                listener: Some((socket.into(), key)),
                 tasks,
                 stop,
                 is_isolated,
             });
         }
         let objects = Arc::clone(reader.data_objects().ok_or(io::ErrorKind::Unsupported)?);
-        let uploads = Arc::new(Uploads::new(objects, host.clone(), &settings));
-        let route = Arc::new(LeaderRoute { key, nodes: host.settings().nodes(), uploads });
+        let uploads = Arc::new(Uploads::new(objects, host.clone(), &settings, reader.is_driven()));
+        let (nodes, notifier) = LiveNodes::new(host.settings().nodes());
+        tasks.spawn(notifier);
+        let route = Arc::new(LeaderRoute { key, nodes, uploads });
         let worker = jobs::Worker { host: host.clone(), reader: reader.clone(), settings };
         let (joined, mut node_id) = watch::channel(None);
         tasks.spawn(replica::keep_session(worker, Arc::clone(&route), registration, joined));

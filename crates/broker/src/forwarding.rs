@@ -13,10 +13,10 @@
 
 use crate::net::{Reply, ResponseBudget};
 use crate::peer::{self, PeerRequest};
-use crate::peer_tls::{ClusterKey, PeerStream};
+use crate::peer_network::{ClusterKey, PeerStream};
 use crate::uploads::{ObjectInUse, Uploads};
 use bytes::Bytes;
-use ottla_types::record::{Node, NodeAddress};
+use ottla_types::record::NodeAddress;
 use ottla_wire::messages::{DefaultPrincipalData, EnvelopeRequest};
 use ottla_wire::{Message, Reader, Text};
 use std::collections::VecDeque;
@@ -27,7 +27,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 
 /// How long a request waits for a leader. A takeover takes about 3 s.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,7 +42,7 @@ const MAX_UNCHARGED_BYTES: u32 = 4 << 10;
 #[derive(Debug)]
 pub(crate) struct LeaderRoute {
     pub(crate) key: ClusterKey,
-    pub(crate) nodes: watch::Receiver<Vec<Node>>,
+    pub(crate) nodes: peer::LiveNodes,
     pub(crate) uploads: Arc<Uploads>,
 }
 
@@ -190,6 +190,7 @@ async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> (NodeAddress,
                 client.introduce(&mut stream).await.map(|()| stream)
             };
             let result = tokio::select! {
+                biased;
                 error = peer::leader_change(route.nodes.clone(), &leader) => Err(error),
                 result = attempt => result,
             };

@@ -16,7 +16,7 @@
 //!   tls             keys and certificates of a listener
 //!   oauth           tokens of OAUTHBEARER and the keys that sign them
 //!   login           who the client of a connection is
-//!   peer_tls  peer  connections and requests between nodes
+//!   peer_tls  peer_network  peer    connections and requests between nodes
 //!   forwarding      sends the requests of a client to the leader
 //!   routing         which node a client uses for a partition
 //!   share_session   the partitions and epochs of share consumers
@@ -58,6 +58,7 @@ mod oauth;
 #[cfg(feature = "tls")]
 mod password_encoder;
 mod peer;
+mod peer_network;
 #[cfg(feature = "tls")]
 mod peer_tls;
 mod quota;
@@ -92,7 +93,7 @@ pub use listeners::{ListenerConfig, ListenerError, ServedListener};
 pub use loggers::{AUDIT_TARGET, LogLevels, Loggers};
 pub use metrics::{ApiMetrics, Counter, Level, ListenerMetrics, Metrics, TopicMetrics};
 pub use ottla_store::HistogramView;
-pub use peer_tls::ClusterKey;
+pub use peer_network::{ClusterKey, DuplexStream, PeerDialer, PeerListener, PeerStream};
 pub use quota::Throttling;
 pub use randomness::Randomness;
 pub use security_protocol::SecurityProtocol;

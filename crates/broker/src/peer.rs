@@ -11,7 +11,7 @@
 //!
 //! The last two carry private messages in Protocol Buffers.
 
-use crate::peer_tls::{ClusterKey, PeerStream};
+use crate::peer_network::{ClusterKey, PeerStream};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ottla_types::LogPosition;
 use ottla_types::record::{Node, NodeAddress};
@@ -21,10 +21,10 @@ use ottla_wire::messages::fetch_response::{FetchableTopicResponse, PartitionData
 use ottla_wire::messages::{EnvelopeRequest, EnvelopeResponse, FetchRequest, FetchResponse};
 use ottla_wire::{Message, Reader, Records, Request, Response, Text};
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 /// The longest time for a handshake, or between two requests of a session. After it, the other node counts as lost.
 pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -41,10 +41,42 @@ pub(crate) fn leader_address(nodes: &[Node]) -> Option<NodeAddress> {
     nodes.iter().find_map(|node| node.internal.clone())
 }
 
+/// The live nodes that the log names. A `watch` wakes its waiters in a random order. This wakes them in the order in
+/// which they began to wait, so that a simulation can be repeated.
+#[derive(Clone, Debug)]
+pub(crate) struct LiveNodes {
+    nodes: watch::Receiver<Vec<Node>>,
+    changed: Arc<Notify>,
+}
+
+impl LiveNodes {
+    /// Also returns the task that wakes the waiters.
+    pub(crate) fn new(mut nodes: watch::Receiver<Vec<Node>>) -> (LiveNodes, impl Future<Output = ()>) {
+        let live = LiveNodes { nodes: nodes.clone(), changed: Arc::default() };
+        let changed = Arc::clone(&live.changed);
+        let task = async move {
+            while nodes.changed().await.is_ok() {
+                changed.notify_waiters();
+            }
+        };
+        (live, task)
+    }
+
+    pub(crate) fn borrow(&self) -> watch::Ref<'_, Vec<Node>> {
+        self.nodes.borrow()
+    }
+}
+
 /// Waits until the log names another leader, and returns that as an error.
-pub(crate) async fn leader_change(mut nodes: watch::Receiver<Vec<Node>>, leader: &NodeAddress) -> io::Error {
-    let _ = nodes.wait_for(|nodes| leader_address(nodes).as_ref() != Some(leader)).await;
-    io::Error::other("another node has taken over")
+pub(crate) async fn leader_change(nodes: LiveNodes, leader: &NodeAddress) -> io::Error {
+    loop {
+        // It receives every notification from its creation on.
+        let changed = nodes.changed.notified();
+        if leader_address(&nodes.borrow()).as_ref() != Some(leader) {
+            return io::Error::other("another node has taken over");
+        }
+        changed.await;
+    }
 }
 
 /// Limits work to [`PEER_TIMEOUT`].
@@ -52,13 +84,8 @@ pub(crate) async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io:
     tokio::time::timeout(PEER_TIMEOUT, work).await?
 }
 
-pub(crate) async fn connect(
-    key: &ClusterKey,
-    NodeAddress { host, port }: &NodeAddress,
-) -> io::Result<PeerStream> {
-    let socket = in_time(TcpStream::connect((host.as_str(), *port))).await?;
-    socket.set_nodelay(true)?;
-    in_time(key.connect(socket)).await
+pub(crate) async fn connect(key: &ClusterKey, address: &NodeAddress) -> io::Result<PeerStream> {
+    in_time(key.connect(address)).await
 }
 
 /// Reads a frame, with its length prefix. The other node is authenticated, so the length is trusted.

@@ -20,32 +20,29 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 /// The DER of an Ed25519 private key in PKCS #8, up to its 32 bytes (RFC 8410).
 const PKCS8_PREFIX: [u8; 16] = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
 
-/// A connection to another node.
-pub(crate) type PeerStream = TlsStream<TcpStream>;
-
 /// The key with which the nodes of a cluster authenticate each other.
 #[derive(Clone)]
-pub struct ClusterKey {
+pub(crate) struct TlsKey {
     connector: TlsConnector,
     acceptor: TlsAcceptor,
 }
 
-impl std::fmt::Debug for ClusterKey {
+impl std::fmt::Debug for TlsKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ClusterKey").finish_non_exhaustive()
+        f.debug_struct("TlsKey").finish_non_exhaustive()
     }
 }
 
-impl ClusterKey {
+impl TlsKey {
     /// Derives the key from the cluster's secret.
     ///
     /// # Errors
     /// The build lacks the feature `tls`.
-    pub fn new(secret: &[u8; 32]) -> io::Result<ClusterKey> {
-        ClusterKey::configure(secret).map_err(io::Error::other)
+    pub(crate) fn new(secret: &[u8; 32]) -> io::Result<TlsKey> {
+        TlsKey::configure(secret).map_err(io::Error::other)
     }
 
-    fn configure(secret: &[u8; 32]) -> Result<ClusterKey, Error> {
+    fn configure(secret: &[u8; 32]) -> Result<TlsKey, Error> {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let private = PrivatePkcs8KeyDer::from([&PKCS8_PREFIX[..], secret].concat());
         let signer = provider.key_provider.load_private_key(private.into())?;
@@ -62,15 +59,15 @@ impl ClusterKey {
             .with_client_cert_verifier(verifier)
             .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(key)));
         server.send_tls13_tickets = 0;
-        Ok(ClusterKey { connector: Arc::new(client).into(), acceptor: Arc::new(server).into() })
+        Ok(TlsKey { connector: Arc::new(client).into(), acceptor: Arc::new(server).into() })
     }
 
-    pub(crate) async fn connect(&self, socket: TcpStream) -> io::Result<PeerStream> {
+    pub(crate) async fn connect(&self, socket: TcpStream) -> io::Result<TlsStream<TcpStream>> {
         let name = ServerName::from(socket.peer_addr()?.ip());
         Ok(self.connector.connect(name, socket).await?.into())
     }
 
-    pub(crate) async fn accept(&self, socket: TcpStream) -> io::Result<PeerStream> {
+    pub(crate) async fn accept(&self, socket: TcpStream) -> io::Result<TlsStream<TcpStream>> {
         Ok(self.acceptor.accept(socket).await?.into())
     }
 }
@@ -158,7 +155,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     /// Whether the client and the server complete their handshakes.
-    async fn handshake(client: ClusterKey, server: ClusterKey) -> (bool, bool) {
+    async fn handshake(client: TlsKey, server: TlsKey) -> (bool, bool) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let socket = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let accepted = listener.accept().await.unwrap().0;
@@ -168,14 +165,14 @@ mod tests {
 
     #[tokio::test]
     async fn c_33_both_ends_need_the_secret_of_the_cluster() {
-        let key = |byte| ClusterKey::new(&[byte; 32]).unwrap();
+        let key = |byte| TlsKey::new(&[byte; 32]).unwrap();
         assert_eq!(handshake(key(1), key(1)).await, (true, true));
         assert_eq!(handshake(key(1), key(2)).await, (false, false));
 
         // An intruder that trusts the cluster's public key, and presents a key of its own.
         let mut intruder = ClientConfig::clone(key(1).connector.config());
         intruder.client_auth_cert_resolver = Arc::clone(&key(2).connector.config().client_auth_cert_resolver);
-        let intruder = ClusterKey { connector: Arc::new(intruder).into(), ..key(2) };
+        let intruder = TlsKey { connector: Arc::new(intruder).into(), ..key(2) };
         assert!(!handshake(intruder, key(1)).await.1);
     }
 }

@@ -38,6 +38,8 @@ pub(crate) struct Uploads {
     flush: Duration,
     inline_max_bytes: usize,
     inline_bytes_per_second: f64,
+    /// The node is simulated, and starts no threads.
+    is_driven: bool,
     state: Mutex<State>,
 }
 
@@ -90,7 +92,12 @@ impl Drop for ObjectInUse {
 }
 
 impl Uploads {
-    pub(crate) fn new(objects: Arc<DataObjects>, host: Host, settings: &Settings) -> Uploads {
+    pub(crate) fn new(
+        objects: Arc<DataObjects>,
+        host: Host,
+        settings: &Settings,
+        is_driven: bool,
+    ) -> Uploads {
         let number = |key| settings.value(key).and_then(|text| text.trim().parse::<u64>().ok()).unwrap_or(0);
         Uploads {
             objects,
@@ -98,6 +105,7 @@ impl Uploads {
             flush: Duration::from_millis(number("ottla.cluster.flush.ms")),
             inline_max_bytes: number("ottla.cluster.inline.max.bytes") as usize,
             inline_bytes_per_second: number("ottla.cluster.inline.bytes.per.second") as f64,
+            is_driven,
             state: Mutex::default(),
         }
     }
@@ -188,6 +196,9 @@ impl Uploads {
                 tracing::warn!(%error, "a data object was not written; its batches are sent to the leader");
             }
         };
+        if self.is_driven {
+            return write();
+        }
         // Without a thread, the senders are dropped.
         drop(std::thread::Builder::new().name("ottla-upload".to_owned()).spawn(write));
     }

@@ -103,24 +103,22 @@ pub(crate) mod peer_tls {
     use std::io;
     use tokio::net::TcpStream;
 
-    pub(crate) type PeerStream = TcpStream;
-
     /// The key with which the nodes of a cluster authenticate each other.
     #[derive(Clone, Debug)]
-    pub struct ClusterKey(std::convert::Infallible);
+    pub(crate) struct TlsKey(std::convert::Infallible);
 
-    impl ClusterKey {
+    impl TlsKey {
         /// # Errors
         /// The build lacks the feature `tls`.
-        pub fn new(_: &[u8; 32]) -> io::Result<ClusterKey> {
+        pub(crate) fn new(_: &[u8; 32]) -> io::Result<TlsKey> {
             Err(io::Error::other("a cluster needs the cargo feature `tls`"))
         }
 
-        pub(crate) async fn connect(&self, _: TcpStream) -> io::Result<PeerStream> {
+        pub(crate) async fn connect(&self, _: TcpStream) -> io::Result<TcpStream> {
             match self.0 {}
         }
 
-        pub(crate) async fn accept(&self, _: TcpStream) -> io::Result<PeerStream> {
+        pub(crate) async fn accept(&self, _: TcpStream) -> io::Result<TcpStream> {
             match self.0 {}
         }
     }

@@ -7,7 +7,7 @@
 
 use crate::host::{Delegation, Host, JobAssignment, JobOutcome, ReplicaJob};
 use crate::peer::{self, PeerRequest, in_time};
-use crate::peer_tls::{ClusterKey, PeerStream};
+use crate::peer_network::{ClusterKey, PeerStream};
 use ottla_core::config::Settings;
 use ottla_store::LogReader;
 use ottla_types::LogPosition;
@@ -77,6 +77,10 @@ pub(super) struct Worker {
 impl Worker {
     /// The replica's side.
     pub(super) async fn take_jobs(&self, key: &ClusterKey, leader: &NodeAddress) -> io::Result<Infallible> {
+        if self.reader.is_driven() {
+            // A simulated leader has no thread that could wait for a replica, so it does all jobs itself.
+            return std::future::pending().await;
+        }
         let (mut stream, mut outcome) = (peer::connect(key, leader).await?, None);
         loop {
             let report = JobReport { is_running: false, outcome: outcome.take() };

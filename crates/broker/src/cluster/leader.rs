@@ -7,7 +7,7 @@ use crate::forwarding::ForwardedClient;
 use crate::log_limit::LogLimit;
 use crate::net::{CloseReason, Connection, ConnectionInfo, FrameBounds, RequestReader, ResponseWriter};
 use crate::peer::{self, PEER_TIMEOUT, PeerRequest, in_time};
-use crate::peer_tls::{ClusterKey, PeerStream};
+use crate::peer_network::{ClusterKey, PeerListener, PeerSocket, PeerStream};
 use crate::session::Listener;
 use ottla_core::nodes::{FIRST_LEVEL, RegisterNode, UnregisterNode};
 use ottla_types::record::NodeAddress;
@@ -18,7 +18,6 @@ use std::convert::Infallible;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -49,7 +48,7 @@ struct Leader {
 
 /// Serves other nodes until `stop` is true, and then waits for their connections to end.
 pub(super) async fn accept_nodes(
-    socket: TcpListener,
+    mut socket: PeerListener,
     key: ClusterKey,
     context: Arc<Context>,
     mut stop: watch::Receiver<bool>,
@@ -72,7 +71,7 @@ pub(super) async fn accept_nodes(
             accepted = socket.accept() => accepted,
             _ = stop.changed() => break,
         };
-        let Ok((stream, _)) = accepted else {
+        let Ok(stream) = accepted else {
             // The process may have no file descriptor left.
             sleep(Duration::from_millis(100)).await;
             continue;
@@ -115,10 +114,9 @@ impl Leader {
         }
     }
 
-    async fn serve(self: Arc<Self>, socket: TcpStream, number: u64, evicted: oneshot::Receiver<()>) {
+    async fn serve(self: Arc<Self>, socket: PeerSocket, number: u64, evicted: oneshot::Receiver<()>) {
         let address = socket.peer_addr().ok();
         let opening = in_time(async {
-            socket.set_nodelay(true)?;
             tokio::select! {
                 stream = self.key.accept(socket) => stream,
                 _ = evicted => Err(io::Error::other("too many handshakes are in progress")),

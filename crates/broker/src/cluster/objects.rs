@@ -5,7 +5,7 @@
 use crate::forwarding::LeaderRoute;
 use crate::host::Host;
 use crate::peer::{self, PeerRequest, in_time};
-use crate::peer_tls::PeerStream;
+use crate::peer_network::PeerStream;
 use crate::uploads::Uploads;
 use ottla_core::nodes::{CloseObjects, ReserveObjects};
 use ottla_types::record::NodeAddress;

@@ -13,7 +13,7 @@ use crate::api::LEVEL_FEATURE;
 use crate::forwarding::{LeaderRoute, RECONNECT_PAUSE};
 use crate::host::Replica;
 use crate::peer::{self, in_time};
-use crate::peer_tls::PeerStream;
+use crate::peer_network::PeerStream;
 use ottla_core::nodes::{DATA_OBJECTS_LEVEL, FIRST_LEVEL, RegisterNode};
 use ottla_types::LogPosition;
 use ottla_types::record::NodeAddress;
@@ -85,6 +85,7 @@ impl Session<'_> {
         let leader = peer::leader_address(&nodes.borrow())
             .ok_or_else(|| io::Error::other("the log names no leader"))?;
         let error = tokio::select! {
+            biased;
             error = peer::leader_change(nodes, &leader) => error,
             Err(error) = self.run(&leader) => error,
         };
@@ -110,6 +111,7 @@ impl Session<'_> {
             }
         };
         tokio::select! {
+            biased;
             result = follow => result,
             result = ask_for_read_indexes(replica, indexes) => result,
             never = repeat(worker, || objects::keep_numbers(route, leader)) => match never {},
