@@ -4,13 +4,16 @@
 //! Kafka's rules. Where it can, as with EndTxn before version 5, the fault lies in the protocol and the simulator
 //! spares it.
 
+mod route;
+
 use crate::pipe::{Reader, Writer};
 use crate::plan::ms;
 use crate::random::Random;
 use crate::world::{World, count, rest};
 use bytes::Bytes;
 use ottla_wire::frame::{self, Frame};
-use ottla_wire::{ErrorCode, Message, Request, Response, Text};
+use ottla_wire::{ApiKey, ErrorCode, Message, Request, Response, Text};
+use route::Route;
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,13 +58,14 @@ struct Connection {
     reader: Reader,
 }
 
-/// A client: one connection at a time.
+/// A client. It uses one connection at a time.
 pub(crate) struct Client {
     pub(crate) world: Arc<World>,
     pub(crate) name: String,
     pub(crate) random: Random,
     id: Text,
     connection: Option<Connection>,
+    route: Route,
     correlation: i32,
 }
 
@@ -71,7 +75,15 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(3);
 impl Client {
     pub(crate) fn new(world: &Arc<World>, name: String, random: Random) -> Client {
         let id = name.as_str().into();
-        Client { world: Arc::clone(world), name, random, id, connection: None, correlation: 0 }
+        Client {
+            world: Arc::clone(world),
+            name,
+            random,
+            id,
+            connection: None,
+            route: Route::default(),
+            correlation: 0,
+        }
     }
 
     /// Sends the request once.
@@ -101,7 +113,7 @@ impl Client {
         let mut doubt = false;
         loop {
             match self.ask(request, version, care, PATIENCE).await {
-                Ok(answer) if asks_again(&answer) => {}
+                Ok(answer) if has_code(&answer, is_passing) => {}
                 Ok(answer) => return Ok(SettledAnswer { answer, doubt }),
                 Err(lost) => doubt |= lost.doubt,
             }
@@ -131,7 +143,7 @@ impl Client {
     ) -> Result<(), NoAnswer> {
         let frames: Vec<Bytes> = requests.iter().map(|request| self.frame(request, version)).collect();
         let frame = Bytes::from(frames.concat());
-        self.connect().await?;
+        self.connect(R::KEY).await?;
         self.world.note(R::KEY.0 as u64 + 100, &frame);
         for request in requests {
             count(&self.world.figures.requests);
@@ -172,6 +184,11 @@ impl Client {
                 if self.world.is_loud() {
                     self.world.remark(format_args!("{} < {answer:?}", self.name));
                 }
+                if self.world.network.is_some()
+                    && has_code(&answer, |code| code == ErrorCode::NOT_COORDINATOR)
+                {
+                    self.hang_up();
+                }
                 Ok(answer)
             }
             Err(error) => {
@@ -199,7 +216,10 @@ impl Client {
         }
     }
 
-    async fn connect(&mut self) -> Result<(), NoAnswer> {
+    async fn connect(&mut self, key: ApiKey) -> Result<(), NoAnswer> {
+        if self.world.network.is_some() {
+            return self.connect_to_node(key).await.ok_or(NoAnswer { doubt: false });
+        }
         if self.connection.is_none() {
             rest(&mut self.random, 5).await;
             let (writer, reader) = self.world.connect(&mut self.random).ok_or(NoAnswer { doubt: false })?;
@@ -259,11 +279,10 @@ impl Client {
     }
 }
 
-/// Whether an answer says that the same request may succeed later.
-fn asks_again<T: Response>(answer: &T) -> bool {
-    let mut again = false;
-    answer.error_codes(&mut |code| again |= is_passing(code));
-    again
+fn has_code<T: Response>(answer: &T, matches: impl Fn(ErrorCode) -> bool) -> bool {
+    let mut found = false;
+    answer.error_codes(&mut |code| found |= matches(code));
+    found
 }
 
 /// A retriable code.

@@ -5,7 +5,7 @@ use crate::place::{ConsumedRecord, Place};
 use crate::plan::ms;
 use crate::records::take;
 use crate::world::World;
-use ottla_checker::{Action, OpId};
+use ottla_checker::{Action, Kind, OpId};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_wire::messages::{FetchRequest, FetchResponse};
@@ -136,7 +136,9 @@ impl World {
             let value = history.value(&given.name);
             history.read(op, key, given.offset, value);
         }
-        for (place, high, stable) in &fetched.ends {
+        // A replica answers a Fetch from what it has applied, so its ends may lag. The drain follows a long pause.
+        let is_drain = self.history().op(op).is_some_and(|op| op.kind == Kind::Drain);
+        for (place, high, stable) in fetched.ends.iter().filter(|_| self.network.is_none() || is_drain) {
             let key = self.key(*place);
             self.history().push(op, Action::Ends { key, high: *high, stable: *stable });
         }

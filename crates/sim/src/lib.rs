@@ -19,10 +19,13 @@ mod ledger;
 mod machine;
 mod member;
 mod nemesis;
+mod network;
+mod networked;
 mod order;
 mod owner;
 mod pipe;
 mod place;
+mod plain_sender;
 mod plan;
 mod queue;
 mod random;
@@ -68,7 +71,9 @@ pub const TAKEOVER_SEEDS: u64 = 2_000_000_000;
 pub const CLUSTER_SEEDS: u64 = 3_000_000_000;
 /// The first seed whose transactional producers behave as librdkafka when its application aborts without a flush.
 pub const LIBRDKAFKA_SEEDS: u64 = 4_000_000_000;
-/// The first seed in which such an abort may leave several batches of a partition on their way. Some of these seeds
+/// The first seed of three nodes with their network: clients with transactions use any node, and replicas forward.
+pub const NETWORKED_SEEDS: u64 = 5_000_000_000;
+/// The first seed in which an abort of librdkafka may leave several batches of a partition on their way. Some of these seeds
 /// fail: with version 1 of transactions, the second batch is indistinguishable from one of the next transaction.
 pub const LATE_BATCHES_SEEDS: u64 = 9_000_000_000;
 
@@ -111,6 +116,9 @@ pub fn run_once(seed: u64, text: bool) -> Report {
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     match runtime {
+        Ok(runtime) if (NETWORKED_SEEDS..LATE_BATCHES_SEEDS).contains(&seed) => {
+            runtime.block_on(networked::play(seed, text))
+        }
         Ok(runtime) => runtime.block_on(play(seed, text)),
         Err(error) => Report {
             seed,
@@ -162,6 +170,9 @@ async fn work(world: &Arc<World>, random: &mut Random) {
     let mut clients = JoinSet::new();
     for number in 0..crew.senders {
         clients.spawn(sender::run(Arc::clone(world), number, random.fork()));
+    }
+    for number in 0..crew.plain_senders {
+        clients.spawn(plain_sender::run(Arc::clone(world), number, random.fork()));
     }
     for number in 0..crew.transactors {
         clients.spawn(transactor::run(Arc::clone(world), number, random.fork()));
@@ -283,5 +294,9 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("rows seen compacted", get(&figures.compacted)),
         ("bytes rewritten", get(&figures.rewritten)),
         ("requests that waited for room", get(&figures.waited)),
+        ("faults of nodes", get(&figures.node_faults)),
+        ("takeovers", get(&figures.takeovers)),
+        ("bytes in data objects", get(&figures.uploaded)),
+        ("checks of progress", get(&figures.progress_checks)),
     ]
 }

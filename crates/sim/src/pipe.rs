@@ -20,7 +20,17 @@ struct PipeState {
     ended: bool,
     /// The reading end is gone.
     deaf: bool,
+    /// Nothing arrives for now, not even the end.
+    held: bool,
     reader: Option<Waker>,
+}
+
+impl PipeState {
+    fn wake_reader(&mut self) {
+        if let Some(reader) = self.reader.take() {
+            reader.wake();
+        }
+    }
 }
 
 type Pipe = Arc<Mutex<PipeState>>;
@@ -61,8 +71,14 @@ pub(crate) struct Reader {
 }
 
 pub(crate) fn pipe(latency: Latency, random: Random) -> (Writer, Reader) {
-    let shared =
-        PipeState { queue: VecDeque::new(), last: Instant::now(), ended: false, deaf: false, reader: None };
+    let shared = PipeState {
+        queue: VecDeque::new(),
+        last: Instant::now(),
+        ended: false,
+        deaf: false,
+        held: false,
+        reader: None,
+    };
     let pipe = Arc::new(Mutex::new(shared));
     (Writer { pipe: Arc::clone(&pipe), latency, random }, Reader { pipe, sleep: None })
 }
@@ -71,13 +87,14 @@ impl Writer {
     /// Sends bytes that take `extra` longer than usual. Bytes that are sent later arrive after them.
     pub(crate) fn send(&mut self, bytes: Bytes, extra: Duration) {
         let mut shared = lock(&self.pipe);
+        if shared.ended {
+            return;
+        }
         let at = Instant::now() + self.latency.draw(&mut self.random) + extra;
         shared.last = shared.last.max(at);
         let at = shared.last;
         shared.queue.push_back((at, bytes));
-        if let Some(reader) = shared.reader.take() {
-            reader.wake();
-        }
+        shared.wake_reader();
     }
 }
 
@@ -86,15 +103,44 @@ impl Writer {
     pub(crate) fn cut(&mut self) {
         lock(&self.pipe).queue.clear();
     }
+
+    pub(crate) fn control(&self) -> Control {
+        Control(Arc::clone(&self.pipe))
+    }
+}
+
+/// The network's handle to a pipe.
+#[derive(Debug)]
+pub(crate) struct Control(Pipe);
+
+impl Control {
+    pub(crate) fn has_reader(&self) -> bool {
+        !lock(&self.0).deaf
+    }
+
+    pub(crate) fn set_held(&self, held: bool) {
+        let mut shared = lock(&self.0);
+        if std::mem::replace(&mut shared.held, held) && !held {
+            shared.wake_reader();
+        }
+    }
+
+    /// Drops the bytes in flight, and ends the pipe for both of its ends.
+    pub(crate) fn sever(&self) {
+        let mut shared = lock(&self.0);
+        shared.queue.clear();
+        shared.ended = true;
+        shared.deaf = true;
+        shared.held = false;
+        shared.wake_reader();
+    }
 }
 
 impl Drop for Writer {
     fn drop(&mut self) {
         let mut shared = lock(&self.pipe);
         shared.ended = true;
-        if let Some(reader) = shared.reader.take() {
-            reader.wake();
-        }
+        shared.wake_reader();
     }
 }
 
@@ -133,8 +179,8 @@ impl AsyncRead for Reader {
         loop {
             let next = {
                 let mut shared = lock(&self.pipe);
-                let ended = shared.ended;
-                match shared.queue.front_mut() {
+                let (held, ended) = (shared.held, shared.ended);
+                match shared.queue.front_mut().filter(|_| !held) {
                     Some((at, bytes)) if *at <= Instant::now() => {
                         let len = bytes.len().min(buf.remaining());
                         buf.put_slice(&bytes[..len]);
@@ -145,7 +191,7 @@ impl AsyncRead for Reader {
                         return Poll::Ready(Ok(()));
                     }
                     Some((at, _)) => *at,
-                    None if ended => return Poll::Ready(Ok(())),
+                    None if ended && !held => return Poll::Ready(Ok(())),
                     None => {
                         shared.reader = Some(cx.waker().clone());
                         return Poll::Pending;

@@ -2,7 +2,7 @@
 
 use crate::pipe::Latency;
 use crate::random::Random;
-use crate::{LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS};
+use crate::{LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS};
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
 use ottla_store::{Durability, Options};
@@ -46,6 +46,24 @@ pub(crate) struct Plan {
     pub(crate) librdkafka: Option<Purge>,
     /// Bytes that are added to each value.
     pub(crate) padding: usize,
+    /// None for a single broker.
+    pub(crate) cluster: Option<ClusterPlan>,
+}
+
+/// The number of nodes of a cluster with a network.
+pub(crate) const NODES: usize = 3;
+
+/// The parameters of such a cluster.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClusterPlan {
+    /// Nodes have one fault at a time, and the other nodes must serve during it.
+    pub(crate) has_single_events: bool,
+    /// How many of a thousand requests to the bucket have each kind of fault, unless there are single events.
+    pub(crate) bucket_faults: u64,
+    /// `ottla.cluster.inline.max.bytes`: with 0, replicas write all batches to data objects.
+    inline_bytes: u64,
+    /// `ottla.cluster.flush.ms`.
+    flush_ms: u64,
 }
 
 /// How many batches of one partition may be unanswered when an application of librdkafka aborts.
@@ -84,6 +102,8 @@ pub(crate) struct Cleaner {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Crew {
     pub(crate) senders: u64,
+    /// Producers without idempotence.
+    pub(crate) plain_senders: u64,
     pub(crate) transactors: u64,
     /// Transactional producers that send the records of an aborted transaction again.
     pub(crate) repeaters: u64,
@@ -106,6 +126,7 @@ pub(crate) struct Crew {
 
 const NO_CLIENTS: Crew = Crew {
     senders: 0,
+    plain_senders: 0,
     transactors: 0,
     repeaters: 0,
     transformers: 0,
@@ -183,6 +204,7 @@ impl Plan {
             delivery_limit: 5,
             librdkafka: None,
             padding: 0,
+            cluster: None,
         };
         plan.crew.table_writers = c.pick(&[0, 1, 1, 2]);
         plan.cleaner = Cleaner {
@@ -197,7 +219,8 @@ impl Plan {
         plan.exhausted_epochs = c.per_mille(250) && seed < crate::BUCKET_SEEDS;
         match seed {
             ..LIBRDKAFKA_SEEDS => plan.specialize(c),
-            LIBRDKAFKA_SEEDS..LATE_BATCHES_SEEDS => plan.aborts_without_flush(Purge::OneBatch, c),
+            LIBRDKAFKA_SEEDS..NETWORKED_SEEDS => plan.aborts_without_flush(Purge::OneBatch, c),
+            NETWORKED_SEEDS..LATE_BATCHES_SEEDS => plan.networked_cluster(c),
             LATE_BATCHES_SEEDS.. => plan.aborts_without_flush(Purge::SeveralBatches, c),
         }
         plan
@@ -241,6 +264,36 @@ impl Plan {
         self.faults.clients = c.pick(&[0, 10]);
         self.faults.machine = c.pick(&[None, Some(2000), Some(5000)]);
         self.snapshots.after = Millis(500);
+    }
+
+    /// Producers, transformers and readers on three nodes.
+    fn networked_cluster(&mut self, c: &mut Random) {
+        let has_single_events = c.per_mille(300);
+        self.cluster = Some(ClusterPlan {
+            has_single_events,
+            bucket_faults: c.pick(&[0, 10, 50]),
+            inline_bytes: c.pick(&[0, 0, 131_072]),
+            flush_ms: c.pick(&[5, 50, 250]),
+        });
+        self.librdkafka = c.pick(&[None, None, Some(Purge::OneBatch)]);
+        self.crew = Crew {
+            senders: 1,
+            plain_senders: 1,
+            transactors: c.within(1..3),
+            repeaters: u64::from(self.librdkafka.is_some()),
+            transformers: c.within(1..3),
+            members: c.pick(&[0, 0, 2]),
+            readers: 1,
+            ops: c.within(8..16),
+            ..NO_CLIENTS
+        };
+        self.faults.network = if has_single_events { 0 } else { c.pick(&[0, 20, 60]) };
+        self.faults.clients = c.pick(&[0, 10, 50]);
+        self.faults.machine = c.pick(&[Some(2000), Some(5000)]);
+        self.disk = Latency { usual: c.pick(&[5, 20, 50]), slow: c.pick(&[0, 10]) };
+        self.lazy = false;
+        self.snapshots.every = c.pick(&[256 << 10, 1 << 20]);
+        self.snapshots.after = Millis(c.pick(&[5000, 60_000]));
     }
 
     /// Consumer groups, streams groups, or groups that migrate between the classic and the consumer protocol.
@@ -340,6 +393,10 @@ impl Plan {
             given.extend(
                 times.map(|(name, millis)| (format!("group.{group_type}.{name}.ms"), millis.to_string())),
             );
+        }
+        if let Some(cluster) = self.cluster {
+            given.insert("ottla.cluster.flush.ms".to_owned(), cluster.flush_ms.to_string());
+            given.insert("ottla.cluster.inline.max.bytes".to_owned(), cluster.inline_bytes.to_string());
         }
         Settings::from_configs(&given).unwrap_or_default()
     }

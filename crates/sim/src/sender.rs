@@ -150,7 +150,7 @@ impl Sender {
     async fn round(&mut self, queue: &VecDeque<Outgoing>, round: usize) -> Option<Vec<Answer>> {
         let mut posted = 0;
         for outgoing in queue.iter().take(round) {
-            let request = request(&self.client.world, outgoing);
+            let request = request_of(&self.client.world, outgoing.place, outgoing.bytes.clone());
             if self.client.post(&request, outgoing.version, Care::Ghost).await.is_err() {
                 break;
             }
@@ -213,15 +213,16 @@ impl Sender {
     }
 }
 
-fn request(world: &World, outgoing: &Outgoing) -> ProduceRequest {
+/// A Produce with one batch, outside any transaction.
+pub(crate) fn request_of(world: &World, place: Place, batch: Bytes) -> ProduceRequest {
     let partition = PartitionProduceData {
-        index: outgoing.place.partition,
-        records: Some(Records::from(outgoing.bytes.clone())),
+        index: place.partition,
+        records: Some(Records::from(batch)),
         ..Default::default()
     };
     let topic = TopicProduceData {
-        name: outgoing.place.name().into(),
-        topic_id: world.topic_id(outgoing.place.topic),
+        name: place.name().into(),
+        topic_id: world.topic_id(place.topic),
         partition_data: vec![partition],
         ..Default::default()
     };

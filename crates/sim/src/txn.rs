@@ -8,7 +8,7 @@ use crate::member::Committer;
 use crate::place::{Place, TOPICS};
 use crate::plan::ms;
 use crate::records::{self, Fresh, Sender};
-use crate::world::{World, count, rest};
+use crate::world::{World, count, hold, rest};
 use librdkafka::Purges;
 use ottla_checker::{OpId, Value};
 use ottla_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -68,7 +68,8 @@ pub(crate) struct Producer {
 }
 
 impl Producer {
-    pub(crate) fn new(client: Client, id: String, second: bool, timeout: u64) -> Producer {
+    pub(crate) fn new(mut client: Client, id: String, second: bool, timeout: u64) -> Producer {
+        client.set_transactional();
         Producer {
             purges: client.world.plan.librdkafka.map(|_| Purges::default()),
             client,
@@ -96,6 +97,11 @@ impl Producer {
         };
         let version = self.client.random.within(3..6) as i16;
         let settled = self.client.settle(&request, version, Care::Strict, self.until()).await;
+        let world = &self.client.world;
+        if world.network.is_some() && settled.as_ref().map_or_else(|lost| lost.doubt, |settled| settled.doubt)
+        {
+            hold(&world.late_inits).insert(self.id.clone());
+        }
         let settled = settled.map_err(|_| Trouble::Doubt)?;
         let answer = settled.answer;
         if answer.error_code != 0 {
@@ -357,7 +363,8 @@ impl Producer {
         if fencing {
             count(&world.figures.fenced);
         }
-        if !(fencing && (self.rivals || world.jumped() || self.ran_out())) {
+        let has_rivals = self.rivals || hold(&world.late_inits).contains(&self.id);
+        if !(fencing && (has_rivals || world.jumped() || self.ran_out())) {
             let version = if self.second { 2 } else { 1 };
             world.find(format!(
                 "{}: {what} at version {version} is answered {}, which a client that did nothing wrong must not see",

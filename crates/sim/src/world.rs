@@ -1,10 +1,11 @@
 //! The shared state of a run: the time, the trace, the history, and the connections to the broker.
 
 use crate::ledger::Ledger;
+use crate::network::Network;
 use crate::order::Order;
 use crate::pipe::{self, Reader, Writer};
 use crate::place::{IN, LOG, OUT, Place};
-use crate::plan::Plan;
+use crate::plan::{NODES, Plan};
 use crate::random::Random;
 use crate::trace::Trace;
 use ottla_broker::StreamServer;
@@ -12,10 +13,11 @@ use ottla_checker::ownership::Heartbeat;
 use ottla_checker::queue::QueueHistory;
 use ottla_checker::{History, Key};
 use ottla_wire::Uuid;
+use std::collections::BTreeSet;
 use std::fmt::Arguments;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::{AbortHandle, JoinHandle};
@@ -40,6 +42,10 @@ pub(crate) struct World {
     /// Anomalies that only the simulator can see.
     findings: Mutex<Vec<String>>,
     open: Mutex<Option<Open>>,
+    /// None for a single broker.
+    pub(crate) network: Option<Arc<Network>>,
+    /// Transactional ids with an unanswered InitProducerId. A replica may still forward it, which fences the producer.
+    pub(crate) late_inits: Mutex<BTreeSet<String>>,
     orders: UnboundedSender<Order>,
     ids: Mutex<Vec<Uuid>>,
     /// No more faults are injected.
@@ -82,11 +88,20 @@ pub(crate) struct Figures {
     pub(crate) rewritten: AtomicU64,
     /// Requests that waited for room in the tail.
     pub(crate) waited: AtomicU64,
+    pub(crate) node_faults: AtomicU64,
+    pub(crate) takeovers: AtomicU64,
+    /// Bytes of batches that replicas wrote to data objects.
+    pub(crate) uploaded: AtomicU64,
+    pub(crate) progress_checks: AtomicU64,
 }
 
 impl World {
     pub(crate) fn new(plan: Plan, text: bool, orders: UnboundedSender<Order>) -> World {
         World {
+            network: plan
+                .cluster
+                .map(|_| Arc::new(Network::new(NODES, plan.latency, Random::new(!plan.seed)))),
+            late_inits: Mutex::default(),
             plan,
             start: Instant::now(),
             loud: text,
@@ -231,8 +246,11 @@ impl World {
         }
     }
 
-    /// A connection to the broker, unless it does not listen.
+    /// A connection to the broker, or to any node of a cluster, unless it does not listen.
     pub(crate) fn connect(&self, random: &mut Random) -> Option<(Writer, Reader)> {
+        if let Some(network) = &self.network {
+            return network.connect(random.within(0..NODES as u64) as usize);
+        }
         let mut open = hold(&self.open);
         let open = open.as_mut()?;
         let latency = self.plan.latency;

@@ -1,5 +1,7 @@
 //! A fixed set of seeds, each twice: what CI runs of the simulator.
 
+use std::collections::BTreeMap;
+
 #[test]
 fn both_runs_of_a_seed_agree_and_no_promise_is_broken() {
     let mut compared = 0;
@@ -35,4 +37,24 @@ fn c_18_c_23_c_24_c_29_c_30_a_cluster_loses_no_batch_of_a_data_object_and_leaves
             report.figures.iter().find(|one| one.0 == "batches by reference").map_or(0, |one| one.1);
     }
     assert!(by_reference > 0);
+}
+
+/// Runs seeds that must pass, and returns the sum of each figure.
+fn totals(first: u64, seeds: usize) -> BTreeMap<&'static str, u64> {
+    let mut totals = BTreeMap::new();
+    for seed in (first..).take(seeds) {
+        let report = ottla_sim::run(seed);
+        assert_eq!(report.findings, [""; 0], "seed {seed}");
+        report.figures.into_iter().for_each(|(name, count)| *totals.entry(name).or_default() += count);
+    }
+    totals
+}
+
+#[test]
+fn c_24_c_25_transactions_through_any_node_are_exact_and_continue_after_each_fault() {
+    let totals = totals(ottla_sim::NETWORKED_SEEDS, 5);
+    assert!(totals["takeovers"] > 5, "only the first leader of each seed has led");
+    for name in ["commits", "aborts", "bytes in data objects", "checks of progress"] {
+        assert!(totals[name] > 0, "no {name}");
+    }
 }

@@ -137,6 +137,12 @@ impl DrivenHost {
         self.machine.log.drive_seal();
     }
 
+    /// Begins an empty group, as the writer of an idle leader does so that no replica takes over.
+    pub fn begin_heartbeat(&mut self) {
+        self.machine.log.mark();
+        self.machine.log.kick();
+    }
+
     /// Lets the log write and sync one group. The next turn is notified of it, also when other groups wait behind it.
     pub fn write_group(&mut self) {
         self.machine.log.drive_group();
@@ -267,6 +273,11 @@ impl DrivenReplica {
             }
         }
         Ok(DrivenNode::Replica(self))
+    }
+
+    /// Whether [`Host::stop`] was called: a replica does that when it has long had no session with the leader.
+    pub fn is_stopped(&self) -> bool {
+        self.replica.news().is_stopped
     }
 
     /// The position up to which the log was applied.

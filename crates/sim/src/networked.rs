@@ -1,0 +1,79 @@
+//! A cluster with its network: three nodes on one bucket, and the clients of the single broker, each connected to any
+//! node. The nodes run the product's connections, dispatch, sessions, read indexes, forwarding and uploads, over streams
+//! in memory. Only TLS, and the jobs that a leader gives to replicas, do not run.
+//!
+//! Nodes are killed, stopped, frozen and isolated. `ottla_checker` judges the history, and [`progress`] checks that
+//! every node serves again after a fault.
+
+mod clock;
+mod events;
+mod node;
+mod progress;
+
+use crate::client::LATEST;
+use crate::plan::{NODES, Plan, ms};
+use crate::random::Random;
+use crate::world::World;
+use crate::{Report, create_topics, reader, report, work};
+use events::Cluster;
+use node::Node;
+use ottla_bucket::MemoryBucket;
+use progress::Probes;
+use std::sync::Arc;
+use tokio::sync::mpsc::unbounded_channel;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+pub(crate) async fn play(seed: u64, text: bool) -> Report {
+    let mut random = Random::new(seed.wrapping_mul(0x2545_f491_4f6c_dd1d));
+    // No machine of a single broker takes orders here.
+    let world = Arc::new(World::new(Plan::of(seed), text, unbounded_channel().0));
+    let Some((network, plan)) = world.network.clone().zip(world.plan.cluster) else { return report(&world) };
+    let (bucket, time) = (MemoryBucket::new(seed), Arc::new(clock::BucketTime::start()));
+    let mut nodes = JoinSet::new();
+    let start = |number| {
+        let (sender, orders) = unbounded_channel();
+        let node = Node {
+            world: Arc::clone(&world),
+            network: Arc::clone(&network),
+            number,
+            bucket: bucket.clone(),
+            time: Arc::clone(&time),
+            orders,
+            random: random.fork(),
+        };
+        nodes.spawn(node.run());
+        sender
+    };
+    let cluster = Cluster { world: Arc::clone(&world), orders: (0..NODES).map(start).collect(), network };
+    create_topics(&world, &mut random).await;
+    let mut probes = Probes::new(&world, &mut random);
+    probes.check(None, "the start").await;
+
+    world.set_calm(false);
+    if plan.has_single_events {
+        let mut events_random = random.fork();
+        tokio::join!(cluster.single_events(&mut probes, &mut events_random), work(&world, &mut random));
+    } else {
+        bucket.set_faults(plan.bucket_faults);
+        let mut nemeses = JoinSet::new();
+        for _ in 0..2 {
+            nemeses.spawn(cluster.clone().random_events(random.fork()));
+        }
+        work(&world, &mut random).await;
+    }
+    world.set_calm(true);
+    bucket.set_faults(0);
+    (0..NODES).for_each(|node| cluster.recover(node));
+    probes.check(None, "the last fault").await;
+
+    // Requests in flight arrive.
+    sleep(ms(2 * LATEST)).await;
+    if timeout(ms(600_000), reader::drain(&world, &mut random)).await.is_err() {
+        world.find("the drain does not come to an end".to_owned());
+    }
+    if let Some(Err(error)) = nodes.try_join_next() {
+        world.find(format!("a node panicked: {error}"));
+    }
+    report(&world)
+}

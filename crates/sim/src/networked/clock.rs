@@ -1,0 +1,47 @@
+//! The clock of leases and retries in a cluster whose nodes run on tokio's paused clock.
+
+use ottla_bucket::{Clock, MemoryBucket};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The time of all nodes. A thread that sleeps cannot wait for tokio's clock, so this time skips ahead of it.
+#[derive(Debug)]
+pub(super) struct BucketTime {
+    start: Instant,
+    skipped_ms: AtomicU64,
+}
+
+impl BucketTime {
+    pub(super) fn start() -> BucketTime {
+        BucketTime { start: Instant::now(), skipped_ms: AtomicU64::new(0) }
+    }
+}
+
+/// The clock of one process. The retries of a process that was killed take no time from the others.
+#[derive(Debug)]
+pub(super) struct ProcessClock {
+    time: Arc<BucketTime>,
+    connection: MemoryBucket,
+    skipped_after_kill_ms: AtomicU64,
+}
+
+impl ProcessClock {
+    pub(super) fn new(time: Arc<BucketTime>, connection: MemoryBucket) -> ProcessClock {
+        ProcessClock { time, connection, skipped_after_kill_ms: AtomicU64::new(0) }
+    }
+}
+
+impl Clock for ProcessClock {
+    fn now(&self) -> Duration {
+        let skipped = self.time.skipped_ms.load(Relaxed) + self.skipped_after_kill_ms.load(Relaxed);
+        self.time.start.elapsed() + Duration::from_millis(skipped)
+    }
+
+    fn sleep(&self, span: Duration) {
+        let is_alive = self.connection.is_connected();
+        let skipped = if is_alive { &self.time.skipped_ms } else { &self.skipped_after_kill_ms };
+        skipped.fetch_add(span.as_millis() as u64, Relaxed);
+    }
+}

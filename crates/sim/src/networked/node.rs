@@ -1,0 +1,252 @@
+//! One node of the cluster, in one process after the other. This file plays the node's threads, and changes its role as
+//! the binary does.
+//!
+//! ```text
+//!   start ──▶ replica ──the leader is silent, or has resigned──▶ leader
+//!     ▲          │ without a session, or behind the deletions      │ deposed, or isolated
+//!     └──────────┴─────────────────── or killed or stopped ────────┘
+//! ```
+
+use super::clock::{BucketTime, ProcessClock};
+use crate::network::{Network, host_name};
+use crate::plan::ms;
+use crate::random::Random;
+use crate::world::{World, count, rest};
+use ottla_broker::host::{DrivenHost, DrivenNode, DrivenReplica, Host, drive_on_bucket};
+use ottla_broker::{
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, ListenerConfig, Membership, NodeOptions,
+    PeerListener, Randomness, SecurityProtocol, StreamServer,
+};
+use ottla_bucket::{Client, MemoryBucket};
+use ottla_store::{BucketOptions, LogReader, OpenError};
+use ottla_types::Millis;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::{Instant, sleep, sleep_until};
+
+/// The default of `ottla.bucket.heartbeat.ms`.
+const HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// What happens to the process of a node.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Order {
+    /// It ends at once, and does not start again before [`Order::Recover`].
+    Kill,
+    /// The same, but a leader resigns first.
+    Stop,
+    /// It ends with this request to the bucket, whose response it does not receive, and starts again.
+    CrashAfter(u32),
+    /// It does nothing until the next order.
+    Freeze,
+    Recover,
+}
+
+/// How a process ends.
+#[derive(Clone, Copy, Debug, Default)]
+struct Exit {
+    resigns: bool,
+    stays_down: bool,
+}
+
+pub(super) struct Node {
+    pub(super) world: Arc<World>,
+    pub(super) network: Arc<Network>,
+    pub(super) number: usize,
+    /// The connection of the current process.
+    pub(super) bucket: MemoryBucket,
+    pub(super) time: Arc<BucketTime>,
+    pub(super) orders: UnboundedReceiver<Order>,
+    pub(super) random: Random,
+}
+
+impl Node {
+    /// Runs until it is dropped.
+    pub(super) async fn run(mut self) {
+        loop {
+            rest(&mut self.random, 400).await;
+            let exit = self.run_process().await;
+            self.bucket.disconnect_after(0);
+            self.say(format_args!("ends: {exit:?}"));
+            while exit.stays_down && !matches!(self.orders.recv().await, None | Some(Order::Recover)) {}
+        }
+    }
+
+    fn say(&self, words: std::fmt::Arguments<'_>) {
+        self.world.say(format_args!("node {}: {words}", self.number));
+    }
+
+    fn now(&self) -> Millis {
+        Millis(1_700_000_000_000 + self.world.now() as i64)
+    }
+
+    async fn run_process(&mut self) -> Exit {
+        self.bucket = self.bucket.connect(|_| {});
+        let clock = Arc::new(ProcessClock::new(Arc::clone(&self.time), self.bucket.clone()));
+        let options = BucketOptions {
+            cache_bytes: self.random.pick(&[0, 1 << 20]),
+            delete_delay: ms(self.random.pick(&[1000, 60_000])),
+            ..BucketOptions::new(Client { clock, ..self.bucket.client() }, self.random.next())
+        };
+        count(&self.world.figures.lives);
+        let started = drive_on_bucket(options, self.world.plan.host(), &|| self.now());
+        let mut role = started.map_err(|error| self.note_failure(&error));
+        loop {
+            let node = match role {
+                Ok(node) => node,
+                Err(exit) => return exit,
+            };
+            let joining = tokio::spawn(self.join(node.host().clone(), node.reader()));
+            role = match node {
+                DrivenNode::Leader(leader) => Err(self.lead(leader).await),
+                DrivenNode::Replica(replica) => self.follow(replica).await,
+            };
+            joining.abort();
+            self.network.detach(self.number);
+        }
+    }
+
+    /// A node that cannot start or follow is a finding, unless the bucket has failed or the node was too slow.
+    fn note_failure(&self, error: &OpenError) -> Exit {
+        self.say(format_args!("{error}"));
+        if !matches!(error, OpenError::Outdated | OpenError::Bucket(_) | OpenError::Medium { .. }) {
+            self.world.find(format!("the log does not open: {error}"));
+        }
+        Exit::default()
+    }
+
+    /// Joins the cluster, and then lets clients reach the node.
+    fn join(&mut self, host: Host, reader: LogReader) -> impl Future<Output = Option<()>> + use<> {
+        let (network, number) = (Arc::clone(&self.network), self.number);
+        let (dialer, peers) = network.attach(number);
+        let settings = self.world.plan.host().settings;
+        let randomness = Randomness::seeded(self.random.next());
+        async move {
+            let advertised = AdvertisedAddress { host: host_name(number), port: 9092 };
+            let listener = ListenerConfig {
+                name: "PLAINTEXT".to_owned(),
+                protocol: SecurityProtocol::Plaintext,
+                bind: String::new(),
+                advertised: Some(advertised.clone()),
+            };
+            let options = NodeOptions {
+                key: ClusterKey::in_memory(dialer),
+                zone: None,
+                listeners: vec![
+                    listener.serve(&settings, SocketAddr::from((Ipv4Addr::LOCALHOST, 9092))).ok()?,
+                ],
+                internal: AdvertisedAddress { port: 9093, ..advertised.clone() },
+                settings,
+            };
+            let membership = Membership::join((&host, &reader), options, PeerListener::InMemory(peers)).await;
+            let options = ContextOptions { randomness, ..ContextOptions::new(advertised, "bucket") };
+            let context = Context::new(host, reader, options).await.ok()?;
+            network.open(number, StreamServer::of_node(context, membership.ok()?));
+            Some(())
+        }
+    }
+
+    /// Carries out an order. An error ends the process.
+    async fn obey(&mut self, mut order: Option<Order>) -> Result<(), Exit> {
+        while let Some(Order::Freeze) = order {
+            order = self.orders.recv().await;
+        }
+        match order {
+            None | Some(Order::Kill) => return Err(Exit { resigns: false, stays_down: true }),
+            Some(Order::Stop) => return Err(Exit { resigns: true, stays_down: true }),
+            Some(Order::CrashAfter(requests)) => self.bucket.disconnect_after(requests),
+            Some(Order::Freeze | Order::Recover) => {}
+        }
+        Ok(())
+    }
+
+    /// Plays the follower thread. Returns the leader that the node has become.
+    async fn follow(&mut self, mut replica: Box<DrivenReplica>) -> Result<DrivenNode, Exit> {
+        self.say(format_args!("follows from {}", replica.applied().0));
+        let uploaded = |node: &DrivenNode| node.host().metrics().uploaded.get();
+        let mut counted = 0;
+        loop {
+            let before = replica.applied();
+            let node = replica.follow(&|| self.now()).map_err(|error| self.note_failure(&error))?;
+            let new = uploaded(&node).saturating_sub(counted);
+            counted += new;
+            self.world.figures.uploaded.fetch_add(new, Relaxed);
+            let DrivenNode::Replica(next) = node else { return Ok(node) };
+            replica = next;
+            if replica.is_stopped() || !self.bucket.is_connected() {
+                return Err(Exit::default());
+            }
+            let pause = if replica.applied() > before { self.request_time() } else { ms(100) };
+            tokio::select! {
+                biased;
+                order = self.orders.recv() => self.obey(order).await?,
+                () = sleep(pause) => {}
+            }
+        }
+    }
+
+    async fn lead(&mut self, mut leader: Box<DrivenHost>) -> Exit {
+        self.say(format_args!("leads from {}", leader.ends().0.0));
+        count(&self.world.figures.takeovers);
+        let Err(exit) = self.turn_until_exit(&mut leader).await;
+        self.world.figures.rewritten.fetch_add(leader.host().metrics().rewritten.get(), Relaxed);
+        // The log flushes and resigns when it is dropped.
+        if !exit.resigns {
+            self.bucket.disconnect_after(0);
+        }
+        exit
+    }
+
+    /// Plays the threads of the state machine, the writer and the jobs.
+    async fn turn_until_exit(&mut self, leader: &mut DrivenHost) -> Result<std::convert::Infallible, Exit> {
+        let wake = Arc::clone(leader.wake());
+        let mut write_at: Option<Instant> = None;
+        let mut heartbeat_at = Instant::now() + HEARTBEAT;
+        loop {
+            if !leader.turn(self.now()) || leader.failure().is_some() || !self.bucket.is_connected() {
+                return Err(Exit::default());
+            }
+            if self.network.has_lost_its_cluster(self.number) {
+                return Err(Exit { resigns: true, stays_down: false });
+            }
+            if write_at.is_none() && leader.has_work() {
+                write_at = Some(Instant::now() + self.request_time());
+            }
+            let patience = leader.patience(self.now());
+            tokio::select! {
+                biased;
+                order = self.orders.recv() => self.obey(order).await?,
+                () = sleep_until(write_at.unwrap_or(heartbeat_at)) => {
+                    if write_at.take().is_none() {
+                        leader.begin_heartbeat();
+                    }
+                    let durable = leader.ends().1;
+                    self.write(leader);
+                    if leader.ends().1 > durable {
+                        heartbeat_at = Instant::now() + HEARTBEAT;
+                    }
+                }
+                () = wake.notified() => {}
+                () = sleep(patience) => {}
+            }
+        }
+    }
+
+    fn write(&mut self, leader: &mut DrivenHost) {
+        match self.random.within(0..8) {
+            0 => leader.begin_group(),
+            1 | 2 => leader.write_group(),
+            _ => leader.write(),
+        }
+        self.world.note(1, &leader.ends().1.0.to_le_bytes());
+    }
+
+    /// The time of a request to the bucket.
+    fn request_time(&mut self) -> Duration {
+        let latency = self.world.plan.disk;
+        let is_slow = !self.world.is_calm() && self.random.per_mille(latency.slow);
+        ms(self.random.within(1..if is_slow { 1500 } else { latency.usual + 2 }))
+    }
+}
