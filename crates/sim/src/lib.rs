@@ -19,15 +19,19 @@ mod ledger;
 mod machine;
 mod member;
 mod nemesis;
+mod network;
+mod networked;
 mod order;
 mod owner;
 mod pipe;
 mod place;
+mod plain_sender;
 mod plan;
 mod queue;
 mod random;
 mod reader;
 mod records;
+mod repeater;
 mod schedule;
 mod sender;
 mod table;
@@ -65,6 +69,13 @@ pub const BUCKET_SEEDS: u64 = 1_000_000_000;
 pub const TAKEOVER_SEEDS: u64 = 2_000_000_000;
 /// The first seed of a cluster whose replicas serve reads and write data objects.
 pub const CLUSTER_SEEDS: u64 = 3_000_000_000;
+/// The first seed whose transactional producers behave as librdkafka when its application aborts without a flush.
+pub const LIBRDKAFKA_SEEDS: u64 = 4_000_000_000;
+/// The first seed of three nodes with their network: clients with transactions use any node, and replicas forward.
+pub const NETWORKED_SEEDS: u64 = 5_000_000_000;
+/// The first seed in which an abort of librdkafka may leave several batches of a partition on their way. Some of these seeds
+/// fail: with version 1 of transactions, the second batch is indistinguishable from one of the next transaction.
+pub const LATE_BATCHES_SEEDS: u64 = 9_000_000_000;
 
 /// The result of a seed.
 #[derive(Clone, Debug)]
@@ -97,14 +108,17 @@ pub fn run(seed: u64) -> Report {
 /// # Panics
 /// The system gives no timer, which it always does.
 pub fn run_once(seed: u64, text: bool) -> Report {
-    if seed >= CLUSTER_SEEDS {
+    if (CLUSTER_SEEDS..LIBRDKAFKA_SEEDS).contains(&seed) {
         return cluster::run(seed);
     }
-    if seed >= TAKEOVER_SEEDS {
+    if (TAKEOVER_SEEDS..CLUSTER_SEEDS).contains(&seed) {
         return takeovers::run(seed);
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     match runtime {
+        Ok(runtime) if (NETWORKED_SEEDS..LATE_BATCHES_SEEDS).contains(&seed) => {
+            runtime.block_on(networked::play(seed, text))
+        }
         Ok(runtime) => runtime.block_on(play(seed, text)),
         Err(error) => Report {
             seed,
@@ -157,8 +171,14 @@ async fn work(world: &Arc<World>, random: &mut Random) {
     for number in 0..crew.senders {
         clients.spawn(sender::run(Arc::clone(world), number, random.fork()));
     }
+    for number in 0..crew.plain_senders {
+        clients.spawn(plain_sender::run(Arc::clone(world), number, random.fork()));
+    }
     for number in 0..crew.transactors {
         clients.spawn(transactor::run(Arc::clone(world), number, random.fork()));
+    }
+    for number in 0..crew.repeaters {
+        clients.spawn(repeater::run(Arc::clone(world), number, random.fork()));
     }
     for number in 0..crew.transformers {
         clients.spawn(transformer::run(Arc::clone(world), number, Manner::Alone, random.fork()));
@@ -267,10 +287,16 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("commits", get(&figures.commits)),
         ("aborts", get(&figures.aborts)),
         ("fenced", get(&figures.fenced)),
+        ("aborts with unanswered batches", get(&figures.purges)),
+        ("false duplicates refused", get(&figures.false_duplicates)),
         ("fetches of readers", get(&figures.reads)),
         ("audits of the table", get(&figures.audits)),
         ("rows seen compacted", get(&figures.compacted)),
         ("bytes rewritten", get(&figures.rewritten)),
         ("requests that waited for room", get(&figures.waited)),
+        ("faults of nodes", get(&figures.node_faults)),
+        ("takeovers", get(&figures.takeovers)),
+        ("bytes in data objects", get(&figures.uploaded)),
+        ("checks of progress", get(&figures.progress_checks)),
     ]
 }
