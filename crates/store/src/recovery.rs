@@ -16,6 +16,7 @@ mod bucket_scan;
 mod identity;
 mod replica;
 mod scan;
+mod slot_reader;
 
 pub use bucket::{FollowStep, LogFollower};
 pub(crate) use bucket_scan::BucketScan;

@@ -16,6 +16,8 @@ use tokio::sync::watch;
 /// How often a replica without a session looks for the next slot. It begins with the shortest interval, because a
 /// leader that stops ends the session first and then seals the log.
 const POLL_INTERVAL: Range<Duration> = Duration::from_millis(5)..Duration::from_millis(100);
+/// How often a node that starts logs how far it has read.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 /// After this many slots, a replica forgets the objects that its state no longer refers to.
 const SLOTS_BETWEEN_CLEANUPS: u32 = 256;
 
@@ -60,16 +62,23 @@ pub fn start_on_bucket(
     Ok(ClusterHost::Replica(RunningHost { host, reader, failure, recovered, description, thread }))
 }
 
-/// Replays the log. Also returns whether the node has claimed it.
+/// Replays the log, except for the last slots of a leader that is writing. Also returns whether the node has claimed it.
 pub(super) fn read_to_end(
     bucket: BucketOptions,
     options: &HostOptions,
 ) -> Result<(LogFollower, Shard, bool), OpenError> {
-    let (mut follower, mut shard) =
-        (LogFollower::open(bucket, options.log)?, Shard::new(options.settings.clone()));
+    let clock = Arc::clone(&bucket.client.clock);
+    let mut next_report = clock.now();
+    let mut follower = LogFollower::open(bucket, options.log)?;
+    let mut shard = Shard::new(options.settings.clone());
     loop {
+        if clock.now() >= next_report {
+            let position = follower.end().0;
+            tracing::info!(position, remaining_slots = follower.remaining_slots(), "replaying the log");
+            next_report = clock.now() + PROGRESS_INTERVAL;
+        }
         match follower.read_next(&mut |item| replay(&mut shard, &item))? {
-            FollowStep::Advanced => {}
+            FollowStep::Advanced if !follower.is_near_end() => {}
             step => return Ok((follower, shard, step == FollowStep::Claimed)),
         }
     }

@@ -6,7 +6,7 @@ use ottla_broker::host::{self, ClusterHost, Host, HostOptions, RunningHost, Skip
 use ottla_broker::{
     AdvertisedAddress, ClusterKey, Context, ContextOptions, ListenerConfig, Membership, NodeOptions, Server,
 };
-use ottla_bucket::{Clock, MemoryBucket};
+use ottla_bucket::{Client, Clock, MemoryBucket};
 use ottla_core::config::Settings;
 use ottla_store::{BucketOptions, LogReader, Options};
 use ottla_wire::messages::{MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
@@ -86,20 +86,22 @@ impl Cluster {
         timeout(PATIENCE, self.node_at(None)).await.unwrap()
     }
 
-    /// `advertised` replaces the node's own address.
-    pub(crate) async fn node_at(&self, advertised: Option<SocketAddr>) -> Node {
+    /// Replays the log, but does not join the cluster.
+    pub(crate) fn start_host(&self, client: Client) -> Result<ClusterHost, host::StartError> {
         static NONCE: AtomicU64 = AtomicU64::new(1);
-        let gate = Arc::new(Gate::default());
-        let own = Arc::clone(&gate);
-        let bucket = BucketOptions::new(
-            self.bucket.connect(move |key| own.pass(key)).client(),
-            NONCE.fetch_add(1 << 32, Relaxed),
-        );
+        let bucket = BucketOptions::new(client, NONCE.fetch_add(1 << 32, Relaxed));
         let log = Options { segment_size: 1 << 20, recent: 0, ..Options::disk() };
         let snapshots = Snapshots::every(1 << 20);
         let options = HostOptions { settings: self.settings(), log, cluster_id: "A".repeat(22), snapshots };
+        host::start_on_bucket(bucket, options, SkippedTime::default())
+    }
+
+    /// `advertised` replaces the node's own address.
+    pub(crate) async fn node_at(&self, advertised: Option<SocketAddr>) -> Node {
+        let gate = Arc::new(Gate::default());
+        let own = Arc::clone(&gate);
         let (host, reader, follower) =
-            match host::start_on_bucket(bucket, options, SkippedTime::default()).unwrap() {
+            match self.start_host(self.bucket.connect(move |key| own.pass(key)).client()).unwrap() {
                 ClusterHost::Leader(running) => (running.host, running.reader, None),
                 ClusterHost::Replica(running) => (running.host, running.reader, Some(running.thread)),
             };

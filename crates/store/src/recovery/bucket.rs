@@ -12,7 +12,7 @@ use crate::reader::LogReader;
 use crate::remote::{BucketBlobs, BucketIdentity, Epoch, Remote, SlotStore, Usage};
 use crate::stats::LogStats;
 use ottla_layout::Identity;
-use ottla_layout::slots::{Event, Slot, TAKEOVER_AFTER};
+use ottla_layout::slots::{Event, Slot, SlotObject, TAKEOVER_AFTER};
 use ottla_types::LogPosition;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -136,6 +136,17 @@ impl LogFollower {
         LogPosition(self.scan.follower.slot().position)
     }
 
+    /// After [`FollowStep::Advanced`]: whether the state is whole, and only the newest slots of a leader that still
+    /// writes remain. A follower of a busy leader may never get [`FollowStep::AtEnd`].
+    pub fn is_near_end(&self) -> bool {
+        self.scan.is_near_end() && self.scan.follower.has_leader()
+    }
+
+    /// The number of slots that are known to exist and were not read yet.
+    pub fn remaining_slots(&self) -> usize {
+        self.scan.reader.remaining_slots()
+    }
+
     /// Whether everything was read that a leader has reported as durable. The report of a leader whose epoch is sealed
     /// does not count, because its successor may have written more.
     pub fn has_reached(&self, reported: LogPosition) -> bool {
@@ -153,12 +164,14 @@ impl LogFollower {
     /// Call this when the leader has reported that the log ends here. The follower then lists no slots to read ahead.
     pub fn note_end(&mut self) {
         self.last_at_end = Some(self.bucket.client.clock.now());
-        self.scan.note_end();
+        self.scan.reader.note_end();
     }
 
     /// Call this with the result of the leader's [`LogReader::slots_from`]. The follower reads those in parallel.
     pub fn set_next_slots(&mut self, slots: &[(u64, u64)]) {
-        self.scan.set_next_slots(slots);
+        let next = self.scan.follower.slot();
+        let object = |&(position, size): &(u64, u64)| SlotObject { slot: Slot { position, ..next }, size };
+        self.scan.reader.set_next_slots(slots.iter().map(object));
     }
 
     /// A reader of the batches that were replayed so far, and of all later ones.

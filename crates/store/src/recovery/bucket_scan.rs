@@ -2,23 +2,20 @@
 
 use super::ReplayItem;
 use super::scan::restore;
+use super::slot_reader::SlotReader;
 use crate::blob::BlobStore;
 use crate::error::OpenError;
 use crate::names::Listing;
 use crate::remote::{BucketBlobs, BucketIdentity, Usage, execute, list_slots};
 use crate::snapshot::{SnapshotSearch, find_newest};
-use bytes::Bytes;
 use ottla_bucket::Client;
 use ottla_layout::slots::{
     Event, Follower, LOG_FOLDER, MAX_IN_FLIGHT, Request, Response, Slot, SlotError, SlotObject, groups_of,
 };
 use ottla_layout::{GROUP_HEADER, Identity, peek_group};
-use std::collections::{BTreeMap, VecDeque};
-use std::io;
 
-/// After this many occupied slots in a row, a listing finds the next ones, which are then read in parallel.
-const LIST_AFTER_SLOTS: u32 = 8;
-const PREFETCH_BYTES: u64 = 32 << 20;
+/// The object before a snapshot is first looked for within this many bytes of log, which one page of a listing covers.
+const NEAR_SNAPSHOT_BYTES: u64 = 1 << 20;
 
 pub(crate) struct BucketScan {
     client: Client,
@@ -33,9 +30,7 @@ pub(crate) struct BucketScan {
     pub(crate) records: u64,
     /// The position and the checksum of the last group.
     pub(crate) last_group: Option<(u64, u32)>,
-    slots_in_a_row: u32,
-    listed: VecDeque<SlotObject>,
-    prefetched: BTreeMap<Slot, Bytes>,
+    pub(super) reader: SlotReader,
 }
 
 impl BucketScan {
@@ -47,45 +42,25 @@ impl BucketScan {
         let positions = Listing::of(blobs.list()?).snapshots;
         let snapshots = find_newest(&blobs, &identity, positions.iter().copied())?;
         let last_piece = snapshots.newest.as_ref().map(|pieces| pieces.last);
-        let mut scan = BucketScan {
+        let snapshot = snapshots.newest.as_ref().map(|pieces| pieces.first);
+        let damaged: Vec<u64> = snapshots.skipped.iter().map(|skipped| skipped.position).collect();
+        let start =
+            snapshot.and_then(|position| Some(Slot { claim: blobs.claim_of_snapshot(position)?, position }));
+        let listed = match start {
+            Some(start) => list_from_snapshot(client, identity, start, &damaged)?,
+            None => list_slots(client, LOG_FOLDER, "")?,
+        };
+        Ok(BucketScan {
             client: client.clone(),
             usage,
-            follower: Follower::new(identity, None),
-            snapshot: snapshots.newest.as_ref().map(|pieces| pieces.first),
+            follower: Follower::new(identity, start.and(listed.first().copied())),
+            snapshot,
             proven: last_piece.max(positions.last().copied()).unwrap_or(0),
             snapshots,
             records: 0,
             last_group: None,
-            slots_in_a_row: 0,
-            listed: VecDeque::new(),
-            prefetched: BTreeMap::new(),
-        };
-        if let Some((position, claim)) =
-            scan.snapshot.zip(scan.snapshot.and_then(|position| blobs.claim_of_snapshot(position)))
-        {
-            scan.follower =
-                Follower::new(identity, Some(scan.find_first(identity, Slot { claim, position })?));
-        }
-        Ok(scan)
-    }
-
-    /// Finds the object with the last byte before a snapshot's position.
-    fn find_first(&mut self, identity: Identity, snapshot: Slot) -> Result<SlotObject, OpenError> {
-        // An object lies in one segment, and its slot may be named after a position in the segment before.
-        let earliest = snapshot.position.checked_sub(2 * identity.geometry.segment_size());
-        let after = earliest.map(|position| Slot { position, ..snapshot }.key()).unwrap_or_default();
-        self.listed = list_slots(&self.client, &snapshot.claim.folder(), &after)?.into();
-        let first = self.listed.iter().rfind(|object| object.slot < snapshot).copied();
-        match first.filter(|object| !object.is_seal() && object.end(identity.geometry) >= snapshot.position) {
-            Some(first) => Ok(first),
-            None if self.send(&Request::ListSnapshots)? != Response::NewestSnapshot(snapshot.position) => {
-                Err(OpenError::Outdated)
-            }
-            None => Err(OpenError::Missing {
-                file: format!("the object before {}", snapshot.key()),
-                why: "the newest snapshot is replayed from it".to_owned(),
-            }),
-        }
+            reader: SlotReader::new(client, damaged, listed),
+        })
     }
 
     /// Sends requests until the follower has an event.
@@ -93,7 +68,7 @@ impl BucketScan {
         let (slot, client) = (self.follower.slot(), self.client.clone());
         let mut backoff = client.backoff();
         let event = loop {
-            let response = self.send(&self.follower.request())?;
+            let response = self.reader.send(&self.follower.request())?;
             let was_absent = response == Response::Absent;
             match self.follower.handle(response).map_err(damaged)? {
                 Some(event) => break event,
@@ -101,12 +76,11 @@ impl BucketScan {
                 None => {}
             }
         };
-        self.slots_in_a_row += 1;
         match &event {
             Event::Groups(bytes) => self.replay_groups(slot, bytes, replay)?,
             Event::Outdated => return Err(OpenError::Outdated),
             Event::End => self.check_end(slot)?,
-            Event::Absent | Event::NewEpoch | Event::Leader => self.slots_in_a_row = 0,
+            Event::Absent | Event::NewEpoch | Event::Leader => {}
         }
         Ok(event)
     }
@@ -116,26 +90,18 @@ impl BucketScan {
         self.follower.slot().position >= self.proven
     }
 
-    pub(crate) fn note_end(&mut self) {
-        self.slots_in_a_row = 0;
+    /// Whether the state is whole, and only slots remain that were written during the scan.
+    pub(crate) fn is_near_end(&self) -> bool {
+        self.reader.is_near_end() && self.has_whole_snapshot()
     }
 
-    /// Takes slots in the place of a listing. A wrong one only costs a request.
-    pub(crate) fn set_next_slots(&mut self, slots: &[(u64, u64)]) {
-        let next = self.follower.slot();
-        self.listed = slots
-            .iter()
-            .map(|&(position, size)| SlotObject { slot: Slot { position, ..next }, size })
-            .collect();
-        self.slots_in_a_row = 0;
-    }
-
-    /// Replays up to the end that the log has at some moment during the call.
+    /// Replays at least what the log had when the scan began. It does not wait for a leader to pause.
     pub(crate) fn replay_to_end(&mut self, replay: &mut dyn FnMut(ReplayItem)) -> Result<(), OpenError> {
         loop {
             match self.next_event(replay)? {
                 Event::Absent => self.follower.confirm_end(),
                 Event::End => return Ok(()),
+                Event::Groups(_) if self.is_near_end() => return Ok(()),
                 _ => {}
             }
         }
@@ -156,11 +122,12 @@ impl BucketScan {
             }
         };
         // The leader may have written the slot meanwhile, and may even have deleted it again.
-        if !(was_written || end.position < self.proven) || self.send(&Request::Read(end))? != Response::Absent
+        if !(was_written || end.position < self.proven)
+            || self.reader.send(&Request::Read(end))? != Response::Absent
         {
             return Ok(());
         }
-        match self.send(&Request::ListSnapshots)? {
+        match self.reader.send(&Request::ListSnapshots)? {
             Response::NewestSnapshot(position) if position > end.position => Err(OpenError::Outdated),
             _ => Err(OpenError::Missing {
                 file: end.key(),
@@ -191,41 +158,39 @@ impl BucketScan {
         }
         restore(&mut self.snapshots.newest, self.follower.slot().position, replay)
     }
+}
 
-    fn send(&mut self, request: &Request) -> io::Result<Response> {
-        if let Request::Read(slot) = request
-            && let Some(bytes) = self.prefetch(*slot)?
-        {
-            return Ok(Response::Object(bytes));
+/// The object with the last byte before a snapshot's position, and all later ones.
+fn list_from_snapshot(
+    client: &Client,
+    identity: Identity,
+    snapshot: Slot,
+    damaged: &[u64],
+) -> Result<Vec<SlotObject>, OpenError> {
+    // An object lies in one segment, and its slot may be named after a position in the segment before.
+    let farthest = 2 * identity.geometry.segment_size();
+    for distance in [NEAR_SNAPSHOT_BYTES.min(farthest), farthest] {
+        let earliest = snapshot.position.checked_sub(distance);
+        let after = earliest.map(|position| Slot { position, ..snapshot }.key()).unwrap_or_default();
+        let mut listed = list_slots(client, LOG_FOLDER, &after)?;
+        let first = listed.iter().rposition(|object| object.slot < snapshot).filter(|first| {
+            let object = listed[*first];
+            object.slot.claim == snapshot.claim
+                && !object.is_seal()
+                && object.end(identity.geometry) >= snapshot.position
+        });
+        if let Some(first) = first {
+            return Ok(listed.split_off(first));
         }
-        let damaged: Vec<u64> = self.snapshots.skipped.iter().map(|skipped| skipped.position).collect();
-        self.client.retry(|bucket| execute(bucket, request, &damaged))
     }
-
-    /// The content of a slot that a listing has shown.
-    fn prefetch(&mut self, slot: Slot) -> io::Result<Option<Bytes>> {
-        while self.listed.pop_front_if(|object| object.slot < slot).is_some() {}
-        if self.listed.is_empty() && self.slots_in_a_row >= LIST_AFTER_SLOTS {
-            (self.listed, self.slots_in_a_row) =
-                (list_slots(&self.client, &slot.claim.folder(), &slot.key())?.into(), 0);
-        }
-        if !self.prefetched.contains_key(&slot)
-            && self.listed.front().is_some_and(|object| object.slot == slot)
-        {
-            let mut bytes = 0;
-            let next = self.listed.iter().take(8 * self.client.parallelism).take_while(|object| {
-                bytes += object.size;
-                bytes <= PREFETCH_BYTES
-            });
-            let slots: Vec<Slot> = next.map(|object| object.slot).collect();
-            let found = self
-                .client
-                .in_parallel(&slots, |slot| self.client.retry(|bucket| bucket.get(&slot.key(), None)))?;
-            self.prefetched =
-                slots.into_iter().zip(found).filter_map(|(slot, bytes)| Some((slot, bytes?))).collect();
-        }
-        Ok(self.prefetched.remove(&slot))
+    let newest = client.retry(|bucket| execute(bucket, &Request::ListSnapshots, damaged))?;
+    if newest != Response::NewestSnapshot(snapshot.position) {
+        return Err(OpenError::Outdated);
     }
+    Err(OpenError::Missing {
+        file: format!("the object before {}", snapshot.key()),
+        why: "the newest snapshot is replayed from it".to_owned(),
+    })
 }
 
 fn damaged(error: SlotError) -> OpenError {
