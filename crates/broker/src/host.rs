@@ -8,6 +8,7 @@ mod clock;
 mod driven;
 mod events;
 mod following;
+mod former_leaders;
 mod housekeeping;
 mod leader;
 mod live_access;

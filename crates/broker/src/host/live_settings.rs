@@ -2,6 +2,7 @@
 //! checked before it is submitted, and the limit of open connections. The machine writes them when it applies a record,
 //! before the change is answered.
 
+use super::former_leaders::FormerLeaders;
 use super::live_access::LiveAccess;
 use crate::quota::{ClientQuotas, ConnectionLimits};
 use crate::telemetry::Telemetry;
@@ -67,6 +68,7 @@ pub(crate) struct LiveSettings {
     quotas: ClientQuotas,
     telemetry: Telemetry,
     nodes: watch::Sender<Vec<Node>>,
+    pub(crate) former_leaders: FormerLeaders,
     level: AtomicI16,
     /// Notified when records of a share group are due for its dead-letter queue.
     pub(crate) dead_letters_due: Notify,
@@ -96,6 +98,7 @@ impl LiveSettings {
             access: LiveAccess::of_shard(shard),
             telemetry: Telemetry::new(shard.catalog()),
             nodes: watch::Sender::new(shard.nodes().live().cloned().collect()),
+            former_leaders: FormerLeaders::default(),
             level: shard.nodes().level().into(),
             quotas: ClientQuotas::new(shard.quotas(), shard.catalog().settings()),
         };
@@ -116,6 +119,7 @@ impl LiveSettings {
         }
         if let LogRecord::Nodes(_) = record {
             self.level.store(shard.nodes().level(), Ordering::Relaxed);
+            self.former_leaders.note_change(&self.nodes.borrow(), shard.nodes());
             self.nodes.send_replace(shard.nodes().live().cloned().collect());
         }
         if let LogRecord::Groups(GroupRecord::DeliveriesUpdated(updated)) = record

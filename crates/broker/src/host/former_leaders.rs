@@ -1,0 +1,43 @@
+//! The nodes that have led recently. Clients may still remember one of them as a coordinator, so Metadata continues
+//! to name it after it has left ([`crate::routing`]).
+//!
+//! The log has no time of a takeover. So each node notes the changes that it sees, and keeps them when it takes over.
+
+use ottla_core::nodes::Nodes;
+use ottla_types::record::Node;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// By id, each node with the time at which its leadership ended.
+#[derive(Debug, Default)]
+pub(crate) struct FormerLeaders(Mutex<BTreeMap<i32, (Node, Instant)>>);
+
+impl FormerLeaders {
+    /// Call this when a record has changed the live nodes.
+    pub(super) fn note_change(&self, before: &[Node], after: &Nodes) {
+        let leads = |id| after.live().any(|node| node.id == id && node.internal.is_some());
+        let deposed = before.iter().filter(|node| node.internal.is_some() && !leads(node.id));
+        self.lock().extend(deposed.map(|node| (node.id, (node.clone(), Instant::now()))));
+    }
+
+    /// Adds what the node has seen as a replica.
+    pub(super) fn inherit(&self, replica: &FormerLeaders) {
+        let seen = replica.lock().clone();
+        self.lock().extend(seen);
+    }
+
+    /// The nodes that have led within this time, by id. Some may be live.
+    pub(crate) fn within(&self, time: Duration) -> Vec<Node> {
+        self.lock()
+            .values()
+            .filter(|(_, until)| until.elapsed() < time)
+            .map(|(node, _)| node.clone())
+            .collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, (Node, Instant)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
