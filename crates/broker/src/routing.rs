@@ -3,10 +3,21 @@
 //! Every node can serve every partition, so the choice only spreads the load. It is a rendezvous hash: all nodes
 //! compute the same result without any state, and a node that joins or leaves moves only its own share. A client that
 //! names its zone is sent to the nodes of that zone.
+//!
+//! A leader that has left remains among the brokers for a while, without partitions. librdkafka stops connecting to a
+//! broker that Metadata omits, but continues to wait for it as the coordinator of `send_offsets_to_transaction`.
 
 use ottla_types::TopicId;
 use ottla_types::record::Node;
 use ottla_wire::Text;
+use std::time::Duration;
+
+/// How long after its leadership an absent node is named to producers and consumers. librdkafka forgets a coordinator
+/// that it has not used for this time.
+pub(crate) const FORMER_LEADER_TIME: Duration = Duration::from_secs(15 * 60);
+/// The same for requests that name no topic. Admin clients send those, and then a request to every broker, which fails
+/// for an absent one. Apache Kafka names a broker that has crashed for about as long.
+pub(crate) const FORMER_LEADER_TIME_WITHOUT_TOPICS: Duration = Duration::from_secs(10);
 
 /// A broker at the listener of one client.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,10 +28,19 @@ pub(crate) struct BrokerEndpoint {
     pub(crate) rack: Option<Text>,
 }
 
+impl BrokerEndpoint {
+    /// None if the node has no listener of this name.
+    fn of(node: &Node, listener: &str) -> Option<BrokerEndpoint> {
+        let (_, address) = node.listeners.iter().find(|(name, _)| name == listener)?;
+        let rack = node.zone.as_deref().map(Text::from);
+        Some(BrokerEndpoint { id: node.id, host: address.host.as_str().into(), port: address.port, rack })
+    }
+}
+
 /// The cluster as one client sees it.
 #[derive(Debug)]
 pub(crate) struct Brokers {
-    /// By id.
+    /// The live ones, by id.
     pub(crate) all: Vec<BrokerEndpoint>,
     /// The leader of the log, which is the controller and the coordinator of all groups and transactions; -1 if the
     /// log names none.
@@ -35,16 +55,18 @@ impl Brokers {
     }
 
     pub(crate) fn of(nodes: &[Node], listener: &str, client_id: &str) -> Brokers {
-        let endpoint = |node: &Node| {
-            let (_, address) = node.listeners.iter().find(|(name, _)| name == listener)?;
-            let rack = node.zone.as_deref().map(Text::from);
-            Some(BrokerEndpoint { id: node.id, host: address.host.as_str().into(), port: address.port, rack })
-        };
-        let all: Vec<BrokerEndpoint> = nodes.iter().filter_map(endpoint).collect();
+        let all: Vec<BrokerEndpoint> =
+            nodes.iter().filter_map(|node| BrokerEndpoint::of(node, listener)).collect();
         let zone = zone_of(client_id).filter(|zone| all.iter().any(|one| one.rack.as_deref() == Some(zone)));
         let candidates = all.iter().filter(|one| zone.is_none() || one.rack.as_deref() == zone);
         let controller_id = nodes.iter().find(|node| node.internal.is_some()).map_or(-1, |leader| leader.id);
         Brokers { candidates: candidates.map(|one| one.id).collect(), all, controller_id }
+    }
+
+    /// The brokers of those `nodes` that are not live.
+    pub(crate) fn absent(&self, nodes: &[Node], listener: &str) -> Vec<BrokerEndpoint> {
+        let absent = nodes.iter().filter(|node| self.all.iter().all(|live| live.id != node.id));
+        absent.filter_map(|node| BrokerEndpoint::of(node, listener)).collect()
     }
 
     pub(crate) fn controller(&self) -> Option<&BrokerEndpoint> {

@@ -1,9 +1,9 @@
 //! DescribeCluster 0-2: the live brokers. The leader of the log is the controller. A request for controllers
-//! (KIP-919) is MISMATCHED_ENDPOINT_TYPE. Left out: fenced brokers; a node that has left is not shown.
+//! (KIP-919) is MISMATCHED_ENDPOINT_TYPE. A former leader that has left, and that Metadata still names, is a fenced broker.
 
 use crate::authorizer::Resource;
 use crate::context::Context;
-use crate::routing::BrokerEndpoint;
+use crate::routing::{BrokerEndpoint, FORMER_LEADER_TIME};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::ErrorCode;
@@ -42,10 +42,15 @@ fn cluster(ctx: &Context, session: &Session, request: &DescribeClusterRequest) -
         rack,
         ..Default::default()
     };
+    let former_leaders = ctx.shards.settings().former_leaders.within(FORMER_LEADER_TIME);
+    let absent = brokers.absent(&former_leaders, session.listener_name()).into_iter();
+    let fenced = absent
+        .filter(|_| request.include_fenced_brokers)
+        .map(|endpoint| DescribeClusterBroker { is_fenced: true, ..broker(endpoint) });
     let mut response = DescribeClusterResponse {
         cluster_id: ctx.cluster_id.clone(),
         controller_id: brokers.controller_id,
-        brokers: brokers.all.into_iter().map(broker).collect(),
+        brokers: brokers.all.into_iter().map(broker).chain(fenced).collect(),
         ..Default::default()
     };
     if request.include_cluster_authorized_operations {

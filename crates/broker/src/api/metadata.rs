@@ -7,7 +7,7 @@ use super::{AnswerError, topic_error};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, random_topic_id, to_topic_id, to_uuid};
 use crate::host::HostGone;
-use crate::routing::{BrokerEndpoint, Brokers};
+use crate::routing::{BrokerEndpoint, Brokers, FORMER_LEADER_TIME, FORMER_LEADER_TIME_WITHOUT_TOPICS};
 use crate::session::Session;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::catalog::{
@@ -78,6 +78,7 @@ pub(crate) async fn answer(
 ) -> Result<MetadataResponse, AnswerError> {
     let Some(selection) = selection(&request, version) else { return Ok(refused(&request)) };
     let brokers = ctx.brokers(session);
+    let named = named_brokers(ctx, session, &brokers, &request);
     let mut topics = match selection {
         TopicSelection::All => all(ctx, session, &brokers).await?,
         TopicSelection::Ids(ids) => by_id(ctx, &brokers, ids).await?,
@@ -97,7 +98,7 @@ pub(crate) async fn answer(
         if request.allow_auto_topic_creation { ctx.mutations(session, false).throttle_millis() } else { 0 };
     let mut response = MetadataResponse {
         throttle_time_ms,
-        brokers: brokers.all.into_iter().map(broker).collect(),
+        brokers: named,
         cluster_id: Some(ctx.cluster_id.clone()),
         controller_id: brokers.controller_id,
         topics,
@@ -107,6 +108,20 @@ pub(crate) async fn answer(
         response.cluster_authorized_operations = visible_operations(ctx, session);
     }
     Ok(response)
+}
+
+/// The live brokers, and the absent ones that the client may remember as its coordinator.
+fn named_brokers(
+    ctx: &Context,
+    session: &Session,
+    brokers: &Brokers,
+    request: &MetadataRequest,
+) -> Vec<MetadataResponseBroker> {
+    let names_topics = request.topics.as_ref().is_some_and(|topics| !topics.is_empty());
+    let time = if names_topics { FORMER_LEADER_TIME } else { FORMER_LEADER_TIME_WITHOUT_TOPICS };
+    let absent = brokers.absent(&ctx.shards.settings().former_leaders.within(time), session.listener_name());
+    // Some clients send their next request to the first broker.
+    brokers.all.iter().cloned().chain(absent).map(broker).collect()
 }
 
 /// The topics of a request; none if the request is not legal in its version. Ids are for version 12 and later, and a

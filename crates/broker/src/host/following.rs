@@ -55,8 +55,10 @@ pub fn start_on_bucket(
         let end = ReplicaEnd { replica, ended };
         let has_claimed = follow(&mut follower, &end.replica)?;
         let shard = end.replica.take_shard().filter(|_| has_claimed);
+        let settings = Arc::clone(&end.replica.settings);
         drop(end);
-        shard.map(|shard| lead(follower, shard, options, skipped)).transpose()
+        let leader = shard.map(|shard| lead(follower, shard, options, skipped)).transpose()?;
+        Ok(leader.inspect(|leader| leader.host.settings().former_leaders.inherit(&settings.former_leaders)))
     })?;
     let recovered = RecoveryReport { end, ..RecoveryReport::default() };
     Ok(ClusterHost::Replica(RunningHost { host, reader, failure, recovered, description, thread }))

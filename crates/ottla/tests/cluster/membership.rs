@@ -1,8 +1,9 @@
 //! Nodes join, leave and take over.
 
-use crate::requests::{create, end_offset, produce, produced};
+use crate::requests::{TOPIC, create, end_offset, produce, produced};
 use crate::world::{Cluster, MOMENT};
-use ottla_wire::messages::{FindCoordinatorRequest, ProduceRequest};
+use ottla_wire::messages::metadata_request::MetadataRequestTopic;
+use ottla_wire::messages::{DescribeClusterRequest, FindCoordinatorRequest, MetadataRequest, ProduceRequest};
 use tokio::time::timeout;
 
 #[tokio::test]
@@ -48,4 +49,34 @@ async fn c_15_c_25_a_takeover_repeats_no_forwarded_request_and_keeps_idle_connec
     assert_eq!(produced(&idle.call(&produce(1), 9).await), Ok(1));
     assert_eq!(end_offset(&mut idle).await, 2);
     assert_eq!(replica.wait_for_brokers(&[2, 3]).await, 2);
+}
+
+#[tokio::test]
+async fn a_leader_that_has_left_stays_a_broker_without_partitions_also_after_a_second_takeover() {
+    let cluster = Cluster::new(&[]);
+    let (first, mut second, mut third) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    create(&mut first.connect().await).await;
+    third.gate.close();
+    drop(first);
+    cluster.promote(&mut second).await;
+    third.gate.open();
+    produced(&third.connect().await.call(&produce(1), 9).await).unwrap();
+    drop(second);
+    cluster.promote(&mut third).await;
+
+    // Admin clients name no topic, and soon see only live brokers.
+    assert_eq!(third.wait_for_brokers(&[3]).await, 3);
+    let mut peer = third.connect().await;
+    let topic = MetadataRequestTopic { name: Some(TOPIC.into()), ..Default::default() };
+    let metadata = peer.call(&MetadataRequest { topics: Some(vec![topic]), ..Default::default() }, 12).await;
+    assert_eq!(metadata.brokers.iter().map(|broker| broker.node_id).collect::<Vec<_>>(), [3, 1, 2]);
+    assert_eq!((metadata.controller_id, metadata.topics[0].partitions[0].leader_id), (3, 3));
+    for (include_fenced_brokers, expected) in
+        [(false, &[(3, false)][..]), (true, &[(3, false), (1, true), (2, true)])]
+    {
+        let described =
+            peer.call(&DescribeClusterRequest { include_fenced_brokers, ..Default::default() }, 2).await;
+        let brokers: Vec<_> = described.brokers.iter().map(|one| (one.broker_id, one.is_fenced)).collect();
+        assert_eq!(brokers, expected);
+    }
 }
