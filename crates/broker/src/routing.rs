@@ -1,7 +1,7 @@
 //! The brokers that a client sees, and which of them it uses for a partition.
 //!
-//! Every node can serve every partition, so the choice only spreads the load. It is a rendezvous hash: all nodes
-//! compute the same result without any state, and a node that joins or leaves moves only its own share. A client that
+//! Every node can serve every partition, so the choice only spreads the load, and nothing is copied when it changes.
+//! The partitions of a topic go to the nodes in turn, beginning with one that the topic's id selects. A client that
 //! names its zone is sent to the nodes of that zone.
 //!
 //! A leader that has left remains among the brokers for a while, without partitions. librdkafka stops connecting to a
@@ -75,13 +75,10 @@ impl Brokers {
 
     /// The broker that the client sends the requests for a partition to; -1 if there is none.
     pub(crate) fn leader_of(&self, topic: TopicId, partition: i32) -> i32 {
-        let key = topic
-            .0
-            .as_chunks()
-            .0
-            .iter()
-            .fold(partition as u64, |key, word| mix(key ^ u64::from_le_bytes(*word)));
-        self.candidates.iter().copied().max_by_key(|id| mix(key ^ mix(*id as u64))).unwrap_or(-1)
+        let first =
+            topic.0.as_chunks().0.iter().fold(0, |key, word| mix(key ^ u64::from_le_bytes(*word))) >> 1;
+        let turn = (first + u64::from(partition.unsigned_abs())).checked_rem(self.candidates.len() as u64);
+        turn.map_or(-1, |turn| self.candidates[turn as usize])
     }
 }
 
@@ -122,14 +119,23 @@ mod tests {
     }
 
     #[test]
-    fn partitions_are_spread_evenly_and_only_those_of_a_node_that_leaves_move() {
-        let nodes = [node(1, "a"), node(2, "a"), node(3, "b")];
-        let (before, after) = (leaders(&nodes, ""), leaders(&nodes[..2], ""));
-        for id in 1..=3 {
-            let share = before.iter().filter(|leader| **leader == id).count();
-            assert!((900..1100).contains(&share), "node {id} has {share} of 3000 partitions");
+    fn the_shares_of_a_topic_differ_by_one_at_most_and_first_partitions_are_spread_too() {
+        for count in 1..=5 {
+            let nodes: Vec<Node> = (1..=count).map(|id| node(3 * id, "a")).collect();
+            let brokers = Brokers::of(&nodes, "SSL", "");
+            let shares = |leaders: Vec<i32>| {
+                let share = |node: &Node| leaders.iter().filter(|id| **id == node.id).count();
+                (nodes.iter().map(share).min().unwrap(), nodes.iter().map(share).max().unwrap())
+            };
+            for (topic, partitions) in (0..=255).zip((1..=12).cycle()) {
+                let leader = |partition| brokers.leader_of(TopicId([topic; 16]), partition);
+                let (least, most) = shares((0..partitions).map(leader).collect());
+                assert!(most - least <= 1, "{partitions} partitions on {count} nodes: {least} to {most}");
+            }
+            let (least, most) =
+                shares((0..=255).map(|topic| brokers.leader_of(TopicId([topic; 16]), 0)).collect());
+            assert!(most < 2 * least, "256 topics on {count} nodes: {least} to {most}");
         }
-        assert!(before.iter().zip(after).all(|(before, after)| *before == after || *before == 3));
     }
 
     #[test]
