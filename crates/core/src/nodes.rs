@@ -14,7 +14,9 @@
 //! closed one may be deleted. Which numbers are open is volatile, so a new leader begins with none.
 
 use crate::effect::{Effects, Ticket};
-use ottla_types::record::{LevelRaised, LogRecord, Node, NodeAddress, NodeRecord, ObjectsReserved};
+use ottla_types::record::{
+    LevelRaised, LogRecord, Node, NodeAddress, NodeRecord, ObjectsReserved, SettingsAccepted, SharedSettings,
+};
 use ottla_types::{NeededObjects, ObjectAddress};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
@@ -130,6 +132,8 @@ pub struct Nodes {
     level: Option<i16>,
     /// The first number of a data object that is not reserved.
     next_object: u64,
+    /// Empty below [`SETTINGS_LEVEL`].
+    accepted_settings: Vec<SharedSettings>,
     /// The highest level of each node that has registered with this leader. Volatile.
     max_levels: BTreeMap<i32, i16>,
     /// The first open number of each block, by the end of the block. Volatile.
@@ -253,12 +257,15 @@ impl Nodes {
             NodeRecord::Updated(node) => drop(self.table.insert(node.id, node.clone())),
             NodeRecord::LevelRaised(raised) => self.level = Some(raised.level),
             NodeRecord::ObjectsReserved(reserved) => self.next_object = reserved.next,
+            NodeRecord::SettingsAccepted(accepted) => self.accepted_settings.clone_from(&accepted.versions),
         }
     }
 
     pub(crate) fn snapshot(&self, rows: &mut Vec<LogRecord>) {
         rows.extend(self.level.map(|level| LevelRaised { level }.into()));
         rows.extend((self.next_object > 0).then(|| ObjectsReserved { next: self.next_object }.into()));
+        let versions = Some(self.accepted_settings.clone()).filter(|versions| !versions.is_empty());
+        rows.extend(versions.map(|versions| SettingsAccepted { versions }.into()));
         rows.extend(self.table.values().cloned().map(LogRecord::from));
     }
 }

@@ -82,6 +82,7 @@ kinds! {
     22 0 BatchReferenced = Partitions(PartitionRecord::BatchReferenced);
     24 0 LevelRaised = Nodes(NodeRecord::LevelRaised);
     25 0 ObjectsReserved = Nodes(NodeRecord::ObjectsReserved);
+    26 0 SettingsAccepted = Nodes(NodeRecord::SettingsAccepted);
     32 0 TransactionUpdated = Transactions(TransactionRecord::TransactionUpdated);
     33 0 TransactionExtended = Transactions(TransactionRecord::TransactionExtended);
     34 0 TransactionEnded = Transactions(TransactionRecord::TransactionEnded);

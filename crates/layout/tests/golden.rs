@@ -350,7 +350,11 @@ fn access() -> Vec<LogRecord> {
 fn nodes() -> Vec<LogRecord> {
     let address = |port| NodeAddress { host: "a".to_owned(), port };
     let (zone, listeners) = (Some("z".to_owned()), vec![("SSL".to_owned(), address(9092))]);
-    vec![Node { id: 2, is_live: true, zone, listeners, internal: Some(address(9093)) }.into()]
+    let versions = vec![SharedSettings { version: 1, values: vec![("k".to_owned(), "v".to_owned())] }];
+    vec![
+        Node { id: 2, is_live: true, zone, listeners, internal: Some(address(9093)) }.into(),
+        SettingsAccepted { versions }.into(),
+    ]
 }
 
 fn consumer_group() -> ConsumerGroupUpdated {

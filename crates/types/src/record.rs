@@ -31,7 +31,9 @@ pub use consumer_group::{
 };
 pub use delegation_token::{DelegationToken, DelegationTokenRecord, DelegationTokensRemoved};
 pub use group::{ClassicGroupUpdated, ClassicMember, GroupDeleted, GroupRecord};
-pub use node::{LevelRaised, Node, NodeAddress, NodeRecord, ObjectsReserved};
+pub use node::{
+    LevelRaised, Node, NodeAddress, NodeRecord, ObjectsReserved, SettingsAccepted, SharedSettings,
+};
 pub use offsets::{
     CommittedOffset, OffsetRecord, OffsetsCommitted, OffsetsDeleted, OffsetsRestored, OffsetsStaged,
     StagedRestored,
@@ -171,5 +173,6 @@ records! {
         Updated(Node),
         LevelRaised(LevelRaised),
         ObjectsReserved(ObjectsReserved),
+        SettingsAccepted(SettingsAccepted),
     }
 }

@@ -232,6 +232,12 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "the highest level of a cluster that this node joins, and the level of a cluster that it creates",
     ),
     fixed(
+        "ottla.cluster.settings.version",
+        Kind::Int(0, i32::MAX),
+        "0",
+        "raise it together with each change of the settings that must be equal on all nodes of a cluster",
+    ),
+    fixed(
         "ottla.group.bytes",
         Kind::Long(0, i64::MAX),
         "16777216",
@@ -427,6 +433,14 @@ pub struct Settings {
     pub adopt_min_batch_bytes: u64,
     /// `ottla.cluster.level.max`.
     pub cluster_level_max: i16,
+    /// `ottla.cluster.settings.version`.
+    pub cluster_settings_version: i32,
+    /// `ottla.cluster.flush.ms`.
+    pub cluster_flush: Millis,
+    /// `ottla.cluster.inline.max.bytes`.
+    pub cluster_inline_max_bytes: usize,
+    /// `ottla.cluster.inline.bytes.per.second`.
+    pub cluster_inline_bytes_per_second: u64,
     /// `ottla.rewrite.buffer.bytes`.
     pub rewrite_buffer: u64,
     /// `ottla.runs.max`.
@@ -559,6 +573,10 @@ impl Settings {
             adopt_max_batches: size("ottla.adopt.max.batches"),
             adopt_min_batch_bytes: size("ottla.adopt.min.batch.bytes"),
             cluster_level_max: count("ottla.cluster.level.max") as i16,
+            cluster_settings_version: int("ottla.cluster.settings.version"),
+            cluster_flush: millis("ottla.cluster.flush.ms"),
+            cluster_inline_max_bytes: count("ottla.cluster.inline.max.bytes"),
+            cluster_inline_bytes_per_second: size("ottla.cluster.inline.bytes.per.second"),
             rewrite_buffer: size("ottla.rewrite.buffer.bytes"),
             runs_max: count("ottla.runs.max"),
             group_bytes: count("ottla.group.bytes"),

@@ -1,13 +1,17 @@
 //! The nodes of a cluster.
 
 use super::field::fields;
-use ottla_types::record::{LevelRaised, Node, NodeAddress, ObjectsReserved};
+use ottla_types::record::{
+    LevelRaised, Node, NodeAddress, ObjectsReserved, SettingsAccepted, SharedSettings,
+};
 
 fields! {
     NodeAddress { host, port }
     Node { id, is_live, zone, listeners, internal }
     LevelRaised { level }
     ObjectsReserved { next }
+    SharedSettings { version, values }
+    SettingsAccepted { versions }
 }
 
 #[cfg(test)]
@@ -29,7 +33,10 @@ pub(crate) mod tests {
                 Node { id, is_live, zone, listeners, internal }.into()
             },
         );
+        let settings = (any::<i32>(), few((".{0,8}", ".{0,8}")))
+            .prop_map(|(version, values)| SharedSettings { version, values });
         prop_oneof![
+            few(settings).prop_map(|versions| SettingsAccepted { versions }.into()),
             node,
             any::<i16>().prop_map(|level| LevelRaised { level }.into()),
             any::<u64>().prop_map(|next| ObjectsReserved { next }.into()),

@@ -9,6 +9,24 @@ pub enum NodeRecord {
     LevelRaised(LevelRaised),
     /// A replica has received numbers for its data objects (C-23).
     ObjectsReserved(ObjectsReserved),
+    /// Nodes must have these settings from here on. The record replaces the previous one.
+    SettingsAccepted(SettingsAccepted),
+}
+
+/// The settings with which a node may serve and lead.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SettingsAccepted {
+    /// In ascending order. There are several while a change rolls through the nodes.
+    pub versions: Vec<SharedSettings>,
+}
+
+/// The settings that must be equal on all nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SharedSettings {
+    /// The operator raises it with each change.
+    pub version: i32,
+    /// Keys that do not have their default, in ascending order. A secret is a keyed digest.
+    pub values: Vec<(String, String)>,
 }
 
 /// The level of a cluster. A log without this record has level 1.
