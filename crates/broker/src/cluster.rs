@@ -6,6 +6,9 @@ mod jobs;
 mod leader;
 mod objects;
 mod replica;
+mod settings;
+
+pub use settings::shared_settings;
 
 use crate::context::{Context, Role};
 use crate::forwarding::LeaderRoute;
@@ -14,8 +17,9 @@ use crate::listeners::ServedListener;
 use crate::peer_tls::ClusterKey;
 use crate::session::AdvertisedAddress;
 use crate::uploads::Uploads;
+use leader::PeerListener;
 use ottla_core::config::Settings;
-use ottla_core::nodes::RegisterNode;
+use ottla_core::nodes::{DeclareSettings, RegisterNode};
 use ottla_store::LogReader;
 use ottla_types::record::NodeAddress;
 use std::io;
@@ -45,7 +49,7 @@ pub struct Membership {
     node_id: i32,
     role: Role,
     /// Only the leader accepts other nodes, once it has a context.
-    listener: Option<(TcpListener, ClusterKey)>,
+    listener: Option<PeerListener>,
     tasks: JoinSet<()>,
     stop: watch::Sender<bool>,
     is_isolated: watch::Sender<bool>,
@@ -56,20 +60,15 @@ impl Membership {
     /// accepts other nodes on `socket`.
     ///
     /// # Errors
-    /// The host is gone, or the cluster has a higher level than `ottla.cluster.level.max`.
+    /// The host is gone, or the listeners are not legal.
     pub async fn join(
         (host, reader): (&Host, &LogReader),
         options: NodeOptions,
         socket: TcpListener,
     ) -> io::Result<Membership> {
         let NodeOptions { key, zone, listeners, internal, settings } = options;
-        let (level, max_level) = (host.settings().level(), settings.cluster_level_max);
-        if level > max_level {
-            let why = format!(
-                "the cluster has level {level}, and ottla.cluster.level.max is {max_level}: raise it"
-            );
-            return Err(io::Error::other(why));
-        }
+        let max_level = settings.cluster_level_max;
+        let shared = shared_settings(&settings, &key).map_err(io::Error::other)?;
         let listeners =
             listeners.iter().map(|one| (one.name().to_owned(), node_address(one.advertised()))).collect();
         let registration = RegisterNode { zone, listeners, internal: None, max_level };
@@ -77,12 +76,15 @@ impl Membership {
             (JoinSet::new(), watch::Sender::new(false), watch::Sender::new(false));
         if host.replica().is_none() {
             let registration = RegisterNode { internal: Some(node_address(&internal)), ..registration };
+            if let Some((_, address)) = registration.listeners.first() {
+                host.submit_detached(DeclareSettings(address.clone(), shared.clone()));
+            }
             let node_id = host.submit(registration).await.map_err(io::Error::other)?;
             let node_id = node_id.map_err(|error| io::Error::other(error.to_string()))?;
             return Ok(Membership {
                 node_id,
                 role: Role::Leader,
-                listener: Some((socket, key)),
+                listener: Some(PeerListener { socket, key, settings: shared }),
                 tasks,
                 stop,
                 is_isolated,
@@ -93,7 +95,7 @@ impl Membership {
         let route = Arc::new(LeaderRoute { key, nodes: host.settings().nodes(), uploads });
         let worker = jobs::Worker { host: host.clone(), reader: reader.clone(), settings };
         let (joined, mut node_id) = watch::channel(None);
-        tasks.spawn(replica::keep_session(worker, Arc::clone(&route), registration, joined));
+        tasks.spawn(replica::keep_session(worker, Arc::clone(&route), registration, shared, joined));
         let node_id = node_id
             .wait_for(Option::is_some)
             .await
@@ -114,10 +116,9 @@ impl Membership {
 
     /// Begins to accept other nodes, if this one leads.
     pub(crate) fn serve(&mut self, context: &Arc<Context>) {
-        if let Some((socket, key)) = self.listener.take() {
+        if let Some(listener) = self.listener.take() {
             self.tasks.spawn(leader::accept_nodes(
-                socket,
-                key,
+                listener,
                 Arc::clone(context),
                 self.stop.subscribe(),
                 self.is_isolated.clone(),

@@ -83,7 +83,7 @@ mod without_tls;
 use without_tls::{oauth, password_encoder, peer_tls, tls};
 
 pub use api::{LocalRequestError, answer_locally, served_versions};
-pub use cluster::{Membership, NodeOptions};
+pub use cluster::{Membership, NodeOptions, shared_settings};
 pub use context::{Context, ContextOptions, Memory};
 pub use direct::{DirectError, Record};
 pub use faults::{Fault, FaultAction, Faults};

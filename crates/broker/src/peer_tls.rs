@@ -1,6 +1,9 @@
 //! TLS between the nodes of a cluster. All nodes derive one Ed25519 key from the secret in the bucket, and both ends
 //! of a connection present it as a raw public key (RFC 7250). So a node can connect exactly if it can read the bucket.
 
+use aws_lc_rs::hmac;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rustls::client::AlwaysResolvesClientRawPublicKeys;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
@@ -28,6 +31,7 @@ pub(crate) type PeerStream = TlsStream<TcpStream>;
 pub struct ClusterKey {
     connector: TlsConnector,
     acceptor: TlsAcceptor,
+    digest_key: Arc<hmac::Key>,
 }
 
 impl std::fmt::Debug for ClusterKey {
@@ -62,7 +66,16 @@ impl ClusterKey {
             .with_client_cert_verifier(verifier)
             .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(key)));
         server.send_tls13_tickets = 0;
-        Ok(ClusterKey { connector: Arc::new(client).into(), acceptor: Arc::new(server).into() })
+        let derived = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), b"digests of settings");
+        let digest_key = Arc::new(hmac::Key::new(hmac::HMAC_SHA256, derived.as_ref()));
+        Ok(ClusterKey { connector: Arc::new(client).into(), acceptor: Arc::new(server).into(), digest_key })
+    }
+
+    /// An id of this key, a colon, and the keyed digest of a text. The log holds it in place of a secret, so that a
+    /// copy of the log does not help to guess that secret.
+    pub(crate) fn digest(&self, text: &str) -> String {
+        let sign = |text: &str| URL_SAFE_NO_PAD.encode(hmac::sign(&self.digest_key, text.as_bytes()));
+        format!("{}:{}", &sign("")[..8], sign(text))
     }
 
     pub(crate) async fn connect(&self, socket: TcpStream) -> io::Result<PeerStream> {

@@ -116,6 +116,10 @@ pub(crate) mod peer_tls {
             Err(io::Error::other("a cluster needs the cargo feature `tls`"))
         }
 
+        pub(crate) fn digest(&self, _: &str) -> String {
+            match self.0 {}
+        }
+
         pub(crate) async fn connect(&self, _: TcpStream) -> io::Result<PeerStream> {
             match self.0 {}
         }

@@ -125,6 +125,7 @@ commands! {
         delegation_tokens::ExpireToken -> ExpireTokenReply,
     }
     Nodes(NodeCommand) {
+        nodes::DeclareSettings -> DeclareSettingsReply,
         nodes::RegisterNode -> RegisterNodeReply,
         nodes::UnregisterNode -> UnregisterNodeReply,
         nodes::RaiseLevel -> RaiseLevelReply,

@@ -13,6 +13,10 @@
 //! replica closes it, or its connection or the leadership ends. A batch may refer only to an open number, and only a
 //! closed one may be deleted. Which numbers are open is volatile, so a new leader begins with none.
 
+mod shared_settings;
+
+pub use shared_settings::{Difference, SettingsMismatch, check_settings, shared_settings};
+
 use crate::effect::{Effects, Ticket};
 use ottla_types::record::{
     LevelRaised, LogRecord, Node, NodeAddress, NodeRecord, ObjectsReserved, SettingsAccepted, SharedSettings,
@@ -33,6 +37,14 @@ pub const MAX_LEVEL: i16 = SETTINGS_LEVEL;
 
 /// How many numbers of data objects one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;
+
+/// Tells the leader the settings of the node with this address, before the node registers.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DeclareSettings(pub NodeAddress, pub SharedSettings);
+
+/// The leader knows the settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DeclareSettingsReply;
 
 /// Makes a node live.
 #[derive(Clone, Debug, PartialEq)]
@@ -63,12 +75,14 @@ pub struct RaiseLevel {
 pub type RaiseLevelReply = Result<(), LevelError>;
 
 /// A level that does not fit the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LevelError {
     /// The cluster has this level, which is higher.
     BelowCluster(i16),
     /// The node with this id is live, and has not said that it can read the level.
     AboveNode(i32),
+    /// The node with this id is live, and would be refused from [`SETTINGS_LEVEL`] on.
+    Settings(i32, SettingsMismatch),
 }
 
 impl Display for LevelError {
@@ -80,6 +94,7 @@ impl Display for LevelError {
             LevelError::AboveNode(id) => {
                 write!(f, "node {id} cannot read this level; upgrade or stop that node first")
             }
+            LevelError::Settings(id, mismatch) => write!(f, "node {id}: {mismatch}"),
         }
     }
 }
@@ -113,6 +128,8 @@ pub struct UnregisterNodeReply;
 /// A command for nodes, with the ticket of its reply.
 #[derive(Clone, Debug, PartialEq)]
 pub enum NodeCommand {
+    /// See [`DeclareSettings`].
+    DeclareSettings(DeclareSettings, Ticket<DeclareSettingsReply>),
     /// See [`RegisterNode`].
     RegisterNode(RegisterNode, Ticket<RegisterNodeReply>),
     /// See [`UnregisterNode`].
@@ -136,6 +153,8 @@ pub struct Nodes {
     accepted_settings: Vec<SharedSettings>,
     /// The highest level of each node that has registered with this leader. Volatile.
     max_levels: BTreeMap<i32, i16>,
+    /// The settings of each node that has declared them to this leader. Volatile.
+    declared_settings: BTreeMap<NodeAddress, SharedSettings>,
     /// The first open number of each block, by the end of the block. Volatile.
     open_objects: BTreeMap<u64, u64>,
 }
@@ -149,6 +168,11 @@ impl Nodes {
     /// Whether records of this level may be written. A log on a disk has no other node that must read them.
     pub fn allows(&self, level: i16) -> bool {
         self.table.is_empty() || self.level() >= level
+    }
+
+    /// The settings with which a node may serve and lead, for [`check_settings`].
+    pub fn accepted_settings(&self) -> &[SharedSettings] {
+        &self.accepted_settings
     }
 
     /// Whether a batch may refer to the data object with this number.
@@ -169,6 +193,10 @@ impl Nodes {
     /// Judges a command and replies to it. The first node gets `first_id`.
     pub(crate) fn step(&mut self, command: NodeCommand, first_id: i32, out: &mut Effects) {
         match command {
+            NodeCommand::DeclareSettings(DeclareSettings(address, settings), ticket) => {
+                self.declared_settings.insert(address, settings);
+                out.reply(ticket, DeclareSettingsReply);
+            }
             NodeCommand::RegisterNode(command, ticket) => {
                 let id = self.register(command, first_id, out);
                 out.reply(ticket, id);
@@ -176,7 +204,9 @@ impl Nodes {
             NodeCommand::UnregisterNode(UnregisterNode(address), ticket) => {
                 if let Some(node) = self.live().find(|node| node.address() == Some(&address)) {
                     out.append(absent(node));
+                    self.accept_settings(self.level(), self.live().filter(|other| other.id != node.id), out);
                 }
+                self.declared_settings.remove(&address);
                 out.reply(ticket, UnregisterNodeReply);
             }
             NodeCommand::RaiseLevel(command, ticket) => {
@@ -211,10 +241,40 @@ impl Nodes {
         {
             return Err(LevelError::AboveNode(node.id));
         }
+        if level >= SETTINGS_LEVEL {
+            self.check_live_settings()?;
+        }
         if !validate_only {
             out.append(LevelRaised { level });
+            self.accept_settings(level, self.live(), out);
         }
         Ok(())
+    }
+
+    fn settings_of(&self, node: &Node) -> Option<&SharedSettings> {
+        self.declared_settings.get(node.address()?)
+    }
+
+    /// Checks that live nodes with the same version of the settings have the same values.
+    fn check_live_settings(&self) -> Result<(), LevelError> {
+        let mut live: Vec<&Node> = self.live().collect();
+        // The leader's values count as those of the cluster.
+        live.sort_by_key(|node| node.internal.is_none());
+        let declared: Vec<_> = live.iter().map(|node| self.settings_of(node)).collect();
+        let accepted = shared_settings::next_accepted(&self.accepted_settings, &declared);
+        live.iter().zip(declared).try_for_each(|(node, settings)| {
+            let checked = settings.map_or(Ok(()), |settings| check_settings(&accepted, settings));
+            checked.map_err(|mismatch| LevelError::Settings(node.id, mismatch))
+        })
+    }
+
+    /// Records the settings for a cluster that has this level and these nodes after the current command.
+    fn accept_settings<'a>(&self, level: i16, live: impl Iterator<Item = &'a Node>, out: &mut Effects) {
+        let declared: Vec<_> = live.map(|node| self.settings_of(node)).collect();
+        let versions = shared_settings::next_accepted(&self.accepted_settings, &declared);
+        if level >= SETTINGS_LEVEL && versions != self.accepted_settings {
+            out.append(SettingsAccepted { versions });
+        }
     }
 
     fn reserve_objects(&mut self, out: &mut Effects) -> ReserveObjectsReply {
@@ -232,17 +292,19 @@ impl Nodes {
         if max_level < self.level() {
             return Err(LevelError::BelowCluster(self.level()));
         }
-        if self.table.is_empty() && max_level > self.level() {
-            out.append(LevelRaised { level: max_level });
+        let level = if self.table.is_empty() { max_level } else { self.level() };
+        if level > self.level() {
+            out.append(LevelRaised { level });
         }
         let mut node = Node { id: first_id, is_live: true, zone, listeners, internal };
         let known = self.table.values().find(|known| known.address() == node.address());
         let free_id = || (first_id..=i32::MAX).chain(0..first_id).find(|id| !self.table.contains_key(id));
         node.id = known.map(|known| known.id).or_else(free_id).unwrap_or(first_id);
-        if node.internal.is_some() {
-            let previous = self.live().filter(|other| other.internal.is_some() && other.id != node.id);
-            previous.for_each(|leader| out.append(absent(leader)));
-        }
+        let others = self.live().filter(|other| other.id != node.id);
+        let (deposed, staying): (Vec<&Node>, Vec<&Node>) =
+            others.partition(|other| other.internal.is_some() && node.internal.is_some());
+        deposed.into_iter().for_each(|leader| out.append(absent(leader)));
+        self.accept_settings(level, staying.into_iter().chain([&node]), out);
         let id = node.id;
         if known != Some(&node) {
             out.append(node);

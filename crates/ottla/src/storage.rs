@@ -95,7 +95,9 @@ fn open(
         return host::start_ahead(location, options, skipped).map(NodeHost::Single);
     };
     let key = ClusterKey::new(&bucket.cluster_secret(new_secret)?)?;
-    Ok(NodeHost::Cluster(host::start_on_bucket(bucket, options, skipped)?, key))
+    let shared = ottla_broker::shared_settings(&options.settings, &key)
+        .map_err(|error| host::StartError::Settings(error.to_string()))?;
+    Ok(NodeHost::Cluster(host::start_on_bucket(bucket, options, shared, skipped)?, key))
 }
 
 fn location(
@@ -150,6 +152,7 @@ fn refusal(config: &Config, error: host::StartError) -> StartError {
     use OpenError::{Damaged, Missing, Snapshot};
     let place = storage_name(config);
     let source = match error {
+        host::StartError::Settings(why) => return BadConfig::new(place, why).into(),
         host::StartError::Log(Damaged { .. } | Missing { .. } | Snapshot { .. })
             if config.bucket.is_none() =>
         {

@@ -1,6 +1,6 @@
 //! The leader's side of the connections between nodes: sessions, read indexes and forwarded clients.
 
-use super::{jobs, objects};
+use super::{jobs, objects, settings};
 use crate::api::{Dispatch, LEVEL_FEATURE};
 use crate::context::Context;
 use crate::forwarding::ForwardedClient;
@@ -9,8 +9,8 @@ use crate::net::{CloseReason, Connection, ConnectionInfo, FrameBounds, RequestRe
 use crate::peer::{self, PEER_TIMEOUT, PeerRequest, in_time};
 use crate::peer_tls::{ClusterKey, PeerStream};
 use crate::session::Listener;
-use ottla_core::nodes::{FIRST_LEVEL, RegisterNode, UnregisterNode};
-use ottla_types::record::NodeAddress;
+use ottla_core::nodes::{DeclareSettings, FIRST_LEVEL, RegisterNode, UnregisterNode, check_settings};
+use ottla_types::record::{NodeAddress, SharedSettings};
 use ottla_wire::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse, EnvelopeResponse};
 use ottla_wire::{ApiKey, ErrorCode};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -34,9 +34,19 @@ const MAX_HANDSHAKES: usize = 512;
 /// Forwarded connections are numbered from here in the trace, apart from those of the leader's own clients.
 const FIRST_CONNECTION_NUMBER: u64 = 1 << 32;
 
+/// Where the leader accepts other nodes.
+#[derive(Debug)]
+pub(super) struct PeerListener {
+    pub(super) socket: TcpListener,
+    pub(super) key: ClusterKey,
+    /// Those of the leader.
+    pub(super) settings: SharedSettings,
+}
+
 struct Leader {
     context: Arc<Context>,
     key: ClusterKey,
+    settings: SharedSettings,
     /// The addresses of this node and of the replicas with a session. Commands that change a node are submitted with
     /// this lock, or while the address is in the set, so that they have the order of the changes here.
     sessions: Mutex<BTreeSet<NodeAddress>>,
@@ -49,8 +59,7 @@ struct Leader {
 
 /// Serves other nodes until `stop` is true, and then waits for their connections to end.
 pub(super) async fn accept_nodes(
-    socket: TcpListener,
-    key: ClusterKey,
+    PeerListener { socket, key, settings }: PeerListener,
     context: Arc<Context>,
     mut stop: watch::Receiver<bool>,
     is_isolated: watch::Sender<bool>,
@@ -59,6 +68,7 @@ pub(super) async fn accept_nodes(
     let leader = Arc::new(Leader {
         context,
         key,
+        settings,
         sessions,
         silent: Mutex::default(),
         is_isolated,
@@ -158,8 +168,10 @@ impl Leader {
 
     /// The replica is live for as long as this runs (C-24). A leader that stops leaves it live for its successor.
     async fn serve_session(&self, mut stream: PeerStream, mut request: PeerRequest) -> io::Result<()> {
-        let registration = registration(request.decode()?);
-        let address = match self.admit(&registration) {
+        let message = request.decode()?;
+        let declared = settings::declared(&message);
+        let registration = registration(message);
+        let address = match self.admit(&registration, declared.as_ref()) {
             Ok(address) => address,
             Err(code) => {
                 let response = BrokerRegistrationResponse { error_code: code.0, ..Default::default() };
@@ -167,6 +179,15 @@ impl Leader {
             }
         };
         let host = self.context.shards.catalog();
+        if let Some(declared) = declared {
+            // Where the log has the settings, the node has checked them itself.
+            if let Err(mismatch) = check_settings(std::slice::from_ref(&self.settings), &declared)
+                && declared.version == self.settings.version
+            {
+                tracing::warn!(address.host, address.port, %mismatch, "a node has other settings than the leader");
+            }
+            host.submit_detached(DeclareSettings(address.clone(), declared));
+        }
         let session = async {
             let id = host.submit(registration).await.map_err(io::Error::other)?;
             let id = id.map_err(|error| io::Error::other(error.to_string()))?;
@@ -212,14 +233,18 @@ impl Leader {
     fn admit(
         &self,
         RegisterNode { listeners, max_level, .. }: &RegisterNode,
+        declared: Option<&SharedSettings>,
     ) -> Result<NodeAddress, ErrorCode> {
         if *max_level < self.context.shards.settings().level() {
             return Err(ErrorCode::UNSUPPORTED_VERSION);
         }
         let own: BTreeSet<&str> = self.context.listeners.iter().map(|listener| listener.name()).collect();
         let has_same_names = own == listeners.iter().map(|(name, _)| name.as_str()).collect();
-        let (_, address) =
-            listeners.first().filter(|_| has_same_names).ok_or(ErrorCode::INVALID_REGISTRATION)?;
+        let is_changing = declared.is_some_and(|declared| declared.version != self.settings.version);
+        let (_, address) = listeners
+            .first()
+            .filter(|_| has_same_names || is_changing)
+            .ok_or(ErrorCode::INVALID_REGISTRATION)?;
         let is_new = lock(&self.sessions).insert(address.clone());
         is_new.then(|| address.clone()).ok_or(ErrorCode::DUPLICATE_BROKER_REGISTRATION)
     }

@@ -8,7 +8,7 @@
 //! ```
 
 use super::jobs::Worker;
-use super::objects;
+use super::{objects, settings};
 use crate::api::LEVEL_FEATURE;
 use crate::forwarding::{LeaderRoute, RECONNECT_PAUSE};
 use crate::host::Replica;
@@ -16,7 +16,7 @@ use crate::peer::{self, in_time};
 use crate::peer_tls::PeerStream;
 use ottla_core::nodes::{DATA_OBJECTS_LEVEL, FIRST_LEVEL, RegisterNode};
 use ottla_types::LogPosition;
-use ottla_types::record::NodeAddress;
+use ottla_types::record::{NodeAddress, SharedSettings};
 use ottla_wire::messages::BrokerRegistrationRequest;
 use ottla_wire::messages::broker_registration_request::{Feature, Listener};
 use ottla_wire::{ErrorCode, Text};
@@ -39,6 +39,7 @@ struct Session<'a> {
     route: &'a LeaderRoute,
     worker: &'a Worker,
     registration: RegisterNode,
+    settings: SharedSettings,
     /// Receives the id of the node.
     joined: watch::Sender<Option<i32>>,
     /// When the leader has last answered within a session, or when the first attempt began.
@@ -50,6 +51,7 @@ pub(super) async fn keep_session(
     worker: Worker,
     route: Arc<LeaderRoute>,
     registration: RegisterNode,
+    settings: SharedSettings,
     joined: watch::Sender<Option<i32>>,
 ) {
     let host = &worker.host;
@@ -59,6 +61,7 @@ pub(super) async fn keep_session(
         route: &route,
         worker: &worker,
         registration,
+        settings,
         joined,
         last_contact: Instant::now(),
     };
@@ -125,7 +128,7 @@ impl Session<'_> {
             port: address.port,
             ..Default::default()
         };
-        let request = BrokerRegistrationRequest {
+        let mut request = BrokerRegistrationRequest {
             broker_id: -1,
             listeners: self.registration.listeners.iter().map(listener).collect(),
             features: vec![Feature {
@@ -137,6 +140,7 @@ impl Session<'_> {
             rack: self.registration.zone.as_deref().map(Text::from),
             ..Default::default()
         };
+        settings::declare(&mut request, &self.settings);
         let response = peer::call(stream, None, &request, 0).await?;
         Err(io::Error::other(match ErrorCode(response.error_code) {
             ErrorCode::NONE => return Ok(LogPosition(response.broker_epoch.cast_unsigned())),

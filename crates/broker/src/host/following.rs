@@ -6,8 +6,10 @@ use super::machine::{HostOptions, RunningHost, StartError, launch};
 use super::replica::{Replica, replay};
 use super::{Backend, Host};
 use ottla_core::Shard;
-use ottla_store::{BucketOptions, FollowStep, LogFollower, OpenError, RecoveryReport};
+use ottla_core::nodes::check_settings;
+use ottla_store::{BucketOptions, FollowStep, LogFollower, OpenError, RecoveryReport, ReplayItem};
 use ottla_types::LogPosition;
+use ottla_types::record::{LogRecord, SharedSettings};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,14 +39,17 @@ pub enum ClusterHost {
 /// Replays the log in a bucket to its end, and starts the host.
 ///
 /// # Errors
-/// The log cannot be opened, or the system gives no thread.
+/// The log cannot be opened, the node does not fit its cluster, or the system gives no thread.
 pub fn start_on_bucket(
     bucket: BucketOptions,
     options: HostOptions,
+    shared: SharedSettings,
     skipped: SkippedTime,
 ) -> Result<ClusterHost, StartError> {
     let description = format!("a replica of {}", bucket.client.bucket.url());
-    let (mut follower, shard, has_claimed) = read_to_end(bucket, &options)?;
+    let (mut follower, shard, has_claimed) =
+        read_and_claim_if(bucket, &options, &|shard| check_fit(shard, &shared).is_ok())?;
+    check_fit(&shard, &shared)?;
     if has_claimed {
         return lead(follower, shard, options, skipped).map(ClusterHost::Leader);
     }
@@ -53,7 +58,7 @@ pub fn start_on_bucket(
     let (ended, failure) = watch::channel(None);
     let thread = std::thread::Builder::new().name("ottla-follow".to_owned()).spawn(move || {
         let end = ReplicaEnd { replica, ended };
-        let has_claimed = follow(&mut follower, &end.replica)?;
+        let has_claimed = follow(&mut follower, &end.replica, &shared)?;
         let shard = end.replica.take_shard().filter(|_| has_claimed);
         let settings = Arc::clone(&end.replica.settings);
         drop(end);
@@ -64,10 +69,30 @@ pub fn start_on_bucket(
     Ok(ClusterHost::Replica(RunningHost { host, reader, failure, recovered, description, thread }))
 }
 
+/// A node that does not fit its cluster must neither serve nor claim the log (C-37).
+fn check_fit(shard: &Shard, shared: &SharedSettings) -> Result<(), StartError> {
+    let (level, max_level) = (shard.nodes().level(), shard.catalog().given_settings().cluster_level_max);
+    if level > max_level {
+        let why =
+            format!("the cluster has level {level}, and ottla.cluster.level.max is {max_level}: raise it");
+        return Err(StartError::Settings(why));
+    }
+    check_settings(shard.nodes().accepted_settings(), shared)
+        .map_err(|why| StartError::Settings(why.to_string()))
+}
+
 /// Replays the log, except for the last slots of a leader that is writing. Also returns whether the node has claimed it.
 pub(super) fn read_to_end(
     bucket: BucketOptions,
     options: &HostOptions,
+) -> Result<(LogFollower, Shard, bool), OpenError> {
+    read_and_claim_if(bucket, options, &|_| true)
+}
+
+fn read_and_claim_if(
+    bucket: BucketOptions,
+    options: &HostOptions,
+    may_claim: &dyn Fn(&Shard) -> bool,
 ) -> Result<(LogFollower, Shard, bool), OpenError> {
     let clock = Arc::clone(&bucket.client.clock);
     let mut next_report = clock.now();
@@ -79,6 +104,7 @@ pub(super) fn read_to_end(
             tracing::info!(position, remaining_slots = follower.remaining_slots(), "replaying the log");
             next_report = clock.now() + PROGRESS_INTERVAL;
         }
+        follower.set_may_claim(may_claim(&shard));
         match follower.read_next(&mut |item| replay(&mut shard, &item))? {
             FollowStep::Advanced if !follower.is_near_end() => {}
             step => return Ok((follower, shard, step == FollowStep::Claimed)),
@@ -118,7 +144,11 @@ fn lead(
 ///
 /// With a session, the follower reads a slot when the leader has reported it, so it sends no request for a free slot
 /// unless the leader is silent.
-fn follow(follower: &mut LogFollower, replica: &Replica) -> Result<bool, StartError> {
+fn follow(
+    follower: &mut LogFollower,
+    replica: &Replica,
+    shared: &SharedSettings,
+) -> Result<bool, StartError> {
     let (mut items, mut slots, mut step) = (Vec::new(), 0, FollowStep::AtEnd);
     let mut poll_interval = POLL_INTERVAL.start;
     loop {
@@ -146,6 +176,9 @@ fn follow(follower: &mut LogFollower, replica: &Replica) -> Result<bool, StartEr
             FollowStep::Advanced => slots += 1,
             FollowStep::AtEnd => {}
             FollowStep::Claimed => return Ok(true),
+        }
+        if items.iter().any(|item| matches!(item, ReplayItem::Entry(_, LogRecord::Nodes(_)))) {
+            replica.with_shard(|shard| check_fit(shard, shared)).transpose()?;
         }
         items.clear();
         if slots == SLOTS_BETWEEN_CLEANUPS {

@@ -64,6 +64,9 @@ pub enum StartError {
     /// The system gives no thread.
     #[error("cannot start a thread: {0}")]
     Thread(#[from] io::Error),
+    /// The settings of the node do not fit its cluster. The text names the keys.
+    #[error("{0}")]
+    Settings(String),
 }
 
 /// A host that runs, with what belongs to it.

@@ -153,10 +153,9 @@ impl Replica {
         }
     }
 
-    pub(super) fn with_shard(&self, look: impl FnOnce(&Shard)) {
-        if let Some(state) = self.state().as_ref() {
-            look(&state.shard);
-        }
+    /// None after the end.
+    pub(super) fn with_shard<T>(&self, look: impl FnOnce(&Shard) -> T) -> Option<T> {
+        self.state().as_ref().map(|state| look(&state.shard))
     }
 
     /// Ends the replica. Reads that wait see that the host is gone.

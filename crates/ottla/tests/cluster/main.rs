@@ -8,4 +8,5 @@ mod forwarding;
 mod membership;
 mod reading;
 mod requests;
+mod settings;
 mod world;

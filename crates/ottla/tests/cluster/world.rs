@@ -5,6 +5,7 @@
 use ottla_broker::host::{self, ClusterHost, Host, HostOptions, RunningHost, SkippedTime, Snapshots};
 use ottla_broker::{
     AdvertisedAddress, ClusterKey, Context, ContextOptions, ListenerConfig, Membership, NodeOptions, Server,
+    shared_settings,
 };
 use ottla_bucket::{Client, Clock, MemoryBucket};
 use ottla_core::config::Settings;
@@ -93,7 +94,8 @@ impl Cluster {
         let log = Options { segment_size: 1 << 20, recent: 0, ..Options::disk() };
         let snapshots = Snapshots::every(1 << 20);
         let options = HostOptions { settings: self.settings(), log, cluster_id: "A".repeat(22), snapshots };
-        host::start_on_bucket(bucket, options, SkippedTime::default())
+        let shared = shared_settings(&options.settings, &ClusterKey::new(&[7; 32]).unwrap()).unwrap();
+        host::start_on_bucket(bucket, options, shared, SkippedTime::default())
     }
 
     /// `advertised` replaces the node's own address.

@@ -34,6 +34,7 @@ pub struct LogFollower {
     last_at_end: Option<Duration>,
     /// A slot that no lost object can have occupied, so a claim of it needs no further check.
     confirmed_end: Option<Slot>,
+    may_claim: bool,
     /// The position of the last seal that was read, or 0.
     epoch_start: LogPosition,
     /// Exists from the first call of [`LogFollower::reader`].
@@ -81,6 +82,7 @@ impl LogFollower {
             last_slot_read,
             last_at_end: None,
             confirmed_end: None,
+            may_claim: true,
             epoch_start: LogPosition(0),
             replica: None,
         })
@@ -91,7 +93,7 @@ impl LogFollower {
     pub fn read_next(&mut self, replay: &mut dyn FnMut(ReplayItem)) -> Result<FollowStep, OpenError> {
         loop {
             let slot = self.scan.follower.slot();
-            if self.confirmed_end == Some(slot) && self.time_until_claim().is_zero() {
+            if self.may_claim && self.confirmed_end == Some(slot) && self.time_until_claim().is_zero() {
                 self.scan.follower.claim(self.bucket.nonce.wrapping_add(slot.position));
             }
             let event = self.scan.next_event(&mut |item| {
@@ -114,6 +116,11 @@ impl LogFollower {
                 }
             }
         }
+    }
+
+    /// While this is false, [`LogFollower::read_next`] only reads. It is true at first.
+    pub fn set_may_claim(&mut self, may_claim: bool) {
+        self.may_claim = may_claim;
     }
 
     fn note_slot(&mut self, slot: Slot, event: &Event) {

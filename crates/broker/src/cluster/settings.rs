@@ -1,0 +1,43 @@
+//! The settings that a node must share with its cluster, and the message in which it declares them to the leader.
+
+use crate::listeners::{ListenerConfig, ListenerError};
+use crate::peer_tls::ClusterKey;
+use ottla_core::config::Settings;
+use ottla_types::record::SharedSettings;
+use ottla_wire::messages::BrokerRegistrationRequest;
+use prost::Message;
+use std::collections::BTreeMap;
+
+/// The tagged field of a BrokerRegistration. A leader that does not know it skips it.
+const TAG: u32 = 10_000;
+
+#[derive(Clone, PartialEq, Message)]
+struct Declaration {
+    #[prost(int32, tag = "1")]
+    version: i32,
+    #[prost(btree_map = "string, string", tag = "2")]
+    values: BTreeMap<String, String>,
+}
+
+/// The settings of a node that must be equal on all nodes. Secrets are digests under the cluster's key.
+///
+/// # Errors
+/// The listeners are not legal.
+pub fn shared_settings(settings: &Settings, key: &ClusterKey) -> Result<SharedSettings, ListenerError> {
+    let listeners = ListenerConfig::all(settings, "")?.into_iter();
+    let listeners = listeners.map(|listener| (listener.name, listener.protocol.name())).collect();
+    Ok(ottla_core::nodes::shared_settings(settings, &listeners, &|secret| key.digest(secret)))
+}
+
+pub(super) fn declare(request: &mut BrokerRegistrationRequest, settings: &SharedSettings) {
+    let declaration =
+        Declaration { version: settings.version, values: settings.values.iter().cloned().collect() };
+    request.unknown_tags.push(TAG, declaration.encode_to_vec().into());
+}
+
+/// None for a node that cannot read the level of shared settings.
+pub(super) fn declared(request: &BrokerRegistrationRequest) -> Option<SharedSettings> {
+    let (_, bytes) = request.unknown_tags.iter().find(|(tag, _)| *tag == TAG)?;
+    let Declaration { version, values } = Declaration::decode(&bytes[..]).ok()?;
+    Some(SharedSettings { version, values: values.into_iter().collect() })
+}
