@@ -14,6 +14,7 @@ use crate::context::{Context, Role};
 use crate::forwarding::LeaderRoute;
 use crate::host::{Host, HostGone};
 use crate::listeners::ServedListener;
+use crate::log_limit::LogLimit;
 use crate::peer_tls::ClusterKey;
 use crate::session::AdvertisedAddress;
 use crate::uploads::Uploads;
@@ -92,7 +93,12 @@ impl Membership {
         }
         let objects = Arc::clone(reader.data_objects().ok_or(io::ErrorKind::Unsupported)?);
         let uploads = Arc::new(Uploads::new(objects, host.clone(), &settings));
-        let route = Arc::new(LeaderRoute { key, nodes: host.settings().nodes(), uploads });
+        let route = Arc::new(LeaderRoute {
+            key,
+            nodes: host.settings().nodes(),
+            uploads,
+            warnings: LogLimit::default(),
+        });
         let worker = jobs::Worker { host: host.clone(), reader: reader.clone(), settings };
         let (joined, mut node_id) = watch::channel(None);
         tasks.spawn(replica::keep_session(worker, Arc::clone(&route), registration, shared, joined));

@@ -11,6 +11,7 @@
 //! A request is never sent twice (C-25). If its outcome is unknown, the replica closes the client's connection, as a
 //! broker that crashes does, and forwards no later request of it.
 
+use crate::log_limit::LogLimit;
 use crate::net::{Reply, ResponseBudget};
 use crate::peer::{self, PeerRequest};
 use crate::peer_tls::{ClusterKey, PeerStream};
@@ -25,7 +26,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -44,6 +45,8 @@ pub(crate) struct LeaderRoute {
     pub(crate) key: ClusterKey,
     pub(crate) nodes: watch::Receiver<Vec<Node>>,
     pub(crate) uploads: Arc<Uploads>,
+    /// Limits the warnings that the leader cannot be reached.
+    pub(crate) warnings: LogLimit,
 }
 
 /// Gives a frame with addresses in place of batches when their object is written; none if the original must be sent.
@@ -164,7 +167,7 @@ async fn run(
     mut queue: mpsc::UnboundedReceiver<QueuedRequest>,
 ) -> io::Result<()> {
     while let Some(first) = queue.recv().await {
-        let (leader, stream) = tokio::time::timeout(LEADER_TIMEOUT, connect(route, client)).await?;
+        let (leader, stream) = connect(route, client).await?;
         let ((source, sink), pending) = (tokio::io::split(stream), PendingReplies::default());
         // The requests are polled first, so `first` is pending before the connection can count as idle.
         let error = tokio::select! {
@@ -180,24 +183,43 @@ async fn run(
     Ok(())
 }
 
-/// Tries until a leader has accepted the client.
-async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> (NodeAddress, PeerStream) {
-    loop {
-        let leader = peer::leader_address(&route.nodes.borrow());
-        if let Some(leader) = leader {
-            let attempt = async {
-                let mut stream = peer::connect(&route.key, &leader).await?;
-                client.introduce(&mut stream).await.map(|()| stream)
-            };
-            let result = tokio::select! {
-                error = peer::leader_change(route.nodes.clone(), &leader) => Err(error),
-                result = attempt => result,
-            };
-            if let Ok(stream) = result {
-                return (leader, stream);
+/// Tries until a leader has accepted the client, or for [`LEADER_TIMEOUT`].
+async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(NodeAddress, PeerStream)> {
+    let mut error = io::Error::from(io::ErrorKind::TimedOut);
+    let attempts = async {
+        loop {
+            match try_connect(route, client).await {
+                Ok(connected) => return connected,
+                Err(failure) => error = failure,
             }
+            tokio::time::sleep(RECONNECT_PAUSE).await;
         }
-        tokio::time::sleep(RECONNECT_PAUSE).await;
+    };
+    if let Ok(connected) = tokio::time::timeout(LEADER_TIMEOUT, attempts).await {
+        return Ok(connected);
+    }
+    if let Some(suppressed) = route.warnings.admit(Instant::now()) {
+        tracing::warn!(%error, client = %client.address, suppressed, "a request cannot be forwarded; its connection is closed");
+    }
+    Err(error)
+}
+
+async fn try_connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(NodeAddress, PeerStream)> {
+    let leader = peer::leader_address(&route.nodes.borrow());
+    let leader = leader.ok_or_else(|| io::Error::other("the log names no leader"))?;
+    let attempt = async {
+        let mut stream = peer::connect(&route.key, &leader).await?;
+        client.introduce(&mut stream).await.map(|()| stream)
+    };
+    let result = tokio::select! {
+        error = peer::leader_change(route.nodes.clone(), &leader) => Err(error),
+        result = attempt => result,
+    };
+    match result {
+        Ok(stream) => Ok((leader, stream)),
+        Err(error) => {
+            Err(io::Error::other(format!("the leader at {}:{}: {error}", leader.host, leader.port)))
+        }
     }
 }
 

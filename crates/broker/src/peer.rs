@@ -9,7 +9,8 @@
 //! | Envelope from `objects` | the same | the numbers of the replica's data objects |
 //! | Envelope from `jobs` | the same | jobs of rewriting and compaction |
 //!
-//! The last two carry private messages in Protocol Buffers.
+//! The last two carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have another
+//! meaning than in Kafka.
 
 use crate::peer_tls::{ClusterKey, PeerStream};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -30,6 +31,10 @@ use tokio::sync::watch;
 pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Bytes of the length prefix of a frame.
 const PREFIX: usize = 4;
+/// The largest frame, in bytes. The largest real ones are jobs, with some tens of bytes for each batch of the tail.
+const MAX_FRAME_BYTES: u32 = 512 << 20;
+/// The memory that a frame gets before its bytes have arrived.
+const FIRST_BUFFER_BYTES: usize = 1 << 20;
 /// The last version of Fetch that names topics.
 const FETCH_VERSION: i16 = 12;
 /// The name of the log in a Fetch. Offsets are log positions, and a replica reads the bucket. In place of records,
@@ -61,7 +66,7 @@ pub(crate) async fn connect(
     in_time(key.connect(socket)).await
 }
 
-/// Reads a frame, with its length prefix. The other node is authenticated, so the length is trusted.
+/// Reads a frame, with its length prefix.
 async fn read_frame(source: &mut (impl AsyncRead + Unpin)) -> io::Result<Bytes> {
     let len = source.read_u32().await?;
     read_frame_of(source, len).await
@@ -69,10 +74,18 @@ async fn read_frame(source: &mut (impl AsyncRead + Unpin)) -> io::Result<Bytes> 
 
 /// As [`read_frame`], when the length prefix has been read.
 pub(crate) async fn read_frame_of(source: &mut (impl AsyncRead + Unpin), len: u32) -> io::Result<Bytes> {
-    let mut frame = BytesMut::with_capacity(PREFIX + len as usize);
+    if len > MAX_FRAME_BYTES {
+        let why = format!("a node has sent a frame of {len} bytes, and the limit is {MAX_FRAME_BYTES}");
+        return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+    }
+    let mut frame = BytesMut::with_capacity(PREFIX + FIRST_BUFFER_BYTES.min(len as usize));
     frame.put_u32(len);
-    frame.resize(PREFIX + len as usize, 0);
-    source.read_exact(&mut frame[PREFIX..]).await?;
+    let mut body = source.take(len.into());
+    while body.limit() > 0 {
+        if body.read_buf(&mut frame).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+    }
     Ok(frame.freeze())
 }
 
@@ -185,4 +198,18 @@ pub(crate) fn fetch_response(end: LogPosition, slots: &[(u64, u64)]) -> FetchRes
     }];
     let responses = vec![FetchableTopicResponse { topic: LOG_TOPIC, partitions, ..Default::default() }];
     FetchResponse { responses, ..Default::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_frame_is_read_whole_or_refused() {
+        let frame = [&(3_u32 << 20).to_be_bytes()[..], &vec![7; 3 << 20]].concat();
+        let mut source = &[&frame[..], b"next"].concat()[..];
+        assert!(read_frame(&mut source).await.unwrap() == frame && source == b"next");
+        assert_eq!(read_frame(&mut &frame[..100]).await.unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+        assert_eq!(read_frame(&mut &[0xff; 8][..]).await.unwrap_err().kind(), io::ErrorKind::InvalidData);
+    }
 }

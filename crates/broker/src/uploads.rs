@@ -91,13 +91,12 @@ impl Drop for ObjectInUse {
 
 impl Uploads {
     pub(crate) fn new(objects: Arc<DataObjects>, host: Host, settings: &Settings) -> Uploads {
-        let number = |key| settings.value(key).and_then(|text| text.trim().parse::<u64>().ok()).unwrap_or(0);
         Uploads {
             objects,
             host,
-            flush: Duration::from_millis(number("ottla.cluster.flush.ms")),
-            inline_max_bytes: number("ottla.cluster.inline.max.bytes") as usize,
-            inline_bytes_per_second: number("ottla.cluster.inline.bytes.per.second") as f64,
+            flush: Duration::from_millis(settings.cluster_flush.0.unsigned_abs()),
+            inline_max_bytes: settings.cluster_inline_max_bytes,
+            inline_bytes_per_second: settings.cluster_inline_bytes_per_second as f64,
             state: Mutex::default(),
         }
     }
@@ -184,12 +183,18 @@ impl Uploads {
         let in_use = Arc::new(ObjectInUse { uploads: Arc::clone(self), number });
         let write = move || {
             if let Err(error) = object.write(&in_use) {
-                in_use.uploads.state().paused_until = Some(Instant::now() + PAUSE_AFTER_FAILURE);
-                tracing::warn!(%error, "a data object was not written; its batches are sent to the leader");
+                in_use.uploads.pause_after(&error);
             }
         };
         // Without a thread, the senders are dropped.
-        drop(std::thread::Builder::new().name("ottla-upload".to_owned()).spawn(write));
+        if let Err(error) = std::thread::Builder::new().name("ottla-upload".to_owned()).spawn(write) {
+            self.pause_after(&error);
+        }
+    }
+
+    fn pause_after(&self, error: &std::io::Error) {
+        self.state().paused_until = Some(Instant::now() + PAUSE_AFTER_FAILURE);
+        tracing::warn!(%error, "a data object was not written; its batches are sent to the leader");
     }
 }
 
