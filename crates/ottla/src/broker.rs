@@ -4,8 +4,8 @@ mod testing;
 
 use crate::config::{Config, Durability, Http, Storage};
 use crate::error::{BrokerFailure, StartError};
-use crate::node::Node;
-use crate::sockets::Sockets;
+use crate::node::{Node, stand_by};
+use crate::sockets::{HttpSocket, Sockets, listen_http};
 use crate::storage::{Environment, NodeHost, start_host};
 use ottla_broker::{Faults, Loggers, Server};
 use std::net::SocketAddr;
@@ -14,6 +14,8 @@ use std::time::Duration;
 
 /// How long a leader that has handed over lets the other nodes claim the log first.
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
+/// The pause between two attempts of a node that has served to reach its bucket.
+const REJOIN_PAUSE: Duration = Duration::from_secs(1);
 
 /// A running broker. Dropping it stops it: connections are closed, and everything acknowledged is durable.
 #[derive(Debug)]
@@ -52,25 +54,28 @@ impl Broker {
     /// # Errors
     /// The configuration is not legal, the address is taken, or the data cannot be opened.
     pub fn start(config: &Config) -> Result<Broker, StartError> {
-        Broker::start_with(config.clone(), Environment::default(), Faults::default(), None)
+        let http = if config.is_cluster() { listen_http(&config.http)? } else { None };
+        let _standby = stand_by(http.as_ref())?;
+        let environment = Environment::default();
+        let opened = open(config, &environment, http.as_ref())?;
+        Broker::serve(config.clone(), environment, Faults::default(), opened)
     }
 
-    /// `leader` is the host of a replica that has taken over, with the sockets that the replica had.
-    fn start_with(
+    /// Serves with an open log. A replica may end before it has joined its cluster, and then takes its next role.
+    fn serve(
         config: Config,
         environment: Environment,
         faults: Faults,
-        mut leader: Option<(NodeHost, Sockets)>,
+        (mut host, mut sockets): (NodeHost, Sockets),
     ) -> Result<Broker, StartError> {
         loop {
-            let (host, sockets) = leader.take().map_or_else(|| open(&config, &environment), Ok)?;
             let node = Node::start(&config, &sockets, host, &faults)?;
             if let Some(server) = &node.server {
                 let names = sockets.kafka.iter().map(|(_, served)| served.name().to_owned());
                 let addresses = names.zip(Server::local_addrs(server)).collect();
                 return Ok(Broker { config, addresses, sockets, environment, faults, node });
             }
-            leader = node.into_successor().map(|host| (host, sockets));
+            (host, sockets) = next_role(&config, &environment, node, sockets)?;
         }
     }
 
@@ -132,18 +137,21 @@ impl Broker {
         self.node.has_next_role()
     }
 
-    /// Cuts all connections, and starts the node in its next role. A leader discards its state (C-15).
+    /// Whether another node of the cluster writes the log.
+    pub fn is_replica(&self) -> bool {
+        self.node.server.as_ref().is_some_and(|server| server.context().is_replica())
+    }
+
+    /// Cuts all connections, and starts the node in its next role. A leader discards its state (C-15). While the
+    /// bucket is away, this waits, and HTTP reports that the node is not ready.
     ///
     /// # Errors
     /// As for [`Broker::start`].
     pub fn into_next_role(self) -> Result<Broker, StartError> {
         let Broker { config, sockets, environment, faults, node, .. } = self;
-        let hands_over = node.is_isolated();
-        let leader = node.into_successor().map(|host| (host, sockets));
-        if hands_over {
-            std::thread::sleep(HAND_OVER_PAUSE);
-        }
-        Broker::start_with(config, environment, faults, leader)
+        let _standby = stand_by(sockets.http.as_ref())?;
+        let opened = next_role(&config, &environment, node, sockets)?;
+        Broker::serve(config, environment, faults, opened)
     }
 
     /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log.
@@ -159,11 +167,46 @@ impl Broker {
     }
 }
 
-fn open(config: &Config, environment: &Environment) -> Result<(NodeHost, Sockets), StartError> {
-    // While a node replays the log of a cluster, it refuses connections, so that clients try the next node at once.
-    let sockets = Some(Sockets::bind(config)?).filter(|_| !config.is_cluster());
+/// Ends a node. If it has taken over, it keeps its state and its sockets. Otherwise it keeps only the socket of HTTP.
+fn next_role(
+    config: &Config,
+    environment: &Environment,
+    node: Node,
+    mut sockets: Sockets,
+) -> Result<(NodeHost, Sockets), StartError> {
+    let hands_over = node.is_isolated();
+    if let Some(leader) = node.into_successor() {
+        return Ok((leader, sockets));
+    }
+    let http = sockets.http.take();
+    drop(sockets);
+    if hands_over {
+        std::thread::sleep(HAND_OVER_PAUSE);
+    }
+    loop {
+        match open(config, environment, http.as_ref()) {
+            Err(error @ StartError::Bucket { .. }) => {
+                tracing::warn!(%error, "cannot join the cluster again; trying again");
+                std::thread::sleep(REJOIN_PAUSE);
+            }
+            opened => return opened,
+        }
+    }
+}
+
+fn open(
+    config: &Config,
+    environment: &Environment,
+    http: Option<&HttpSocket>,
+) -> Result<(NodeHost, Sockets), StartError> {
+    let bind = || {
+        let http = http.map(|(socket, names)| Ok((socket.try_clone()?, names.clone()))).transpose();
+        Sockets::bind(config, http.map_err(|source| StartError::System { what: "a socket", source })?)
+    };
+    // While a node replays the log of a cluster, it refuses Kafka clients, so that they try the next node at once.
+    let sockets = Some(bind()?).filter(|_| !config.is_cluster());
     let host = start_host(config, environment)?;
-    let sockets = sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| host.stop())?;
+    let sockets = sockets.map_or_else(bind, Ok).inspect_err(|_| host.stop())?;
     Ok((host, sockets))
 }
 

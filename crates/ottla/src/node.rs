@@ -2,7 +2,7 @@
 
 use crate::config::{BadConfig, Config};
 use crate::error::StartError;
-use crate::sockets::Sockets;
+use crate::sockets::{HttpSocket, Sockets};
 use crate::storage::{NodeHost, bytes, storage_name};
 use ottla_broker::host::{self, ClusterHost, Host, RunningHost};
 use ottla_broker::{
@@ -197,6 +197,18 @@ impl Drop for Node {
     }
 }
 
+/// Answers HTTP in the place of a node that does not serve yet, until the result is dropped.
+#[cfg(feature = "http")]
+pub(crate) fn stand_by(http: Option<&HttpSocket>) -> Result<Option<ottla_web::Standby>, StartError> {
+    http.map(|(socket, _)| ottla_web::Standby::start(socket.try_clone()?)).transpose().map_err(server_error)
+}
+
+/// Without the feature there is no socket of HTTP.
+#[cfg(not(feature = "http"))]
+pub(crate) fn stand_by(_: Option<&HttpSocket>) -> Result<Option<std::convert::Infallible>, StartError> {
+    Ok(None)
+}
+
 /// A runtime must not be entered or dropped inside another one, and an async test calls from inside one.
 fn outside_any_runtime<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| scope.spawn(work).join())
@@ -252,9 +264,7 @@ async fn join(
 ) -> io::Result<Membership> {
     let (socket, internal) = sockets.internal.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?;
     let mut closers = JoinSet::new();
-    for socket in
-        sockets.kafka.iter().map(|(socket, _)| socket).chain(sockets.http.iter().map(|(socket, _)| socket))
-    {
+    for (socket, _) in &sockets.kafka {
         let socket = register(socket)?;
         closers.spawn(async move {
             tokio::time::sleep(JOIN_PATIENCE).await;

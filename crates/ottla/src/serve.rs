@@ -118,7 +118,8 @@ fn failed(why: String) -> ExitCode {
 
 /// Serves until Ctrl-C, SIGTERM or a failure of the log. A node of a cluster changes its role in between.
 async fn serve(config: &Config, logging: &Logging, mut started: Instant) -> Result<(), ExitCode> {
-    let (mut stop_requested, mut has_served, mut previous) = (pin!(stop_signal()), false, None);
+    let mut stop_requested = pin!(stop_signal());
+    let mut previous = None;
     let outcome = loop {
         let start = match config.is_cluster() {
             false => Broker::start(config),
@@ -130,11 +131,6 @@ async fn serve(config: &Config, logging: &Logging, mut started: Instant) -> Resu
         let broker = match start {
             Ok(broker) => broker,
             Err(StartError::Config(error)) => return Err(refused(error)),
-            Err(error @ StartError::Bucket { .. }) if has_served => {
-                tracing::warn!(%error, "cannot join the cluster again; trying again");
-                tokio::time::sleep(Duration::from_secs(1)).await;
-                continue;
-            }
             Err(error) => return Err(failed(error.to_string())),
         };
         if let Some(loggers) = broker.loggers() {
@@ -142,12 +138,17 @@ async fn serve(config: &Config, logging: &Logging, mut started: Instant) -> Resu
         }
         match wait(&broker, logging, &mut stop_requested, started).await {
             None => break stop(broker),
+            // Usually it takes over. Any other cause has a warning of its own.
+            Some(failure) if broker.is_replica() => {
+                tracing::info!(reason = failure.reason(), "the role of this node has ended")
+            }
             Some(failure) if broker.has_next_role() => {
                 tracing::warn!(reason = failure.reason(), "the role of this node has ended")
             }
             Some(failure) => break Err(failure),
         }
-        (has_served, previous, started) = (true, Some(broker), Instant::now());
+        previous = Some(broker);
+        started = Instant::now();
     };
     outcome.map_err(|failure| failed(format!("{failure}; find out why before you start again")))
 }

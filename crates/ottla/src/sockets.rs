@@ -7,19 +7,23 @@ use ottla_core::config::Settings;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, TcpListener, ToSocketAddrs};
 
+pub(crate) type HttpSocket = (TcpListener, Vec<String>);
+
 #[derive(Debug, Default)]
 pub(crate) struct Sockets {
     pub(crate) kafka: Vec<(TcpListener, ServedListener)>,
     /// With the host names in its configuration.
-    pub(crate) http: Option<(TcpListener, Vec<String>)>,
+    pub(crate) http: Option<HttpSocket>,
     /// For the other nodes of a cluster, with the address that they connect to.
     pub(crate) internal: Option<(TcpListener, AdvertisedAddress)>,
 }
 
 impl Sockets {
-    pub(crate) fn bind(config: &Config) -> Result<Sockets, StartError> {
+    /// A node of a cluster has bound `http` before it replays the log.
+    pub(crate) fn bind(config: &Config, http: Option<HttpSocket>) -> Result<Sockets, StartError> {
         let settings = config.settings()?;
-        let (kafka, http) = (bind_listeners(config, &settings)?, listen_http(&config.http)?);
+        let kafka = bind_listeners(config, &settings)?;
+        let http = if config.is_cluster() { http } else { listen_http(&config.http)? };
         if let Some((socket, _)) = &http {
             check_http_is_local(socket.local_addr().ok(), &settings, kafka.iter().map(|(_, served)| served))?;
         }
@@ -92,7 +96,7 @@ fn listen(address: &str) -> Result<TcpListener, StartError> {
 }
 
 /// The listener of HTTP, and the host name in its configuration.
-fn listen_http(http: &Http) -> Result<Option<(TcpListener, Vec<String>)>, StartError> {
+pub(crate) fn listen_http(http: &Http) -> Result<Option<HttpSocket>, StartError> {
     match http {
         Http::Off => Ok(None),
         Http::IfFree if !cfg!(feature = "http") => Ok(None),

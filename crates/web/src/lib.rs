@@ -28,8 +28,10 @@ mod routes;
 mod search;
 mod server;
 mod shard;
+mod standby;
 
 pub use app::App;
 pub use reference::{RenderError, Site};
 pub use routes::routes;
 pub use server::Web;
+pub use standby::Standby;

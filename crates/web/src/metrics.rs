@@ -46,12 +46,32 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>, headers: HeaderMap) -> 
     }
 }
 
+/// The figures of a node that has no state to serve from.
+pub(crate) async fn standby() -> Response {
+    match encode(StandbyScrape, false) {
+        Ok(body) => with_type(prometheus_text::CONTENT_TYPE, body),
+        Err(error) => internal_error(&error.to_string()),
+    }
+}
+
+#[derive(Debug)]
+struct StandbyScrape;
+
+impl Collector for StandbyScrape {
+    fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let mut encoder = MetricsEncoder(encoder);
+        encoder.gauge("ottla_is_leader", "1 if this node writes the log, 0 on a replica", 0_u32)?;
+        encoder.gauge("kafka_brokers", "Brokers in the cluster", 0_u32)?;
+        process::write(&mut encoder)
+    }
+}
+
 fn accepts_gzip(headers: &HeaderMap) -> bool {
     let accepted = headers.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok());
     accepted.unwrap_or_default().split(',').any(|coding| coding.trim() == "gzip")
 }
 
-fn encode(scrape: Scrape, wants_gzip: bool) -> io::Result<Vec<u8>> {
+fn encode(scrape: impl Collector, wants_gzip: bool) -> io::Result<Vec<u8>> {
     let mut registry = Registry::default();
     registry.register_collector(Box::new(scrape));
     let mut text = String::with_capacity(16 << 10);

@@ -38,7 +38,11 @@ impl Web {
         let address = listener.local_addr()?;
         let app = Arc::new(app);
         let sampling = tokio::spawn(sample_regularly(Arc::clone(&app)));
-        Ok(Web { address, sampling, accepting: tokio::spawn(accept_all(listener, app)) })
+        Ok(Web {
+            address,
+            sampling,
+            accepting: tokio::spawn(accept_all(listener, move || routes(Arc::clone(&app)))),
+        })
     }
 
     /// The address that the server listens on.
@@ -63,7 +67,7 @@ async fn sample_regularly(app: Arc<App>) {
     }
 }
 
-async fn accept_all(listener: TcpListener, app: Arc<App>) {
+pub(crate) async fn accept_all(listener: TcpListener, routes: impl Fn() -> axum::Router) {
     let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     let mut connections = JoinSet::new();
     let mut router = None;
@@ -76,7 +80,7 @@ async fn accept_all(listener: TcpListener, app: Arc<App>) {
         };
         match accepted {
             Ok((stream, _)) => {
-                let router = router.get_or_insert_with(|| routes(Arc::clone(&app))).clone();
+                let router = router.get_or_insert_with(&routes).clone();
                 connections.spawn(async move {
                     serve(stream, router).await;
                     drop(slot);

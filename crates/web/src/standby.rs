@@ -1,0 +1,65 @@
+//! HTTP of a node that has no state to serve from: it replays the log, waits for the bucket, or joins its cluster.
+//! It is alive but not ready, and its metrics are those of the process.
+
+use crate::error::HttpError;
+use crate::{health, metrics, server};
+use axum::Router;
+use axum::http::StatusCode;
+use axum::routing::get;
+use std::io;
+use std::thread::JoinHandle;
+use tokio::net::TcpListener;
+use tokio::sync::oneshot;
+
+/// Answers on a thread of its own until it is dropped.
+#[derive(Debug)]
+pub struct Standby {
+    /// None after the end.
+    running: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
+}
+
+impl Standby {
+    /// `listener` must not block.
+    ///
+    /// # Errors
+    /// The system refuses a thread or a socket.
+    pub fn start(listener: std::net::TcpListener) -> io::Result<Standby> {
+        let (stop, stopped) = oneshot::channel();
+        let serve = move || -> io::Result<()> {
+            tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+                let accepting = tokio::spawn(server::accept_all(TcpListener::from_std(listener)?, routes));
+                // The sender is only dropped.
+                let _ = stopped.await;
+                accepting.abort();
+                Ok(())
+            })
+        };
+        let thread = std::thread::Builder::new().name("ottla-standby".to_owned()).spawn(move || {
+            if let Err(error) = serve() {
+                tracing::warn!(%error, "HTTP is not served until the node has joined its cluster");
+            }
+        })?;
+        Ok(Standby { running: Some((stop, thread)) })
+    }
+}
+
+impl Drop for Standby {
+    fn drop(&mut self) {
+        if let Some((stop, thread)) = self.running.take() {
+            drop(stop);
+            // A panic was reported when it happened.
+            let _ = thread.join();
+        }
+    }
+}
+
+fn routes() -> Router {
+    let not_ready = async || {
+        let why = "the node replays the log, waits for the bucket, or joins its cluster; its log says which";
+        HttpError::new(StatusCode::SERVICE_UNAVAILABLE, why).as_json()
+    };
+    Router::new()
+        .route("/health", get(health::health))
+        .route("/metrics", get(metrics::standby))
+        .fallback(not_ready)
+}
