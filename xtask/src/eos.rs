@@ -16,6 +16,7 @@ mod cluster;
 pub(crate) mod evidence;
 mod pipeline;
 mod programs;
+mod progress;
 
 const CLUSTER: &str = "ottla-bucket";
 
@@ -25,6 +26,9 @@ pub(crate) struct Options {
     /// How often the broker is killed, at least; workers are killed and paused besides.
     #[arg(long, default_value_t = 20)]
     kills: u64,
+    /// After each event, every client must complete new work within this many seconds.
+    #[arg(long, value_name = "SECONDS", default_value_t = 40)]
+    stall_after: u64,
     /// After so many kills everything is drained and judged, and a new round begins on an empty folder.
     #[arg(long, default_value_t = 100)]
     round: u64,
@@ -92,17 +96,19 @@ impl Tally {
             worker_pauses,
             zombies,
             restarts,
+            longest_wait,
         } = self.deeds;
         format!(
             "{} records moved, {} transactions committed and {} aborted, {} lines of history; {} events: \
-             broker killed {broker_kills} times ({double_kills} in recovery) and paused or cut off {broker_pauses}; \
+             broker killed or stopped {broker_kills} times ({double_kills} in recovery) and paused or cut off {broker_pauses}; \
              workers killed {worker_kills} times and paused {worker_pauses} ({zombies} came back to a successor), \
-             {restarts} gave up",
+             {restarts} gave up; all clients had continued at most {:.1} s after an event",
             self.records,
             self.committed,
             self.aborted,
             self.lines,
             broker_kills + broker_pauses,
+            longest_wait.as_secs_f64(),
         )
     }
 }
@@ -126,7 +132,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         }
         round += 1;
     }
-    let verdict = if failed.is_empty() { "exactly once" } else { "NOT exactly once" };
+    let verdict = if failed.is_empty() { "exactly once" } else { "NOT exactly once, or a client stalled" };
     let (rounds, seconds) = (round - seed, started.elapsed().as_secs());
     println!(
         "eos: {} with {}, {} protocol, {rounds} rounds from seed {seed}, {seconds} s: {}: {verdict}",

@@ -57,17 +57,18 @@ impl Broker {
         Ok(broker)
     }
 
-    /// `kill -9`.
-    pub(crate) fn kill(&mut self) {
+    /// `kill -9`; in a cluster also SIGTERM. Returns a description of the event.
+    pub(crate) fn kill(&mut self) -> String {
         match &mut self.kind {
-            Kind::Cluster(cluster) => drop(cluster.kill()),
+            Kind::Cluster(cluster) => return cluster.kill().unwrap_or_default(),
             Kind::Kafka { node, .. } => drop(node.take().map(kafka::Node::kill)),
             Kind::Ottla { guard, .. } => drop(guard.take().map(Guard::kill)),
         }
+        "kill -9 and restart of the broker".to_owned()
     }
 
-    /// Pauses the process (SIGSTOP), as a machine does that swaps or migrates.
-    pub(crate) fn pause(&mut self, time: Duration) {
+    /// Pauses the process (SIGSTOP), as a machine does that swaps or migrates. Returns a description of the event.
+    pub(crate) fn pause(&mut self, time: Duration) -> String {
         let guard = match &mut self.kind {
             Kind::Cluster(cluster) => return cluster.pause(time),
             Kind::Kafka { node, .. } => node.as_ref().map(kafka::Node::guard),
@@ -78,6 +79,12 @@ impl Broker {
             std::thread::sleep(time);
             guard.resume();
         }
+        format!("a pause of the broker for {time:.1?}")
+    }
+
+    /// Whether clients must be able to continue without a restart.
+    pub(crate) fn has_survivor(&self) -> bool {
+        matches!(&self.kind, Kind::Cluster(cluster) if cluster.has_running_node())
     }
 
     /// Starts it on the same folder, and returns when it answers.
@@ -112,7 +119,7 @@ impl Broker {
         if let Kind::Cluster(cluster) = &mut self.kind {
             // A takeover takes seconds.
             std::thread::sleep(after * 200);
-            return Ok(cluster.kill());
+            return Ok(cluster.kill().is_some());
         }
         let Kind::Ottla { binary, folder, .. } = &self.kind else {
             return Ok(false);

@@ -77,25 +77,55 @@ impl Cluster {
         epochs.max().map(|(_, index)| index)
     }
 
-    /// Kills the leader twice and then a replica; during a takeover any node. Returns whether one was running.
-    pub(super) fn kill(&mut self) -> bool {
+    /// In turn: kills the leader, stops the leader (SIGTERM), and kills a replica; during a takeover any node. Returns
+    /// a description of the event, or none if no node was running.
+    pub(super) fn kill(&mut self) -> Option<String> {
+        let turn = self.kills % 3;
         self.kills += 1;
-        let victim = self.leader().map(|leader| (leader + usize::from(self.kills.is_multiple_of(3))) % NODES);
+        let victim = self.leader().map(|leader| (leader + usize::from(turn == 2)) % NODES);
         let victim = victim.filter(|victim| self.nodes[*victim].guard.is_some());
-        let victim = victim.or_else(|| self.nodes.iter().position(|node| node.guard.is_some()));
-        victim.and_then(|victim| self.nodes[victim].guard.take()).map(Guard::kill).is_some()
+        let victim = victim.or_else(|| self.nodes.iter().position(|node| node.guard.is_some()))?;
+        if turn == 1 {
+            return Some(self.stop(victim));
+        }
+        let event = format!("kill -9 of {}", self.describe(victim));
+        self.nodes[victim].guard.take()?.kill();
+        Some(event)
     }
 
-    /// In turn: pauses the leader, cuts it off from the store, does both to a replica, and pauses the store.
-    pub(super) fn pause(&mut self, time: Duration) {
+    /// Sends SIGTERM to a node, and waits for its end. Returns a description of the event.
+    pub(super) fn stop(&mut self, index: usize) -> String {
+        let event = format!("SIGTERM of {}", self.describe(index));
+        self.nodes[index].guard = None;
+        event
+    }
+
+    /// In turn: pauses the leader, cuts it off from the store, does both to a replica, and pauses the store. Returns a
+    /// description of the event.
+    pub(super) fn pause(&mut self, time: Duration) -> String {
         let turn = self.pauses % 5;
         self.pauses += 1;
-        let node = &self.nodes[(self.leader().unwrap_or(0) + turn / 2) % NODES];
-        let paused = [node.guard.as_ref(), None, node.guard.as_ref(), None, Some(&self.store.guard)][turn];
+        let index = (self.leader().unwrap_or(0) + turn / 2) % NODES;
+        let node = &self.nodes[index];
+        let (paused, event) = match turn {
+            0 | 2 => (node.guard.as_ref(), format!("a pause of {}", self.describe(index))),
+            1 | 3 => (None, format!("a cut between the store and {}", self.describe(index))),
+            _ => (Some(&self.store.guard), "a pause of the store".to_owned()),
+        };
         let _cut = paused.is_none().then(|| node.gate.write());
         paused.into_iter().for_each(Guard::pause);
         sleep(time);
         paused.into_iter().for_each(Guard::resume);
+        format!("{event} for {time:.1?}")
+    }
+
+    fn describe(&self, index: usize) -> String {
+        let role = if self.leader() == Some(index) { "the leader" } else { "the node" };
+        format!("{role} at port {}", self.nodes[index].port.number)
+    }
+
+    pub(super) fn has_running_node(&self) -> bool {
+        self.nodes.iter().any(|node| node.guard.is_some())
     }
 
     /// Starts the nodes that do not run, and waits for a leader.

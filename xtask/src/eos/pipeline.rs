@@ -3,7 +3,9 @@
 use super::Options;
 use super::broker::Broker;
 use super::programs::{Client, Scene};
+use super::progress::Progress;
 use crate::program::Running;
+use std::io::Write;
 use std::time::{Duration, Instant};
 
 /// The topic that is filled, the topic that the workers write, and the workers' group.
@@ -19,6 +21,12 @@ const AHEAD: u64 = 600;
 const PORTION: u64 = 50;
 /// The input may be used up if nothing has moved for this long.
 const STARVED: Duration = Duration::from_secs(2);
+/// While some clients have not continued after an event, the input grows at this interval, so that each has work.
+const FEED_INTERVAL: Duration = Duration::from_millis(250);
+/// How a worker ends whose client has reported a fatal error. Its watchdog against calls that hang ends it otherwise.
+const GAVE_UP: &str = "exit status: 3";
+/// A pause after which a replica has taken over, in milliseconds.
+const TAKEOVER_PAUSE: u64 = 2300;
 /// A pipeline in which nothing moves for so long is broken. Longer than a session and a transaction may take to time
 /// out.
 const STUCK: Duration = Duration::from_secs(60);
@@ -40,6 +48,8 @@ pub(crate) struct Deeds {
     pub(crate) zombies: u64,
     /// Workers that ended by themselves, because their client could not continue, and were started again.
     pub(crate) restarts: u64,
+    /// The longest time from an event until all clients had continued.
+    pub(crate) longest_wait: Duration,
 }
 
 impl Deeds {
@@ -52,6 +62,7 @@ impl Deeds {
         self.worker_pauses += other.worker_pauses;
         self.zombies += other.zombies;
         self.restarts += other.restarts;
+        self.longest_wait = self.longest_wait.max(other.longest_wait);
     }
 }
 
@@ -67,7 +78,10 @@ enum Role {
 /// A member of the crew.
 struct Hand {
     role: Role,
+    /// With its client.
+    name: String,
     running: Running,
+    progress: Progress,
     /// When it may go on, if it is paused.
     paused: Option<Instant>,
 }
@@ -79,6 +93,9 @@ pub(crate) struct Pipeline<'a> {
     random: fastrand::Rng,
     pub(crate) broker: Broker,
     filler: Running,
+    filler_progress: Progress,
+    /// The last thing that was done to the broker.
+    event: String,
     crew: Vec<Hand>,
     /// Paused workers that were replaced, with the time at which they wake.
     sleepers: Vec<(Running, Instant)>,
@@ -99,7 +116,7 @@ impl<'a> Pipeline<'a> {
         random: fastrand::Rng,
     ) -> Result<Pipeline<'a>, String> {
         let partitions = options.partitions.to_string();
-        let filler =
+        let (filler, filler_progress) =
             scene.start(options.client.filler(), "fill", &["fill", &scene.bootstrap, INPUT, &partitions])?;
         let mut pipeline = Pipeline {
             options,
@@ -107,6 +124,8 @@ impl<'a> Pipeline<'a> {
             random,
             broker,
             filler,
+            filler_progress,
+            event: "the start".to_owned(),
             crew: Vec::new(),
             sleepers: Vec::new(),
             zombies: Vec::new(),
@@ -116,15 +135,19 @@ impl<'a> Pipeline<'a> {
         };
         let roles = (0..options.workers).map(Role::Work).chain((0..options.mixers).map(Role::Mix));
         for role in roles {
-            let running = pipeline.begin(role)?;
-            pipeline.crew.push(Hand { role, running, paused: None });
+            let hand = pipeline.begin(role)?;
+            pipeline.crew.push(hand);
         }
         Ok(pipeline)
     }
 
-    fn begin(&mut self, role: Role) -> Result<Running, String> {
+    fn begin(&mut self, role: Role) -> Result<Hand, String> {
         let seed = self.random.u64(..u64::MAX).to_string();
         let bootstrap = &self.scene.bootstrap;
+        let start = |client: Client, name: String, words: &[&str]| {
+            let (running, progress) = self.scene.start(client, &name, words)?;
+            Ok(Hand { role, name: format!("{name} ({})", client.name()), running, progress, paused: None })
+        };
         match role {
             // The last one is a dynamic member, whose death the group notices when its session times out; the others
             // are static members, whose successors take over at once.
@@ -137,12 +160,12 @@ impl<'a> Pipeline<'a> {
                 };
                 let slot = slot.to_string();
                 let words = ["work", bootstrap, INPUT, OUTPUT, GROUP, &slot, kind, &seed];
-                self.scene.start(self.options.client, &format!("work-{slot}"), &words)
+                start(self.options.client, format!("work-{slot}"), &words)
             }
             Role::Mix(slot) => {
                 let (slot, others) = (slot.to_string(), format!("{INPUT},{OUTPUT}"));
                 let words = ["mix", bootstrap, MIX, &others, &slot, &seed];
-                self.scene.start(Client::Librdkafka, &format!("mix-{slot}"), &words)
+                start(Client::Librdkafka, format!("mix-{slot}"), &words)
             }
         }
     }
@@ -151,6 +174,7 @@ impl<'a> Pipeline<'a> {
     pub(crate) fn run_with_kills(&mut self, kills: u64) -> Result<(), String> {
         // Nothing is killed before the pipeline moves: the first portion of work is not part of any gap.
         self.progress(1)?;
+        self.wait_for_every_client()?;
         for kill in 0..kills {
             let gap = 1 + self.random.u64(..=2 * self.options.gap);
             self.progress(gap)?;
@@ -159,6 +183,55 @@ impl<'a> Pipeline<'a> {
             self.kill_broker()?;
         }
         self.progress(1 + self.options.gap)
+    }
+
+    /// Records an event, and fails unless every client continues after it.
+    fn recover_from(&mut self, event: String) -> Result<(), String> {
+        self.event = event;
+        let waited = self.wait_for_every_client()?;
+        self.deeds.longest_wait = self.deeds.longest_wait.max(waited);
+        let path = self.scene.folder.join("events.log");
+        let file = std::fs::File::options().create(true).append(true).open(&path);
+        file.and_then(|mut file| writeln!(file, "{}: all clients continued after {waited:.1?}", self.event))
+            .map_err(|error| format!("cannot write {}: {error}", path.display()))
+    }
+
+    /// Waits until every client has completed work that it began after this call. Returns how long that took.
+    fn wait_for_every_client(&mut self) -> Result<Duration, String> {
+        let begun = Instant::now();
+        loop {
+            let stalled = self.stalled_since(begun);
+            if stalled.is_empty() {
+                return Ok(begun.elapsed());
+            }
+            if begun.elapsed().as_secs() >= self.options.stall_after {
+                let seconds = self.options.stall_after;
+                return Err(format!(
+                    "stall: {} made no progress in {seconds} s after {}",
+                    stalled.join(", "),
+                    self.event
+                ));
+            }
+            let moved = self.scene.ledger.moved();
+            if self.fed < moved + AHEAD || self.fed_at.elapsed() > FEED_INTERVAL {
+                self.feed_portion()?;
+            }
+            self.watch()?;
+        }
+    }
+
+    /// The names of the clients that are not paused, and have completed nothing that began after `time`.
+    fn stalled_since(&self, time: Instant) -> Vec<String> {
+        let waiting = self.crew.iter().filter(|hand| hand.paused.is_none() && !hand.progress.is_after(time));
+        let (mut workers, mixers): (Vec<&Hand>, Vec<&Hand>) =
+            waiting.partition(|hand| matches!(hand.role, Role::Work(_)));
+        // With more workers than partitions, some have no work.
+        if workers.len() <= self.options.workers.saturating_sub(self.options.partitions) as usize {
+            workers.clear();
+        }
+        let filler = format!("fill ({})", self.options.client.filler().name());
+        let filler = Some(filler).filter(|_| !self.filler_progress.is_after(time));
+        workers.iter().chain(&mixers).map(|hand| hand.name.clone()).chain(filler).collect()
     }
 
     /// Waits until so many more records were moved.
@@ -173,7 +246,11 @@ impl<'a> Pipeline<'a> {
                 (last, moved_at) = (now, Instant::now());
             }
             if moved_at.elapsed() > STUCK {
-                return Err(format!("no record was moved for {} s", STUCK.as_secs()));
+                return Err(format!(
+                    "stall: no record was moved for {} s after {}",
+                    STUCK.as_secs(),
+                    self.event
+                ));
             }
         }
         Ok(())
@@ -183,11 +260,13 @@ impl<'a> Pipeline<'a> {
     /// it, so the input also grows while nothing moves.
     fn feed(&mut self, moved: u64, moved_at: Instant) -> Result<(), String> {
         let hungry = self.fed < moved + AHEAD || self.fed_at.max(moved_at).elapsed() > STARVED;
-        if hungry {
-            self.filler.say(&PORTION.to_string())?;
-            self.fed += PORTION;
-            self.fed_at = Instant::now();
-        }
+        if hungry { self.feed_portion() } else { Ok(()) }
+    }
+
+    fn feed_portion(&mut self) -> Result<(), String> {
+        self.filler.say(&PORTION.to_string())?;
+        self.fed += PORTION;
+        self.fed_at = Instant::now();
         Ok(())
     }
 
@@ -205,25 +284,34 @@ impl<'a> Pipeline<'a> {
 
     fn kill_broker(&mut self) -> Result<(), String> {
         self.deeds.broker_kills += 1;
-        self.broker.kill();
+        let mut event = self.broker.kill();
         while self.random.u64(..3) == 0 {
             let after = Duration::from_millis(self.random.u64(..15));
             if self.broker.stumble(after)? {
                 self.deeds.broker_kills += 1;
                 self.deeds.double_kills += 1;
+                event.push_str(", and another one during the recovery");
             }
         }
-        std::thread::sleep(Duration::from_millis(self.random.u64(..200)));
+        // A node that returns wakes clients up, so they must continue before that.
+        if !self.broker.has_survivor() {
+            std::thread::sleep(Duration::from_millis(self.random.u64(..200)));
+            self.broker.restart()?;
+            return self.recover_from(event);
+        }
+        self.recover_from(event)?;
         self.broker.restart()
     }
 
     fn pause_broker(&mut self) -> Result<(), String> {
         self.deeds.broker_pauses += 1;
-        let long = self.random.u64(..3) == 0;
-        let time = if long { LONG_PAUSE } else { 100 } + self.random.u64(..1000);
-        self.broker.pause(Duration::from_millis(time));
-        // It also has to live on.
-        self.progress(1)
+        let least = match (self.broker.is_cluster(), self.random.u64(..9)) {
+            (false, 0..3) | (true, 0) => LONG_PAUSE,
+            (true, 1..4) => TAKEOVER_PAUSE,
+            _ => 100,
+        };
+        let event = self.broker.pause(Duration::from_millis(least + self.random.u64(..1000)));
+        self.recover_from(event)
     }
 
     fn kill_worker(&mut self) -> Result<(), String> {
@@ -241,8 +329,7 @@ impl<'a> Pipeline<'a> {
     fn replace(&mut self) -> Result<Running, String> {
         let place = self.random.u64(..self.crew.len() as u64) as usize;
         let next = self.begin(self.crew[place].role)?;
-        self.crew[place].paused = None;
-        Ok(std::mem::replace(&mut self.crew[place].running, next))
+        Ok(std::mem::replace(&mut self.crew[place], next).running)
     }
 
     /// Stops one of the crew for a while, short or longer than its session and its transaction last; sometimes another
@@ -287,13 +374,20 @@ impl<'a> Pipeline<'a> {
     fn revive(&mut self) -> Result<(), String> {
         for place in 0..self.crew.len() {
             if self.crew[place].running.has_ended()? {
+                let hand = &mut self.crew[place];
+                if let Some(error) =
+                    hand.running.finish(STUCK).err().filter(|error| !error.ends_with(GAVE_UP))
+                {
+                    return Err(format!(
+                        "stall: {} hung or crashed after {}: {error}",
+                        hand.name, self.event
+                    ));
+                }
                 self.deeds.restarts += 1;
                 if self.deeds.restarts > 50 + 10 * self.deeds.broker_kills {
                     return Err("the workers do not stay alive".to_owned());
                 }
-                let running = self.begin(self.crew[place].role)?;
-                let hand = &mut self.crew[place];
-                (hand.running, hand.paused) = (running, None);
+                self.crew[place] = self.begin(self.crew[place].role)?;
             }
         }
         Ok(())
@@ -310,7 +404,7 @@ impl<'a> Pipeline<'a> {
         let words = ["drained", &scene.bootstrap, GROUP, INPUT, &seconds];
         loop {
             let (moved, mut drained) =
-                (scene.ledger.moved(), scene.start(Client::FranzGo, "drained", &words)?);
+                (scene.ledger.moved(), scene.start(Client::FranzGo, "drained", &words)?.0);
             while !drained.has_ended()? || !self.sleepers.is_empty() || !self.zombies.is_empty() {
                 self.watch()?;
             }

@@ -1,5 +1,6 @@
 //! The programs of a run: how they are started, and the lines that they write (e2e/exactly-once.md).
 
+use super::progress::{Progress, ProgressReader};
 use crate::e2e::clients;
 use crate::process;
 use crate::program::Running;
@@ -9,7 +10,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A client that can fill, work and read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -76,6 +77,9 @@ pub(crate) fn prepare(worker: Client) -> Result<(), String> {
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Line {
     pub(crate) process: String,
+    /// The number of the operation within its process.
+    #[serde(default)]
+    pub(crate) op: u64,
     #[serde(flatten)]
     pub(crate) event: Event,
 }
@@ -151,6 +155,7 @@ impl Ledger {
 /// Takes down what one program says.
 struct Scribe {
     ledger: Ledger,
+    progress: ProgressReader,
     /// A worker: what it commits was moved.
     moves: bool,
     /// Records read in the operation under way, and how it was asked to end.
@@ -165,6 +170,7 @@ impl Scribe {
             return;
         };
         self.ledger.add(line);
+        self.progress.add(&parsed, Instant::now());
         match parsed.event {
             Event::Begin {} => (self.reads, self.ending) = (0, String::new()),
             Event::Read { .. } => self.reads += 1,
@@ -198,12 +204,22 @@ pub(crate) struct Scene {
 
 impl Scene {
     /// Starts a program beside the others; what it says goes to the ledger. `name` names its logs.
-    pub(crate) fn start(&self, client: Client, name: &str, arguments: &[&str]) -> Result<Running, String> {
-        let moves = arguments.first() == Some(&"work");
-        let mut scribe = Scribe { ledger: self.ledger.clone(), moves, reads: 0, ending: String::new() };
-        Running::start(client.command(arguments, &self.environment), &self.folder, name, move |line| {
-            scribe.add(line)
-        })
+    pub(super) fn start(
+        &self,
+        client: Client,
+        name: &str,
+        arguments: &[&str],
+    ) -> Result<(Running, Progress), String> {
+        let progress = Progress::default();
+        let mut scribe = Scribe {
+            ledger: self.ledger.clone(),
+            progress: ProgressReader::new(progress.clone(), arguments.first() != Some(&"fill")),
+            moves: arguments.first() == Some(&"work"),
+            reads: 0,
+            ending: String::new(),
+        };
+        let command = client.command(arguments, &self.environment);
+        Ok((Running::start(command, &self.folder, name, move |line| scribe.add(line))?, progress))
     }
 
     /// Runs a program to its end and adds what it said to the ledger.
