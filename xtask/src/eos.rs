@@ -4,6 +4,7 @@
 use crate::process;
 use broker::Broker;
 use clap::Args;
+use clap::builder::ArgPredicate;
 use ottla_checker::lines::Reader;
 use pipeline::{Deeds, GROUP, INPUT, MIX, OUTPUT, Pipeline};
 use programs::{Client, Ledger, Scene};
@@ -24,7 +25,7 @@ const CLUSTER: &str = "ottla-bucket";
 #[derive(Args)]
 pub(crate) struct Options {
     /// How often the broker is killed, at least; workers are killed and paused besides.
-    #[arg(long, default_value_t = 20)]
+    #[arg(long, default_value_t = 20, default_value_if("upgrade_from", ArgPredicate::IsPresent, "3"))]
     kills: u64,
     /// After each event, every client must complete new work within this many seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 40)]
@@ -62,6 +63,10 @@ pub(crate) struct Options {
     /// The binary of Ottla to run [default: a release build of this tree]
     #[arg(long)]
     binary: Option<PathBuf>,
+    /// Start the three nodes with this older binary, replace them one by one under load, and raise the level of the
+    /// cluster. Three kills follow, unless --kills says otherwise.
+    #[arg(long, value_name = "BINARY")]
+    upgrade_from: Option<PathBuf>,
 }
 
 /// Counts of what happened, for one line of output.
@@ -116,6 +121,9 @@ impl Tally {
 /// Moves records while things are killed, judges the result, prints a line for each round, and fails when one is not
 /// exactly once.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
+    if options.upgrade_from.is_some() && (options.against != CLUSTER || options.kills == 0) {
+        return Err("--upgrade-from needs --nodes 3 and at least one kill".to_owned());
+    }
     let seed = options.seed.unwrap_or_else(time_as_seed);
     let started = Instant::now();
     println!("eos: seed {seed}, {} kills, {} workers", options.kills, options.workers);
@@ -169,7 +177,10 @@ fn one_round(options: &Options, seed: u64, kills: u64) -> Result<(Tally, bool), 
 
 /// What happened, and what is wrong with it.
 fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(Tally, Vec<String>), String> {
-    let broker = Broker::start(&options.against, options.binary.clone(), folder)?;
+    let first_binary = options.upgrade_from.clone().or_else(|| options.binary.clone());
+    let new_binary = || options.binary.clone().map_or_else(crate::e2e::broker::build_ottla, Ok);
+    let new_binary = options.upgrade_from.is_some().then(new_binary).transpose()?;
+    let broker = Broker::start(&options.against, first_binary, folder)?;
     let title = broker.title.clone();
     let scene = Scene {
         folder: folder.to_owned(),
@@ -183,7 +194,11 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
         scene.ask(Client::FranzGo, &words, Duration::from_secs(60))?;
     }
     let mut pipeline = Pipeline::start(options, &scene, broker, fastrand::Rng::with_seed(seed))?;
-    let ran = pipeline.run_with_kills(kills).and_then(|()| pipeline.drain());
+    let ran = pipeline
+        .warm_up()
+        .and_then(|()| new_binary.map_or(Ok(()), |binary| pipeline.upgrade(&binary)))
+        .and_then(|()| pipeline.run_with_kills(kills))
+        .and_then(|()| pipeline.drain());
     pipeline.dismiss();
     let read = read_back(&scene);
     let (records, deeds) = (pipeline.fed, pipeline.deeds);

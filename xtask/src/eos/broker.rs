@@ -156,6 +156,13 @@ impl Broker {
         }
     }
 
+    pub(super) fn cluster(&mut self) -> Result<&mut Cluster, String> {
+        match &mut self.kind {
+            Kind::Cluster(cluster) => Ok(cluster),
+            _ => Err("the broker is no cluster".to_owned()),
+        }
+    }
+
     pub(crate) fn is_cluster(&self) -> bool {
         matches!(self.kind, Kind::Cluster(_))
     }

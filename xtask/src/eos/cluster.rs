@@ -7,6 +7,7 @@ use crate::process::{self, Guard, ReservedPort};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::{Arc, RwLock};
 use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
@@ -17,6 +18,9 @@ const SETTINGS: [&str; 3] =
     ["ottla.tail.max.batches=2000", "ottla.snapshot.bytes=4MiB", "ottla.bucket.delete.delay.ms=0"];
 /// The delay in each direction between a node and the store. Without it, the clients' transactions keep a core busy.
 const STORE_DELAY: Duration = Duration::from_millis(8);
+
+/// The longest time for a node to serve after its start, and for a command.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(super) struct Cluster {
     nodes: Vec<Node>,
@@ -37,6 +41,7 @@ struct Node {
     guard: Option<Guard>,
     /// Bytes of its log file when the process started.
     log_start: usize,
+    started: Instant,
 }
 
 impl Cluster {
@@ -46,7 +51,14 @@ impl Cluster {
         let nodes = (0..NODES).map(|_| {
             let gate = Arc::default();
             let relay_port = relay(store.port, Arc::clone(&gate)).map_err(|error| error.to_string())?;
-            Ok(Node { port: ReservedPort::new()?, relay_port, gate, guard: None, log_start: 0 })
+            Ok(Node {
+                port: ReservedPort::new()?,
+                relay_port,
+                gate,
+                guard: None,
+                log_start: 0,
+                started: Instant::now(),
+            })
         });
         Ok(Cluster {
             nodes: nodes.collect::<Result<_, String>>()?,
@@ -133,6 +145,7 @@ impl Cluster {
         for (index, node) in self.nodes.iter_mut().enumerate().filter(|(_, node)| node.guard.is_none()) {
             let port = node.port.number;
             node.log_start = std::fs::read(node.log(&self.folder)).map_or(0, |log| log.len());
+            node.started = Instant::now();
             let mut command = broker::ottla(&self.binary, port, port, &self.folder, &node.log(&self.folder))?;
             command.arg("--http=off").args(SETTINGS.map(|setting| format!("--set={setting}")));
             if index > 0 {
@@ -143,12 +156,53 @@ impl Cluster {
         let begun = Instant::now();
         while self.leader().is_none() {
             self.check()?;
-            if begun.elapsed() > Duration::from_secs(60) {
-                return Err("no node leads after 60 s".to_owned());
+            if begun.elapsed() > PATIENCE {
+                return Err(format!("no node leads after {PATIENCE:?}"));
             }
             sleep(Duration::from_millis(20));
         }
         Ok(())
+    }
+
+    /// Nodes that start from here on run `binary`. Returns all nodes, the leader last.
+    pub(super) fn begin_upgrade(&mut self, binary: &Path) -> Vec<usize> {
+        binary.clone_into(&mut self.binary);
+        let leader = self.leader().unwrap_or(0);
+        (1..=NODES).map(|offset| (leader + offset) % NODES).collect()
+    }
+
+    /// Whether all nodes have begun to serve. Fails if one takes too long.
+    pub(super) fn have_all_joined(&self) -> Result<bool, String> {
+        match self.nodes.iter().find(|node| node.announcement(&self.folder).is_none()) {
+            Some(node) if node.started.elapsed() > PATIENCE => Err(format!(
+                "a node does not serve after {PATIENCE:?}; see {}",
+                node.log(&self.folder).display()
+            )),
+            waiting => Ok(waiting.is_none()),
+        }
+    }
+
+    /// Raises the level to the highest that the nodes have. Returns a description of the event.
+    pub(super) fn raise_level(&self) -> Result<String, String> {
+        let before = self.level_command(None)?;
+        let highest = before["highest"].to_string();
+        self.level_command(Some(&highest))?;
+        let after = self.level_command(None)?;
+        if after["level"] != before["highest"] {
+            return Err(format!("the level was raised to {highest}, but the leader reports {after}"));
+        }
+        Ok(format!("the raise of the level from {} to {highest}", before["level"]))
+    }
+
+    fn level_command(&self, level: Option<&str>) -> Result<serde_json::Value, String> {
+        let leader = &self.nodes[self.leader().ok_or("no node leads")?];
+        let mut command = Command::new(&self.binary);
+        command
+            .args(["cluster", "level", "-o", "json", "-b"])
+            .arg(process::local(leader.port.number).to_string());
+        let output = process::capture(command.args(level), PATIENCE)?;
+        serde_json::from_str(&output.stdout)
+            .map_err(|_| format!("`ottla cluster level` failed: {}", output.stderr.trim()))
     }
 
     /// Fails if a node has ended by itself.
@@ -164,12 +218,16 @@ impl Cluster {
 }
 
 impl Node {
-    /// The epoch that the process leads, by its last line "Ottla serves on …".
-    fn epoch(&self, folder: &Path) -> Option<u32> {
+    /// The last line "Ottla serves on …" of the process.
+    fn announcement(&self, folder: &Path) -> Option<String> {
         let log = std::fs::read(self.log(folder)).ok().filter(|_| self.guard.is_some())?;
         let log = String::from_utf8_lossy(log.get(self.log_start..)?);
-        let line = log.lines().rfind(|line| line.starts_with("Ottla serves"))?;
-        line.split_once(", epoch ")?.1.split(',').next()?.parse().ok()
+        log.lines().rfind(|line| line.starts_with("Ottla serves")).map(str::to_owned)
+    }
+
+    /// The epoch that the process leads.
+    fn epoch(&self, folder: &Path) -> Option<u32> {
+        self.announcement(folder)?.split_once(", epoch ")?.1.split(',').next()?.parse().ok()
     }
 
     fn log(&self, folder: &Path) -> PathBuf {

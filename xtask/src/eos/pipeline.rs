@@ -6,6 +6,7 @@ use super::programs::{Client, Scene};
 use super::progress::Progress;
 use crate::program::Running;
 use std::io::Write;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// The topic that is filled, the topic that the workers write, and the workers' group.
@@ -170,11 +171,33 @@ impl<'a> Pipeline<'a> {
         }
     }
 
+    /// Waits until every client works.
+    pub(crate) fn warm_up(&mut self) -> Result<(), String> {
+        self.progress(1)?;
+        self.wait_for_every_client().map(drop)
+    }
+
+    /// Replaces the nodes of a cluster as its guide says: the replicas, then the leader, then the level.
+    pub(crate) fn upgrade(&mut self, binary: &Path) -> Result<(), String> {
+        for index in self.broker.cluster()?.begin_upgrade(binary) {
+            while !self.broker.cluster()?.have_all_joined()? {
+                self.progress(1)?;
+            }
+            self.progress(self.options.gap)?;
+            let event = self.broker.cluster()?.stop(index);
+            self.recover_from(format!("{event} for its upgrade"))?;
+            self.broker.restart()?;
+        }
+        while !self.broker.cluster()?.have_all_joined()? {
+            self.progress(1)?;
+        }
+        let event = self.broker.cluster()?.raise_level()?;
+        println!("eos: all nodes were upgraded, followed by {event}");
+        self.recover_from(event)
+    }
+
     /// Keeps the pipeline full and does something to it after every so many records that were moved.
     pub(crate) fn run_with_kills(&mut self, kills: u64) -> Result<(), String> {
-        // Nothing is killed before the pipeline moves: the first portion of work is not part of any gap.
-        self.progress(1)?;
-        self.wait_for_every_client()?;
         for kill in 0..kills {
             let gap = 1 + self.random.u64(..=2 * self.options.gap);
             self.progress(gap)?;
