@@ -1,6 +1,9 @@
 //! TLS between the nodes of a cluster. All nodes derive one Ed25519 key from the secret in the bucket, and both ends
 //! of a connection present it as a raw public key (RFC 7250). So a node can connect exactly if it can read the bucket.
 
+use aws_lc_rs::hmac;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rustls::client::AlwaysResolvesClientRawPublicKeys;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
@@ -25,6 +28,7 @@ const PKCS8_PREFIX: [u8; 16] = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 
 pub(crate) struct TlsKey {
     connector: TlsConnector,
     acceptor: TlsAcceptor,
+    digest_key: Arc<hmac::Key>,
 }
 
 impl std::fmt::Debug for TlsKey {
@@ -59,7 +63,16 @@ impl TlsKey {
             .with_client_cert_verifier(verifier)
             .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(key)));
         server.send_tls13_tickets = 0;
-        Ok(TlsKey { connector: Arc::new(client).into(), acceptor: Arc::new(server).into() })
+        let derived = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), b"digests of settings");
+        let digest_key = Arc::new(hmac::Key::new(hmac::HMAC_SHA256, derived.as_ref()));
+        Ok(TlsKey { connector: Arc::new(client).into(), acceptor: Arc::new(server).into(), digest_key })
+    }
+
+    /// An id of this key, a colon, and the keyed digest of a text. The log holds it in place of a secret, so that a
+    /// copy of the log does not help to guess that secret.
+    pub(crate) fn digest(&self, text: &str) -> String {
+        let sign = |text: &str| URL_SAFE_NO_PAD.encode(hmac::sign(&self.digest_key, text.as_bytes()));
+        format!("{}:{}", &sign("")[..8], sign(text))
     }
 
     pub(crate) async fn connect(&self, socket: TcpStream) -> io::Result<TlsStream<TcpStream>> {

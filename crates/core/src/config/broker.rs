@@ -229,6 +229,12 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "3",
         "the highest level of a cluster that this node joins, and the level of a cluster that it creates",
     ),
+    fixed(
+        "ottla.cluster.settings.version",
+        Kind::Int(0, i32::MAX),
+        "0",
+        "raise it together with each change of the settings that must be equal on all nodes of a cluster",
+    ),
     BrokerKey {
         name: "ottla.group.bytes",
         kind: Kind::Long(0, i64::MAX),

@@ -66,6 +66,14 @@ pub struct Settings {
     pub adopt_min_batch_bytes: u64,
     /// `ottla.cluster.level.max`.
     pub cluster_level_max: i16,
+    /// `ottla.cluster.settings.version`.
+    pub cluster_settings_version: i32,
+    /// `ottla.cluster.flush.ms`.
+    pub cluster_flush: Millis,
+    /// `ottla.cluster.inline.max.bytes`.
+    pub cluster_inline_max_bytes: usize,
+    /// `ottla.cluster.inline.bytes.per.second`.
+    pub cluster_inline_bytes_per_second: u64,
     /// `ottla.rewrite.buffer.bytes`.
     pub rewrite_buffer: u64,
     /// `ottla.runs.max`.
@@ -213,6 +221,10 @@ impl Settings {
             adopt_max_batches: size("ottla.adopt.max.batches"),
             adopt_min_batch_bytes: size("ottla.adopt.min.batch.bytes"),
             cluster_level_max: count("ottla.cluster.level.max") as i16,
+            cluster_settings_version: int("ottla.cluster.settings.version"),
+            cluster_flush: millis("ottla.cluster.flush.ms"),
+            cluster_inline_max_bytes: count("ottla.cluster.inline.max.bytes"),
+            cluster_inline_bytes_per_second: size("ottla.cluster.inline.bytes.per.second"),
             rewrite_buffer: size("ottla.rewrite.buffer.bytes"),
             runs_max: count("ottla.runs.max"),
             quota_windows: windows("quota"),
