@@ -132,6 +132,12 @@ impl Catalog {
         self.by_name.values().filter_map(|id| self.topics.get(id))
     }
 
+    /// The topics whose name is `first` or a later one, by name.
+    pub fn topics_by_name_from(&self, first: &str) -> impl Iterator<Item = &Topic> {
+        let ids = self.by_name.range::<str, _>((Bound::Included(first), Bound::Unbounded));
+        ids.filter_map(|(_, id)| self.topics.get(id))
+    }
+
     /// The topic of this id.
     pub fn topic(&self, id: TopicId) -> Option<&Topic> {
         self.topics.get(&id)

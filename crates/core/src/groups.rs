@@ -139,6 +139,13 @@ impl Groups {
         self.groups.values().map(Group::listing)
     }
 
+    /// The groups whose id is `first` or a later one, by id.
+    pub fn list_from(&self, first: &str) -> impl Iterator<Item = GroupListing<'_>> {
+        self.groups
+            .range::<str, _>((Bound::Included(first), Bound::Unbounded))
+            .map(|(_, group)| group.listing())
+    }
+
     /// One classic group (DescribeGroups); none if there is no such group.
     pub fn describe(&self, group_id: &str) -> Option<GroupView> {
         let Group::Classic(group) = self.groups.get(group_id)? else { return None };

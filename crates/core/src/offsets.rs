@@ -83,9 +83,21 @@ impl Offsets {
         group_id: &str,
         require_stable: bool,
     ) -> impl Iterator<Item = (TopicPartition, OffsetLookup<'_>)> {
+        self.fetch_from(group_id, None, require_stable)
+    }
+
+    /// As [`Offsets::fetch_all`], without the partitions before `first`.
+    pub fn fetch_from(
+        &self,
+        group_id: &str,
+        first: Option<TopicPartition>,
+        require_stable: bool,
+    ) -> impl Iterator<Item = (TopicPartition, OffsetLookup<'_>)> {
         let group = self.groups.get(group_id);
         group.into_iter().flat_map(move |group| {
-            group.committed.keys().map(move |partition| (*partition, group.fetch(*partition, require_stable)))
+            let committed =
+                group.committed.range((first.map_or(Bound::Unbounded, Bound::Included), Bound::Unbounded));
+            committed.map(move |(partition, _)| (*partition, group.fetch(*partition, require_stable)))
         })
     }
 

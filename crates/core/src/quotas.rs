@@ -49,6 +49,14 @@ impl Quotas {
         self.limits.iter()
     }
 
+    /// As [`Self::all`], without the entities before `first`.
+    pub fn all_from(
+        &self,
+        first: QuotaEntity,
+    ) -> impl Iterator<Item = (&QuotaEntity, &BTreeMap<String, f64>)> {
+        self.limits.range(first..)
+    }
+
     /// The limits of exactly this entity.
     pub fn of(&self, entity: &QuotaEntity) -> Option<&BTreeMap<String, f64>> {
         self.limits.get(entity)

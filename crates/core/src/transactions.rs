@@ -101,6 +101,13 @@ impl Transactions {
         self.table.values()
     }
 
+    /// The transactions whose transactional id is `first` or a later one, by transactional id.
+    pub fn iter_from(&self, first: &str) -> impl Iterator<Item = &Transaction> {
+        self.table
+            .range::<str, _>((Bound::Included(first), Bound::Unbounded))
+            .map(|(_, transaction)| transaction)
+    }
+
     /// Judges a command and replies to it.
     pub(crate) fn step(
         &mut self,

@@ -6,6 +6,7 @@
 use crate::effect::{Effects, Ticket};
 use ottla_types::record::{LogRecord, ScramChanged, ScramCredential, ScramMechanism, UserRecord};
 use std::collections::BTreeMap;
+use std::ops::Bound;
 
 /// The most credentials in one row of a snapshot.
 const CREDENTIALS_A_ROW: usize = 1000;
@@ -50,6 +51,15 @@ impl Users {
     /// The users, by name, with their credentials. Each has at least one.
     pub fn all(&self) -> impl Iterator<Item = (&str, &BTreeMap<ScramMechanism, ScramCredential>)> {
         self.scram.iter().map(|(user, credentials)| (user.as_str(), credentials))
+    }
+
+    /// The users whose name is `first` or a later one, by name.
+    pub fn all_from(
+        &self,
+        first: &str,
+    ) -> impl Iterator<Item = (&str, &BTreeMap<ScramMechanism, ScramCredential>)> {
+        let users = self.scram.range::<str, _>((Bound::Included(first), Bound::Unbounded));
+        users.map(|(user, credentials)| (user.as_str(), credentials))
     }
 
     /// The credential of a user for a mechanism.

@@ -17,7 +17,8 @@ pub struct TransactionFilter {
 }
 
 impl TransactionFilter {
-    fn matches(&self, transaction: &Transaction, now: Millis) -> bool {
+    /// Whether the filter lets a transaction through at the time `now`.
+    pub fn matches(&self, transaction: &Transaction, now: Millis) -> bool {
         let state = transaction.state();
         let status = self.statuses.as_ref().is_none_or(|wanted| wanted.contains(&state.status));
         let producer = self.producer_ids.as_ref().is_none_or(|wanted| wanted.contains(&state.producer_id));
