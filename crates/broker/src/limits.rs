@@ -14,6 +14,11 @@ pub struct Limits {
     /// `ottla.queued.max.response.bytes`: responses that their clients have not read yet, of all connections together,
     /// in bytes. Default 24 MiB.
     pub max_response_bytes: u64,
+    /// Large answers that are being built, of all connections together, in bytes. One answer at a time may exceed it.
+    /// Default 16 MiB.
+    pub max_answer_build_bytes: usize,
+    /// How long one request may work on patterns, filters and compressed batches. Default 10 seconds.
+    pub max_work_time: Duration,
     /// `connections.max.idle.ms`: how long a connection may send nothing while no request is pending. Default 10
     /// minutes.
     pub max_idle: Duration,
@@ -34,6 +39,8 @@ impl Default for Limits {
             max_request_bytes: 64 << 20,
             max_queued_bytes: 88 << 20,
             max_response_bytes: 24 << 20,
+            max_answer_build_bytes: 16 << 20,
+            max_work_time: Duration::from_secs(10),
             max_idle: Duration::from_secs(600),
             read_stall: Duration::from_secs(30),
             write_stall: Duration::from_secs(600),
