@@ -17,6 +17,7 @@ use crate::effect::Effects;
 use ottla_types::acl::Acl;
 use ottla_types::record::{AclRecord, AclsChanged, LogRecord};
 use std::collections::BTreeSet;
+use std::ops::Bound;
 
 /// The most ACLs in one row of a snapshot.
 const ACLS_A_ROW: usize = 1000;
@@ -32,6 +33,11 @@ impl Acls {
     /// All ACLs, by resource, principal, host and operation.
     pub fn all(&self) -> impl Iterator<Item = &Acl> {
         self.acls.iter()
+    }
+
+    /// As [`Acls::all`], without the ACLs before `first`.
+    pub fn all_from(&self, first: Option<Acl>) -> impl Iterator<Item = &Acl> {
+        self.acls.range((first.map_or(Bound::Unbounded, Bound::Included), Bound::Unbounded))
     }
 
     /// The ACLs that a filter selects, in the order of [`Acls::all`].
@@ -80,7 +86,10 @@ impl Acls {
     }
 
     fn delete(&self, command: &DeleteAcls, out: &mut Effects) -> DeleteAclsReply {
-        let select = |filter| self.matching(filter).cloned().collect();
+        let select = |filter: &AclFilter| match filter.only_acl() {
+            Some(acl) => self.acls.get(&acl).cloned().into_iter().collect(),
+            None => self.matching(filter).cloned().collect(),
+        };
         let selected: DeleteAclsReply = command.filters.iter().map(select).collect();
         let removed: BTreeSet<&Acl> = selected.iter().flatten().collect();
         if !removed.is_empty() {

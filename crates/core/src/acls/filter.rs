@@ -32,7 +32,36 @@ pub struct AclFilter {
     pub permission: Option<Permission>,
 }
 
+impl From<Acl> for AclFilter {
+    /// The filter that selects only this ACL.
+    fn from(acl: Acl) -> AclFilter {
+        AclFilter {
+            resource_type: Some(acl.resource_type),
+            resource_name: Some(acl.resource_name),
+            pattern: PatternFilter::Exact(acl.pattern_type),
+            principal: Some(acl.principal),
+            host: Some(acl.host),
+            operation: Some(acl.operation),
+            permission: Some(acl.permission),
+        }
+    }
+}
+
 impl AclFilter {
+    /// The only ACL that the filter can select, if the filter has a value for every field.
+    pub(super) fn only_acl(&self) -> Option<Acl> {
+        let PatternFilter::Exact(pattern_type) = self.pattern else { return None };
+        Some(Acl {
+            resource_type: self.resource_type?,
+            pattern_type,
+            resource_name: self.resource_name.clone()?,
+            principal: self.principal.clone()?,
+            host: self.host.clone()?,
+            operation: self.operation?,
+            permission: self.permission?,
+        })
+    }
+
     /// Whether the filter selects an ACL.
     pub fn selects(&self, acl: &Acl) -> bool {
         self.resource_type.is_none_or(|wanted| wanted == acl.resource_type)
