@@ -92,6 +92,8 @@ mod illegal_sasl_state;
 mod injection;
 mod leader_epoch;
 mod offset_topics;
+mod packed_rows;
+mod partition_lists;
 mod partition_lookup;
 mod quota_entity;
 mod raft_voter;
@@ -115,6 +117,7 @@ use authorization::Authorization;
 use dispatch::ApiRow;
 use ottla_core::partitions::Isolation;
 use ottla_wire::{ApiKey, Request, Response, Versions, messages};
+use packed_rows::PackedRows;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -125,6 +128,8 @@ pub(crate) enum Outcome<T> {
     Send(T),
     /// It sends this response, whose memory is charged to the response budget already.
     Charged(T, ResponseCharge),
+    /// It sends this response, with these rows in front of its own.
+    Packed(T, Box<PackedRows>),
     /// It sends nothing (Produce with acks 0).
     Nothing,
     /// It closes the connection. The text gives the reason and goes to the log.
@@ -151,7 +156,13 @@ impl<T: Response, E: std::fmt::Display> From<Result<T, E>> for Outcome<T> {
     }
 }
 
-/// Why a request gets no response. None of it is the client's fault.
+impl<T: Response> From<Result<Outcome<T>, AnswerError>> for Outcome<T> {
+    fn from(result: Result<Outcome<T>, AnswerError>) -> Outcome<T> {
+        result.unwrap_or_else(|error| Outcome::Close(error.to_string()))
+    }
+}
+
+/// Why a request gets no response. None of it is an error of the client.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AnswerError {
     /// The host is gone.
@@ -160,6 +171,9 @@ pub(crate) enum AnswerError {
     /// No id can be drawn.
     #[error(transparent)]
     NoRandomness(#[from] NoRandomness),
+    /// The connection has ended.
+    #[error("the client has left")]
+    ClientLeft,
 }
 
 /// The isolation level of a reader. Every level except 1 is 0, as in Kafka.

@@ -10,6 +10,7 @@ use crate::host::{Host, HostGone};
 use crate::listeners::ServedListener;
 use crate::loggers::Loggers;
 use crate::net::{RequestBudget, ResponseBudget};
+use crate::pieces::RowReader;
 use crate::quota::{Mutations, Throttling};
 use crate::randomness::NoRandomness;
 use crate::reading::RecordReader;
@@ -19,6 +20,7 @@ use crate::shards::Shards;
 use crate::share_session::ShareSessions;
 use crate::telemetry::Telemetry;
 use crate::trace::{Notes, Trace};
+use crate::work::Work;
 use crate::{Limits, Metrics, Randomness, stored};
 use bytes::Bytes;
 use ottla_core::Refusal;
@@ -44,6 +46,8 @@ pub struct Context {
     pub(crate) request_budget: Arc<RequestBudget>,
     /// The memory budget of responses.
     pub(crate) response_budget: ResponseBudget,
+    /// The threads and the memory for expensive requests.
+    pub(crate) work: Work,
     pub(crate) limits: Limits,
     pub(crate) node_id: i32,
     pub(crate) role: Role,
@@ -143,6 +147,7 @@ impl Context {
             fetch_sessions: FetchSessions::new(randomness.clone()),
             request_budget: RequestBudget::of(&limits, Some(reader.clone())),
             response_budget: ResponseBudget::new(limits.max_response_bytes),
+            work: Work::new(&limits, !reader.is_driven()),
             deleted_topics: DeletedTopics::default(),
             shards,
             reader,
@@ -191,6 +196,11 @@ impl Context {
     /// Reads records within the memory budget of responses.
     pub(crate) fn record_reader(&self) -> RecordReader<'_> {
         RecordReader { host: self.shards.partitions(), log: &self.reader, budget: &self.response_budget }
+    }
+
+    /// Reads the rows of an answer from a shard.
+    pub(crate) fn rows<'a>(&'a self, host: &'a Host) -> RowReader<'a> {
+        RowReader { host, work: &self.work }
     }
 
     /// What the client of a session may do.

@@ -6,11 +6,13 @@
 //!
 //! ```text
 //!   limits  randomness  metrics  stored  faults  log_limit  loggers
+//!   work            threads and memory for expensive requests
 //!   trace           exchanges recorded for the microscope
 //!   quota           what clients may use, and meters
 //!   telemetry       metrics that clients push
 //!   host            runs the state machine and the log
 //!   shards          which shard serves what
+//!   pieces          reads many rows in short holds of the lock
 //!   net             connections; knows no API
 //!   security_protocol   how clients of a listener connect
 //!   tls             keys and certificates of a listener
@@ -60,6 +62,7 @@ mod password_encoder;
 mod peer;
 #[cfg(feature = "tls")]
 mod peer_tls;
+mod pieces;
 mod quota;
 mod randomness;
 mod reading;
@@ -78,6 +81,7 @@ mod uploads;
 mod whole_match;
 #[cfg(not(feature = "tls"))]
 mod without_tls;
+mod work;
 
 #[cfg(not(feature = "tls"))]
 use without_tls::{oauth, password_encoder, peer_tls, tls};

@@ -12,6 +12,7 @@ mod read_ahead;
 mod request_budget;
 mod request_reader;
 mod response_budget;
+mod response_packed;
 mod response_writer;
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,7 @@ pub(crate) use listener::{ListenerTask, SharedByListeners};
 pub(crate) use request_budget::RequestBudget;
 pub(crate) use request_reader::RequestReader;
 pub(crate) use response_budget::{ResponseBudget, ResponseCharge};
+pub(crate) use response_packed::{PackedChunk, PackedResponse};
 pub(crate) use response_writer::ResponseWriter;
 
 use crate::quota::{Admission, OpenCounts};
@@ -41,6 +43,8 @@ pub(crate) enum Reply {
     /// It sends these chunks, which start with the length prefix. The charge is returned to the response budget when
     /// they are written.
     Send(Vec<Bytes>, Option<ResponseCharge>),
+    /// As [`Reply::Send`], for a response that is kept compressed until it is written.
+    SendPacked(Box<PackedResponse>, Option<ResponseCharge>),
     /// It sends nothing (Produce with acks 0).
     Nothing,
     /// It closes. The text gives the reason and goes to the log.
@@ -85,6 +89,9 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
     /// Makes the session of a new connection. `bounds` are the sizes of frames that the connection may receive, which
     /// the session may change.
     fn open(&self, info: &ConnectionInfo, bounds: &Arc<FrameBounds>) -> Self::Session;
+
+    /// Notes that the connection of a session has ended. Its requests that may overlap are still pending.
+    fn close(&self, _session: &Self::Session) {}
 
     /// The sizes of frames that a new connection may receive.
     fn frame_bounds(&self) -> FrameBounds {

@@ -12,6 +12,7 @@ use crate::telemetry::{ClientIdentity, ConnectionRef};
 use ottla_wire::{Text, Uuid};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// The address that clients connect to (`advertised.listeners`).
@@ -98,6 +99,14 @@ pub(crate) struct Session {
     upstream: Arc<OnceLock<Upstream>>,
     /// On the leader: the client, if it is connected to a replica.
     origin: Option<Arc<ForwardedClient>>,
+    produces: Arc<PendingProduces>,
+}
+
+/// What the Produce requests of one connection share. They overlap, and outlive the connection.
+#[derive(Debug, Default)]
+struct PendingProduces {
+    order: tokio::sync::Mutex<()>,
+    is_closed: AtomicBool,
 }
 
 impl Session {
@@ -114,6 +123,7 @@ impl Session {
             login: None,
             upstream: Arc::default(),
             origin: None,
+            produces: Arc::default(),
         }
     }
 
@@ -193,6 +203,21 @@ impl Session {
     /// The login of a connection that authenticates with SASL.
     pub(crate) fn login(&self) -> Option<&Arc<Login>> {
         self.login.as_ref()
+    }
+
+    /// Held by a Produce from its beginning until it is submitted, so that later ones cannot pass it.
+    pub(crate) fn produce_order(&self) -> &tokio::sync::Mutex<()> {
+        &self.produces.order
+    }
+
+    /// Notes that the connection has ended.
+    pub(crate) fn close(&self) {
+        self.produces.is_closed.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the connection has ended.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.produces.is_closed.load(Ordering::Relaxed)
     }
 
     /// Notes the client library.

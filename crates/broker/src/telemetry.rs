@@ -68,7 +68,7 @@ impl Telemetry {
         }
     }
 
-    /// Compiles the subscriptions again after one has changed.
+    /// Takes the subscriptions again after one has changed.
     pub(crate) fn configure(&self, catalog: &Catalog) {
         *lock(&self.subscriptions) = Arc::new(Subscriptions::of(catalog.client_metrics()));
     }

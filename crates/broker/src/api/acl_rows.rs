@@ -1,6 +1,11 @@
 //! Shared by the APIs of ACLs: Kafka's numbers as the vocabulary of the core, and filters.
 
+use crate::context::Context;
+use crate::host::HostGone;
+use crate::pieces::Piece;
+use ottla_core::Shard;
 use ottla_core::acls::{AclFilter, PatternFilter};
+use ottla_types::Millis;
 use ottla_types::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use ottla_wire::Text;
 use std::fmt;
@@ -40,6 +45,27 @@ impl fmt::Display for FilterError {
         let (FilterError::Unknown(field) | FilterError::Undefined(field)) = self;
         write!(f, "the filter has an unknown {field}")
     }
+}
+
+/// The stored ACLs that pass a test, by resource, principal, host and operation.
+pub(super) async fn stored(
+    ctx: &Context,
+    is_wanted: impl Fn(&Acl) -> bool + Send + Sync + 'static,
+) -> Result<Vec<Acl>, HostGone> {
+    let scan = move |shard: &Shard, _: Millis, first: Option<Acl>, piece: &mut Piece<Acl>| {
+        let next = piece.fill(shard.acls().all_from(first), |piece, acl| {
+            if is_wanted(acl) {
+                piece.push(acl.clone(), heap_bytes(acl));
+            }
+        });
+        next.map(|acl| Some(acl.clone()))
+    };
+    ctx.rows(ctx.shards.catalog()).scan(scan).await
+}
+
+/// The memory that an ACL owns, in bytes.
+pub(super) fn heap_bytes(acl: &Acl) -> usize {
+    acl.resource_name.len() + acl.principal.len() + acl.host.len()
 }
 
 /// Reads a filter.

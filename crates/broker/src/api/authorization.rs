@@ -67,6 +67,10 @@ pub(super) fn complete<R>(outcome: Outcome<R>, completion: Completion<R>) -> Out
             completion(&mut response);
             Outcome::Charged(response, charge)
         }
+        Outcome::Packed(mut response, rows) => {
+            completion(&mut response);
+            Outcome::Packed(response, rows)
+        }
         Outcome::Muted(outcome, span) => Outcome::Muted(Box::new(complete(*outcome, completion)), span),
         Outcome::Nothing => Outcome::Close("acks is 0 and the client may not write to a topic".to_owned()),
         other @ (Outcome::Close(_) | Outcome::SendAndClose(..)) => other,

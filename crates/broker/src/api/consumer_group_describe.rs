@@ -1,7 +1,7 @@
 //! ConsumerGroupDescribe 0-1: consumer groups (KIP-848) with their epochs, members, and current and target assignments.
 
 use super::authorization::Verdict;
-use super::group_description::{self, GroupDescription};
+use super::group_description::{self, GroupDescription, list_bytes, text_bytes};
 use crate::authorizer::Rights;
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
@@ -67,6 +67,25 @@ impl GroupDescription for DescribedGroup {
 
     fn with_operations(self, authorized_operations: i32) -> DescribedGroup {
         DescribedGroup { authorized_operations, ..self }
+    }
+
+    fn heap_bytes(&self) -> usize {
+        let assignment = |assignment: &Assignment| {
+            list_bytes(&assignment.topic_partitions, |topic| {
+                topic.topic_name.len() + topic.partitions.as_wire().len()
+            })
+        };
+        list_bytes(&self.members, |member| {
+            text_bytes([
+                Some(&member.member_id),
+                Some(&member.client_id),
+                member.instance_id.as_ref(),
+                member.rack_id.as_ref(),
+                member.subscribed_topic_regex.as_ref(),
+            ]) + list_bytes(&member.subscribed_topic_names, |name| name.len())
+                + assignment(&member.assignment)
+                + assignment(&member.target_assignment)
+        })
     }
 }
 

@@ -7,9 +7,9 @@ use super::group_heartbeat::{self, MAX_OWNED_PARTITIONS, code, is_blank, rebalan
 use super::subject::Member;
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_topic_id, to_uuid};
-use crate::host::HostGone;
 use crate::session::Session;
-use crate::whole_match;
+use crate::whole_match::{self, PatternError};
+use crate::work::{self, Pool};
 use ottla_core::groups::{ConsumerHeartbeat, HeartbeatOutcome, MemberStatus, member_epoch};
 use ottla_types::acl::Operation;
 use ottla_types::{TopicId, TopicPartition};
@@ -52,17 +52,15 @@ pub(crate) async fn answer(
         let command = ConsumerHeartbeat { topics_version, resolution, ..command(&request, session) };
         match ctx.shards.of_group(&request.group_id).submit(command).await? {
             Ok(HeartbeatOutcome::Accepted(status)) => return Ok(accepted(request.member_id, status)),
-            Ok(HeartbeatOutcome::ResolveRegex(regex)) => {
-                match matching_topics(ctx, session, regex.clone()).await? {
-                    Ok(topics) => resolution = Some((regex, topics)),
-                    Err(error) => {
-                        return Ok(refused(
-                            ErrorCode::INVALID_REGULAR_EXPRESSION,
-                            &format!("SubscribedTopicRegex: {error}"),
-                        ));
-                    }
+            Ok(HeartbeatOutcome::ResolveRegex(regex)) => match matching_topics(ctx, session, &regex).await {
+                Ok(topics) => resolution = Some((regex, topics)),
+                Err(error) => {
+                    return Ok(refused(
+                        ErrorCode::INVALID_REGULAR_EXPRESSION,
+                        &format!("SubscribedTopicRegex: {error}"),
+                    ));
                 }
-            }
+            },
             Err(rejection) => {
                 let code = code(rejection.error);
                 ctx.refused(Member(&request.group_id, &request.member_id), code, &rejection);
@@ -132,23 +130,15 @@ fn by_topic(topics: &[OwnedPartitions]) -> BTreeMap<TopicId, Vec<i32>> {
 }
 
 /// The sorted names of the topics that match an expression and that the client may describe (G-56).
-async fn matching_topics(
-    ctx: &Context,
-    session: &Session,
-    regex: String,
-) -> Result<Result<Vec<String>, regex_lite::Error>, HostGone> {
+async fn matching_topics(ctx: &Context, session: &Session, regex: &str) -> Result<Vec<String>, PatternError> {
+    work::move_to(Pool::Patterns).await;
     let rights = ctx.rights(session);
     let mut names = rights.access().topic_names();
-    let matching = tokio::task::spawn_blocking(move || {
-        let regex = whole_match::compile(&regex)?;
-        names.retain(|name| regex.is_match(name));
-        names.sort_unstable();
-        Ok(names)
-    });
-    Ok(matching.await.map_err(|_| HostGone)?.map(|names| {
-        let visible = names.iter().filter(|name| rights.probes(Operation::Describe, Resource::Topic(name)));
-        visible.map(ToString::to_string).collect()
-    }))
+    names.retain(|name| rights.probes(Operation::Describe, Resource::Topic(name)));
+    names.shrink_to_fit();
+    let mut names = whole_match::filter(&ctx.work, regex, names, |name| name).await?;
+    names.sort_unstable();
+    Ok(names.iter().map(ToString::to_string).collect())
 }
 
 fn accepted(member_id: Text, status: MemberStatus) -> ConsumerGroupHeartbeatResponse {

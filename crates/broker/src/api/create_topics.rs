@@ -3,8 +3,9 @@
 
 use super::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, take_denied};
 use super::config_rows::{Layers, Row};
+use super::packed_rows::RowPacker;
 use super::subject::{Reason, Topic};
-use super::{AnswerError, named_once, take_over_quota, topic_error};
+use super::{AnswerError, Outcome, named_once, take_over_quota, topic_error};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, random_topic_id, to_uuid};
 use crate::session::Session;
@@ -13,18 +14,17 @@ use ottla_types::acl::Operation;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
 use ottla_wire::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use ottla_wire::messages::{CreateTopicsRequest, CreateTopicsResponse};
-use ottla_wire::{ErrorCode, Text};
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_wire::{ApiKey, ErrorCode, Text};
+use std::collections::BTreeMap;
 
 /// From this version on a topic is refused when the client's quota is used up (KIP-599).
 const STRICT_FROM: i16 = 6;
 
-/// S-320, S-321: CREATE on the cluster or on each topic. A client that may not see the configuration of a topic gets
-/// neither that nor the numbers that follow from it.
+/// S-320, S-321: CREATE on the cluster or on each topic.
 pub(crate) fn authorize(
     request: &mut CreateTopicsRequest,
     rights: &Rights<'_>,
-    version: i16,
+    _version: i16,
 ) -> Verdict<CreateTopicsResponse> {
     let denied = if rights.probes(Operation::Create, Resource::Cluster) {
         Vec::new()
@@ -34,24 +34,17 @@ pub(crate) fn authorize(
             twice.contains(&topic.name) || rights.allows(Operation::Create, Resource::Topic(&topic.name))
         })
     };
-    let hidden = request.topics.iter().map(|topic| topic.name.clone());
-    let hidden = hidden.filter(|name| !rights.probes(Operation::DescribeConfigs, Resource::Topic(name)));
-    let hidden: BTreeSet<Text> = hidden.filter(|_| version >= 5).collect();
-    if denied.is_empty() && hidden.is_empty() {
-        return Verdict::Allowed;
-    }
-    Verdict::Partly(Box::new(move |response: &mut CreateTopicsResponse| {
-        let created = response.topics.iter_mut().filter(|topic| topic.error_code == 0);
-        created.filter(|topic| hidden.contains(&topic.name)).for_each(hide_configs);
+    Verdict::without(denied, |response: &mut CreateTopicsResponse, denied| {
         response.topics.extend(denied.into_iter().map(|topic| CreatableTopicResult {
             name: topic.name,
             error_code: TOPIC_DENIED,
             error_message: denied_text(),
             ..Default::default()
         }));
-    }))
+    })
 }
 
+/// S-321: a client that may not see the configuration of a topic gets neither that nor the numbers that follow from it.
 fn hide_configs(topic: &mut CreatableTopicResult) {
     topic.topic_config_error_code = TOPIC_DENIED;
     topic.num_partitions = -1;
@@ -64,7 +57,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: CreateTopicsRequest,
     version: i16,
-) -> Result<CreateTopicsResponse, AnswerError> {
+) -> Result<Outcome<CreateTopicsResponse>, AnswerError> {
     let (mut asked, twice) = named_once(request.topics, |topic| topic.name.clone());
     let mut topics = Vec::with_capacity(asked.len());
     for topic in &asked {
@@ -86,7 +79,9 @@ pub(crate) async fn answer(
     } else {
         None
     };
-    let mut topics = Vec::with_capacity(asked.len());
+    let rights = ctx.rights(session).for_request(ApiKey::CREATE_TOPICS, version);
+    let mut rows =
+        RowPacker::new(ctx, version, |topics| CreateTopicsResponse { topics, ..Default::default() });
     for (topic, result) in asked.into_iter().zip(results) {
         if result.is_ok() && topic.replication_factor > 1 && !validate_only {
             let (topic, requested) = (&*topic.name, topic.replication_factor);
@@ -96,16 +91,34 @@ pub(crate) async fn answer(
                 "the replication factor is 1: there is one node, so its disk has the only copy"
             );
         }
-        topics.push(match result {
+        let mut row = match result {
             Ok(created) => done(topic, &created, layers.as_ref()),
             Err(error) => refused(ctx, topic.name, topic_error::explain(&error)),
-        });
+        };
+        if row.error_code == 0
+            && version >= 5
+            && !rights.probes(Operation::DescribeConfigs, Resource::Topic(&row.name))
+        {
+            hide_configs(&mut row);
+        }
+        rows.push(row, heap_bytes).await;
     }
     let duplicate = || TopicError::BadRequest("the topic is named twice".to_owned());
-    topics.extend(twice.into_iter().map(|name| refused(ctx, name, topic_error::explain(&duplicate()))));
-    topics.extend(over_quota.into_iter().map(|topic| refused(ctx, topic.name, topic_error::over_quota())));
-    let throttle_time_ms = mutations.throttle_millis();
-    Ok(CreateTopicsResponse { topics, throttle_time_ms, ..Default::default() })
+    let twice = twice.into_iter().map(|name| refused(ctx, name, topic_error::explain(&duplicate())));
+    for row in
+        twice.chain(over_quota.into_iter().map(|topic| refused(ctx, topic.name, topic_error::over_quota())))
+    {
+        rows.push(row, heap_bytes).await;
+    }
+    Ok(rows.finish(mutations.throttle_millis()))
+}
+
+fn heap_bytes(row: &CreatableTopicResult) -> usize {
+    let config =
+        |config: &CreatableTopicConfigs| size_of_val(config) + config.value.as_deref().map_or(0, str::len);
+    row.name.len()
+        + row.error_message.as_deref().map_or(0, str::len)
+        + row.configs.iter().flatten().map(config).sum::<usize>()
 }
 
 fn new_topic(ctx: &Context, topic: &CreatableTopic) -> Result<NewTopic, AnswerError> {

@@ -1,4 +1,6 @@
 //! DeleteAcls 1-3: deletes the ACLs that filters select, in one atomic change. Without an authorizer SECURITY_DISABLED.
+//!
+//! The filters are applied to a copy of the ACLs, outside the lock. The command then names each selected ACL.
 
 use super::AnswerError;
 use super::acl_rows::{self, NO_AUTHORIZER};
@@ -7,12 +9,18 @@ use crate::audit;
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::session::Session;
-use ottla_core::acls::DeleteAcls;
+use crate::work::{self, Pool};
+use ottla_core::acls::{AclFilter, DeleteAcls, PatternFilter};
 use ottla_types::acl::{Acl, Operation};
 use ottla_wire::messages::delete_acls_request::DeleteAclsFilter;
 use ottla_wire::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
 use ottla_wire::messages::{DeleteAclsRequest, DeleteAclsResponse};
 use ottla_wire::{ErrorCode, Text};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The memory of the rows that show an ACL again for another filter (S-215), in bytes. Beyond it, an ACL is shown only
+/// for the first filter that selects it.
+const MAX_REPEATED_BYTES: usize = 1 << 20;
 
 /// S-335: ALTER on the cluster.
 pub(crate) fn authorize(
@@ -34,24 +42,80 @@ pub(crate) async fn answer(
     if ctx.rights(session).is_unlimited() {
         return Ok(all_refused(&request, ErrorCode::SECURITY_DISABLED, NO_AUTHORIZER));
     }
-    let read: Vec<_> = request.filters.iter().map(filter).collect();
-    let filters = read.iter().filter_map(|filter| filter.as_ref().ok().cloned()).collect();
-    let mut deleted = ctx.shards.catalog().submit(DeleteAcls { filters }).await?.into_iter();
-    let filter_results = read.into_iter().map(|filter| match filter {
-        Err(error) => refused(ErrorCode::INVALID_REQUEST, &error.to_string()),
-        Ok(_) => {
-            let acls = deleted.next().unwrap_or_default();
-            for acl in &acls {
-                audit::change(session, "ACL deleted", acl);
-            }
-            let matching_acls = acls.into_iter().map(row).collect();
-            DeleteAclsFilterResult { error_message: None, matching_acls, ..Default::default() }
-        }
-    });
+    let acls = acl_rows::stored(ctx, |_| true).await?;
+    work::move_to(Pool::Answers).await;
+    let mut selector = Selector::new(&acls);
+    let mut clock = ctx.work.clock();
+    let mut selections = Vec::with_capacity(request.filters.len());
+    for given in &request.filters {
+        selections.push(match filter(given) {
+            Err(error) => Err(refused(ErrorCode::INVALID_REQUEST, &error.to_string())),
+            Ok(_) if clock.is_exhausted() => Err(refused(
+                ErrorCode::REQUEST_TIMED_OUT,
+                "the other filters of the request took all its time: send this filter again",
+            )),
+            Ok(filter) => Ok(clock.measure(|| selector.select(&filter))),
+        });
+        clock.pause().await;
+    }
+    let filters = selector.selected.iter().map(|position| acls[*position].clone().into()).collect();
+    let deleted = ctx.shards.catalog().submit(DeleteAcls { filters }).await?;
+    // Another request may have deleted some of them meanwhile.
+    let deleted: BTreeSet<Acl> = deleted.into_iter().flatten().collect();
+    for acl in &deleted {
+        audit::change(session, "ACL deleted", acl);
+    }
+    let result = |positions: Vec<usize>| {
+        let selected = positions.into_iter().map(|position| &acls[position]);
+        let matching_acls = selected.filter(|acl| deleted.contains(acl)).cloned().map(row).collect();
+        DeleteAclsFilterResult { error_message: None, matching_acls, ..Default::default() }
+    };
+    let filter_results =
+        selections.into_iter().map(|selection| selection.map_or_else(|refusal| refusal, result));
     Ok(DeleteAclsResponse { filter_results: filter_results.collect(), ..Default::default() })
 }
 
-fn filter(given: &DeleteAclsFilter) -> Result<ottla_core::acls::AclFilter, acl_rows::FilterError> {
+/// Applies the filters of a request. An ACL is known by its position in `acls`.
+struct Selector<'a> {
+    acls: &'a [Acl],
+    by_name: BTreeMap<&'a str, Vec<usize>>,
+    selected: BTreeSet<usize>,
+    repeated_bytes: usize,
+}
+
+impl<'a> Selector<'a> {
+    fn new(acls: &'a [Acl]) -> Selector<'a> {
+        let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        for (position, acl) in acls.iter().enumerate() {
+            by_name.entry(&acl.resource_name).or_default().push(position);
+        }
+        Selector { acls, by_name, selected: BTreeSet::new(), repeated_bytes: 0 }
+    }
+
+    /// The ACLs that the response shows for a filter.
+    fn select(&mut self, filter: &AclFilter) -> Vec<usize> {
+        let mut positions =
+            match filter.resource_name.as_deref().filter(|_| filter.pattern != PatternFilter::Match) {
+                Some(name) => self.by_name.get(name).cloned().unwrap_or_default(),
+                None => (0..self.acls.len()).collect(),
+            };
+        positions.retain(|position| filter.selects(&self.acls[*position]) && self.add(*position));
+        positions.shrink_to_fit();
+        positions
+    }
+
+    /// Notes that an ACL is selected. Returns whether the response has room to show it.
+    fn add(&mut self, position: usize) -> bool {
+        if self.selected.insert(position) {
+            return true;
+        }
+        let bytes = size_of::<DeleteAclsMatchingAcl>() + acl_rows::heap_bytes(&self.acls[position]);
+        self.repeated_bytes = self.repeated_bytes.saturating_add(bytes);
+        self.repeated_bytes <= MAX_REPEATED_BYTES
+    }
+}
+
+fn filter(given: &DeleteAclsFilter) -> Result<AclFilter, acl_rows::FilterError> {
     acl_rows::filter(&acl_rows::FilterFields {
         resource_type: given.resource_type_filter,
         resource_name: given.resource_name_filter.as_ref(),

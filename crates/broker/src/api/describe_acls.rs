@@ -47,11 +47,7 @@ pub(crate) async fn answer(
             return Ok(refused(ErrorCode::INVALID_REQUEST, &error.to_string()));
         }
     };
-    let look = ctx
-        .shards
-        .catalog()
-        .read(move |shard, _| shard.acls().matching(&filter).cloned().collect::<Vec<Acl>>());
-    Ok(found(look.await?))
+    Ok(found(acl_rows::stored(ctx, move |acl| filter.selects(acl)).await?))
 }
 
 /// The ACLs by resource pattern. They are sorted by it.

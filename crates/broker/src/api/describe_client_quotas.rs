@@ -5,8 +5,11 @@ use super::quota_entity::{IP, TYPES};
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::pieces::Piece;
 use crate::session::Session;
+use ottla_core::Shard;
 use ottla_core::quotas::QuotaEntity;
+use ottla_types::Millis;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::describe_client_quotas_request::ComponentData;
 use ottla_wire::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
@@ -36,12 +39,19 @@ pub(crate) async fn answer(
         Ok(filter) => filter,
         Err(why) => return Ok(refused(why)),
     };
-    let look = ctx.shards.catalog().read(move |shard, _| {
-        let all = shard.quotas().all().filter(|(entity, _)| filter.matches(entity));
-        all.map(|(entity, limits)| row(entity, limits)).collect()
-    });
+    let scan = move |shard: &Shard, _: Millis, first: QuotaEntity, piece: &mut Piece<EntryData>| {
+        let next = piece.fill(shard.quotas().all_from(first), |piece, (entity, limits)| {
+            if filter.matches(entity) {
+                let row = row(entity, limits);
+                let names: usize = entity.values().flatten().map(String::len).sum();
+                let heap_bytes = names + size_of_val(&row.entity[..]) + size_of_val(&row.values[..]);
+                piece.push(row, heap_bytes);
+            }
+        });
+        next.map(|(entity, _)| entity.clone())
+    };
     Ok(DescribeClientQuotasResponse {
-        entries: Some(look.await?),
+        entries: Some(ctx.rows(ctx.shards.catalog()).scan(scan).await?),
         error_message: Some(Text::default()),
         ..Default::default()
     })

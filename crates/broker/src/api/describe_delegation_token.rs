@@ -5,6 +5,7 @@ use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::host::HostGone;
 use crate::session::Session;
+use crate::work::{self, Pool};
 use bytes::Bytes;
 use ottla_types::acl::Operation;
 use ottla_types::record::DelegationToken;
@@ -24,6 +25,8 @@ pub(crate) async fn answer(
     if let Err(code) = checked {
         return Ok(DescribeDelegationTokenResponse { error_code: code.0, ..Default::default() });
     }
+    // All tokens are copied and checked, and each that is shown needs an HMAC.
+    work::move_to(Pool::Answers).await;
     let owners = request.owners.map(|owners| {
         let named = owners.into_iter().map(|one| format!("{}:{}", one.principal_type, one.principal_name));
         named.collect::<BTreeSet<_>>()
@@ -39,7 +42,15 @@ pub(crate) async fn answer(
         let hmac = tokens.hmac(&token.id);
         row(&token, version, hmac.map_or_else(Bytes::new, |hmac| Bytes::copy_from_slice(hmac.bytes())))
     };
-    Ok(DescribeDelegationTokenResponse { tokens: found.map(row).collect(), ..Default::default() })
+    let mut rows = Vec::new();
+    for token in found {
+        let texts: usize = principals(&token)
+            .map(|principal| size_of::<DescribedDelegationTokenRenewer>() + principal.len())
+            .sum();
+        ctx.work.charge(size_of::<DescribedDelegationToken>() + texts).await;
+        rows.push(row(token));
+    }
+    Ok(DescribeDelegationTokenResponse { tokens: rows, ..Default::default() })
 }
 
 /// The owner of a token, the principal that requested it, and those that may renew it.

@@ -6,6 +6,7 @@ use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::host::HostGone;
 use crate::session::Session;
+use ottla_core::Shard;
 use ottla_core::groups::{GroupView, MemberView};
 use ottla_types::acl::Operation;
 use ottla_wire::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
@@ -32,17 +33,11 @@ pub(crate) async fn answer(
     request: DescribeGroupsRequest,
     version: i16,
 ) -> Result<DescribeGroupsResponse, HostGone> {
-    let groups = request.groups;
-    let look = ctx.shards.groups().read(move |shard, _| {
-        let see = |group_id: Text| {
-            let found = shard.groups().describe(&group_id);
-            (group_id, found)
-        };
-        groups.into_iter().map(see).collect::<Vec<_>>()
-    });
+    let find = |shard: &Shard, group_id: &Text| (group_id.clone(), shard.groups().describe(group_id));
+    let views = ctx.rows(ctx.shards.groups()).describe(request.groups, find, heap_bytes).await?;
     let shows_operations = request.include_authorized_operations;
     let operations = |group_id: &Text| ctx.rights(session).operations(Resource::Group(group_id));
-    let groups = look.await?.into_iter().map(|(group_id, found)| match found {
+    let groups = views.into_iter().map(|(group_id, found)| match found {
         Some(group) => {
             let operations = shows_operations.then(|| operations(&group_id));
             present(group_id, group, operations)
@@ -53,6 +48,23 @@ pub(crate) async fn answer(
         }
     });
     Ok(DescribeGroupsResponse { groups: groups.collect(), ..Default::default() })
+}
+
+/// The memory of a group's row in the response.
+fn heap_bytes((group_id, group): &(Text, Option<GroupView>)) -> usize {
+    let member = |member: &MemberView| {
+        let texts = [&member.member_id, &member.client_id, &member.client_host]
+            .into_iter()
+            .chain(&member.instance_id);
+        size_of::<DescribedGroupMember>()
+            + texts.map(String::len).sum::<usize>()
+            + member.metadata.len()
+            + member.assignment.len()
+    };
+    let stored = |group: &GroupView| {
+        group.protocol_type.len() + group.protocol.len() + group.members.iter().map(member).sum::<usize>()
+    };
+    size_of::<DescribedGroup>() + group_id.len() + group.as_ref().map_or(0, stored)
 }
 
 fn present(group_id: Text, group: GroupView, operations: Option<i32>) -> DescribedGroup {

@@ -2,22 +2,27 @@
 //! Left out: cordoned folders. In memory there is no volume, and its bytes are -1.
 
 use super::authorization::{CLUSTER_DENIED, Verdict};
+use super::partition_lists;
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::pieces::{Piece, by_keys};
 use crate::session::Session;
 use ottla_core::Shard;
-use ottla_types::TopicPartition;
 use ottla_types::acl::Operation;
-use ottla_wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
+use ottla_types::{Millis, TopicPartition};
+use ottla_wire::Text;
 use ottla_wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use ottla_wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
-use std::collections::{BTreeMap, BTreeSet};
 
-/// Bytes by topic name and partition.
-type Sizes = BTreeMap<String, BTreeMap<i32, u64>>;
+/// The bytes of the records of a partition.
+struct PartitionSize {
+    topic: Text,
+    partition: i32,
+    bytes: u64,
+}
 
 /// S-339: DESCRIBE on the cluster. Versions before 3 have no field for the error.
 pub(crate) fn authorize(
@@ -37,13 +42,25 @@ pub(crate) async fn answer(
     request: DescribeLogDirsRequest,
     _version: i16,
 ) -> Result<DescribeLogDirsResponse, HostGone> {
-    let sizes = ctx.shards.partitions().read(move |shard, _| sizes(shard, request.topics)).await?;
+    let rows = ctx.rows(ctx.shards.partitions());
+    let sizes = match request.topics {
+        None => rows.scan(all_sizes).await?,
+        Some(topics) => {
+            let mut topics =
+                partition_lists::merge(topics.iter().map(|topic| (&topic.topic, &topic.partitions)));
+            topics.sort_unstable_by_key(|(name, _)| *name);
+            let named =
+                topics.iter().flat_map(|(name, list)| list.iter().map(|index| (Text::clone(name), index)));
+            let sizes = rows.scan(by_keys(named.collect::<Vec<_>>(), named_size, |_| 0)).await?;
+            sizes.into_iter().flatten().collect()
+        }
+    };
     let (total_bytes, usable_bytes) = volume(&ctx.data_folder);
     let folder = DescribeLogDirsResult {
         total_bytes,
         usable_bytes,
         log_dir: ctx.data_folder.as_str().into(),
-        topics: sizes.into_iter().map(topic).collect(),
+        topics: sizes.chunk_by(|a, b| a.topic == b.topic).map(topic).collect(),
         ..Default::default()
     };
     Ok(DescribeLogDirsResponse { results: vec![folder], ..Default::default() })
@@ -56,36 +73,47 @@ fn volume(folder: &str) -> (i64, i64) {
     (bytes(volume.f_blocks), bytes(volume.f_bavail))
 }
 
-/// The sizes of the requested partitions that exist, or of all partitions.
-fn sizes(shard: &Shard, asked: Option<Vec<DescribableLogDirTopic>>) -> Sizes {
-    let mut sizes = Sizes::new();
-    let mut add = |name: &str, partitions: BTreeSet<i32>| {
-        let Some(topic) = shard.catalog().topic_named(name) else { return };
-        for partition in partitions.into_iter().filter(|partition| topic.has(*partition)) {
-            let at = TopicPartition { topic: topic.id, partition };
-            let bytes = shard.partitions().get(at).map_or(0, |partition| partition.bytes());
-            sizes.entry(name.to_owned()).or_default().insert(partition, bytes);
-        }
-    };
-    match asked {
-        Some(topics) => topics.iter().for_each(|topic| add(&topic.topic, topic.partitions.iter().collect())),
-        None => shard
-            .catalog()
-            .topics_by_name()
-            .for_each(|topic| add(&topic.name, (0..topic.partitions).collect())),
-    }
-    sizes
+fn size(shard: &Shard, topic: Text, at: TopicPartition) -> PartitionSize {
+    let bytes = shard.partitions().get(at).map_or(0, |partition| partition.bytes());
+    PartitionSize { topic, partition: at.partition, bytes }
 }
 
-fn topic((name, partitions): (String, BTreeMap<i32, u64>)) -> DescribeLogDirsTopic {
-    let partition = |(partition_index, bytes): (i32, u64)| DescribeLogDirsPartition {
-        partition_index,
-        partition_size: i64::try_from(bytes).unwrap_or(i64::MAX),
+/// None if the partition does not exist.
+fn named_size(shard: &Shard, (topic, partition): &(Text, i32)) -> Option<PartitionSize> {
+    Some(size(shard, topic.clone(), shard.catalog().partition_named(topic, *partition)?))
+}
+
+/// The sizes of all partitions, by topic name and partition.
+fn all_sizes(
+    shard: &Shard,
+    _now: Millis,
+    (first_topic, first_partition): (String, i32),
+    piece: &mut Piece<PartitionSize>,
+) -> Option<(String, i32)> {
+    for topic in shard.catalog().topics_by_name_from(&first_topic) {
+        let name = Text::from(topic.name.as_str());
+        let first = if topic.name == first_topic { first_partition } else { 0 };
+        let next = piece.fill(first..topic.partitions, |piece, partition| {
+            let heap_bytes = if partition == first { name.len() } else { 0 };
+            piece.push(size(shard, name.clone(), TopicPartition { topic: topic.id, partition }), heap_bytes);
+        });
+        if let Some(partition) = next {
+            return Some((topic.name.clone(), partition));
+        }
+    }
+    None
+}
+
+/// The row of the partitions of one topic, of which there is at least one.
+fn topic(sizes: &[PartitionSize]) -> DescribeLogDirsTopic {
+    let partition = |size: &PartitionSize| DescribeLogDirsPartition {
+        partition_index: size.partition,
+        partition_size: i64::try_from(size.bytes).unwrap_or(i64::MAX),
         ..Default::default()
     };
     DescribeLogDirsTopic {
-        name: name.into(),
-        partitions: partitions.into_iter().map(partition).collect(),
+        name: sizes[0].topic.clone(),
+        partitions: sizes.iter().map(partition).collect(),
         ..Default::default()
     }
 }

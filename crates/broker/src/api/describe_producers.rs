@@ -1,8 +1,10 @@
 //! DescribeProducers 0: the state of the producers of partitions (T-230).
 
 use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::partition_lists;
 use crate::authorizer::Rights;
 use crate::context::Context;
+use crate::pieces::by_keys;
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_core::catalog::check_name;
@@ -11,7 +13,7 @@ use ottla_types::record::ProducerState as CoreProducer;
 use ottla_wire::messages::describe_producers_request::TopicRequest;
 use ottla_wire::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use ottla_wire::messages::{DescribeProducersRequest, DescribeProducersResponse};
-use ottla_wire::{ErrorCode, Text};
+use ottla_wire::{ErrorCode, Numbers, Text};
 
 /// S-355: READ on each topic. A name that is not legal is refused for that.
 pub(crate) fn authorize(
@@ -45,14 +47,49 @@ pub(crate) async fn answer(
     request: DescribeProducersRequest,
     _version: i16,
 ) -> Result<DescribeProducersResponse, super::AnswerError> {
-    let look = ctx.shards.partitions().read(move |shard, _| {
-        let topic = |topic: TopicRequest| {
-            let described = topic.partition_indexes.iter().map(|index| describe(shard, &topic.name, index));
-            TopicResponse { partitions: described.collect(), name: topic.name, ..Default::default() }
-        };
-        request.topics.into_iter().map(topic).collect()
-    });
-    Ok(DescribeProducersResponse { topics: look.await?, ..Default::default() })
+    let lists = || request.topics.iter().map(|topic| (topic.name.clone(), &topic.partition_indexes));
+    let scan = |topics: Vec<(Text, Numbers<i32>)>| by_keys(keys(topics), row, heap_bytes);
+    let as_named = scan(lists().map(|(name, partitions)| (name, partitions.clone())).collect());
+    let without_repeats = || scan(partition_lists::merge(lists()));
+    let mut topics: Vec<TopicResponse> = Vec::new();
+    for row in ctx.rows(ctx.shards.partitions()).scan_or_distinct(as_named, without_repeats).await? {
+        match (row, topics.last_mut()) {
+            (Row::Topic(name), _) => topics.push(TopicResponse { name, ..Default::default() }),
+            (Row::Partition(partition), Some(topic)) => topic.partitions.push(partition),
+            (Row::Partition(_), None) => {}
+        }
+    }
+    Ok(DescribeProducersResponse { topics, ..Default::default() })
+}
+
+/// A part of the response. A partition belongs to the topic before it.
+enum Row {
+    Topic(Text),
+    Partition(PartitionResponse),
+}
+
+/// Each topic without a partition, followed by its partitions.
+fn keys(topics: Vec<(Text, Numbers<i32>)>) -> Vec<(Text, Option<i32>)> {
+    let mut keys = Vec::new();
+    for (name, partitions) in topics {
+        keys.push((name.clone(), None));
+        keys.extend(partitions.iter().map(|index| (name.clone(), Some(index))));
+    }
+    keys
+}
+
+fn row(shard: &Shard, (topic, partition): &(Text, Option<i32>)) -> Row {
+    match partition {
+        None => Row::Topic(topic.clone()),
+        Some(index) => Row::Partition(describe(shard, topic, *index)),
+    }
+}
+
+fn heap_bytes(row: &Row) -> usize {
+    match row {
+        Row::Topic(name) => name.len(),
+        Row::Partition(partition) => size_of_val(&partition.active_producers[..]),
+    }
 }
 
 fn describe(shard: &Shard, topic: &Text, partition_index: i32) -> PartitionResponse {

@@ -4,11 +4,12 @@ use super::authorization::{GROUP_DENIED, TOPIC_DENIED, denied_text};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
+use crate::pieces::{Piece, by_keys};
 use crate::session::Session;
 use ottla_core::Shard;
-use ottla_core::groups::share::{ShareGroup, SharePartition};
+use ottla_core::groups::share::SharePartition;
 use ottla_types::acl::Operation;
-use ottla_types::{Offset, TopicPartition};
+use ottla_types::{Millis, Offset, TopicId, TopicPartition};
 use ottla_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as GroupQuery;
 use ottla_wire::messages::describe_share_group_offsets_response::{
     DescribeShareGroupOffsetsResponseGroup as GroupRow,
@@ -17,6 +18,7 @@ use ottla_wire::messages::describe_share_group_offsets_response::{
 };
 use ottla_wire::messages::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse};
 use ottla_wire::{ApiKey, ErrorCode, Text, Uuid};
+use std::ops::Bound;
 
 /// The most partitions that a request may name. A row takes twenty times the memory of its number.
 const MAX_PARTITIONS: usize = 200_000;
@@ -40,7 +42,7 @@ pub(crate) async fn answer(
             row.error_message = Some(format!("a request may ask for {MAX_PARTITIONS} partitions").into());
         } else {
             let lists_all = query.topics.is_none();
-            row.topics = ctx.shards.of_group(&query.group_id).read(|shard, _| topics(shard, query)).await?;
+            row.topics = topics(ctx, query).await?;
             partitions +=
                 row.topics.iter().filter(|_| lists_all).map(|topic| topic.partitions.len()).sum::<usize>();
             hide_denied(&rights, &mut row.topics, lists_all);
@@ -71,33 +73,81 @@ fn hide_denied(rights: &Rights<'_>, topics: &mut Vec<TopicRow>, lists_all: bool)
     }
 }
 
-fn topics(shard: &Shard, query: GroupQuery) -> Vec<TopicRow> {
-    let group = shard.groups().share(&query.group_id);
-    let Some(named) = query.topics else {
-        let all: Vec<TopicPartition> =
-            group.iter().flat_map(|group| group.partitions().keys().copied()).collect();
-        return shard
-            .catalog()
-            .by_topic(&all)
-            .map(|(one, partitions)| topic(shard, group, one.name.as_str().into(), partitions))
-            .collect();
-    };
-    named.into_iter().map(|one| topic(shard, group, one.topic_name, one.partitions.to_vec())).collect()
+/// A part of the response. A partition belongs to the topic before it.
+enum Row {
+    Topic(Text, TopicId),
+    Partition(PartitionRow),
 }
 
-fn topic(shard: &Shard, group: Option<&ShareGroup>, topic_name: Text, partitions: Vec<i32>) -> TopicRow {
-    let topic = shard.catalog().topic_named(&topic_name).map(|topic| topic.id).unwrap_or_default();
-    let partitions = partitions.into_iter().map(|partition| {
-        let at = TopicPartition { topic, partition };
-        let state = group.and_then(|group| group.partitions().get(&at));
-        let lag =
-            state.zip(shard.partitions().get(at)).and_then(|(state, log)| state.lag(log.high_watermark()));
-        PartitionRow {
-            partition_index: partition,
-            start_offset: state.map_or(Offset::NONE, SharePartition::start).0,
-            lag: lag.unwrap_or(-1),
-            ..Default::default()
+async fn topics(ctx: &Context, query: GroupQuery) -> Result<Vec<TopicRow>, HostGone> {
+    let reader = ctx.rows(ctx.shards.of_group(&query.group_id));
+    let group_id = query.group_id;
+    let lists_all = query.topics.is_none();
+    let rows = match query.topics {
+        None => {
+            let scan =
+                move |shard: &Shard, _: Millis, first: Option<TopicPartition>, piece: &mut Piece<Row>| {
+                    all_rows(shard, &group_id, first, piece).map(Some)
+                };
+            reader.scan(scan).await?
         }
-    });
-    TopicRow { topic_name, topic_id: to_uuid(topic), partitions: partitions.collect(), ..Default::default() }
+        Some(named) => {
+            let mut keys = Vec::new();
+            for topic in named {
+                keys.push((topic.topic_name.clone(), None));
+                keys.extend(topic.partitions.iter().map(|index| (topic.topic_name.clone(), Some(index))));
+            }
+            let row = move |shard: &Shard, (name, index): &(Text, Option<i32>)| {
+                let topic = shard.catalog().topic_named(name).map(|topic| topic.id).unwrap_or_default();
+                match *index {
+                    None => Row::Topic(name.clone(), topic),
+                    Some(partition) => partition_row(shard, &group_id, TopicPartition { topic, partition }),
+                }
+            };
+            reader.scan(by_keys(keys, row, |_| 0)).await?
+        }
+    };
+    let mut topics: Vec<TopicRow> = Vec::new();
+    for row in rows {
+        match (row, topics.last_mut()) {
+            // A piece that begins within a topic names it again.
+            (Row::Topic(_, id), Some(last)) if lists_all && last.topic_id == to_uuid(id) => {}
+            (Row::Topic(topic_name, id), _) => {
+                topics.push(TopicRow { topic_name, topic_id: to_uuid(id), ..Default::default() });
+            }
+            (Row::Partition(partition), Some(topic)) => topic.partitions.push(partition),
+            (Row::Partition(_), None) => {}
+        }
+    }
+    Ok(topics)
+}
+
+/// Adds the partitions of a group from `first` on. Returns the first that did not fit.
+fn all_rows(
+    shard: &Shard,
+    group_id: &str,
+    first: Option<TopicPartition>,
+    piece: &mut Piece<Row>,
+) -> Option<TopicPartition> {
+    let range = (first.map_or(Bound::Unbounded, Bound::Included), Bound::Unbounded);
+    let partitions = shard.groups().share(group_id)?.partitions().range(range).map(|(at, _)| *at);
+    let mut current = None;
+    piece.fill(partitions, |piece, at| {
+        let Some(topic) = shard.catalog().topic(at.topic) else { return };
+        if current.replace(at.topic) != Some(at.topic) {
+            piece.push(Row::Topic(topic.name.as_str().into(), at.topic), topic.name.len());
+        }
+        piece.push(partition_row(shard, group_id, at), 0);
+    })
+}
+
+fn partition_row(shard: &Shard, group_id: &str, at: TopicPartition) -> Row {
+    let state = shard.groups().share(group_id).and_then(|group| group.partitions().get(&at));
+    let lag = state.zip(shard.partitions().get(at)).and_then(|(state, log)| state.lag(log.high_watermark()));
+    Row::Partition(PartitionRow {
+        partition_index: at.partition,
+        start_offset: state.map_or(Offset::NONE, SharePartition::start).0,
+        lag: lag.unwrap_or(-1),
+        ..Default::default()
+    })
 }

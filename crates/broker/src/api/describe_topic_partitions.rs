@@ -4,10 +4,12 @@ use super::authorization::{Verdict, take_denied};
 use super::{AnswerError, topic_error};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_uuid};
+use crate::pieces::by_keys;
 use crate::routing::Brokers;
 use crate::session::Session;
+use ottla_core::Shard;
 use ottla_core::catalog::LEADER_EPOCH;
-use ottla_core::catalog::{Catalog, TopicError};
+use ottla_core::catalog::{Topic, TopicError};
 use ottla_types::TopicId;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::describe_topic_partitions_request::{DescribeTopicPartitionsRequest, TopicRequest};
@@ -26,6 +28,18 @@ const MAX_PARTITIONS: i32 = 2000;
 enum Entry {
     Topic { name: String, id: TopicId, partitions: Range<i32> },
     Missing(TopicError, String),
+}
+
+/// What a page needs of a topic that exists.
+struct TopicFacts {
+    id: TopicId,
+    partitions: i32,
+}
+
+impl TopicFacts {
+    fn of(topic: &Topic) -> TopicFacts {
+        TopicFacts { id: topic.id, partitions: topic.partitions }
+    }
 }
 
 /// The topics that fit into the response, and where the next page starts.
@@ -74,8 +88,21 @@ pub(crate) async fn answer(
         return Ok(refused(&request));
     }
     let limit = request.response_partition_limit.clamp(1, MAX_PARTITIONS);
-    let names = if names.is_empty() { visible_names(ctx, session).await? } else { names };
-    let page = ctx.shards.catalog().read(move |shard, _| page(shard.catalog(), names, from, limit)).await?;
+    let (first, skip) = from.unwrap_or_default();
+    let rows = ctx.rows(ctx.shards.catalog());
+    let mut topics = if names.is_empty() {
+        rows.topics(|topic| (topic.name.clone(), Some(TopicFacts::of(topic)))).await?
+    } else {
+        let find = |shard: &Shard, name: &String| {
+            (name.clone(), shard.catalog().topic_named(name).map(TopicFacts::of))
+        };
+        rows.scan(by_keys(Vec::from_iter(names), find, |(name, _)| name.len())).await?
+    };
+    topics.retain(|(name, _)| *name >= first);
+    let rights = ctx.rights(session);
+    let is_visible =
+        |name: &str| !request.topics.is_empty() || rights.probes(Operation::Describe, Resource::Topic(name));
+    let page = page(topics.into_iter().filter(|(name, _)| is_visible(name)), (&first, skip), limit);
     let next_cursor = page.next.map(|(name, partition_index)| Cursor {
         topic_name: name.into(),
         partition_index,
@@ -86,26 +113,18 @@ pub(crate) async fn answer(
     Ok(DescribeTopicPartitionsResponse { topics, next_cursor, ..Default::default() })
 }
 
-/// The names of all topics that the client may describe.
-async fn visible_names(ctx: &Context, session: &Session) -> Result<BTreeSet<String>, AnswerError> {
-    let look = ctx.shards.catalog().read(|shard, _| {
-        shard.catalog().topics_by_name().map(|topic| topic.name.clone()).collect::<BTreeSet<String>>()
-    });
-    let mut names = look.await?;
-    let rights = ctx.rights(session);
-    names.retain(|name| rights.probes(Operation::Describe, Resource::Topic(name)));
-    Ok(names)
-}
-
-/// A page of these topics, in the order of their names.
-fn page(catalog: &Catalog, names: BTreeSet<String>, from: Option<(String, i32)>, mut left: i32) -> Page {
-    let (first, skip) = from.unwrap_or_default();
+/// A page of these topics, which are in the order of their names. It skips the first partitions of the topic `first`.
+fn page(
+    topics: impl Iterator<Item = (String, Option<TopicFacts>)>,
+    (first, skip): (&str, i32),
+    mut left: i32,
+) -> Page {
     let mut entries = Vec::new();
-    for name in names.into_iter().filter(|name| *name >= first) {
+    for (name, topic) in topics {
         if left == 0 {
             return Page { entries, next: Some((name, 0)) };
         }
-        let Some(topic) = catalog.topic_named(&name) else {
+        let Some(topic) = topic else {
             entries.push(Entry::Missing(topic_error::missing(&name), name));
             continue;
         };

@@ -39,11 +39,8 @@ pub(crate) async fn answer(
     request: DescribeTransactionsRequest,
     _version: i16,
 ) -> Result<DescribeTransactionsResponse, super::AnswerError> {
-    let look = ctx
-        .shards
-        .transactions()
-        .read(move |shard, _| request.transactional_ids.into_iter().map(|id| describe(shard, id)).collect());
-    let mut transaction_states: Vec<TransactionState> = look.await?;
+    let rows = ctx.rows(ctx.shards.transactions());
+    let mut transaction_states = rows.describe(request.transactional_ids, describe, heap_bytes).await?;
     let rights = ctx.rights(session);
     for state in &mut transaction_states {
         state.topics.retain(|topic| rights.probes(Operation::Describe, Resource::Topic(&topic.topic)));
@@ -51,7 +48,17 @@ pub(crate) async fn answer(
     Ok(DescribeTransactionsResponse { transaction_states, ..Default::default() })
 }
 
-fn describe(shard: &Shard, transactional_id: Text) -> TransactionState {
+fn heap_bytes(state: &TransactionState) -> usize {
+    // A partition counts as the work of finding its topic, which is more than its four bytes.
+    const PARTITION_BYTES: usize = 32;
+    let topic = |topic: &TopicData| {
+        size_of::<TopicData>() + topic.topic.len() + PARTITION_BYTES * topic.partitions.len()
+    };
+    state.transactional_id.len() + state.topics.iter().map(topic).sum::<usize>()
+}
+
+fn describe(shard: &Shard, transactional_id: &Text) -> TransactionState {
+    let transactional_id = transactional_id.clone();
     let known = shard.transactions().get(&transactional_id);
     let Some(transaction) = known else {
         let code = if transactional_id.is_empty() {

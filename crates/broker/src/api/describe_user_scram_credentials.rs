@@ -4,7 +4,10 @@ use super::authorization::Verdict;
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::pieces::Piece;
 use crate::session::Session;
+use ottla_core::Shard;
+use ottla_types::Millis;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::describe_user_scram_credentials_request::UserName;
 use ottla_wire::messages::describe_user_scram_credentials_response::{
@@ -42,14 +45,7 @@ pub(crate) async fn answer(
     request: DescribeUserScramCredentialsRequest,
     _version: i16,
 ) -> Result<DescribeUserScramCredentialsResponse, HostGone> {
-    let look = ctx.shards.catalog().read(|shard, _| {
-        let users = shard.users().all().map(|(user, credentials)| {
-            let infos = credentials.values().map(|one| (one.mechanism.number(), one.iterations));
-            (user.to_owned(), infos.collect::<Vec<_>>())
-        });
-        users.collect::<BTreeMap<String, Vec<(u8, i32)>>>()
-    });
-    let known = look.await?;
+    let known: BTreeMap<_, _> = ctx.rows(ctx.shards.catalog()).scan(users).await?.into_iter().collect();
     let wanted: Vec<Text> = match request.users.filter(|users| !users.is_empty()) {
         Some(users) => users.into_iter().map(|user| user.name).collect(),
         None => known.keys().map(|name| Text::from(name.as_str())).collect(),
@@ -75,6 +71,20 @@ pub(crate) async fn answer(
     };
     let results = counts.into_iter().map(result).collect();
     Ok(DescribeUserScramCredentialsResponse { results, ..Default::default() })
+}
+
+/// A user with the mechanism and the iterations of each credential.
+type UserRow = (String, Vec<(u8, i32)>);
+
+fn users(shard: &Shard, _now: Millis, first: String, piece: &mut Piece<UserRow>) -> Option<String> {
+    let next = piece.fill(shard.users().all_from(&first), |piece, (user, credentials)| {
+        let infos = credentials.values().map(|one| (one.mechanism.number(), one.iterations));
+        piece.push(
+            (user.to_owned(), infos.collect()),
+            user.len() + size_of::<DescribeUserScramCredentialsResult>(),
+        );
+    });
+    next.map(|(user, _)| user.to_owned())
 }
 
 fn refused(user: Text, code: ErrorCode, why: &str) -> DescribeUserScramCredentialsResult {

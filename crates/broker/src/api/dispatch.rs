@@ -1,6 +1,7 @@
 //! Serves requests by the dispatch table: reads the header, finds the row, decodes the request, checks the
 //! authorization, answers, counts, and charges the response budget.
 
+mod charge;
 mod local;
 mod replica;
 
@@ -8,7 +9,8 @@ pub use local::{LocalRequestError, answer_locally};
 
 use super::authorization::{self, Authorization, Verdict};
 use super::{
-    APIS, Api, Order, Outcome, Repeat, api_versions, illegal_sasl_state, injection, sasl_authenticate,
+    APIS, Api, Order, Outcome, Repeat, api_versions, illegal_sasl_state, injection, partition_lists,
+    sasl_authenticate,
 };
 use crate::ApiMetrics;
 use crate::context::Context;
@@ -21,7 +23,9 @@ use crate::net::{
 use crate::quota::{self, Admission, OpenCounts, QuotaKind};
 use crate::session::{Listener, Session};
 use crate::trace::{Arrival, Recording, Stage};
+use crate::work::{self, AnswerCharge, Pool};
 use bytes::Bytes;
+use charge::RepeatableRequest;
 use ottla_types::TopicId;
 use ottla_wire::frame::{self, RequestHeader};
 use ottla_wire::{ApiKey, DecodeError, DecodeProblem, Reader, Response, Uuid, Versions};
@@ -33,6 +37,8 @@ use std::time::{Duration, Instant};
 
 /// Bytes that the arrays of a request may take in addition to its frame, at most: about ten thousand partitions.
 const MOST_MEMORY: usize = 4 << 20;
+/// A request is large if its frame, or the memory that it was given for its arrays, exceeds this many bytes.
+const LARGE_REQUEST: usize = 256 << 10;
 /// Bytes of the length prefix of a frame.
 const PREFIX: u64 = 4;
 
@@ -105,6 +111,8 @@ pub(super) struct Call {
     session: Arc<Session>,
     version: i16,
     correlation_id: i32,
+    /// Whether the request is too large to be answered on a network thread.
+    is_large: bool,
 }
 
 /// Decodes a request. Its answer begins with the first poll, so that overlapping requests keep their order.
@@ -121,7 +129,11 @@ fn begin<A: Api>(call: Call, mut body: Reader) -> Result<ReplyFuture, DecodeErro
 }
 
 async fn serve<A: Api>(request: A, call: Call) -> Reply {
-    let Call { begun, ctx, session, version, correlation_id } = call;
+    let Call { begun, ctx, session, version, correlation_id, is_large } = call;
+    // A request that overlaps must take its place in the order first.
+    if is_large && A::ORDER == Order::InOrder {
+        work::move_to(Pool::Answers).await;
+    }
     let quotas = ctx.shards.settings().quotas();
     let answered = judge_and_answer(request, &ctx, &session, version);
     let outcome = if quotas.limits_any(QuotaKind::RequestTime) {
@@ -149,6 +161,16 @@ async fn judge_and_answer<A: Api>(
     session: &Session,
     version: i16,
 ) -> Outcome<A::Response> {
+    match partition_lists::count(&request) {
+        0 => {}
+        count @ ..=partition_lists::MAX_NUMBERS => ctx.work.charge(count * partition_lists::ROW_BYTES).await,
+        count => {
+            let most = partition_lists::MAX_NUMBERS;
+            return Outcome::Close(format!(
+                "the request lists {count} partitions or ids, and may list {most}"
+            ));
+        }
+    }
     match authorize(ctx, session, &mut request, version) {
         Verdict::Allowed => request.answer(ctx, session, version).await,
         Verdict::Refused(response) => Outcome::Send(response),
@@ -196,7 +218,10 @@ impl<T: Response> Outcome<T> {
             return self;
         }
         match &mut self {
-            Outcome::Send(response) | Outcome::Charged(response, _) | Outcome::SendAndClose(response, _) => {
+            Outcome::Send(response)
+            | Outcome::Charged(response, _)
+            | Outcome::Packed(response, _)
+            | Outcome::SendAndClose(response, _) => {
                 response.set_throttle_time(response.throttle_time().max(quota::millis(span)));
             }
             Outcome::Nothing | Outcome::Close(_) | Outcome::Muted(..) => {}
@@ -212,13 +237,11 @@ impl<T: Response> Outcome<T> {
                 let (outcome, other) = outcome.split_mute();
                 (outcome, span.max(other))
             }
-            Outcome::Send(response) => {
+            Outcome::Send(ref response)
+            | Outcome::Charged(ref response, _)
+            | Outcome::Packed(ref response, _) => {
                 let span = u64::try_from(response.throttle_time()).unwrap_or(0);
-                (Outcome::Send(response), Duration::from_millis(span))
-            }
-            Outcome::Charged(response, charge) => {
-                let span = u64::try_from(response.throttle_time()).unwrap_or(0);
-                (Outcome::Charged(response, charge), Duration::from_millis(span))
+                (self, Duration::from_millis(span))
             }
             outcome @ (Outcome::Nothing | Outcome::Close(_) | Outcome::SendAndClose(..)) => {
                 (outcome, Duration::ZERO)
@@ -229,8 +252,10 @@ impl<T: Response> Outcome<T> {
 
 /// Counts the error codes of a response, and notes them if the request is traced.
 fn note_errors<T: Response>(ctx: &Context, outcome: &Outcome<T>, metrics: Option<&ApiMetrics>) {
-    let (Outcome::Send(response) | Outcome::Charged(response, _) | Outcome::SendAndClose(response, _)) =
-        outcome
+    let (Outcome::Send(response)
+    | Outcome::Charged(response, _)
+    | Outcome::Packed(response, _)
+    | Outcome::SendAndClose(response, _)) = outcome
     else {
         return;
     };
@@ -266,6 +291,7 @@ fn count_reply(reply: &Reply, metrics: Option<&ApiMetrics>, begun: Instant) {
         Reply::Send(chunks, _) | Reply::SendAndClose(chunks, _) => {
             metrics.bytes_out.add(chunks.iter().map(|chunk| chunk.len() as u64).sum())
         }
+        Reply::SendPacked(response, _) => metrics.bytes_out.add(response.plain_bytes() as u64),
         Reply::Nothing | Reply::Muted(..) => {}
         Reply::Close(_) => metrics.broken.add(1),
     }
@@ -281,6 +307,17 @@ fn reply<T: Response>(outcome: Outcome<T>, session: &Session, correlation_id: i3
             (response, None)
         }
         Outcome::Charged(response, charge) => (response, Some(charge)),
+        Outcome::Packed(response, rows) => {
+            return match rows.frame(correlation_id, &response, version) {
+                Ok(packed) => Reply::SendPacked(Box::new(packed), None),
+                Err(error) => Reply::Close(log_line(
+                    session,
+                    T::KEY,
+                    version,
+                    format!("cannot encode the response: {error}"),
+                )),
+            };
+        }
         Outcome::Nothing => return Reply::Nothing,
         Outcome::Close(why) => return Reply::Close(log_line(session, T::KEY, version, why)),
         Outcome::Muted(outcome, _) => return reply(*outcome, session, correlation_id, version),
@@ -330,6 +367,10 @@ impl RequestHandler for Dispatch {
         Arc::new(session)
     }
 
+    fn close(&self, session: &Arc<Session>) {
+        session.close();
+    }
+
     fn frame_bounds(&self) -> FrameBounds {
         let login = self.listener.login.as_ref();
         login.map_or_else(FrameBounds::of_requests, |login| FrameBounds::before_login(login.max_receive))
@@ -356,11 +397,13 @@ impl RequestHandler for Dispatch {
         let begun = begun?;
         if row.is_some_and(|row| row.order == Order::Overlaps) {
             // The responses are smaller than the requests, which are charged.
-            return Ok(begun);
+            let work = self.context.work.clone();
+            return Ok(Box::pin(async move { work.run(begun, AnswerCharge::default()).await.0 }));
         }
-        let repeated = repeated.map(|(frame, memory)| (Arc::clone(session), frame, memory));
+        let repeated =
+            repeated.map(|(frame, memory)| RepeatableRequest { session: Arc::clone(session), frame, memory });
         let dispatch = self.clone();
-        Ok(Box::pin(async move { dispatch.charge(begun.await, repeated).await }))
+        Ok(Box::pin(async move { dispatch.answer_and_charge(begun, repeated).await }))
     }
 
     fn connection_event(&self, event: ConnectionEvent) {
@@ -426,39 +469,6 @@ impl Dispatch {
         Dispatch { origin: Some(Arc::new(client)), ..self }
     }
 
-    /// Charges a response to the response budget. If it has to wait, the response of a request that may be repeated is
-    /// dropped and made again later, so that it takes no memory meanwhile.
-    async fn charge(&self, reply: Reply, repeated: Option<(Arc<Session>, Bytes, usize)>) -> Reply {
-        let (reply, mute) = match reply {
-            Reply::Muted(reply, span) => (*reply, Some(span)),
-            reply => (reply, None),
-        };
-        let muted = |reply| match mute {
-            Some(span) => Reply::Muted(Box::new(reply), span),
-            None => reply,
-        };
-        let Reply::Send(chunks, None) = reply else { return muted(reply) };
-        let size = chunks.iter().map(|chunk| chunk.len() as u64).sum();
-        if let Some(charge) = self.context.response_budget.try_charge(size) {
-            return muted(Reply::Send(chunks, Some(charge)));
-        }
-        // A muted client was metered, and is not metered again.
-        let repeated = repeated.filter(|_| mute.is_none());
-        let Some((mut session, frame, memory)) = repeated else {
-            let charge = self.context.response_budget.charge(size).await;
-            return muted(Reply::Send(chunks, Some(charge)));
-        };
-        drop(chunks);
-        let charge = self.context.response_budget.charge(size).await;
-        match self.decode(&mut session, frame, memory, None) {
-            Ok(again) => match again.await {
-                Reply::Send(chunks, None) => Reply::Send(chunks, Some(charge)),
-                other => other,
-            },
-            Err(why) => Reply::Close(format!("a request that was decoded cannot be decoded again: {why:?}")),
-        }
-    }
-
     /// Decodes a request. The future answers it.
     fn decode(
         &self,
@@ -510,6 +520,7 @@ impl Dispatch {
             session: Arc::clone(session),
             version,
             correlation_id,
+            is_large: frame.len().max(memory) > LARGE_REQUEST,
         };
         row.begin(call, frame, body.with_memory_limit(memory)).map_err(|error| match error.problem() {
             DecodeProblem::MemoryLimit(_) if memory < MOST_MEMORY => BeginError::NeedsMemory,

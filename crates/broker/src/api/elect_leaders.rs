@@ -39,9 +39,7 @@ pub(crate) async fn answer(
     }
     let Some(topics) = &request.topic_partitions else {
         // every topic, without partitions, as in Kafka.
-        let names = ctx.shards.catalog().read(|shard, _| {
-            shard.catalog().topics_by_name().map(|topic| Text::from(topic.name.as_str())).collect::<Vec<_>>()
-        });
+        let names = ctx.rows(ctx.shards.catalog()).topics(|topic| Text::from(topic.name.as_str()));
         let result = |topic| ReplicaElectionResult { topic, ..Default::default() };
         let replica_election_results = names.await?.into_iter().map(result).collect();
         return Ok(ElectLeadersResponse { replica_election_results, ..Default::default() });
@@ -72,11 +70,12 @@ fn result(partition_id: i32, is_known: bool) -> PartitionResult {
 
 /// The same error at the top and on each partition.
 fn all(request: &ElectLeadersRequest, code: ErrorCode, why: &str) -> ElectLeadersResponse {
+    let why = Text::from(why);
     let results = request.topic_partitions.iter().flatten().map(|topic| {
         let partition = |partition_id| PartitionResult {
             partition_id,
             error_code: code.0,
-            error_message: Some(Text::from(why)),
+            error_message: Some(why.clone()),
             ..Default::default()
         };
         ReplicaElectionResult {

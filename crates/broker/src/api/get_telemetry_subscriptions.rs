@@ -5,6 +5,7 @@ use super::AnswerError;
 use crate::context::Context;
 use crate::quota::millis;
 use crate::session::Session;
+use crate::work::{self, Pool};
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::{GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse};
 use ottla_wire::{ErrorCode, Text, Uuid};
@@ -19,6 +20,7 @@ pub(crate) async fn answer(
     request: GetTelemetrySubscriptionsRequest,
     _version: i16,
 ) -> Result<GetTelemetrySubscriptionsResponse, AnswerError> {
+    work::move_to(Pool::Patterns).await;
     let given = request.client_instance_id;
     let id = if given.is_zero() { Uuid(ctx.randomness.uuid()?) } else { given };
     let Some(subscription) = ctx.telemetry().subscribe(&session.identity(id), &session.connection()) else {

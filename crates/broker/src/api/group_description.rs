@@ -17,6 +17,18 @@ pub(super) trait GroupDescription: Sized + Send + 'static {
     /// The topics that the client must be allowed to describe.
     fn topics(&self) -> impl Iterator<Item = &Text>;
     fn with_operations(self, authorized_operations: i32) -> Self;
+    /// About how much memory the row owns, in bytes.
+    fn heap_bytes(&self) -> usize;
+}
+
+/// The memory of a list, in bytes. `heap_bytes` is what an item owns.
+pub(super) fn list_bytes<T>(items: &[T], heap_bytes: impl Fn(&T) -> usize) -> usize {
+    size_of_val(items) + items.iter().map(heap_bytes).sum::<usize>()
+}
+
+/// The bytes of the texts that are present.
+pub(super) fn text_bytes<const N: usize>(texts: [Option<&Text>; N]) -> usize {
+    texts.into_iter().flatten().map(|text| text.len()).sum()
 }
 
 /// DESCRIBE on each group. The topics are checked when the group has been read.
@@ -38,11 +50,10 @@ pub(super) async fn describe<G: GroupDescription>(
     group_ids: Vec<Text>,
     with_operations: bool,
 ) -> Result<Vec<G>, HostGone> {
-    let groups: Vec<_> = ctx
-        .shards
-        .groups()
-        .read(|shard, _| group_ids.into_iter().map(|id| (G::of(shard, &id), id)).collect())
-        .await?;
+    let find = |shard: &Shard, group_id: &Text| (G::of(shard, group_id), group_id.clone());
+    let heap_bytes =
+        |(group, group_id): &(Option<G>, Text)| group_id.len() + group.as_ref().map_or(0, G::heap_bytes);
+    let groups = ctx.rows(ctx.shards.groups()).describe(group_ids, find, heap_bytes).await?;
     let rights = ctx.rights(session);
     let rows = groups.into_iter().map(|(group, group_id)| {
         let (code, why) = match group {

@@ -6,11 +6,16 @@ use super::config_rows::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::pieces::Piece;
 use crate::session::Session;
+use ottla_core::Shard;
+use ottla_core::catalog::{Catalog, NamedConfigs};
+use ottla_types::Millis;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::list_config_resources_response::ConfigResource;
 use ottla_wire::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse};
 use ottla_wire::{ErrorCode, Text};
+use std::ops::Bound;
 
 /// The types that have configurations.
 const TYPES: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
@@ -34,7 +39,7 @@ pub(crate) async fn answer(
     let mut wanted = request.resource_types.to_vec();
     wanted.sort_unstable();
     wanted.dedup();
-    let types = match (version, &wanted[..]) {
+    let mut types = match (version, &wanted[..]) {
         (0, _) => vec![CLIENT_METRICS],
         (_, []) => TYPES.to_vec(),
         (..) => wanted,
@@ -42,28 +47,30 @@ pub(crate) async fn answer(
     if types.iter().any(|wanted| !TYPES.contains(wanted)) {
         return Ok(refused(ErrorCode::UNSUPPORTED_VERSION));
     }
-    let names = ctx.shards.catalog().read(|shard, _| {
-        let topics = shard.catalog().topics_by_name().map(|topic| (TOPIC, &topic.name));
-        let subscriptions = shard.catalog().client_metrics().keys().map(|name| (CLIENT_METRICS, name));
-        let groups = shard.catalog().group_configs().keys().map(|name| (GROUP, name));
-        topics
-            .chain(subscriptions)
-            .chain(groups)
-            .map(|(of, name)| (of, Text::from(name.as_str())))
-            .collect::<Vec<_>>()
-    });
-    let mut names = names.await?;
-    let node = Text::from(ctx.node_id.to_string());
-    names.extend([(BROKER, node.clone()), (BROKER_LOGGER, node)]);
-    names.retain(|(resource_type, _)| types.contains(resource_type));
-    names.sort_by_key(|(resource_type, _)| *resource_type);
-    let resource = |(resource_type, resource_name)| ConfigResource {
-        resource_name,
-        resource_type,
-        ..Default::default()
-    };
-    let config_resources = names.into_iter().map(resource).collect();
+    types.sort_unstable();
+    let rows = ctx.rows(ctx.shards.catalog());
+    let mut config_resources = Vec::new();
+    for resource_type in types {
+        let names = match resource_type {
+            TOPIC => rows.topics(|topic| Text::from(topic.name.as_str())).await?,
+            CLIENT_METRICS => names(ctx, Catalog::client_metrics).await?,
+            GROUP => names(ctx, Catalog::group_configs).await?,
+            _ => vec![Text::from(ctx.node_id.to_string())],
+        };
+        let resource = |resource_name| ConfigResource { resource_name, resource_type, ..Default::default() };
+        config_resources.extend(names.into_iter().map(resource));
+    }
     Ok(ListConfigResourcesResponse { config_resources, ..Default::default() })
+}
+
+/// The names in one table of configurations.
+async fn names(ctx: &Context, table: fn(&Catalog) -> &NamedConfigs) -> Result<Vec<Text>, HostGone> {
+    let scan = move |shard: &Shard, _: Millis, first: String, piece: &mut Piece<Text>| {
+        let names =
+            table(shard.catalog()).range((Bound::Included(first), Bound::Unbounded)).map(|(name, _)| name);
+        piece.fill(names, |piece, name| piece.push(name.as_str().into(), name.len())).cloned()
+    };
+    ctx.rows(ctx.shards.catalog()).scan(scan).await
 }
 
 fn refused(code: ErrorCode) -> ListConfigResourcesResponse {

@@ -3,8 +3,11 @@
 use crate::authorizer::Resource;
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::pieces::Piece;
 use crate::session::Session;
+use ottla_core::Shard;
 use ottla_core::groups::GroupListing;
+use ottla_types::Millis;
 use ottla_types::acl::Operation;
 use ottla_wire::Text;
 use ottla_wire::messages::list_groups_response::ListedGroup;
@@ -20,14 +23,16 @@ pub(crate) async fn answer(
     let types: BTreeSet<String> = request.types_filter.iter().map(|name| name.to_ascii_lowercase()).collect();
     let states: BTreeSet<String> =
         request.states_filter.iter().map(|name| name.trim().to_ascii_lowercase()).collect();
-    let look = ctx.shards.groups().read(move |shard, _| {
-        let wanted = shard
-            .groups()
-            .list()
-            .filter(|group| passes(&types, group.group_type.name()) && passes(&states, group.state.name()));
-        wanted.map(row).collect::<Vec<_>>()
-    });
-    let mut groups = look.await?;
+    let scan = move |shard: &Shard, _: Millis, from: String, piece: &mut Piece<ListedGroup>| {
+        let next = piece.fill(shard.groups().list_from(&from), |piece, group| {
+            if passes(&types, group.group_type.name()) && passes(&states, group.state.name()) {
+                let heap_bytes = group.group_id.len() + group.protocol_type.len();
+                piece.push(row(group), heap_bytes);
+            }
+        });
+        next.map(|group| group.group_id.to_owned())
+    };
+    let mut groups = ctx.rows(ctx.shards.groups()).scan(scan).await?;
     // S-319: a client that may not describe the cluster sees the groups that it may describe.
     let rights = ctx.rights(session);
     if !rights.probes(Operation::Describe, Resource::Cluster) {

@@ -6,19 +6,24 @@ use super::leader_epoch::check_epoch;
 use super::subject::{Partition, Reason};
 use crate::authorizer::Rights;
 use crate::context::Context;
+use crate::pieces::by_keys;
 use crate::session::Session;
 use crate::stored;
+use crate::work::{self, Pool, WorkClock};
+use bytes::Bytes;
 use ottla_core::Shard;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::partitions::{Isolation, Source};
 use ottla_types::acl::Operation;
 use ottla_types::{Millis, Offset};
 use ottla_wire::batch::{Batch, BatchError};
+use ottla_wire::codec::CodecError;
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use ottla_wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::io;
+use std::sync::Arc;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -29,6 +34,10 @@ const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 /// A batch may not hold more than this when decompressed, in bytes.
 const MOST_RECORDS: usize = 256 << 20;
+/// The most bytes of a batch that a network thread searches, before and after decompression.
+const INLINE_BYTES: usize = 256 << 10;
+/// The most batches that a network thread searches for one request.
+const INLINE_SEARCHES: usize = 8;
 
 /// S-306: DESCRIBE on each topic.
 pub(crate) fn authorize(
@@ -62,14 +71,14 @@ pub(crate) async fn answer(
     let isolation = super::isolation(request.isolation_level);
     let queries: Vec<PartitionQuery> =
         request.topics.iter().flat_map(|topic| PartitionQuery::all(topic, isolation, version)).collect();
-    let looks = queries.clone();
-    let look = ctx
-        .shards
-        .partitions()
-        .read(move |shard, _| looks.iter().map(|query| query.look(shard, Offset(0))).collect::<Vec<_>>());
+    let queries = Arc::new(queries);
+    let scan =
+        by_keys(Arc::clone(&queries), |shard, query: &PartitionQuery| query.look(shard, Offset(0)), |_| 0);
+    let lookups = ctx.rows(ctx.shards.partitions()).scan(scan).await?;
+    let mut searcher = Searcher::new(ctx);
     let mut rows = Vec::with_capacity(queries.len());
-    for (query, lookup) in queries.iter().zip(look.await?) {
-        let mut row = query.settle(ctx, lookup).await?;
+    for (query, lookup) in queries.iter().zip(lookups) {
+        let mut row = query.settle(&mut searcher, lookup).await?;
         if version < 4 {
             // Older versions have no such field.
             row.leader_epoch = -1;
@@ -98,9 +107,10 @@ pub(super) async fn offset_of(
     let queries = [query.clone(), PartitionQuery { kind: Some(OffsetKind::Latest), ..query.clone() }];
     let [wanted, latest] =
         ctx.shards.partitions().peek(|shard, _, _| queries.map(|query| query.look(shard, Offset(0)))).await?;
-    let mut row = query.settle(ctx, wanted).await?;
+    let mut searcher = Searcher::new(ctx);
+    let mut row = query.settle(&mut searcher, wanted).await?;
     if row.error_code == 0 && row.offset < 0 {
-        row = query.settle(ctx, latest).await?;
+        row = query.settle(&mut searcher, latest).await?;
     }
     Ok(if row.error_code == 0 { Ok(Offset(row.offset)) } else { Err(ErrorCode(row.error_code)) })
 }
@@ -144,6 +154,7 @@ impl PartitionQuery {
             ErrorCode::FENCED_LEADER_EPOCH => "the leader epoch is below the broker's, which is 0",
             ErrorCode::UNKNOWN_LEADER_EPOCH => "the leader epoch is above the broker's, which is 0",
             ErrorCode::UNSUPPORTED_VERSION => "this version has no such special timestamp",
+            ErrorCode::REQUEST_TIMED_OUT => "the other partitions of the request took all its time",
             _ => "a batch that may hold the answer cannot be read",
         };
         let index = self.asked.partition_index;
@@ -154,9 +165,10 @@ impl PartitionQuery {
     /// The row of the response. Reads batches as far as needed.
     async fn settle(
         &self,
-        ctx: &Context,
+        searcher: &mut Searcher<'_>,
         mut lookup: Result<Lookup, ErrorCode>,
     ) -> Result<ListOffsetsPartitionResponse, super::AnswerError> {
+        let ctx = searcher.ctx;
         let index = self.asked.partition_index;
         let mut from = Offset(0);
         let mut freed = 0;
@@ -173,7 +185,7 @@ impl PartitionQuery {
                 true => (Millis(self.asked.timestamp), log_start),
                 false => (source.max_timestamp(), Offset(0)),
             };
-            match search(ctx, source, time, log_start).await {
+            match searcher.search(source, time, log_start).await {
                 Ok(SearchResult::Found(time, offset)) if offset < end => {
                     return Ok(found(index, time, offset));
                 }
@@ -205,27 +217,63 @@ enum SearchError {
     Refused(ErrorCode),
 }
 
-/// The first record in a source of this time or later.
-async fn search(
-    ctx: &Context,
-    source: Source,
-    time: Millis,
-    log_start: Offset,
-) -> Result<SearchResult, SearchError> {
-    let bytes = stored::find_time(&ctx.reader, source, time).await.map_err(|error| {
-        if error.kind() == io::ErrorKind::NotFound {
-            return SearchError::Freed;
+/// Searches the batches of one request: a few small ones on the network thread, and the others in the pool of batches.
+struct Searcher<'a> {
+    ctx: &'a Context,
+    inline_searches: usize,
+    clock: WorkClock,
+}
+
+impl<'a> Searcher<'a> {
+    fn new(ctx: &'a Context) -> Searcher<'a> {
+        Searcher { ctx, inline_searches: INLINE_SEARCHES, clock: ctx.work.clock() }
+    }
+
+    /// The first record in a source of this time or later.
+    async fn search(
+        &mut self,
+        source: Source,
+        time: Millis,
+        log_start: Offset,
+    ) -> Result<SearchResult, SearchError> {
+        let corrupt = |_| SearchError::Refused(ErrorCode::CORRUPT_MESSAGE);
+        let search_in = |bytes: &Bytes, most_bytes: usize| {
+            let batch = Batch::first(bytes)?;
+            let last = Offset(batch.header().last_offset());
+            let found = first_at(&batch, time, log_start, most_bytes)?;
+            Ok(found.map_or(SearchResult::NotIn(last), |(time, offset)| SearchResult::Found(time, offset)))
+        };
+        if self.inline_searches > 0 {
+            self.inline_searches -= 1;
+            let Some(bytes) = self.read(source, time).await? else {
+                return Ok(SearchResult::NotIn(source.last_offset()));
+            };
+            match (bytes.len() <= INLINE_BYTES).then(|| search_in(&bytes, INLINE_BYTES)) {
+                None | Some(Err(BatchError::Codec(CodecError::TooLarge { .. }))) => self.inline_searches = 0,
+                Some(result) => return result.map_err(corrupt),
+            }
         }
-        tracing::error!(%error, "a batch cannot be read from the log");
-        SearchError::Refused(ErrorCode::KAFKA_STORAGE_ERROR)
-    })?;
-    let Some(bytes) = bytes else { return Ok(SearchResult::NotIn(source.last_offset())) };
-    let look = |batch: Batch| {
-        let last = Offset(batch.header().last_offset());
-        let found = first_at(&batch, time, log_start)?;
-        Ok(found.map_or(SearchResult::NotIn(last), |(time, offset)| SearchResult::Found(time, offset)))
-    };
-    Batch::first(&bytes).and_then(look).map_err(|_| SearchError::Refused(ErrorCode::CORRUPT_MESSAGE))
+        work::move_to(Pool::Batches).await;
+        self.clock.pause().await;
+        if self.clock.is_exhausted() {
+            return Err(SearchError::Refused(ErrorCode::REQUEST_TIMED_OUT));
+        }
+        let _permit = self.ctx.work.batch_permit().await;
+        let Some(bytes) = self.read(source, time).await? else {
+            return Ok(SearchResult::NotIn(source.last_offset()));
+        };
+        self.clock.measure(|| search_in(&bytes, MOST_RECORDS)).map_err(corrupt)
+    }
+
+    async fn read(&self, source: Source, time: Millis) -> Result<Option<Bytes>, SearchError> {
+        stored::find_time(&self.ctx.reader, source, time).await.map_err(|error| {
+            if error.kind() == io::ErrorKind::NotFound {
+                return SearchError::Freed;
+            }
+            tracing::error!(%error, "a batch cannot be read from the log");
+            SearchError::Refused(ErrorCode::KAFKA_STORAGE_ERROR)
+        })
+    }
 }
 
 /// The kind of offset that is requested.
@@ -278,10 +326,15 @@ fn find(
 }
 
 /// The first record of a batch with this timestamp or a later one that is not deleted.
-fn first_at(batch: &Batch, time: Millis, log_start: Offset) -> Result<Option<(Millis, Offset)>, BatchError> {
+fn first_at(
+    batch: &Batch,
+    time: Millis,
+    log_start: Offset,
+    most_bytes: usize,
+) -> Result<Option<(Millis, Offset)>, BatchError> {
     let header = batch.header();
     let mut first = None;
-    batch.walk(MOST_RECORDS, &mut |record| {
+    batch.walk(most_bytes, &mut |record| {
         let at = Millis(header.timestamp(record.timestamp_delta));
         let offset = Offset(header.base_offset).plus(record.offset_delta.into());
         if at >= time && offset >= log_start {

@@ -1,10 +1,13 @@
 //! ListTransactions 0-2: the transactional ids that pass filters (T-232, T-233).
 
 use super::describe_transactions::status_name;
+use super::subject::Reason;
 use crate::authorizer::Resource;
 use crate::context::Context;
+use crate::pieces::Piece;
 use crate::session::Session;
 use crate::whole_match;
+use ottla_core::Shard;
 use ottla_core::transactions::{Transaction, TransactionFilter};
 use ottla_types::acl::Operation;
 use ottla_types::record::TransactionStatus;
@@ -12,7 +15,6 @@ use ottla_types::{Millis, ProducerId};
 use ottla_wire::messages::list_transactions_response::TransactionState;
 use ottla_wire::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use ottla_wire::{ErrorCode, Text};
-use regex_lite::Regex;
 use std::collections::BTreeSet;
 
 /// The states that occur in this broker.
@@ -32,42 +34,43 @@ pub(crate) async fn answer(
     request: ListTransactionsRequest,
     _version: i16,
 ) -> Result<ListTransactionsResponse, super::AnswerError> {
-    let Ok(pattern) = pattern(request.transactional_id_pattern.as_deref()) else {
-        let error_code = ErrorCode::INVALID_REGULAR_EXPRESSION.0;
-        return Ok(ListTransactionsResponse { error_code, ..Default::default() });
-    };
     let producer_ids: BTreeSet<ProducerId> = request.producer_id_filters.iter().map(ProducerId).collect();
     let filter = TransactionFilter {
         statuses: (!request.state_filters.is_empty()).then(|| statuses(&request.state_filters)),
         producer_ids: (!producer_ids.is_empty()).then_some(producer_ids),
         longer_than: (request.duration_filter >= 0).then_some(Millis(request.duration_filter)),
     };
-    let matches = move |transaction: &&Transaction| {
-        let id = transaction.state().transactional_id.as_str();
-        pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))
+    let scan = move |shard: &Shard, now: Millis, from: String, piece: &mut Piece<TransactionState>| {
+        let next = piece.fill(shard.transactions().iter_from(&from), |piece, transaction| {
+            if filter.matches(transaction, now) {
+                piece.push(listed(transaction), transaction.state().transactional_id.len());
+            }
+        });
+        next.map(|transaction| transaction.state().transactional_id.clone())
     };
-    let look = ctx.shards.transactions().read(move |shard, now| {
-        shard.transactions().list(&filter, now).filter(matches).map(listed).collect()
-    });
-    let mut transaction_states: Vec<TransactionState> = look.await?;
+    let mut transaction_states = ctx.rows(ctx.shards.transactions()).scan(scan).await?;
     // S-357: ids that the client may not describe are not shown.
     let rights = ctx.rights(session);
     transaction_states.retain(|state| {
         rights.probes(Operation::Describe, Resource::TransactionalId(&state.transactional_id))
     });
+    if let Some(pattern) = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty()) {
+        let matching =
+            whole_match::filter(&ctx.work, pattern, transaction_states, |state| &state.transactional_id);
+        match matching.await {
+            Ok(matching) => transaction_states = matching,
+            Err(error) => {
+                let code = ErrorCode::INVALID_REGULAR_EXPRESSION;
+                ctx.refused("", code, &Reason(None, error));
+                return Ok(ListTransactionsResponse { error_code: code.0, ..Default::default() });
+            }
+        }
+    }
     Ok(ListTransactionsResponse {
         transaction_states,
         unknown_state_filters: request.state_filters.into_iter().filter(is_unknown).collect(),
         ..Default::default()
     })
-}
-
-/// The pattern that the whole transactional id must match; none if every id passes.
-fn pattern(given: Option<&str>) -> Result<Option<Regex>, regex_lite::Error> {
-    match given {
-        None | Some("") => Ok(None),
-        Some(pattern) => whole_match::compile(pattern).map(Some),
-    }
 }
 
 fn statuses(names: &[Text]) -> Vec<TransactionStatus> {

@@ -4,6 +4,7 @@ use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
 use super::leader_epoch::check_epoch;
 use crate::authorizer::{Resource, Rights};
 use crate::context::Context;
+use crate::pieces::by_keys;
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_types::acl::Operation;
@@ -44,15 +45,18 @@ pub(crate) async fn answer(
     request: OffsetForLeaderEpochRequest,
     _version: i16,
 ) -> Result<OffsetForLeaderEpochResponse, super::AnswerError> {
-    let look = move |shard: &Shard| {
-        let topic = |topic: OffsetForLeaderTopic| OffsetForLeaderTopicResult {
-            partitions: topic.partitions.iter().map(|asked| end(shard, &topic.topic, asked)).collect(),
-            topic: topic.topic,
-            ..Default::default()
-        };
-        request.topics.into_iter().map(topic).collect()
+    let mut asked = Vec::new();
+    for topic in &request.topics {
+        asked.extend(topic.partitions.iter().map(|partition| (topic.topic.clone(), partition.clone())));
+    }
+    let scan = by_keys(asked, |shard, (topic, partition)| end(shard, topic, partition), |_| 0);
+    let mut ends = ctx.rows(ctx.shards.partitions()).scan(scan).await?.into_iter();
+    let topic = |topic: OffsetForLeaderTopic| OffsetForLeaderTopicResult {
+        partitions: ends.by_ref().take(topic.partitions.len()).collect(),
+        topic: topic.topic,
+        ..Default::default()
     };
-    let topics = ctx.shards.partitions().read(move |shard, _| look(shard)).await?;
+    let topics = request.topics.into_iter().map(topic).collect();
     Ok(OffsetForLeaderEpochResponse { topics, ..Default::default() })
 }
 

@@ -2,6 +2,8 @@
 
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::pieces::{SMALL_ENTRIES, by_keys};
+use ottla_core::Shard;
 use ottla_types::TopicPartition;
 use ottla_wire::Text;
 
@@ -11,10 +13,15 @@ pub(super) async fn find(
     ctx: &Context,
     asked: Vec<(Text, i32)>,
 ) -> Result<Vec<Option<TopicPartition>>, HostGone> {
-    let look = ctx.shards.partitions().peek(move |shard, _, _| {
-        let place = |(name, partition): &(Text, i32)| shard.catalog().partition_named(name, *partition);
-        asked.iter().map(place).collect::<Vec<_>>()
-    });
+    let place =
+        |shard: &Shard, (name, partition): &(Text, i32)| shard.catalog().partition_named(name, *partition);
+    if asked.len() > SMALL_ENTRIES {
+        return Box::pin(ctx.rows(ctx.shards.partitions()).scan(by_keys(asked, place, |_| 0))).await;
+    }
+    let look = ctx
+        .shards
+        .partitions()
+        .peek(move |shard, _, _| asked.iter().map(|at| place(shard, at)).collect::<Vec<_>>());
     let found = look.await?;
     if found.iter().any(Option::is_none) {
         ctx.shards.partitions().settled().await?;

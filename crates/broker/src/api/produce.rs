@@ -2,10 +2,11 @@
 //! 12 and later add partitions to the transaction, earlier ones only verify that they are in it. Version 13 names
 //! topics by id. `acks` 1 and -1 mean the same: a response means that the batch is durable. Left out: nothing.
 //!
-//! The command is submitted at the first poll, so that requests that overlap on a connection keep their order.
+//! Requests that overlap on a connection are submitted in their order: see [`schedule`].
 
 mod check;
 mod reference;
+mod schedule;
 
 pub(crate) use reference::upload;
 
@@ -14,9 +15,10 @@ use super::subject::{Partition, Reason};
 use crate::api::{AnswerError, OnReplica, Outcome};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_topic_id};
-use crate::host::{BatchRule, LiveSettings, NoRoom, ProduceOutcome};
+use crate::host::{BatchRule, NoRoom, ProduceOutcome};
 use crate::quota::{self, QuotaKind};
 use crate::session::Session;
+use crate::work;
 use check::{BatchRefusal, CheckedBatch, RecordSummary, SuspectRecords, TopicViolation};
 use ottla_core::Rejection;
 use ottla_core::catalog::TopicRef;
@@ -30,6 +32,9 @@ use ottla_wire::messages::produce_response::{
 };
 use ottla_wire::messages::{ProduceRequest, ProduceResponse};
 use ottla_wire::{ErrorCode, Records, Text, Uuid};
+use schedule::CheckSchedule;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::time::Duration;
 
 /// S-301, S-302: WRITE on the transactional id of transactional batches, also if the request has no id, and WRITE on
@@ -86,11 +91,14 @@ fn denied_topic(topic: DeniedTopic, error_code: i16) -> TopicProduceResponse {
 
 /// Whether the first batch of a partition is transactional: bit 4 of its attributes.
 fn is_transactional(partition: &PartitionProduceData) -> bool {
-    /// The low byte of the attributes of a batch.
-    const ATTRIBUTES_AT: usize = 22;
     const TRANSACTIONAL: u8 = 1 << 4;
-    let first = partition.records.as_ref().and_then(|records| records.chunks().first());
-    first.and_then(|chunk| chunk.get(ATTRIBUTES_AT)).is_some_and(|low| low & TRANSACTIONAL != 0)
+    attributes(partition.records.as_ref()).is_some_and(|low| low & TRANSACTIONAL != 0)
+}
+
+/// The low byte of the attributes of the first batch.
+fn attributes(records: Option<&Records>) -> Option<u8> {
+    const ATTRIBUTES_AT: usize = 22;
+    records?.chunks().first()?.get(ATTRIBUTES_AT).copied()
 }
 
 /// Only the leader appends. A replica refuses invalid `acks` itself, because one such value marks its own requests.
@@ -111,7 +119,7 @@ pub(crate) async fn answer(
     let no_answer = request.acks == 0;
     let checks = BatchChecks::new(ctx, session, &request, version);
     let bytes = record_bytes(ctx, &request, checks.is_by_reference);
-    let mut response = match respond(ctx, request, checks).await {
+    let mut response = match respond(ctx, session, request, checks).await {
         Err(broken) => return Outcome::Close(broken.to_string()),
         Ok(response) => response,
     };
@@ -147,12 +155,23 @@ fn record_bytes(ctx: &Context, request: &ProduceRequest, is_by_reference: bool) 
 
 async fn respond(
     ctx: &Context,
+    session: &Session,
     request: ProduceRequest,
     checks: BatchChecks,
 ) -> Result<ProduceResponse, AnswerError> {
-    let (slots, batches) = checks.check_all(ctx.shards.settings(), &request.topic_data);
+    let mut order = Some(schedule::wait_for_earlier(session).await);
+    let (slots, batches) = checks.check_all(ctx, session, &request).await?;
     let topics: Vec<TopicHead> = request.topic_data.into_iter().map(TopicHead::from).collect();
-    let SubmitOutcome { results, of_request, mute } = checks.submit(ctx, batches).await?;
+    let mut submit = pin!(checks.submit(ctx, batches));
+    let submitted = poll_fn(|cx| {
+        // The first poll submits the command.
+        let polled = submit.as_mut().poll(cx);
+        drop(order.take());
+        polled
+    });
+    let SubmitOutcome { results, of_request, mute } = submitted.await?;
+    // The log has the batches that were compressed again.
+    work::release_charge();
     let mut results = results.into_iter();
     let mut parts = slots.into_iter().map(|slot| match slot {
         Slot::Refused(index, refusal) => {
@@ -227,6 +246,8 @@ struct BatchChecks {
     largest: u64,
 }
 
+/// The longest name of a topic, in bytes.
+const MAX_NAME_BYTES: usize = 249;
 /// The size of the largest batch, in bytes. A batch is in memory twice for a moment.
 const LARGEST_BATCH: u64 = 32 << 20;
 /// Bytes of a batch's log record in addition to the batch, at most.
@@ -244,19 +265,26 @@ impl BatchChecks {
     }
 
     /// Checks the batches. Returns a slot for each, and the batches that passed.
-    fn check_all(
+    async fn check_all(
         &self,
-        settings: &LiveSettings,
-        topics: &[TopicProduceData],
-    ) -> (Vec<Slot>, Vec<ProduceBatch>) {
+        ctx: &Context,
+        session: &Session,
+        request: &ProduceRequest,
+    ) -> Result<(Vec<Slot>, Vec<ProduceBatch>), AnswerError> {
+        let settings = ctx.shards.settings();
+        let mut schedule = CheckSchedule::new(ctx, self, &request.topic_data);
         let (mut slots, mut batches) = (Vec::new(), Vec::new());
         let now = settings.now();
-        for topic in topics {
+        for topic in &request.topic_data {
             let at = self.topic_ref(topic);
             let rule = settings.batch_rule(&at);
             for partition in &topic.partition_data {
                 let index = partition.index;
-                match self.check(partition.records.as_ref(), &rule, now) {
+                // With acks 0, a client may leave as soon as it has sent its batches.
+                if request.acks != 0 && session.is_closed() {
+                    return Err(AnswerError::ClientLeft);
+                }
+                match schedule.check(partition.records.as_ref(), &rule, now).await {
                     Err(refusal) => slots.push(Slot::Refused(index, refusal)),
                     Ok(CheckedBatch { summary, payload, address, walked, suspects, stamped }) => {
                         slots.push(Slot::Submitted(index, walked, suspects));
@@ -274,7 +302,7 @@ impl BatchChecks {
                 }
             }
         }
-        (slots, batches)
+        Ok((slots, batches))
     }
 
     fn check(
@@ -300,6 +328,8 @@ impl BatchChecks {
 
     fn topic_ref(&self, topic: &TopicProduceData) -> TopicRef {
         match self.version {
+            // Each batch has a copy of the name. A name that no topic can have is as unknown as the empty one.
+            ..=12 if topic.name.len() > MAX_NAME_BYTES => TopicRef::Name(String::new()),
             ..=12 => TopicRef::Name(String::from(&topic.name)),
             _ => TopicRef::Id(to_topic_id(topic.topic_id)),
         }

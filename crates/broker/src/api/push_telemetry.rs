@@ -5,6 +5,7 @@
 use crate::context::Context;
 use crate::session::Session;
 use crate::telemetry::{Push, PushError};
+use crate::work::{self, Pool};
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::{PushTelemetryRequest, PushTelemetryResponse};
 use ottla_wire::{ErrorCode, Uuid};
@@ -18,6 +19,8 @@ pub(crate) async fn answer(
     request: PushTelemetryRequest,
     _version: i16,
 ) -> PushTelemetryResponse {
+    // The patterns of the subscriptions are matched, and the payload is decompressed.
+    work::move_to(Pool::Patterns).await;
     PushTelemetryResponse { error_code: receive(ctx, session, &request).0, ..Default::default() }
 }
 

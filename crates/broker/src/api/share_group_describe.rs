@@ -1,7 +1,7 @@
 //! ShareGroupDescribe 1: share groups (KIP-932) with their epochs, members and assignments.
 
 use super::authorization::Verdict;
-use super::group_description::{self, GroupDescription};
+use super::group_description::{self, GroupDescription, list_bytes, text_bytes};
 use crate::authorizer::Rights;
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
@@ -63,6 +63,15 @@ impl GroupDescription for DescribedGroup {
 
     fn with_operations(self, authorized_operations: i32) -> DescribedGroup {
         DescribedGroup { authorized_operations, ..self }
+    }
+
+    fn heap_bytes(&self) -> usize {
+        let topic = |topic: &TopicPartitions| topic.topic_name.len() + topic.partitions.as_wire().len();
+        list_bytes(&self.members, |member| {
+            text_bytes([Some(&member.member_id), Some(&member.client_id), member.rack_id.as_ref()])
+                + list_bytes(&member.subscribed_topic_names, |name| name.len())
+                + list_bytes(&member.assignment.topic_partitions, topic)
+        })
     }
 }
 

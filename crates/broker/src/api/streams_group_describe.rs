@@ -2,7 +2,7 @@
 //! Left out: descriptions of processors, for which Kafka needs a plug-in.
 
 use super::authorization::Verdict;
-use super::group_description::{self, GroupDescription};
+use super::group_description::{self, GroupDescription, list_bytes, text_bytes};
 use crate::authorizer::Rights;
 use crate::context::Context;
 use crate::host::HostGone;
@@ -83,6 +83,44 @@ impl GroupDescription for DescribedGroup {
     fn with_operations(self, authorized_operations: i32) -> DescribedGroup {
         DescribedGroup { authorized_operations, ..self }
     }
+
+    fn heap_bytes(&self) -> usize {
+        let subtopologies = self.topology.as_ref().and_then(|topology| topology.subtopologies.as_deref());
+        list_bytes(subtopologies.unwrap_or_default(), subtopology_bytes)
+            + list_bytes(&self.members, member_bytes)
+    }
+}
+
+fn subtopology_bytes(one: &Subtopology) -> usize {
+    let names = |names: &[Text]| list_bytes(names, |name| name.len());
+    let internal = |topics: &[TopicInfo]| {
+        list_bytes(topics, |topic| topic.name.len() + pair_bytes(&topic.topic_configs))
+    };
+    one.subtopology_id.len()
+        + names(&one.source_topics)
+        + names(&one.repartition_sink_topics)
+        + internal(&one.state_changelog_topics)
+        + internal(&one.repartition_source_topics)
+}
+
+fn member_bytes(member: &Member) -> usize {
+    let offsets = |offsets: &[TaskOffset]| list_bytes(offsets, |one| one.subtopology_id.len());
+    let tasks = |tasks: &[TaskIds]| {
+        list_bytes(tasks, |one| one.subtopology_id.len() + one.partitions.as_wire().len())
+    };
+    let assignment = |one: &Assignment| tasks(&one.active_tasks) + tasks(&one.standby_tasks);
+    let host = member.user_endpoint.as_ref().map(|endpoint| &endpoint.host);
+    text_bytes([Some(&member.member_id), Some(&member.client_id), Some(&member.process_id)])
+        + text_bytes([member.instance_id.as_ref(), member.rack_id.as_ref(), host])
+        + pair_bytes(&member.client_tags)
+        + offsets(&member.task_offsets)
+        + offsets(&member.task_end_offsets)
+        + assignment(&member.assignment)
+        + assignment(&member.target_assignment)
+}
+
+fn pair_bytes(pairs: &[KeyValue]) -> usize {
+    list_bytes(pairs, |pair| pair.key.len() + pair.value.len())
 }
 
 /// The topology, with the derived partition counts if there are any (G-165).

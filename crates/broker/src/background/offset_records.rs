@@ -1,8 +1,11 @@
 //! Kafka's records of `__consumer_offsets`: one for each committed offset, and one for each classic group.
 
+use crate::context::Context;
+use crate::host::HostGone;
 use bytes::Bytes;
 use ottla_core::Shard;
 use ottla_core::offsets::OffsetLookup;
+use ottla_types::TopicPartition;
 use ottla_types::record::{ClassicGroupUpdated, ClassicMember};
 use ottla_wire::messages::group_metadata_value::MemberMetadata;
 use ottla_wire::messages::{GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue};
@@ -15,12 +18,45 @@ const GROUP_METADATA: i16 = 2;
 /// The last version of both values without tagged fields. Some monitoring tools cannot read later ones.
 const VALUE_VERSION: i16 = 3;
 
-/// The values of the records of a group, by key.
-pub(super) fn of_group(shard: &Shard, group_id: &str) -> BTreeMap<Bytes, Bytes> {
-    let group = Text::from(group_id);
-    let offsets = shard.offsets().fetch_all(group_id, false).filter_map(|(at, lookup)| {
-        let OffsetLookup::Offset(committed) = lookup else { return None };
-        let topic = shard.catalog().topic(at.topic)?.name.as_str().into();
+/// The most bytes of records that are encoded in one hold of the lock.
+const PIECE_BYTES: usize = 128 << 10;
+
+/// The values of the records of a group, by key. Offsets that are committed meanwhile may be missing.
+pub(super) async fn of_group(ctx: &Context, group: Text) -> Result<BTreeMap<Bytes, Bytes>, HostGone> {
+    let host = ctx.shards.of_group(&group);
+    let mut records = BTreeMap::new();
+    let mut first = None;
+    loop {
+        let group = group.clone();
+        let (piece, next) = host.peek(move |shard, _, _| piece(shard, &group, first)).await?;
+        records.extend(piece);
+        if next.is_none() {
+            return Ok(records);
+        }
+        first = next;
+        tokio::task::yield_now().await;
+    }
+}
+
+/// The records of the offsets from `first` on, and the partition of the next piece. The last piece has the record of
+/// the group itself.
+fn piece(
+    shard: &Shard,
+    group: &Text,
+    first: Option<TopicPartition>,
+) -> (Vec<(Bytes, Bytes)>, Option<TopicPartition>) {
+    let mut records = Vec::new();
+    let mut bytes = 0;
+    for (at, lookup) in shard.offsets().fetch_from(group, first, false) {
+        if bytes >= PIECE_BYTES {
+            return (records, Some(at));
+        }
+        let (OffsetLookup::Offset(committed), Some(topic)) = (lookup, shard.catalog().topic(at.topic)) else {
+            continue;
+        };
+        let topic = topic.name.as_str().into();
+        let key =
+            OffsetCommitKey { group: group.clone(), topic, partition: at.partition, ..Default::default() };
         let value = OffsetCommitValue {
             offset: committed.offset.0,
             leader_epoch: committed.leader_epoch,
@@ -28,16 +64,15 @@ pub(super) fn of_group(shard: &Shard, group_id: &str) -> BTreeMap<Bytes, Bytes> 
             commit_timestamp: committed.at.0,
             ..Default::default()
         };
-        encode(
-            OFFSET_COMMIT,
-            &OffsetCommitKey { group: group.clone(), topic, partition: at.partition, ..Default::default() },
-            &value,
-        )
-    });
-    let generation =
-        shard.groups().stored_generation(group_id).filter(|stored| stored.protocol_type.is_some());
+        if let Some((key, value)) = encode(OFFSET_COMMIT, &key, &value) {
+            bytes += key.len() + value.len();
+            records.push((key, value));
+        }
+    }
+    let generation = shard.groups().stored_generation(group).filter(|stored| stored.protocol_type.is_some());
     let key = GroupMetadataKey { group: group.clone(), ..Default::default() };
-    offsets.chain(generation.and_then(|stored| encode(GROUP_METADATA, &key, &metadata(stored)))).collect()
+    records.extend(generation.and_then(|stored| encode(GROUP_METADATA, &key, &metadata(stored))));
+    (records, None)
 }
 
 /// The group of a key. Both types of keys begin with it.

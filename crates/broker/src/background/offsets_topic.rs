@@ -18,6 +18,8 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_millis(500);
+/// The most groups and offsets that are compared in one hold of the lock.
+const PIECE_ENTRIES: usize = 4096;
 
 /// It changes with the offsets of a group, and with its generation.
 type GroupVersion = ((usize, u64), Option<(i32, Millis)>);
@@ -29,6 +31,8 @@ type Changes = Vec<(Bytes, Option<Bytes>)>;
 struct GroupCopy {
     /// None until the group has been compared.
     version: Option<GroupVersion>,
+    /// The last round in which the group existed.
+    round: u64,
     /// The hash of the last value of each key.
     hashes: BTreeMap<Bytes, u64>,
 }
@@ -38,6 +42,8 @@ struct TopicCopy {
     id: TopicId,
     partitions: i32,
     groups: BTreeMap<String, GroupCopy>,
+    /// How often the groups have been compared.
+    round: u64,
     /// The changes that the topic has refused, by partition. Each key occurs once.
     unwritten: BTreeMap<i32, Changes>,
 }
@@ -53,7 +59,8 @@ pub(super) async fn run(ctx: &Context) -> Result<Infallible, Interruption> {
             ctx.shards.settings().offsets_topic_created.notified().await;
             continue;
         };
-        let mut copy = TopicCopy { id, partitions, groups: BTreeMap::new(), unwritten: BTreeMap::new() };
+        let mut copy =
+            TopicCopy { id, partitions, groups: BTreeMap::new(), round: 0, unwritten: BTreeMap::new() };
         for partition in 0..partitions {
             copy.load(ctx, partition).await?;
         }
@@ -92,26 +99,18 @@ impl TopicCopy {
     }
 
     async fn update(&mut self, ctx: &Context) -> Result<(), Interruption> {
-        let versions = ctx.shards.groups().peek(|shard, _, _| versions(shard)).await?;
+        let changed = self.changed_groups(ctx).await?;
         let mut changes: BTreeMap<i32, Changes> = BTreeMap::new();
-        for (group_id, mut deleted) in
-            self.groups.extract_if(.., |group_id, _| !versions.contains_key(group_id))
-        {
+        for (group_id, mut deleted) in self.groups.extract_if(.., |_, copy| copy.round != self.round) {
             changes
                 .entry(offsets_partition(&group_id, self.partitions))
                 .or_default()
                 .extend(deleted.replace(BTreeMap::new()));
         }
-        for (group_id, version) in versions {
+        for group_id in changed {
             let copy = self.groups.entry(group_id.clone()).or_default();
-            if copy.version.replace(version) != Some(version) {
-                let changes = changes.entry(offsets_partition(&group_id, self.partitions)).or_default();
-                let records = ctx
-                    .shards
-                    .of_group(&group_id)
-                    .peek(move |shard, _, _| offset_records::of_group(shard, &group_id));
-                changes.extend(copy.replace(records.await?));
-            }
+            let changes = changes.entry(offsets_partition(&group_id, self.partitions)).or_default();
+            changes.extend(copy.replace(offset_records::of_group(ctx, group_id.into()).await?));
         }
         for partition in self.unwritten.keys() {
             changes.entry(*partition).or_default();
@@ -120,6 +119,24 @@ impl TopicCopy {
             self.write(ctx, partition, changes).await?;
         }
         Ok(())
+    }
+
+    /// Begins a round. Returns the groups that differ from their copies. The copies are compared under the lock, so that
+    /// only the ids of these groups are copied.
+    async fn changed_groups(&mut self, ctx: &Context) -> Result<Vec<String>, Interruption> {
+        self.round += 1;
+        let mut comparison = Comparison {
+            copies: std::mem::take(&mut self.groups),
+            round: self.round,
+            changed: Vec::new(),
+            next: Some(String::new()),
+        };
+        while comparison.next.is_some() {
+            comparison = ctx.shards.groups().peek(|shard, _, _| comparison.advance(shard)).await?;
+            tokio::task::yield_now().await;
+        }
+        self.groups = comparison.copies;
+        Ok(comparison.changed)
     }
 
     /// Appends the unwritten changes of a partition and the new ones, and keeps those that the topic refuses.
@@ -172,13 +189,40 @@ impl GroupCopy {
     }
 }
 
-fn versions(shard: &Shard) -> BTreeMap<String, GroupVersion> {
-    let versions = shard.groups().ids().map(|group_id| {
-        let generation =
-            shard.groups().stored_generation(group_id).map(|stored| (stored.generation, stored.at));
-        (group_id.to_owned(), (shard.offsets().version(group_id), generation))
-    });
-    versions.collect()
+/// A pass over all groups.
+struct Comparison {
+    copies: BTreeMap<String, GroupCopy>,
+    round: u64,
+    changed: Vec<String>,
+    /// The id at which the pass continues; none at its end.
+    next: Option<String>,
+}
+
+impl Comparison {
+    /// Compares the next piece.
+    fn advance(mut self, shard: &Shard) -> Comparison {
+        let first = self.next.take().unwrap_or_default();
+        let mut entries = 0;
+        for group_id in shard.groups().list_from(&first).map(|group| group.group_id) {
+            if entries >= PIECE_ENTRIES {
+                self.next = Some(group_id.to_owned());
+                break;
+            }
+            let generation =
+                shard.groups().stored_generation(group_id).map(|stored| (stored.generation, stored.at));
+            let offsets = shard.offsets().version(group_id);
+            entries += 1 + offsets.0;
+            let copy = match self.copies.get_mut(group_id) {
+                Some(copy) => copy,
+                None => self.copies.entry(group_id.to_owned()).or_default(),
+            };
+            copy.round = self.round;
+            if copy.version.replace((offsets, generation)) != Some((offsets, generation)) {
+                self.changed.push(group_id.to_owned());
+            }
+        }
+        self
+    }
 }
 
 fn hash(value: &[u8]) -> u64 {

@@ -172,6 +172,7 @@ where
                 Err(reason) => break reason,
             }
         };
+        self.handler.close(&self.session);
         self.finish_overlapping().await;
         reason
     }
@@ -331,6 +332,9 @@ where
             }
             match reply {
                 Reply::Send(chunks, charge) => self.writer.push(chunks, charge),
+                Reply::SendPacked(response, charge) => {
+                    Box::pin(self.writer.write_packed(&response, charge, self.limits.write_stall)).await?;
+                }
                 Reply::Nothing | Reply::Muted(..) => {}
                 Reply::SendAndClose(chunks, why) => {
                     self.writer.push(chunks, None);
@@ -355,6 +359,9 @@ where
 fn note_reply(recording: &mut Recording, reply: &Reply) {
     match reply {
         Reply::Send(chunks, _) | Reply::SendAndClose(chunks, _) => recording.response(chunks),
+        Reply::SendPacked(response, _) => {
+            recording.long_response(response.chunks().flatten(), response.plain_bytes());
+        }
         Reply::Nothing => recording.no_response(),
         Reply::Close(why) => recording.closed(why),
         Reply::Muted(reply, _) => note_reply(recording, reply),

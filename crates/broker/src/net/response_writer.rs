@@ -1,6 +1,6 @@
 //! Writes responses to a socket without joining their chunks.
 
-use super::ResponseCharge;
+use super::{PackedResponse, ResponseCharge};
 use bytes::{Buf, Bytes};
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -53,6 +53,29 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
     /// Writes all queued responses. The client must read 64 KiB in each `stall`, or in each [`SLOW_AFTER`] if another
     /// response waits for memory.
     pub(crate) async fn flush(&mut self, stall: Duration) -> Result<(), WriteError> {
+        self.write_queued(stall).await?;
+        self.charges.clear();
+        Ok(())
+    }
+
+    /// Writes the queued responses and then this one, which is decompressed chunk by chunk. The next
+    /// [`ResponseWriter::flush`] returns its charge.
+    pub(crate) async fn write_packed(
+        &mut self,
+        response: &PackedResponse,
+        charge: Option<ResponseCharge>,
+        stall: Duration,
+    ) -> Result<(), WriteError> {
+        self.charges.extend(charge);
+        for chunk in response.chunks() {
+            self.push(vec![chunk.map_err(io::Error::other)?], None);
+            self.write_queued(stall).await?;
+            tokio::task::yield_now().await;
+        }
+        Ok(())
+    }
+
+    async fn write_queued(&mut self, stall: Duration) -> Result<(), WriteError> {
         let mut waited = Duration::ZERO;
         let mut is_sent = self.left == 0;
         while !is_sent {
@@ -72,7 +95,6 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
                 return Err(WriteError::Stalled { left: self.left, stall: waited });
             }
         }
-        self.charges.clear();
         Ok(())
     }
 

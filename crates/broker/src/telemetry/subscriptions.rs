@@ -9,6 +9,7 @@ use siphasher::sip::SipHasher13;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
 use std::net::SocketAddr;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// The push interval without a subscription. Clients learn of new subscriptions this often, so no interval is longer.
@@ -80,9 +81,13 @@ struct Subscription {
     interval: Duration,
 }
 
-/// All subscriptions, compiled.
+/// All subscriptions.
 #[derive(Debug, Default)]
-pub(super) struct Subscriptions(Vec<Subscription>);
+pub(super) struct Subscriptions {
+    configs: NamedConfigs,
+    /// The first client that needs them compiles them, because the state machine must not.
+    compiled: OnceLock<Vec<Subscription>>,
+}
 
 /// The union of the subscriptions that match one client.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,8 +99,12 @@ pub(crate) struct ClientSubscription {
 }
 
 impl Subscriptions {
-    /// Compiles configurations that AlterConfigs has checked.
+    /// Takes configurations that AlterConfigs has checked.
     pub(super) fn of(all: &NamedConfigs) -> Subscriptions {
+        Subscriptions { configs: all.clone(), compiled: OnceLock::new() }
+    }
+
+    fn compiled(&self) -> &[Subscription] {
         let compile = |configs: &BTreeMap<String, String>| {
             let value = |key: &str| configs.get(key).map_or("", |value| value.trim());
             Some(Subscription {
@@ -104,17 +113,19 @@ impl Subscriptions {
                 interval: value("interval.ms").parse().map_or(LONGEST_INTERVAL, Duration::from_millis),
             })
         };
-        Subscriptions(all.values().filter_map(compile).collect())
+        self.compiled.get_or_init(|| self.configs.values().filter_map(compile).collect())
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.configs.is_empty()
     }
 
     pub(super) fn of_client(&self, client: &ClientIdentity) -> ClientSubscription {
         let mut prefixes = BTreeSet::new();
         let mut interval = LONGEST_INTERVAL;
-        for subscription in self.0.iter().filter(|subscription| subscription.selector.matches(client)) {
+        for subscription in
+            self.compiled().iter().filter(|subscription| subscription.selector.matches(client))
+        {
             prefixes.extend(subscription.prefixes.iter().cloned());
             interval = interval.min(subscription.interval);
         }

@@ -191,6 +191,17 @@ impl Recording {
         self.response = Some(self.copy(chunks, Direction::Response));
     }
 
+    /// As [`Recording::response`], for a response of `size` bytes. Takes only the chunks that are kept.
+    pub(crate) fn long_response(&mut self, chunks: impl Iterator<Item = Bytes>, size: usize) {
+        let mut taken = 0;
+        let is_kept = |chunk: &Bytes| {
+            taken += chunk.len();
+            taken - chunk.len() < FRAME_CAP
+        };
+        let first: Vec<Bytes> = chunks.take_while(is_kept).collect();
+        self.response = Some(TracedFrame { size, ..self.copy(&first, Direction::Response) });
+    }
+
     /// Notes that the request gets no response.
     pub(crate) fn no_response(&mut self) {
         self.ending = Ending::Silent;

@@ -1,10 +1,11 @@
 //! Requests from inside the process, such as those of the web console. They take the path of a client's request without
 //! a connection: the same checks, the same authorizer, and a response only when its effects are durable.
 
-use super::{ApiRow, Call, PREFIX};
+use super::{ApiRow, Call, LARGE_REQUEST, PREFIX};
 use crate::context::Context;
 use crate::net::Reply;
 use crate::session::Session;
+use crate::work::AnswerCharge;
 use bytes::Bytes;
 use ottla_wire::{DecodeError, EncodeError, Message, Request, frame};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -51,11 +52,16 @@ pub async fn answer_locally<R: Request>(
         session: Arc::clone(&session),
         version,
         correlation_id: 0,
+        is_large: bytes.len() > LARGE_REQUEST,
     };
-    let mut reply = row.begin(call, bytes, body)?.await;
+    let (mut reply, _charge) = ctx.work.run(row.begin(call, bytes, body)?, AnswerCharge::default()).await;
     let response = loop {
         match reply {
             Reply::Send(chunks, _) | Reply::SendAndClose(chunks, _) => break Bytes::from(chunks.concat()),
+            Reply::SendPacked(response, _) => {
+                let chunks: Result<Vec<Bytes>, _> = response.chunks().collect();
+                break Bytes::from(chunks.map_err(|error| no_response(&error.to_string()))?.concat());
+            }
             Reply::Muted(inner, _) => reply = *inner,
             Reply::Close(why) => return Err(no_response(&why)),
             Reply::Nothing => return Err(no_response("the request asks for no response")),

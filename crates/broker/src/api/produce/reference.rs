@@ -13,6 +13,7 @@
 
 use super::BatchChecks;
 use super::check::{BatchRefusal, CheckedBatch, RecordSummary, SuspectRecords};
+use super::schedule::{self, CheckSchedule};
 use crate::authorizer::Resource;
 use crate::context::Context;
 use crate::forwarding::Replacement;
@@ -20,6 +21,7 @@ use crate::host::BatchRule;
 use crate::session::Session;
 use crate::stored::summary;
 use crate::uploads::{KeyedBatch, Placement, Uploads};
+use crate::work::AnswerCharge;
 use bytes::{Buf, BufMut, Bytes};
 use ottla_core::catalog::TopicRef;
 use ottla_types::acl::Operation;
@@ -28,6 +30,8 @@ use ottla_wire::batch::{BatchHeader, HEADER_SIZE};
 use ottla_wire::messages::ProduceRequest;
 use ottla_wire::{ErrorCode, Records, frame};
 use std::sync::Arc;
+use std::task::{self, Poll, Waker};
+use tokio::runtime::Handle;
 
 /// The value of `acks` that marks a request by reference. A replica forwards no request of a client with it.
 pub(super) const ACKS: i16 = -2;
@@ -35,8 +39,8 @@ const REFERENCE_BYTES: usize = HEADER_SIZE + 36;
 
 /// On a replica: adds the batches of a request to the open data object, unless the request should be sent inline.
 pub(crate) fn upload(
-    ctx: &Context,
-    session: &Session,
+    ctx: &Arc<Context>,
+    session: &Arc<Session>,
     uploads: &Arc<Uploads>,
     request: &ProduceRequest,
     (version, correlation_id): (i16, i32),
@@ -46,8 +50,50 @@ pub(crate) fn upload(
     if request.acks == 0 || !uploads.wants(partitions.flat_map(|one| &one.records).map(Records::len).sum()) {
         return None;
     }
-    let (checks, settings, rights) =
-        (BatchChecks::new(ctx, session, request, version), ctx.shards.settings(), ctx.rights(session));
+    let work = ctx.work.clone();
+    let network = Handle::current();
+    let ctx = Arc::clone(ctx);
+    let session = Arc::clone(session);
+    let uploads = Arc::clone(uploads);
+    let mut request = request.clone();
+    let upload = Box::pin(async move {
+        let order = schedule::wait_for_earlier(&session).await;
+        let (checked, batches) = check_all(&ctx, &session, &request, version).await?;
+        let placement = {
+            // The timer of the object must not wait for the pool of batches.
+            let _runtime = network.enter();
+            uploads.add(batches)
+        };
+        drop(order);
+        let Placement { addresses, object } = placement.await.ok()?;
+        let partitions = request.topic_data.iter_mut().flat_map(|topic| &mut topic.partition_data);
+        for (partition, (batch, address)) in partitions.zip(checked.iter().zip(addresses)) {
+            partition.records = Some(encode(batch, address).into());
+        }
+        request.acks = ACKS;
+        let frame = frame::request(correlation_id, Some(&session.client_id), &request, version).ok()?;
+        Some((frame.to_bytes().slice(4..), object))
+    });
+    let mut replacement: Replacement =
+        Box::pin(async move { work.run(upload, AnswerCharge::default()).await.0 });
+    // The upload begins now, while earlier requests of the connection still wait for theirs.
+    match replacement.as_mut().poll(&mut task::Context::from_waker(Waker::noop())) {
+        Poll::Pending => Some(replacement),
+        Poll::Ready(None) => None,
+        Poll::Ready(ready) => Some(Box::pin(std::future::ready(ready))),
+    }
+}
+
+/// Checks the batches of a request. None if the leader must get the request as it is.
+async fn check_all(
+    ctx: &Context,
+    session: &Session,
+    request: &ProduceRequest,
+    version: i16,
+) -> Option<(Vec<CheckedBatch>, Vec<KeyedBatch>)> {
+    let checks = BatchChecks::new(ctx, session, request, version);
+    let mut schedule = CheckSchedule::new(ctx, &checks, &request.topic_data);
+    let (settings, rights) = (ctx.shards.settings(), ctx.rights(session));
     let (mut checked, mut batches) = (Vec::new(), Vec::<KeyedBatch>::new());
     for topic in &request.topic_data {
         let at = checks.topic_ref(topic);
@@ -63,9 +109,8 @@ pub(crate) fn upload(
         }
         let rule = settings.batch_rule(&at);
         for partition in &topic.partition_data {
-            let batch = checks
-                .check(partition.records.as_ref(), &BatchRule { compression: None, ..rule }, settings.now())
-                .ok();
+            let as_sent = BatchRule { compression: None, ..rule };
+            let batch = schedule.check(partition.records.as_ref(), &as_sent, settings.now()).await.ok();
             let batch = batch.filter(|batch| !batch.stamped && batch.suspects.is_empty())?;
             // The leader changes the codec, within its budgets of memory and time.
             let codec = BatchHeader::parse(&batch.payload).ok()?.compression().ok()?;
@@ -76,18 +121,7 @@ pub(crate) fn upload(
             checked.push(batch);
         }
     }
-    let (placement, mut request, client_id) =
-        (uploads.add(batches), request.clone(), session.client_id.clone());
-    Some(Box::pin(async move {
-        let Placement { addresses, object } = placement.await.ok()?;
-        let partitions = request.topic_data.iter_mut().flat_map(|topic| &mut topic.partition_data);
-        for (partition, (batch, address)) in partitions.zip(checked.iter().zip(addresses)) {
-            partition.records = Some(encode(batch, address).into());
-        }
-        request.acks = ACKS;
-        let frame = frame::request(correlation_id, Some(&client_id), &request, version).ok()?;
-        Some((frame.to_bytes().slice(4..), object))
-    }))
+    Some((checked, batches))
 }
 
 fn encode(batch: &CheckedBatch, address: ObjectAddress) -> Bytes {
