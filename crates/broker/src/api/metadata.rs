@@ -7,8 +7,10 @@ use super::{AnswerError, topic_error};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, random_topic_id, to_topic_id, to_uuid};
 use crate::host::HostGone;
+use crate::pieces::by_keys;
 use crate::routing::{BrokerEndpoint, Brokers};
 use crate::session::Session;
+use ottla_core::Shard;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::catalog::{
     CreateOffsetsTopic, CreateTopics, NewTopic, OFFSETS_TOPIC, Topic, TopicError, is_internal,
@@ -137,13 +139,10 @@ async fn all(
     session: &Session,
     brokers: &Brokers,
 ) -> Result<Vec<MetadataResponseTopic>, HostGone> {
-    let mut views: Vec<TopicView> = ctx
-        .shards
-        .catalog()
-        .read(|shard, _| shard.catalog().topics_by_name().map(TopicView::from).collect())
-        .await?;
+    let mut views = ctx.rows(ctx.shards.catalog()).topics(|topic| TopicView::from(topic)).await?;
     let rights = ctx.rights(session);
     views.retain(|topic| rights.probes(Operation::Describe, Resource::Topic(&topic.name)));
+    charge(ctx, views.iter()).await;
     Ok(views.into_iter().map(|topic| present(brokers, topic)).collect())
 }
 
@@ -152,11 +151,12 @@ async fn by_id(
     brokers: &Brokers,
     ids: Vec<TopicId>,
 ) -> Result<Vec<MetadataResponseTopic>, HostGone> {
-    let look = ctx.shards.catalog().read(|shard, _| {
-        let find = |id| (id, shard.catalog().topic(id).map(TopicView::from));
-        ids.into_iter().map(find).collect::<Vec<_>>()
-    });
-    let topics = look.await?.into_iter().map(|(id, found)| match found {
+    let find = |shard: &Shard, id: &TopicId| (*id, shard.catalog().topic(*id).map(TopicView::from));
+    let heap_bytes =
+        |(_, view): &(TopicId, Option<TopicView>)| view.as_ref().map_or(0, |view| view.name.len());
+    let views = ctx.rows(ctx.shards.catalog()).scan(by_keys(ids, find, heap_bytes)).await?;
+    charge(ctx, views.iter().filter_map(|(_, view)| view.as_ref())).await;
+    let topics = views.into_iter().map(|(id, found)| match found {
         Some(topic) => present(brokers, topic),
         None => absent(None, to_uuid(id), ErrorCode::UNKNOWN_TOPIC_ID),
     });
@@ -187,6 +187,7 @@ async fn by_name(
         let visible = missing.into_iter().filter(|name| !ctx.deleted_topics.remove(name)).collect();
         found.append(&mut look_up(ctx, visible).await?.0);
     }
+    charge(ctx, found.values()).await;
     let topic = |name: String| match found.remove(&name) {
         Some(topic) => present(brokers, topic),
         None if denied.contains(&name) => {
@@ -220,15 +221,20 @@ fn may_be_created(
 
 /// The topics of these names that exist, and whether the broker is configured to create the others.
 async fn look_up(ctx: &Context, names: Vec<String>) -> Result<(BTreeMap<String, TopicView>, bool), HostGone> {
-    let look = ctx.shards.catalog().read(move |shard, _| {
-        let catalog = shard.catalog();
-        let found = names.into_iter().filter_map(|name| {
-            let topic = catalog.topic_named(&name)?;
-            Some((name, TopicView::from(topic)))
-        });
-        (found.collect(), catalog.settings().auto_create_topics)
-    });
-    look.await
+    let find = |shard: &Shard, name: &String| {
+        (
+            shard.catalog().topic_named(name).map(TopicView::from),
+            shard.catalog().settings().auto_create_topics,
+        )
+    };
+    let heap_bytes =
+        |(view, _): &(Option<TopicView>, bool)| view.as_ref().map_or(0, |view| 2 * view.name.len());
+    let rows = ctx.rows(ctx.shards.catalog()).scan(by_keys(names, find, heap_bytes)).await?;
+    let creates = rows.iter().any(|(_, creates)| *creates);
+    Ok((
+        rows.into_iter().filter_map(|(view, _)| view).map(|view| (view.name.clone(), view)).collect(),
+        creates,
+    ))
 }
 
 /// Creates topics with the broker's defaults, and counts their partitions. Returns the errors by name.
@@ -256,6 +262,16 @@ async fn create(
 
 fn broker(BrokerEndpoint { id, host, port, rack }: BrokerEndpoint) -> MetadataResponseBroker {
     MetadataResponseBroker { node_id: id, host, port: port.into(), rack, ..Default::default() }
+}
+
+/// Charges the rows of these topics before they are built.
+async fn charge(ctx: &Context, topics: impl Iterator<Item = &TopicView>) {
+    let partitions = |topic: &TopicView| usize::try_from(topic.partitions).unwrap_or(0);
+    let bytes = |topic: &TopicView| {
+        size_of::<MetadataResponseTopic>() + partitions(topic) * size_of::<MetadataResponsePartition>()
+    };
+    let total = topics.map(bytes).sum();
+    ctx.work.charge(total).await;
 }
 
 fn present(brokers: &Brokers, topic: TopicView) -> MetadataResponseTopic {
