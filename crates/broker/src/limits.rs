@@ -9,7 +9,7 @@ pub struct Limits {
     /// `socket.request.max.bytes`: the largest request, in bytes without its length prefix. Default 64 MiB.
     pub max_request_bytes: usize,
     /// `queued.max.request.bytes`: requests that were received or are being answered, of all connections together, in
-    /// bytes. One of the largest is counted separately. Default 88 MiB.
+    /// bytes. It includes one of the largest. Default 88 MiB.
     pub max_queued_bytes: usize,
     /// `ottla.queued.max.response.bytes`: responses that their clients have not read yet, of all connections together,
     /// in bytes. Default 24 MiB.
@@ -53,19 +53,16 @@ impl Default for Limits {
 impl Limits {
     /// The limits that the broker's configuration sets. The others have their defaults.
     pub fn of(settings: &Settings) -> Limits {
-        let number = |key: &str| settings.value(key).and_then(|text| text.trim().parse::<u64>().ok());
-        let size = |key: &str, default| {
-            number(key).map_or(default, |number| usize::try_from(number).unwrap_or(usize::MAX))
-        };
+        let io = &settings.io;
         let default = Limits::default();
-        let max_idle = number("connections.max.idle.ms").map_or(default.max_idle, Duration::from_millis);
+        let for_bucket = if settings.is_in_cluster() { io.bucket_queued_request_bytes } else { 0 };
         Limits {
-            max_request_bytes: size("socket.request.max.bytes", default.max_request_bytes),
-            max_queued_bytes: size("queued.max.request.bytes", default.max_queued_bytes),
-            max_response_bytes: number("ottla.queued.max.response.bytes")
-                .unwrap_or(default.max_response_bytes),
-            max_idle,
-            write_stall: max_idle,
+            max_request_bytes: io.max_request_bytes,
+            max_queued_bytes: io.queued_request_bytes.saturating_add(for_bucket),
+            max_response_bytes: io.queued_response_bytes,
+            max_answer_build_bytes: settings.memory.scale(default.max_answer_build_bytes),
+            max_idle: io.connections_max_idle,
+            write_stall: io.connections_max_idle,
             ..default
         }
     }

@@ -90,9 +90,7 @@ impl Drop for ShareConnection {
 
 impl ShareSessions {
     pub(crate) fn new(shards: Shards, settings: &Settings) -> ShareSessions {
-        let max_sessions =
-            settings.value("group.share.max.share.sessions").and_then(|text| text.trim().parse().ok());
-        ShareSessions { table: Arc::default(), max_sessions: max_sessions.unwrap_or_default(), shards }
+        ShareSessions { table: Arc::default(), max_sessions: settings.io.max_share_sessions, shards }
     }
 
     /// Opens a session without partitions. It replaces an older one of the member, whose locks stay.

@@ -57,13 +57,11 @@ pub(crate) enum PushError {
 
 impl Telemetry {
     pub(crate) fn new(catalog: &Catalog) -> Telemetry {
-        let max_bytes =
-            catalog.settings().value("telemetry.max.bytes").and_then(|text| text.trim().parse().ok());
         Telemetry {
             subscriptions: Mutex::new(Arc::new(Subscriptions::of(catalog.client_metrics()))),
             instances: Mutex::default(),
             reports: Mutex::default(),
-            max_bytes: max_bytes.unwrap_or_default(),
+            max_bytes: catalog.settings().io.telemetry_max_bytes,
             dropped_points: Counter::default(),
         }
     }

@@ -92,7 +92,12 @@ impl Drop for ObjectInUse {
 }
 
 impl Uploads {
-    pub(crate) fn new(objects: Arc<DataObjects>, host: Host, settings: &Settings, is_driven: bool) -> Uploads {
+    pub(crate) fn new(
+        objects: Arc<DataObjects>,
+        host: Host,
+        settings: &Settings,
+        is_driven: bool,
+    ) -> Uploads {
         Uploads {
             objects,
             host,

@@ -3,7 +3,7 @@
 use crate::config::{BadConfig, Config};
 use crate::error::StartError;
 use crate::sockets::{HttpSocket, Sockets};
-use crate::storage::{NodeHost, bytes, storage_name};
+use crate::storage::{NodeHost, storage_name};
 use ottla_broker::host::{self, ClusterHost, Host, RunningHost};
 use ottla_broker::{
     AdvertisedAddress, ClusterKey, Context, ContextOptions, Faults, Limits, Membership, NodeOptions, Server,
@@ -230,14 +230,9 @@ async fn serve(
     restore_stores(&host, &settings, sockets).await?;
     let advertised = sockets.kafka.first().map(|(_, served)| served.advertised().clone());
     let advertised = advertised.unwrap_or_else(|| AdvertisedAddress { host: String::new(), port: 0 });
-    let mut limits = Limits::of(&settings);
-    if config.is_cluster() {
-        let more = bytes(&settings, "ottla.bucket.queued.request.bytes");
-        limits.max_queued_bytes = limits.max_queued_bytes.saturating_add(more);
-    }
     let options = ContextOptions {
-        limits,
-        trace: Trace::new(bytes(&settings, "ottla.trace.bytes")),
+        limits: Limits::of(&settings),
+        trace: Trace::new(settings.io.trace_bytes),
         faults: faults.clone(),
         ..ContextOptions::new(advertised, storage_name(config))
     };

@@ -110,7 +110,7 @@ impl World {
             .produce(Produce { is_internal: false, transactional_id, check, batches })
             .await
             .unwrap()?;
-        Ok(outcome.results.iter().map(|one| one.unwrap().base_offset.0).collect())
+        Ok(outcome.results.iter().map(|one| one.as_ref().unwrap().base_offset.0).collect())
     }
 
     /// Submits one batch of an idempotent producer. Returns its offset.
@@ -128,7 +128,7 @@ impl World {
             .produce(Produce { is_internal: false, transactional_id: None, check, batches })
             .await
             .unwrap()?;
-        Ok(outcome.results[0].unwrap().base_offset.0)
+        Ok(outcome.results[0].clone().unwrap().base_offset.0)
     }
 
     pub(crate) async fn init(&self, id: &str) -> Result<Owner, HostGone> {

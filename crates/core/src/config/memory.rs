@@ -11,8 +11,9 @@ pub const MIN_MEMORY_LIMIT: u64 = 128 * MIB;
 const FULL_SIZE_LIMIT: u64 = 1024 * MIB;
 /// What does not shrink, in bytes: the program, its threads, decompression, reading ahead.
 const FIXED_BYTES: u64 = 40 * MIB;
-/// The full size of the buffers without a key of their own, in bytes: the pools of the log, pages of runs, sessions.
-const UNNAMED_BYTES: u64 = 64 * MIB;
+/// The full size of the buffers without a key of their own, in bytes: the pools of the log, pages of runs, sessions,
+/// and answers that are being built.
+const UNNAMED_BYTES: u64 = 80 * MIB;
 /// The least memory that requests share besides the one large request, in bytes, and that responses have.
 const MIN_QUEUE_BYTES: u64 = MIB;
 /// What requests share besides the one large request by default, in bytes.

@@ -2,6 +2,7 @@
 
 use super::broker::find;
 use super::group::GroupSettings;
+use super::io::IoSettings;
 use super::memory::{MemoryPlan, Process};
 use ottla_types::Millis;
 use std::collections::BTreeMap;
@@ -14,6 +15,8 @@ pub struct Settings {
     pub(crate) groups: GroupSettings,
     /// `ottla.memory.limit.bytes`, and what follows from it.
     pub memory: MemoryPlan,
+    /// The settings of connections, buffers and the bucket.
+    pub io: IoSettings,
     /// `node.id`.
     pub node_id: i32,
     /// `num.partitions`.
@@ -178,7 +181,9 @@ impl Settings {
             if let Some(fitted) = memory.value(name) {
                 return fitted.to_string();
             }
-            let default = || find(name).map_or("", |key| key.default).to_owned();
+            let key = find(name);
+            debug_assert!(key.is_some(), "{name} is no key");
+            let default = || key.map_or("", |key| key.default).to_owned();
             given.get(name).map(|value| value.trim().to_owned()).unwrap_or_else(default)
         };
         let number = |name: &str| text(name).parse::<i64>().unwrap_or_default();
@@ -192,6 +197,7 @@ impl Settings {
         let flag = |name: &str| text(name).eq_ignore_ascii_case("true");
         Settings {
             groups: GroupSettings::resolve(text),
+            io: IoSettings::resolve(size),
             node_id: int("node.id"),
             num_partitions: int("num.partitions"),
             default_replication_factor: i16::try_from(number("default.replication.factor")).unwrap_or(1),

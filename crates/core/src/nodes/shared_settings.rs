@@ -47,8 +47,12 @@ pub fn shared_settings(
         let Some(key) = broker_key(name).filter(|key| key.has_effect && is_shared(key.name)) else {
             continue;
         };
-        let value_in =
-            |settings: &Settings| normal_form(key.name, key.kind, &settings.value(name).unwrap_or_default());
+        let value_in = |settings: &Settings| {
+            // The size in force of a buffer depends on the memory of the node.
+            let size = settings.given(name).filter(|_| settings.memory.value(name).is_some());
+            let value = size.map(str::to_owned).or_else(|| settings.value(name));
+            normal_form(key.name, key.kind, &value.unwrap_or_default())
+        };
         let value = value_in(settings);
         // The default of one listener may replace another value for all listeners.
         if name == key.name && value == value_in(&defaults) {

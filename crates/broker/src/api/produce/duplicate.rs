@@ -10,9 +10,8 @@ use crate::context::Context;
 use crate::host::HostGone;
 use crate::reading::{PartitionRead, ReadBounds, ReadError};
 use crate::stored;
-use bytes::Bytes;
-use ottla_core::partitions::{Isolation, ProduceBatch, ProduceError};
-use ottla_store::ReadMode;
+use crate::work::{self, Pool};
+use ottla_core::partitions::{Isolation, ProduceBatch, ProduceError, Source};
 use ottla_types::record::{BatchPlace, StoredBatch};
 use ottla_types::{Millis, Offset, TopicPartition};
 use ottla_wire::ErrorCode;
@@ -65,16 +64,13 @@ async fn compare(ctx: &Context, batch: ProduceBatch, original: Batch) -> Option<
     if batch.payload.get(HEADER_SIZE..) == original.bytes().get(HEADER_SIZE..) {
         return Some(true);
     }
-    let reader = ctx.reader.clone();
-    let work = move || {
-        let bytes: Bytes = match in_data_object(&batch) {
-            Some(stored) => stored::read_objects(&reader, &[&stored], ReadMode::Blocking).ok()?.pop()?,
-            None => batch.payload,
-        };
-        let checksum = |batch: &Batch| batch.content_checksum(MOST_RECORDS).ok();
-        Some(checksum(&Batch::only(&bytes).ok()?)? == checksum(&original)?)
+    let bytes = match in_data_object(&batch) {
+        Some(stored) => stored::find_time(&ctx.reader, Source::Batch(stored), Millis::NONE).await.ok()??,
+        None => batch.payload,
     };
-    if ctx.reader.is_driven() { work() } else { tokio::task::spawn_blocking(work).await.ok()? }
+    work::move_to(Pool::Batches).await;
+    let checksum = |batch: &Batch| batch.content_checksum(MOST_RECORDS).ok();
+    Some(checksum(&Batch::only(&bytes).ok()?)? == checksum(&original)?)
 }
 
 /// The place of a batch that a replica has sent by reference.
