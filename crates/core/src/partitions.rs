@@ -30,8 +30,8 @@ pub use open::Holder;
 pub use partition::Partition;
 pub(crate) use rewrite::Planner;
 pub use rewrite::{
-    AdoptBatches, AdoptionLimits, Hole, Install, InstallParts, MergeRange, PartLimits, RetentionClass,
-    RunBounds, RunEnds, RunsPlan, TailPlan, TailRange,
+    AdoptBatches, AdoptionLimits, Deletion, Hole, Install, InstallParts, MergeRange, PartLimits,
+    RetentionClass, RunBounds, RunEnds, RunsPlan, TailPlan, TailRange,
 };
 pub use runs::RunUse;
 pub use view::{Isolation, OutOfRange, ReadPlan};

@@ -264,6 +264,12 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "33554432",
         "bytes of memory in which batches are sorted for a run",
     ),
+    fixed(
+        "ottla.erase.delay.ms",
+        Kind::Long(-1, 31_536_000_000),
+        "30000",
+        "how long after a deletion the broker begins to erase the records from all files; -1 for never",
+    ),
     fixed("ottla.runs.max", Kind::Int(2, i32::MAX), "128", "runs above which small ones are merged"),
     fixed(
         "ottla.snapshot.bytes",
@@ -429,6 +435,8 @@ pub struct Settings {
     pub cluster_level_max: i16,
     /// `ottla.rewrite.buffer.bytes`.
     pub rewrite_buffer: u64,
+    /// `ottla.erase.delay.ms`; none if deleted records are not erased.
+    pub erase_delay: Option<Millis>,
     /// `ottla.runs.max`.
     pub runs_max: usize,
     /// `ottla.group.bytes`.
@@ -560,6 +568,7 @@ impl Settings {
             adopt_min_batch_bytes: size("ottla.adopt.min.batch.bytes"),
             cluster_level_max: count("ottla.cluster.level.max") as i16,
             rewrite_buffer: size("ottla.rewrite.buffer.bytes"),
+            erase_delay: Some(Millis(number("ottla.erase.delay.ms"))).filter(|delay| delay.0 >= 0),
             runs_max: count("ottla.runs.max"),
             group_bytes: count("ottla.group.bytes"),
             quota_windows: windows("quota"),

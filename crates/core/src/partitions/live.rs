@@ -113,6 +113,11 @@ impl LiveBytes {
         self.objects.0.keys().copied()
     }
 
+    /// The segments with adopted batches, in order.
+    pub(super) fn adopted_segments(&self) -> impl DoubleEndedIterator<Item = u64> {
+        self.segments.0.keys().copied()
+    }
+
     /// The segments that adopted batches fill to less than so many eighths, in order, with the bytes of those.
     pub(super) fn sparse_segments(&self, eighths: u64) -> impl Iterator<Item = (u64, u64)> {
         let limit = u64::from(self.segment_bytes) / 8 * eighths;

@@ -11,10 +11,12 @@
 //! whole.
 
 mod adopt;
+mod erase;
 mod install;
 mod merge;
 
 pub use adopt::{AdoptBatches, AdoptionLimits};
+pub use erase::Deletion;
 pub use install::{Install, InstallParts};
 pub(crate) use merge::Planner;
 pub use merge::{Hole, MergeRange, RunBounds, RunEnds, RunsPlan};

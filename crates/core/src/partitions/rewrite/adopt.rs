@@ -77,7 +77,7 @@ impl TailPlan {
     }
 }
 
-fn position(batch: &StoredBatch) -> Option<LogPosition> {
+pub(super) fn position(batch: &StoredBatch) -> Option<LogPosition> {
     if let BatchPlace::Log { position, .. } = batch.place { Some(position) } else { None }
 }
 
@@ -89,9 +89,8 @@ impl Partitions {
         is_scarce: bool,
         damaged: &BTreeSet<u64>,
     ) -> Vec<TailRange> {
-        let mut ranges = Vec::new();
         if self.adopted().batches == 0 {
-            return ranges;
+            return Vec::new();
         }
         let sparse = self.live.sparse_segments(if is_scarce { 7 } else { 4 });
         let sparse = sparse.filter(|(segment, _)| !damaged.contains(segment));
@@ -104,6 +103,12 @@ impl Partitions {
                 .map(|(segment, _)| segment)
                 .collect(),
         };
+        self.plan_segments(catalog, &sparse)
+    }
+
+    /// The adopted batches in these segments and those of compacted topics, as many as one job takes.
+    pub(super) fn plan_segments(&self, catalog: &Catalog, sparse: &BTreeSet<u64>) -> Vec<TailRange> {
+        let mut ranges = Vec::new();
         let mut allowance = i64::from(self.live.segment_bytes) * SEGMENTS_PER_PLAN as i64;
         for topic in catalog.topics().filter(|topic| topic.settings.compact || !sparse.is_empty()) {
             let (class, cut) = (RetentionClass::of(&topic.settings), PartLimits::of(&topic.settings));
@@ -111,7 +116,7 @@ impl Partitions {
                 (0..topic.partitions).map(|partition| TopicPartition { topic: topic.id, partition })
             {
                 let Some(state) = self.get(partition) else { continue };
-                let batches = self.select_adopted(state, (!class.compact).then_some(&sparse), &mut allowance);
+                let batches = self.select_adopted(state, (!class.compact).then_some(sparse), &mut allowance);
                 let consecutive = batches.chunk_by(|one, next| one.last_offset.plus(1) == next.base_offset);
                 ranges.extend(consecutive.map(|batches| TailRange {
                     class,

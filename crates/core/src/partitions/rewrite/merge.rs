@@ -147,7 +147,7 @@ impl Planner<'_> {
     }
 
     /// What is live of these runs.
-    fn ranges(&self, inputs: &BTreeSet<u64>) -> Vec<MergeRange> {
+    pub(super) fn ranges(&self, inputs: &BTreeSet<u64>) -> Vec<MergeRange> {
         let mut ranges = Vec::new();
         for (partition, state) in self.partitions.iter().filter(|_| !inputs.is_empty()) {
             let Some(topic) = self.catalog.topic(partition.topic) else { continue };
