@@ -10,6 +10,8 @@ pub(crate) enum FreeTarget {
     Run(u64),
     /// A range of a run.
     RunRange(u64, Range<u64>),
+    /// The bytes of freed segments in spares, and in files that were spares.
+    Remnants,
     /// All data objects but these.
     OtherObjects(NeededObjects),
 }

@@ -45,6 +45,9 @@ pub(crate) struct SealedGroup {
 pub(crate) enum Reservation {
     /// It is reserved: storing the group cannot fail for lack of space.
     Ready,
+    /// It is in a segment whose space is reserved step by step, because the medium has plenty. The group may be stored
+    /// at once, and [`GroupStore::maintain`] has to catch up.
+    Growing,
     /// [`GroupStore::maintain`] has to reserve it first.
     Pending,
     /// The last attempt to reserve more failed for lack of space.
@@ -139,6 +142,11 @@ pub(crate) trait GroupStore: Send + Sync {
     fn is_live(&self, segment: u64) -> bool;
     /// Frees a segment that nothing refers to any more.
     fn free(&self, segment: u64) -> Result<(), LogFailure>;
+
+    /// Makes [`GroupStore::maintain`] erase what remains of freed segments.
+    fn erase_remnants(&self) -> Result<(), LogFailure> {
+        Ok(())
+    }
 
     /// Permission to free segments and runs; none during a backup.
     fn permit_freeing(&self) -> Option<FreeingPermit> {

@@ -1,5 +1,7 @@
 //! The public API of the log: append, kick, space, free, close. [`crate::log_core`] and the group store do the work.
 
+mod erasure;
+
 use crate::error::{AppendError, LogFailure};
 use crate::free::{FreeQueue, FreeTarget};
 use crate::group_store::{GroupSlot, Reservation, SpaceLevel};
@@ -16,8 +18,7 @@ use std::io;
 use std::sync::{Arc, MutexGuard};
 use std::thread::JoinHandle;
 
-/// Bytes that may wait for the writer. Beyond this, an append waits. The memory budget of requests keeps all but very
-/// large ones below it.
+/// Bytes that may wait for the writer. Beyond this, the log is not [ready](Log::is_ready) for more.
 const BACKLOG: usize = 24 << 20;
 
 /// The positions of an appended record.
@@ -76,7 +77,7 @@ impl Log {
     /// Accepts a record and returns where it will be. It is written after the next [`Log::kick`], and durable when
     /// [`crate::Callbacks::on_durable`] was called with [`EntryRange::end`] or more.
     ///
-    /// Waits only for a segment that is being prepared, which is rare and takes milliseconds.
+    /// It does not wait for the medium if the log was [ready](Log::is_ready) for the record.
     pub fn append(&mut self, record: &LogRecord) -> Result<EntryRange, AppendError> {
         self.head.clear();
         let payload = encode(record, &mut self.head);
@@ -125,16 +126,11 @@ impl Log {
             if !state.closed.is_empty() {
                 core.wake_writer(&state);
             }
-            if state.closed.len() > 1 && state.closed_bytes() > BACKLOG && self.may_wait_for_writer(&state) {
-                let _timer = StallTimer::start("append: backlog of the writer");
-                state = core.wait_for_progress(state);
-                continue;
-            }
             if state.open.is_some() {
                 return Ok((slot, state));
             }
-            match core.store.reservation(slot.position) {
-                Reservation::Ready => return Ok((slot, state)),
+            match core.store.reservation(slot.position + (GROUP_HEADER + len - 1) as u64) {
+                Reservation::Ready | Reservation::Growing => return Ok((slot, state)),
                 Reservation::OutOfSpace => {
                     state.wanted = 0;
                     return Err(AppendError::Full);
@@ -147,12 +143,36 @@ impl Log {
         }
     }
 
-    /// The thread that writes appends too, when its callback runs the state machine. It must not wait for itself. A
-    /// bucket may be away for long, and limits the backlog through [`Log::space`].
-    fn may_wait_for_writer(&self, state: &State) -> bool {
-        let writer =
-            self.threads.first().filter(|_| self.core.slot_store().is_none() && !state.callers.is_writing);
-        writer.is_some_and(|writer| writer.thread().id() != std::thread::current().id())
+    /// Whether the caller should append records now: the writer keeps up, and the log [has reserved](Log::has_reserved)
+    /// space for them. Otherwise it should ask again in a moment. Never waits.
+    pub fn is_ready(&self, bytes: u64) -> bool {
+        if self.driven {
+            return true;
+        }
+        let mut state = self.core.lock();
+        // A bucket may be away for long, and limits the backlog through its level of space.
+        let is_behind = state.closed.len() > 1
+            && state.closed_bytes() > BACKLOG
+            && self.core.slot_store().is_none()
+            && state.failed.is_none();
+        !is_behind && self.reserve(&mut state, bytes)
+    }
+
+    /// Whether records with `bytes` of batches, and further small ones, are accepted or refused without a wait for the
+    /// medium. If not, the background thread begins to reserve the space. Never waits.
+    pub fn has_reserved(&self, bytes: u64) -> bool {
+        self.driven || self.reserve(&mut self.core.lock(), bytes)
+    }
+
+    fn reserve(&self, state: &mut State, bytes: u64) -> bool {
+        match self.core.store.space(state.end(), bytes).pending {
+            Some(position) if !self.driven && state.failed.is_none() => {
+                state.wanted = state.wanted.max(position);
+                self.core.maintenance.notify_one();
+                false
+            }
+            _ => true,
+        }
     }
 
     fn wait_for_space<'a>(&self, core: &'a LogCore, state: MutexGuard<'a, State>) -> MutexGuard<'a, State> {
@@ -242,6 +262,11 @@ impl Log {
         self.end()
     }
 
+    /// As [`Log::reply_position`], for a reply that depends on no record after `needed`.
+    pub fn reply_position_for(&self, needed: LogPosition) -> LogPosition {
+        if self.core.slot_store().is_some() { self.reply_position() } else { needed }
+    }
+
     /// Everything before this position is durable.
     pub fn durable(&self) -> LogPosition {
         LogPosition(self.core.durable())
@@ -264,18 +289,16 @@ impl Log {
     /// segment that is kept for small records is still there afterwards.
     pub fn space_for(&self, bytes: u64) -> SpaceLevel {
         let mut state = self.core.lock();
-        loop {
-            let forecast = self.core.store.space(state.end(), bytes);
-            match forecast.pending {
-                Some(position) if !self.driven && state.failed.is_none() => {
-                    let _timer = StallTimer::start("append: preparation of a segment");
-                    state.wanted = position;
-                    self.core.maintenance.notify_one();
-                    state = self.core.wait_for_progress(state);
-                }
-                _ => return forecast.level,
-            }
+        while !self.reserve(&mut state, bytes) {
+            let _timer = StallTimer::start("append: preparation of a segment");
+            state = self.core.wait_for_progress(state);
         }
+        self.core.store.space(state.end(), bytes).level
+    }
+
+    /// As [`Log::space_for`], from what is known now. Never waits.
+    pub fn known_space_for(&self, bytes: u64) -> SpaceLevel {
+        self.core.store.space(self.end().0, bytes).level
     }
 
     /// A reader of durable records.
@@ -419,7 +442,7 @@ impl Log {
             core.maintenance.notify_one();
             state = core.wait_for_progress(state);
         }
-        let fits = core.store.reservation(slot.position) == Reservation::Ready;
+        let fits = matches!(core.store.reservation(slot.position), Reservation::Ready | Reservation::Growing);
         if fits {
             state.open_at(slot, &core.pool);
         }

@@ -22,6 +22,11 @@ pub(crate) fn run_name(number: u64) -> String {
     format!("run-{number:012}")
 }
 
+/// An empty file whose name has a time in milliseconds: see [`crate::Log::erasure_mark`].
+pub(crate) fn erasure_mark_name(millis: u64) -> String {
+    format!("erasing-{millis}")
+}
+
 /// The name that a file has until it is complete. A start removes files with such names.
 pub(crate) fn temporary(name: &str) -> String {
     format!("{name}.tmp")
@@ -50,6 +55,7 @@ pub(crate) struct Listing {
     pub(crate) spares: BTreeSet<u64>,
     pub(crate) snapshots: BTreeSet<u64>,
     pub(crate) runs: BTreeSet<u64>,
+    pub(crate) erasure_marks: BTreeSet<u64>,
     pub(crate) temporary: Vec<String>,
     pub(crate) identity: bool,
     pub(crate) is_archived: bool,
@@ -73,6 +79,8 @@ impl Listing {
                 listing.snapshots.insert(found);
             } else if let Some(found) = run_number(&name) {
                 listing.runs.insert(found);
+            } else if let Some(found) = number(&name, "erasing-") {
+                listing.erasure_marks.insert(found);
             }
         }
         listing

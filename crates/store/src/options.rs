@@ -87,6 +87,8 @@ pub struct Options {
     pub zero_fill: bool,
     /// The log has threads of its own. Without them, work is only done in [`crate::Log::drive`].
     pub threads: bool,
+    /// A command has opened the log without the settings of its broker. Nothing may expire or be rewritten then.
+    pub is_offline: bool,
     /// The random number (log id) of a new folder, for reproducible runs; `None` for a random one.
     pub log_id: Option<u64>,
 }
@@ -101,6 +103,7 @@ impl Options {
             recent: 48 << 20,
             zero_fill: true,
             threads: true,
+            is_offline: false,
             log_id: None,
         }
     }

@@ -325,11 +325,12 @@ fn begin(
     let (identity, geometry, end) = (scan.files.identity, scan.geometry(), scan.chain.end());
     let number = geometry.segment_of(geometry.place_for(end, BLOCK));
     let in_use = scan.chain.last_group().is_some() && geometry.replay_segment(end) == number;
-    prepare_segment(&scan.files, number, in_use, recovery.epoch)?;
+    let used = in_use.then(|| geometry.offset_of(end));
+    let allocated = geometry.start_of(number) + prepare_segment(&scan.files, number, used, recovery.epoch)?;
 
     let (medium, stats) = (Arc::clone(&scan.files.medium), Arc::new(LogStats::new()));
     let groups =
-        Arc::new(SegmentStore::new(scan.files, &options, Arc::clone(&stats), recovery.epoch, (end, number)));
+        Arc::new(SegmentStore::new(scan.files, &options, Arc::clone(&stats), recovery.epoch, end..allocated));
     let (blobs, remote): (Arc<dyn BlobStore>, _) = match archive {
         Some((epoch, blobs, chain)) => {
             (Arc::new(blobs), Some(Remote::Archive(Archive::new(epoch, chain, groups.clone()))))
@@ -365,7 +366,10 @@ fn storage(
 fn snapshot_state(listing: &Listing, skipped: &[DamagedSnapshot]) -> State {
     let damaged: Vec<u64> = skipped.iter().map(|skipped| skipped.position).collect();
     let whole = listing.snapshots.iter().rev().filter(|position| !damaged.contains(position));
-    State::with_snapshots(whole.copied().collect(), damaged)
+    let mut state = State::with_snapshots(whole.copied().collect(), damaged);
+    state.stored_erasure_marks = listing.erasure_marks.clone();
+    state.erasure_mark = listing.erasure_marks.last().copied();
+    state
 }
 
 /// Writes the opening group (C-12) and starts the log.
@@ -395,16 +399,23 @@ fn start(
     Log::start(Arc::new(core)).map_err(OpenError::medium("the log", "starting a thread for"))
 }
 
-/// Puts the segment of the opening group into use, unless the log ends in it, and takes those after it out of use.
-fn prepare_segment(files: &SegmentFiles, number: u64, in_use: bool, epoch: u32) -> Result<(), OpenError> {
-    files.set_aside_from(if in_use { number + 1 } else { number });
-    if !in_use {
+/// Puts the segment of the opening group into use, unless the log has `used` a part of it, and takes those after it out
+/// of use. Returns how many of its bytes are allocated.
+fn prepare_segment(
+    files: &SegmentFiles,
+    number: u64,
+    used: Option<u64>,
+    epoch: u32,
+) -> Result<u64, OpenError> {
+    files.set_aside_from(if used.is_some() { number + 1 } else { number });
+    let allocated = used.map_or_else(|| files.allocation_for(0), |used| files.resume(number, used));
+    if used.is_none() {
         let name = segment_name(number);
-        files.prepare(number, epoch).map_err(OpenError::medium(&name, "preparing"))?;
+        files.prepare(number, epoch, allocated).map_err(OpenError::medium(&name, "preparing"))?;
     }
     for surplus in files.leftover().into_iter().filter(|leftover| *leftover > number + 1) {
         let name = segment_name(surplus);
         files.retire(surplus).map_err(OpenError::medium(&name, "setting aside"))?;
     }
-    Ok(())
+    Ok(allocated)
 }

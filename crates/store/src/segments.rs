@@ -14,9 +14,11 @@
 //!
 //! Space is reserved before a group is accepted: [`GroupStore::maintain`] prepares the next segment, with space
 //! allocated for all of it, while the log is in the current one. So a full medium is noticed before a record is
-//! accepted, and not by the writer.
+//! accepted, and not by the writer. On a disk with plenty of space, the first segment is allocated in doubling steps,
+//! so that a small log takes little space.
 
 mod files;
+mod remnants;
 mod reserve;
 mod window;
 
@@ -34,6 +36,7 @@ use crate::options::{Durability, Options};
 use crate::stalls::StallTimer;
 use crate::stats::LogStats;
 use ottla_layout::{GROUP_CAP, Geometry, align_up};
+use remnants::Remnants;
 use reserve::{Preparation, Reserver};
 use std::io;
 use std::ops::Range;
@@ -53,6 +56,7 @@ pub(crate) struct SegmentStore {
     released: Condvar,
     /// Only the caller of [`GroupStore::maintain`] locks it.
     reserver: Mutex<Reserver>,
+    remnants: Mutex<Remnants>,
 }
 
 /// How far the log was written.
@@ -65,23 +69,25 @@ struct Extent {
 }
 
 impl SegmentStore {
-    /// The store of a log that ends at `end`, in segment `prepared`. Everything before `end` is synced.
+    /// The store of a log that ends where `room` begins. Everything before it is synced, and `room` is allocated.
     pub(crate) fn new(
         files: SegmentFiles,
         options: &Options,
         stats: Arc<LogStats>,
         epoch: u32,
-        (end, prepared): (u64, u64),
+        room: Range<u64>,
     ) -> SegmentStore {
+        let prepared = files.identity.geometry.replay_segment(room.end);
         SegmentStore {
             files,
             durability: options.durability,
             epoch,
             stats,
-            extent: Mutex::new(Extent { written: end, synced: end }),
-            preparation: Mutex::new(Preparation::new(prepared)),
+            extent: Mutex::new(Extent { written: room.start, synced: room.start }),
+            preparation: Mutex::new(Preparation::new(prepared, room.end)),
             released: Condvar::new(),
             reserver: Mutex::new(Reserver::new(options.zero_fill)),
+            remnants: Mutex::default(),
         }
     }
 
@@ -95,6 +101,10 @@ impl SegmentStore {
 
     fn preparation(&self) -> MutexGuard<'_, Preparation> {
         self.preparation.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn remnants(&self) -> MutexGuard<'_, Remnants> {
+        self.remnants.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn syncs_each_group(&self) -> bool {
@@ -119,7 +129,10 @@ impl SegmentStore {
             let _timer = StallTimer::start("disk: sync of the log");
             self.timed_sync(&*file).map_err(failure("syncing"))?;
         }
-        self.extent().written = end;
+        let previous_end = std::mem::replace(&mut self.extent().written, end);
+        if self.geometry().segment_of(previous_end) < number {
+            self.remnants().segment_ended_at(previous_end);
+        }
         // Padding is never read.
         group.buffer.resize(used);
         Ok(())
@@ -205,7 +218,8 @@ impl GroupStore for SegmentStore {
 
     fn slot(&self, after: u64, len: usize) -> GroupSlot {
         let position = self.geometry().place_for(after, align_up(len as u64));
-        let space = self.segment_end(position) - position;
+        let end = self.preparation().limit().min(self.segment_end(position));
+        let space = end.saturating_sub(position);
         GroupSlot { position, limit: GROUP_CAP.min(usize::try_from(space).unwrap_or(usize::MAX)) }
     }
 
@@ -215,7 +229,7 @@ impl GroupStore for SegmentStore {
 
     fn reservation(&self, position: u64) -> Reservation {
         let number = self.geometry().segment_of(position);
-        self.preparation().reservation(number)
+        self.preparation().reservation(number, position)
     }
 
     fn submit(&self, mut group: SealedGroup, observer: Arc<dyn GroupObserver>) {
@@ -271,11 +285,15 @@ impl GroupStore for SegmentStore {
 
     fn space(&self, end: u64, bytes: u64) -> SpaceForecast {
         let geometry = self.geometry();
+        let preparation = self.preparation();
+        let segment_end = geometry.end_of(preparation.prepared);
+        let is_whole = preparation.allocated == segment_end;
+        let allocation = preparation.allocated - geometry.start_of(preparation.prepared);
+        let for_small_records = if is_whole { allocation / 2 } else { allocation / 4 };
         // An entry that does not fit into the rest of a segment begins in the next one: the rest is lost, less than the
         // entry.
-        let needed = (geometry.segment_size() / 2).saturating_add(bytes.saturating_mul(2));
-        let preparation = self.preparation();
-        let half_used = geometry.end_of(preparation.prepared) - end < needed;
+        let needed = for_small_records.saturating_add(bytes.saturating_mul(2));
+        let half_used = preparation.allocated.saturating_sub(end) < needed;
         let level = if preparation.out_of_space && half_used {
             SpaceLevel::Full
         } else if preparation.out_of_space || preparation.low {
@@ -284,7 +302,15 @@ impl GroupStore for SegmentStore {
             SpaceLevel::Plenty
         };
         let is_pending = half_used && !preparation.out_of_space;
-        SpaceForecast { level, pending: is_pending.then(|| geometry.end_of(preparation.prepared)) }
+        let next = if is_whole { segment_end } else { end.saturating_add(needed).min(segment_end - 1) };
+        SpaceForecast { level, pending: is_pending.then_some(next) }
+    }
+
+    fn erase_remnants(&self) -> Result<(), LogFailure> {
+        self.files.remove_unused().map_err(|error| failure(0, "removing a spare of", error))?;
+        let room_end = self.geometry().end_of(self.preparation().prepared);
+        self.remnants().erase_up_to(room_end);
+        Ok(())
     }
 
     fn holds_extra_space(&self) -> bool {
@@ -312,6 +338,10 @@ impl GroupStore for SegmentStore {
 
     fn maintain(&self, log: &dyn LogProgress) -> Result<MaintenanceStep, LogFailure> {
         let mut reserver = self.reserver.lock().unwrap_or_else(PoisonError::into_inner);
-        reserver.step(self, log)
+        match reserver.step(self, log)? {
+            MaintenanceStep::Done => Ok(MaintenanceStep::Done),
+            _ if remnants::step(self)? => Ok(MaintenanceStep::Done),
+            step => Ok(step),
+        }
     }
 }

@@ -132,6 +132,7 @@ impl LogCore {
             },
             FreeTarget::Run(number) => self.runs.retire(*number).map_err(explain(*number)),
             FreeTarget::RunRange(number, range) => self.runs.punch(*number, range).map_err(explain(*number)),
+            FreeTarget::Remnants => self.store.erase_remnants(),
             FreeTarget::OtherObjects(needed) => {
                 self.slot_store().iter().for_each(|store| store.epoch.schedule_sweep(needed.clone()));
                 Ok(())

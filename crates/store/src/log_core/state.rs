@@ -13,7 +13,7 @@ use crate::error::LogFailure;
 use crate::free::FreeTarget;
 use crate::group_store::{GroupSlot, GroupStore};
 use ottla_layout::GROUP_HEADER;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// A group that takes entries, or waits for the writer.
@@ -67,13 +67,17 @@ pub(crate) struct State {
     pub(crate) stop: bool,
     /// What ended the log.
     pub(crate) failed: Option<LogFailure>,
-    /// The position that an append waits for.
+    /// The last position that must be reserved soon.
     pub(crate) wanted: u64,
     pub(crate) freeing: Vec<PendingFree>,
     /// Positions of the snapshots that are kept, newest first.
     pub(crate) snapshots: Vec<u64>,
     /// Positions of damaged snapshots, to be removed when there is a new one.
     pub(crate) damaged: Vec<u64>,
+    /// See [`crate::Log::erasure_mark`].
+    pub(crate) erasure_mark: Option<u64>,
+    /// The marks that have a file.
+    pub(crate) stored_erasure_marks: BTreeSet<u64>,
     /// Capacity that the last group needed: the next one starts with it.
     last_capacity: usize,
 }

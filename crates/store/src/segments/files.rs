@@ -26,6 +26,10 @@ const SPARES: RangeInclusive<usize> = 2..=16;
 const SEGMENTS_PER_SPARE: usize = 4;
 /// Bytes that new segments leave free, for snapshots that grow; at most a segment.
 const MARGIN: u64 = 16 << 20;
+/// The least bytes that are allocated of a segment.
+const FIRST_ALLOCATION: u64 = 2 << 20;
+/// With fewer free bytes on the disk, a segment is allocated at once.
+const PLENTY: u64 = 2 << 30;
 /// Open handles that are kept.
 const HANDLES: usize = 128;
 /// The newest segments, which the writer may still write or sync.
@@ -111,12 +115,48 @@ impl SegmentFiles {
         table.leftover.extend(unused.into_keys());
     }
 
-    /// Puts segment `number` into use: a file with space for all of it, a header, and a durable name. Returns the size
-    /// of the file so far. After an error the call can be repeated.
-    pub(crate) fn prepare(&self, number: u64, epoch: u32) -> io::Result<u64> {
+    /// The bytes to allocate of a segment of which `used` are in use: at least twice as many, and all of them unless
+    /// the medium is a disk with plenty of space.
+    pub(crate) fn allocation_for(&self, used: u64) -> u64 {
+        let (doubled, whole) = (self.doubled(used), self.identity.geometry.segment_size());
+        let is_roomy = || self.is_disk() && self.medium.free_space().is_ok_and(|free| free >= PLENTY);
+        if doubled < whole && is_roomy() { doubled } else { whole }
+    }
+
+    fn doubled(&self, used: u64) -> u64 {
+        (2 * used).next_power_of_two().max(FIRST_ALLOCATION).min(self.identity.geometry.segment_size())
+    }
+
+    fn is_disk(&self) -> bool {
+        matches!(self.medium.capacity(), Ok(Some(_)))
+    }
+
+    /// Allocates more of a segment that has `allocated` bytes. Returns how many it has then.
+    pub(crate) fn grow(&self, number: u64, allocated: u64, used: u64) -> io::Result<u64> {
+        let grow_to = |bytes: u64| {
+            self.check_space(bytes.saturating_sub(allocated))?;
+            self.segment(number)?.allocate(bytes).map(|()| bytes)
+        };
+        grow_to(self.allocation_for(used)).or_else(|_| grow_to(self.doubled(used)))
+    }
+
+    /// The bytes that count as allocated of the segment in which a log continues after a start.
+    pub(crate) fn resume(&self, number: u64, used: u64) -> u64 {
+        let allocate = |bytes: &u64| self.segment(number).and_then(|file| file.allocate(*bytes)).is_ok();
+        let sizes = self.is_disk().then(|| [self.allocation_for(used), self.doubled(used)]);
+        // Some file systems refuse when they are full, also if the file has its space already. The broker must start
+        // then, so that records can be deleted.
+        sizes.into_iter().flatten().find(allocate).unwrap_or_else(|| match self.is_disk() {
+            true => self.doubled(used),
+            false => self.identity.geometry.segment_size(),
+        })
+    }
+
+    /// Puts segment `number` into use: a file with space for its first `allocation` bytes, a header, and a durable
+    /// name. Returns the size of the file so far. After an error the call can be repeated.
+    pub(crate) fn prepare(&self, number: u64, epoch: u32, allocation: u64) -> io::Result<u64> {
         let file = self.claim(number)?;
-        let geometry = self.identity.geometry;
-        file.allocate(geometry.segment_size())?;
+        file.allocate(allocation)?;
         let mut block = Pool::new(0).take(BLOCK as usize);
         block.resize(BLOCK as usize);
         SegmentHeader::of(&self.identity, number, epoch).encode(block.as_mut());
@@ -142,7 +182,7 @@ impl SegmentFiles {
             return self.medium.open(&name);
         }
         let Some(spare) = spare else {
-            self.check_space()?;
+            self.check_space(self.identity.geometry.segment_size())?;
             let file = self.medium.create(&name)?;
             self.table().leftover.insert(number);
             return Ok(file);
@@ -158,12 +198,15 @@ impl SegmentFiles {
     /// Bytes that must be free for a new segment. It must leave space for a snapshot, because without a snapshot no
     /// segment can be freed.
     pub(crate) fn space_for_segment(&self) -> u64 {
-        let segment = self.identity.geometry.segment_size();
-        segment + segment.min(MARGIN) + self.kept_free.load(Ordering::Relaxed)
+        self.space_for(self.identity.geometry.segment_size())
     }
 
-    fn check_space(&self) -> io::Result<()> {
-        let (free, wanted) = (self.medium.free_space()?, self.space_for_segment());
+    fn space_for(&self, bytes: u64) -> u64 {
+        bytes + self.identity.geometry.segment_size().min(MARGIN) + self.kept_free.load(Ordering::Relaxed)
+    }
+
+    fn check_space(&self, bytes: u64) -> io::Result<()> {
+        let (free, wanted) = (self.medium.free_space()?, self.space_for(bytes));
         if free >= wanted {
             return Ok(());
         }
@@ -214,6 +257,16 @@ impl SegmentFiles {
         surplus.into_iter().try_for_each(|spare| self.medium.remove(&spare_name(spare)))
     }
 
+    /// Removes the files that are not in use: spares, and segment files after the end of the log.
+    pub(crate) fn remove_unused(&self) -> io::Result<()> {
+        let mut table = self.table();
+        let spares = std::mem::take(&mut table.spares).into_iter().map(spare_name);
+        let mut names = spares.chain(std::mem::take(&mut table.leftover).into_iter().map(segment_name));
+        drop(table);
+        names.try_for_each(|name| self.medium.remove(&name))?;
+        self.medium.sync_names()
+    }
+
     fn most_spares(&self) -> usize {
         let by_size =
             if self.has_room_for_spares() { self.table().live.len() / SEGMENTS_PER_SPARE } else { 0 };
@@ -223,8 +276,7 @@ impl SegmentFiles {
     /// Whether the medium is a disk with several times the space that all spares would take.
     fn has_room_for_spares(&self) -> bool {
         let wanted = 8 * *SPARES.end() as u64 * self.identity.geometry.segment_size();
-        matches!(self.medium.capacity(), Ok(Some(_)))
-            && self.medium.free_space().is_ok_and(|free| free >= wanted)
+        self.is_disk() && self.medium.free_space().is_ok_and(|free| free >= wanted)
     }
 
     /// Segment files after the end of the log.
@@ -250,7 +302,7 @@ mod tests {
         let medium = MemoryMedium::new();
         let files = files(&medium);
         for number in 0..4 {
-            files.prepare(number, 1).unwrap();
+            files.prepare(number, 1, 64 << 10).unwrap();
         }
         for number in 0..3 {
             files.retire(number).unwrap();
@@ -258,7 +310,7 @@ mod tests {
         assert_eq!(files.segments(), [3]);
         let names = [segment_name(3), spare_name(0), spare_name(1)];
         assert_eq!(medium.list().unwrap(), names);
-        files.prepare(4, 1).unwrap();
+        files.prepare(4, 1, 64 << 10).unwrap();
         assert_eq!(medium.list().unwrap(), [segment_name(3), segment_name(4), spare_name(1)]);
         assert!(files.segment(0).is_err());
     }
@@ -269,7 +321,7 @@ mod tests {
         let medium = Arc::new(crate::DiskMedium::open(folder.path()).unwrap());
         let files = SegmentFiles { medium: medium.clone(), ..files(&MemoryMedium::new()) };
         let spares = || Listing::of(medium.list().unwrap()).spares.len();
-        (0..40).for_each(|number| assert!(files.prepare(number, 1).is_ok()));
+        (0..40).for_each(|number| assert!(files.prepare(number, 1, 64 << 10).is_ok()));
         (0..10).for_each(|number| files.retire(number).unwrap());
         assert_eq!(spares(), 30 / SEGMENTS_PER_SPARE);
         (10..39).for_each(|number| files.retire(number).unwrap());
@@ -281,7 +333,7 @@ mod tests {
         let medium = MemoryMedium::new();
         let files = files(&medium);
         for number in 0..300 {
-            files.prepare(number, 1).unwrap();
+            files.prepare(number, 1, 64 << 10).unwrap();
         }
         for number in 0..300 {
             files.segment(number).unwrap();

@@ -12,7 +12,7 @@ use std::io;
 use std::ops::Range;
 
 /// Zeros are written in pieces of at most this size.
-const PIECE: u64 = 1 << 20;
+pub(super) const PIECE: u64 = 1 << 20;
 /// A piece is this part of the distance ahead: a group that arrives during its write waits for it.
 const PIECES_AHEAD: u64 = 4;
 /// Up to this average size of groups, pieces are whole. They are rare then, and each costs a sync of metadata.
@@ -32,7 +32,9 @@ const LOOK: u64 = 8 * PIECE;
 pub(super) struct Preparation {
     /// The last segment that can take groups.
     pub(super) prepared: u64,
-    /// The last attempt to prepare a segment failed for lack of space.
+    /// The position up to which that segment has its space.
+    pub(super) allocated: u64,
+    /// The last attempt to prepare or grow a segment failed for lack of space.
     pub(super) out_of_space: bool,
     /// The medium had less space than a segment takes when last asked.
     pub(super) low: bool,
@@ -43,18 +45,25 @@ pub(super) struct Preparation {
 }
 
 impl Preparation {
-    pub(super) fn new(prepared: u64) -> Preparation {
-        Preparation { prepared, out_of_space: false, low: false, zeroing: None, begun: 0 }
+    pub(super) fn new(prepared: u64, allocated: u64) -> Preparation {
+        Preparation { prepared, allocated, out_of_space: false, low: false, zeroing: None, begun: 0 }
     }
 
-    pub(super) fn reservation(&self, segment: u64) -> Reservation {
-        if segment <= self.prepared {
+    pub(super) fn reservation(&self, segment: u64, position: u64) -> Reservation {
+        if position < self.allocated {
             Reservation::Ready
         } else if self.out_of_space {
             Reservation::OutOfSpace
+        } else if segment <= self.prepared {
+            Reservation::Growing
         } else {
             Reservation::Pending
         }
+    }
+
+    /// No group may extend beyond this position.
+    pub(super) fn limit(&self) -> u64 {
+        if self.out_of_space { self.allocated } else { u64::MAX }
     }
 }
 
@@ -105,36 +114,41 @@ impl Reserver {
         Ok(MaintenanceStep::Idle { due: self.due(store, log).min(next_sync) })
     }
 
-    /// Prepares the next segment when less than three quarters of a segment remain, or an append waits for it.
+    /// Allocates more of the last segment when half of its space is used. When it has all its space, prepares the next
+    /// segment if less than three quarters of a segment remain, or the log wants to continue there.
     fn prepare(
         &mut self,
         store: &SegmentStore,
         log: &dyn LogProgress,
     ) -> Result<Option<MaintenanceStep>, LogFailure> {
-        let geometry = store.geometry();
-        let (end, wanted) = (log.end(), geometry.segment_of(log.wanted()));
-        let prepared = store.preparation().prepared;
-        let remaining = geometry.end_of(prepared) - end;
-        if remaining > geometry.segment_size() / 4 * 3 && wanted <= prepared {
+        let (geometry, files) = (store.geometry(), &store.files);
+        let (end, wanted, size) = (log.end(), log.wanted(), geometry.segment_size());
+        let Preparation { prepared, allocated, .. } = *store.preparation();
+        let start = geometry.start_of(prepared);
+        let (allocation, used) = (allocated - start, end.max(wanted).saturating_sub(start));
+        let is_busy = geometry.end_of(prepared) - end <= size / 4 * 3;
+        let (number, outcome) = if allocation < size && used > allocation / 2 {
+            (prepared, files.grow(prepared, allocation, used))
+        } else if allocation == size && (is_busy || used >= size) {
+            let (next, allocation) = (prepared + 1, if is_busy { size } else { files.allocation_for(0) });
+            let filled = files.prepare(next, store.epoch, allocation);
+            (next, filled.map(|filled| self.filled.insert(next, filled)).map(|_| allocation))
+        } else {
+            store.preparation().out_of_space = false;
             return Ok(None);
-        }
-        let next = prepared + 1;
-        let outcome = store.files.prepare(next, store.epoch);
-        let free = store.files.medium.free_space().unwrap_or(0);
+        };
+        let free = files.medium.free_space().unwrap_or(0);
         let mut preparation = store.preparation();
-        preparation.low = free < store.files.space_for_segment();
+        preparation.low = free < files.space_for_segment();
+        preparation.out_of_space = outcome.as_ref().is_err_and(is_shortage);
         match outcome {
-            Ok(size) => {
-                self.filled.insert(next, size);
-                preparation.prepared = next;
-                preparation.out_of_space = false;
+            Ok(allocation) => {
+                preparation.prepared = number;
+                preparation.allocated = geometry.start_of(number) + allocation;
                 Ok(Some(MaintenanceStep::Done))
             }
-            Err(error) if is_shortage(&error) => {
-                preparation.out_of_space = true;
-                Ok(Some(MaintenanceStep::OutOfSpace))
-            }
-            Err(error) => Err(failure(next, "preparing", error)),
+            Err(_) if preparation.out_of_space => Ok(Some(MaintenanceStep::OutOfSpace)),
+            Err(error) => Err(failure(number, "preparing", error)),
         }
     }
 
@@ -231,8 +245,12 @@ impl Reserver {
     /// The position at which the next step is due: when half of what lies ahead is used.
     fn due(&self, store: &SegmentStore, log: &dyn LogProgress) -> u64 {
         let geometry = store.geometry();
-        let (end, prepared) = (log.end(), store.preparation().prepared);
-        let due = geometry.end_of(prepared) - geometry.segment_size() / 4 * 3;
+        let end = log.end();
+        let Preparation { prepared, allocated, .. } = *store.preparation();
+        let due = match allocated < geometry.end_of(prepared) {
+            true => geometry.start_of(prepared).midpoint(allocated) + 1,
+            false => allocated - geometry.segment_size() / 4 * 3,
+        };
         if !self.zero_fill {
             return due;
         }
@@ -249,7 +267,7 @@ impl Reserver {
 }
 
 /// Claims a piece from `start` on, or after the last group whose write has begun.
-fn claim(store: &SegmentStore, start: u64, len: u64, limit: u64) -> Option<Range<u64>> {
+pub(super) fn claim(store: &SegmentStore, start: u64, len: u64, limit: u64) -> Option<Range<u64>> {
     let mut preparation = store.preparation();
     let start = start.max(preparation.begun);
     let range = start..(start + len).min(limit);

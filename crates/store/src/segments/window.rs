@@ -144,7 +144,10 @@ impl FileWindow {
         let (filled, pieces) = channel();
         let (file, piece) = (Arc::clone(&self.file), self.piece);
         let read = move || read_ahead(file.as_ref(), offset, piece, &to_fill, &filled);
-        std::thread::Builder::new().name("ottla-read-ahead".to_owned()).spawn(read).ok()?;
+        let thread = std::thread::Builder::new().name("ottla-read-ahead".to_owned()).spawn(read);
+        thread
+            .inspect_err(|error| tracing::warn!(%error, "no thread reads ahead; the start takes longer"))
+            .ok()?;
         for _ in 0..AHEAD {
             empty.send(self.pool.take(2 * self.piece)).ok()?;
         }

@@ -1,0 +1,70 @@
+//! What the log does so that deleted records leave all files: it ends a segment early, erases the remains of freed
+//! segments, and remembers across a restart that an erasure is due. The host decides when.
+
+use super::Log;
+use crate::free::{FreeQueue, FreeTarget};
+use crate::group_store::{Reservation, SpaceLevel};
+use ottla_layout::GROUP_HEADER;
+use ottla_types::record::{LogRecord, ProducersExpired};
+use ottla_types::{LogPosition, Millis, ProducerId, TopicId, TopicPartition};
+
+/// The size of an entry of filler, unless segments are small.
+const FILLER_BYTES: u64 = 1 << 20;
+
+impl Log {
+    /// Takes a step towards continuing the log in a segment that begins at `boundary` or later. Returns true when it is
+    /// durable there. Never waits.
+    pub fn advance_to(&mut self, boundary: LogPosition) -> bool {
+        if self.end() <= boundary {
+            match self.core.remote {
+                Some(_) => self.append_filler(),
+                None => self.begin_group_at(boundary.0),
+            }
+            self.kick();
+        }
+        self.durable() > boundary
+    }
+
+    /// Recovery looks for each group at the beginning of the next segment too, so the rest of a segment can be skipped.
+    fn begin_group_at(&self, boundary: u64) {
+        let (core, mut state) = (&self.core, self.core.lock());
+        let slot = core.store.slot(boundary, GROUP_HEADER);
+        if core.store.reservation(slot.position) == Reservation::Ready {
+            state.close_group(&*core.store);
+            state.open_at(slot, &core.pool);
+        } else {
+            state.wanted = state.wanted.max(slot.position);
+            core.maintenance.notify_one();
+        }
+    }
+
+    /// In a bucket, the position of a group follows from the sizes of the objects, so the segment has to be filled. The
+    /// filler is a long record about a partition that cannot exist. About one is in flight at a time.
+    fn append_filler(&mut self) {
+        let bytes = FILLER_BYTES.min(self.segment_size() / 4);
+        let is_ready = self.end().0.saturating_sub(self.durable().0) < bytes && self.is_ready(bytes);
+        if is_ready && self.known_space_for(bytes) != SpaceLevel::Full {
+            let partition = TopicPartition { topic: TopicId::default(), partition: -1 };
+            let producers = vec![ProducerId(i64::MAX); bytes as usize / size_of::<ProducerId>()];
+            // The next step tries again, and the host receives a failure of the log through its callback.
+            let _ = self.append(&LogRecord::from(ProducersExpired { partition, producers }));
+        }
+    }
+
+    /// Removes the spares, and overwrites what reused files hold ahead of the log, after the segments that are waiting
+    /// to be freed.
+    pub fn erase_remnants(&self) {
+        self.core.free_later(vec![FreeTarget::Remnants]);
+    }
+
+    /// Segments with adopted batches may hold deleted records that were appended up to this time. Each snapshot stores
+    /// the mark.
+    pub fn erasure_mark(&self) -> Option<Millis> {
+        self.core.lock().erasure_mark.map(|millis| Millis(millis.cast_signed()))
+    }
+
+    /// Sets [`Log::erasure_mark`].
+    pub fn set_erasure_mark(&self, mark: Option<Millis>) {
+        self.core.lock().erasure_mark = mark.map(|time| time.0.max(0).cast_unsigned());
+    }
+}
