@@ -5,7 +5,9 @@
 
 mod admission;
 mod clock;
+mod deferred;
 mod driven;
+mod erasure;
 mod events;
 mod following;
 mod housekeeping;
@@ -92,6 +94,7 @@ enum Message {
     Submit(Box<dyn Submission>, TraceNotes),
     Produce(Box<ProduceSubmission>),
     Read(ReadShard, TraceNotes),
+    ReadCatalog(ReadShard, TraceNotes),
     Peek(PeekShard),
     Durable(LogPosition),
     LogFailed(String),
@@ -111,7 +114,7 @@ impl Message {
     fn stall_cause(&self) -> &'static str {
         match self {
             Message::Produce(_) => "state machine: produce",
-            Message::Read(..) | Message::Peek(_) => "state machine: read",
+            Message::Read(..) | Message::ReadCatalog(..) | Message::Peek(_) => "state machine: read",
             Message::Durable(_) => "state machine: replies",
             Message::Snapshot(_) | Message::SnapshotPiece => "state machine: piece of a snapshot",
             Message::SnapshotWritten(_) => "state machine: freeing segments",
@@ -177,12 +180,32 @@ impl Host {
         &self,
         look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
     ) -> Result<R, HostGone> {
+        self.read_as(Message::Read, look).await
+    }
+
+    /// As [`Host::read`], for a look at topics, configuration, rights and nodes only. On a disk it does not wait for
+    /// the records of partitions, transactions, groups and offsets.
+    ///
+    /// # Errors
+    /// The host is gone.
+    pub async fn read_catalog<R: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
+    ) -> Result<R, HostGone> {
+        self.read_as(if self.replica().is_some() { Message::Read } else { Message::ReadCatalog }, look).await
+    }
+
+    async fn read_as<R: Send + 'static>(
+        &self,
+        message: fn(ReadShard, TraceNotes) -> Message,
+        look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
+    ) -> Result<R, HostGone> {
         let (seen, arrived) = oneshot::channel();
         let look: ReadShard = Box::new(move |shard, now| {
             let result = look(shard, now);
             Box::new(move || drop(seen.send(result)))
         });
-        self.send(Message::Read(look, self.asked()))?;
+        self.send(message(look, self.asked()))?;
         arrived.await.map_err(|_| HostGone)
     }
 

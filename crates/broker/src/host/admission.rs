@@ -1,22 +1,21 @@
 //! Admission of Produce requests: each is accepted, muted, queued or refused, by the room in the tail and on the disk.
 
+use super::erasure::ErasureContext;
 use super::machine::Machine;
 use super::rewrite::RewriteConditions;
 use super::space::DiskPressure;
 use super::submission::{Pending, ProduceSubmission};
-use super::tail::Tail;
+use super::tail::{Tail, brings};
 use super::waiting::Waiter;
 use super::{NoRoom, reach};
 use crate::trace::Stage;
-use ottla_core::partitions::{PartitionCommand, Produce, ProduceBatch};
+use ottla_core::partitions::{PartitionCommand, ProduceBatch};
 use ottla_core::{Command, Input, Ticket};
 use ottla_store::SpaceLevel;
 use ottla_store::stalls::{self, StallTimer};
 use ottla_types::Millis;
 use std::time::Duration;
 
-/// Bytes of a batch's record in addition to the batch, and of the records that its transaction may add, rounded up.
-const BESIDE_BATCH: u64 = 512;
 /// Bytes of a group in addition to its records, rounded up.
 const BESIDE_GROUP: u64 = 8192;
 
@@ -41,8 +40,14 @@ impl Machine {
         while !self.failed {
             let tail = self.rewriter.tail(&self.shard, &self.log);
             let (bound, stuck) = (self.rewriter.bound, self.rewriter.is_stuck());
-            let Some(waiter) = self.waiting.pop_if(|brings| stuck || bound.takes(tail, in_log(brings)))
-            else {
+            let (log, waits_for_log) = (&self.log, &mut self.waits_for_log);
+            let may_leave = |brings: Tail| {
+                let has_verdict = stuck || bound.takes(tail, in_log(brings));
+                let must_wait = has_verdict && !log.is_ready(brings.bytes);
+                *waits_for_log |= must_wait;
+                has_verdict && !must_wait
+            };
+            let Some(waiter) = self.waiting.pop_if(may_leave) else {
                 self.full_tail.take_if(|_| self.waiting.is_empty());
                 return;
             };
@@ -60,6 +65,16 @@ impl Machine {
             return;
         }
         let _timer = StallTimer::start("state machine: planning or installing a job");
+        if self.erasure.is_due(now) {
+            let context = ErasureContext {
+                shard: &self.shard,
+                log: &mut self.log,
+                rewriter: &mut self.rewriter,
+                housekeeping: &mut self.housekeeping,
+                is_full: self.space.rung(now) == DiskPressure::Full,
+            };
+            self.erasure.consider(now, context);
+        }
         if let Some(adoptions) = self.rewriter.adoptions(now) {
             self.step(now, Input::Partitions(PartitionCommand::AdoptBatches(adoptions)));
         }
@@ -82,7 +97,7 @@ impl Machine {
 
     fn let_in(&mut self, now: Millis, waiter: Waiter) {
         let full = self.space.rung(now) == DiskPressure::Full;
-        if full || self.log.space_for(waiter.brings.bytes) == SpaceLevel::Full {
+        if full || self.log.known_space_for(waiter.brings.bytes) == SpaceLevel::Full {
             return self.refuse(now, waiter);
         }
         // The object may have been deleted (C-24).
@@ -120,12 +135,6 @@ impl Machine {
         // A caller that is gone needs no reply.
         let _ = waiter.submission.caller.send(Err(NoRoom));
     }
-}
-
-/// What a Produce adds to the tail.
-fn brings(produce: &Produce) -> Tail {
-    let size = |batch: &ProduceBatch| u64::from(batch.summary.size) + BESIDE_BATCH;
-    Tail { bytes: produce.batches.iter().map(size).sum(), batches: produce.batches.len() as u64 }
 }
 
 /// The most that it takes of the log: a record that does not fit into the rest of a segment leaves that rest empty.

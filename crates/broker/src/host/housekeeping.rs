@@ -81,6 +81,11 @@ impl Housekeeping {
         );
     }
 
+    /// Makes the next turn begin a snapshot if a segment is dead.
+    pub(super) fn look_for_dead_segments(&mut self) {
+        self.deleted = true;
+    }
+
     /// Sets the ranges of the log that a job reads from now on: they are not freed.
     pub(super) fn pin(&mut self, reads: Range<LogPosition>) {
         // What was pinned may be dead meanwhile.
@@ -125,7 +130,9 @@ impl Housekeeping {
             self.when.piece,
         ) {
             Ok(taking) => self.taking = Some(taking),
-            Err(error) => tracing::warn!(%error, "no thread for a snapshot; the next start replays more"),
+            Err(error) => {
+                return self.snapshot_written(Err(format!("cannot start a thread: {error}")), shard, log);
+            }
         }
         // Asked again, the log may say that it ends behind the padding of a group that was begun to be written
         // meanwhile: the position must be the one that is remembered.
@@ -187,7 +194,10 @@ impl Housekeeping {
         if std::mem::replace(&mut self.second, false) || !pinned {
             return;
         }
-        if log.end() > self.position || log.mark() {
+        if !log.has_reserved(0) {
+            // An empty group would have to wait for the disk.
+            self.deleted = true;
+        } else if log.end() > self.position || log.mark() {
             self.second = true;
             self.begin_snapshot(shard, log, None);
         }

@@ -2,27 +2,29 @@
 //! records, and its reply is sent when they are durable.
 
 use super::clock::{Clock, SkippedTime};
+use super::deferred::DeferredCommands;
+use super::erasure::Erasure;
 use super::events::EventLog;
 use super::housekeeping::Housekeeping;
 use super::live_settings::LiveSettings;
 use super::lock::{self, MachineLock, Run};
-use super::mailbox::{Inbox, Wakeup, mailbox};
+use super::mailbox::{Inbox, Mailbox, Wakeup, mailbox};
 use super::refused_batches::RefusedBatches;
 use super::replica::{record_position, replay};
 use super::rewrite::Rewriter;
 use super::snapshots::Snapshots;
 use super::space::Space;
 use super::submission::Pending;
-use super::tail::Throttle;
+use super::tail::{Throttle, brings};
 use super::waiting::WaitingProduces;
-use super::{Backend, Deliver, Host, Leader, Message, TraceNotes, Watchers, reach};
+use super::{Backend, Deliver, Host, Leader, Message, ReadShard, TraceNotes, Watchers, reach};
 use crate::Metrics;
 use crate::trace::Stage;
 use ottla_core::config::Settings;
 use ottla_core::{Effect, Effects, Input, Reply, Shard, TicketId};
 use ottla_store::stalls::StallTimer;
 use ottla_store::{
-    AppendError, Callbacks, Location, Log, LogReader, OpenError, OpenLog, Options, RecoveryReport,
+    AppendError, Callbacks, Location, Log, LogReader, OpenError, OpenLog, Options, RecoveryReport, ReplayItem,
 };
 use ottla_types::record::{CatalogRecord, ClusterCreated, LogRecord};
 use ottla_types::{LogPosition, Millis};
@@ -30,13 +32,17 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 /// Runs that a thread does in a row after it has queued a message.
 const RUNS_IN_A_ROW: usize = 8;
 /// Commands handled before the appended records are given to the log's writer.
 const BATCH: usize = 256;
+/// A turn begins with no further message after this long, so that the runs in a row end within about 10 ms.
+const TURN_TIME: Duration = Duration::from_millis(1);
+/// How soon the log is asked again when it was not ready for records.
+const LOG_POLL_INTERVAL: Millis = Millis(2);
 /// The longest the thread sleeps without a look at its timers.
 const LONGEST_SLEEP: Millis = Millis(60_000);
 /// How long timers pause after the log refused a record. Timers that are due stay due.
@@ -106,7 +112,17 @@ pub fn start_ahead(
 /// Opens the log at a location and replays it into a shard.
 pub(super) fn open_at(location: Location, options: Options) -> impl OpenLogFn {
     move |shard: &mut Shard, callbacks| {
-        Log::open(location, options, callbacks, &mut |one| replay(shard, &one))
+        let mut erasure_mark = None;
+        let open = Log::open(location, options, callbacks, &mut |item| {
+            if let ReplayItem::Entry(_, record) = &item
+                && let Some(deletion) = shard.partitions().deletion(shard.catalog(), record)
+            {
+                erasure_mark = erasure_mark.max(deletion.among_adopted);
+            }
+            replay(shard, &item);
+        })?;
+        open.log.set_erasure_mark(erasure_mark.max(open.log.erasure_mark()));
+        Ok(open)
     }
 }
 
@@ -143,7 +159,8 @@ impl lock::Machine for ClockedMachine {
     fn run(&mut self) -> Run {
         let now = self.clock.now();
         self.machine.set_wall_offset(now, self.clock.wall_offset(now));
-        if !self.machine.run_at(now) {
+        let begun = Instant::now();
+        if !self.machine.run_while(now, || begun.elapsed() < TURN_TIME) {
             return Run::Ended;
         }
         let next_timer = self.machine.next_timer().filter(|due| now < *due);
@@ -200,6 +217,13 @@ pub(super) fn prepare(
         space: Space::new(log.reader()),
         durable: log.durable(),
         housekeeping: Housekeeping::new(&log, &recovered, options.snapshots, mailbox.clone()),
+        erasure: Erasure::new(&shard, &recovered),
+        deferred: DeferredCommands::default(),
+        waits_for_log: false,
+        last_turn: Millis(0),
+        catalog_end: LogPosition(0),
+        is_offline: options.log.is_offline,
+        mailbox: mailbox.clone(),
         shard,
         log,
         inbox,
@@ -248,11 +272,21 @@ pub(super) struct Machine {
     pub(super) shard: Shard,
     pub(super) log: Log,
     inbox: Inbox,
+    mailbox: Mailbox,
+    deferred: DeferredCommands,
+    /// The last turn has left something undone because the log was not ready for it.
+    pub(super) waits_for_log: bool,
+    last_turn: Millis,
+    /// The end of the last record that [`Host::read_catalog`] may see.
+    catalog_end: LogPosition,
+    /// See [`Options::is_offline`].
+    is_offline: bool,
+    pub(super) erasure: Erasure,
     failure: watch::Sender<Option<String>>,
     effects: Effects,
     tickets: BTreeMap<TicketId, (Pending, TraceNotes)>,
     next_ticket: u64,
-    /// Answers that wait for the log to be durable up to a position, oldest first.
+    /// Answers that wait for the log to be durable up to a position, in the order of the positions.
     held: VecDeque<(LogPosition, DelayedSend)>,
     pub(super) durable: LogPosition,
     watchers: Watchers,
@@ -301,15 +335,47 @@ impl Machine {
         self.shard.set_wall_offset(now, offset);
     }
 
-    /// Handles the commands that are there, does what is due, then lets the log write. False when it is time to end.
+    /// A turn that no clock limits, so that a simulation is repeatable. False when it is time to end.
     pub(super) fn run_at(&mut self, now: Millis) -> bool {
+        self.run_while(now, || true)
+    }
+
+    /// Handles the commands that are there, does what is due, then lets the log write. False when it is time to end.
+    fn run_while(&mut self, now: Millis, has_time: impl Fn() -> bool) -> bool {
         self.settings.ran_at(self.shard.wall(now));
+        (self.last_turn, self.waits_for_log) = (now, false);
         for _ in 0..BATCH {
-            let Some(command) = self.inbox.next() else { break };
-            if !self.handle(now, command) {
+            let (message, resumed) =
+                (self.inbox.next(), self.deferred.pop_if(|bytes| self.log.is_ready(bytes)));
+            if message.is_none() && resumed.is_none() {
+                break;
+            }
+            // One of each, so that reads do not wait for a long queue of commands.
+            let continues = resumed.is_none_or(|command| self.handle(now, command))
+                && message.is_none_or(|message| self.handle_or_defer(now, message));
+            if !continues {
                 return false;
             }
+            if !has_time() {
+                break;
+            }
         }
+        if !self.deferred.is_empty() {
+            self.continue_with_deferred();
+        }
+        if !self.log.has_reserved(0) {
+            self.waits_for_log = true;
+        } else if !self.is_offline {
+            self.run_timers(now);
+            self.rewrite(now);
+        }
+        self.log.kick();
+        let _timer = StallTimer::start("state machine: beginning a snapshot");
+        self.housekeeping.consider(now, &self.shard, &self.log);
+        !self.failed
+    }
+
+    fn run_timers(&mut self, now: Millis) {
         if self.shard.deadline().is_some_and(|deadline| deadline <= now) {
             let _timer = StallTimer::start("state machine: timers");
             if self.shard.forgets_producers() {
@@ -317,16 +383,37 @@ impl Machine {
             }
             self.step(now, Input::Tick);
         }
-        self.rewrite(now);
-        self.log.kick();
-        let _timer = StallTimer::start("state machine: beginning a snapshot");
-        self.housekeeping.consider(now, &self.shard, &self.log);
-        !self.failed
+    }
+
+    /// A command waits if the log is not ready for it, or an earlier command waits. False when it is time to end.
+    fn handle_or_defer(&mut self, now: Millis, message: Message) -> bool {
+        let bytes = match &message {
+            Message::Submit(..) => 0,
+            Message::Produce(submission) => brings(&submission.produce).bytes,
+            _ => return self.handle(now, message),
+        };
+        if self.deferred.is_empty() && self.log.is_ready(bytes) {
+            return self.handle(now, message);
+        }
+        self.deferred.push(now, message, bytes);
+        true
+    }
+
+    fn continue_with_deferred(&mut self) {
+        self.waits_for_log = true;
+        if self.deferred.first_bytes().is_some_and(|bytes| self.log.is_ready(bytes)) {
+            // The inbox exists as long as the machine does.
+            let _ = self.mailbox.send(Message::Continue);
+        }
     }
 
     /// When the next timer is due.
     pub(super) fn next_timer(&self) -> Option<Millis> {
-        [self.shard.deadline(), self.rewriter.deadline()].into_iter().flatten().min()
+        if self.waits_for_log {
+            return Some(self.last_turn.after(LOG_POLL_INTERVAL));
+        }
+        let deadlines = [self.shard.deadline(), self.rewriter.deadline(), self.erasure.deadline()];
+        deadlines.into_iter().flatten().min().filter(|_| !self.is_offline)
     }
 
     /// How long nothing needs to be done without a command.
@@ -347,17 +434,8 @@ impl Machine {
                 self.submit(now, input, (id, Pending::Command(caller), traced));
             }
             Message::Produce(submission) => self.produce(now, submission),
-            Message::Read(look, traced) => {
-                let deliver = look(&self.shard, now);
-                reach(&traced, Stage::Judged);
-                self.hold(DelayedSend::Read(match traced {
-                    None => deliver,
-                    Some(notes) => Box::new(move || {
-                        notes.reach(Stage::Durable);
-                        deliver();
-                    }),
-                }));
-            }
+            Message::Read(look, traced) => self.read(now, look, traced, None),
+            Message::ReadCatalog(look, traced) => self.read(now, look, traced, Some(self.catalog_end)),
             Message::Peek(look) => look(&self.shard, now, &mut self.watchers),
             Message::Durable(position) => self.became_durable(now, position),
             Message::Snapshot(done) => self.housekeeping.begin_snapshot(&self.shard, &self.log, Some(done)),
@@ -371,6 +449,26 @@ impl Machine {
             Message::Stop => return false,
         }
         !self.failed
+    }
+
+    /// `needed` is the end of the last record that the read may see; none for the end of the log.
+    fn read(&mut self, now: Millis, look: ReadShard, traced: TraceNotes, needed: Option<LogPosition>) {
+        let deliver = look(&self.shard, now);
+        reach(&traced, Stage::Judged);
+        let send = DelayedSend::Read(match traced {
+            None => deliver,
+            Some(notes) => Box::new(move || {
+                notes.reach(Stage::Durable);
+                deliver();
+            }),
+        });
+        match needed.map(|needed| self.log.reply_position_for(needed)) {
+            None => self.hold(send),
+            Some(stamp) if stamp <= self.durable => send.send(),
+            Some(stamp) => {
+                self.held.insert(self.held.partition_point(|(held, _)| *held <= stamp), (stamp, send))
+            }
+        }
     }
 
     pub(super) fn ticket(&mut self) -> TicketId {
@@ -430,6 +528,10 @@ impl Machine {
         match self.log.append(record) {
             Ok(at) => {
                 self.events.log(&self.shard, record);
+                self.erasure.note(&self.shard, &self.log, record);
+                if is_of_catalog(record) {
+                    self.catalog_end = at.end;
+                }
                 self.shard.apply(record_position(at), record);
                 self.housekeeping.applied(record);
                 self.rewriter.applied(record);
@@ -487,7 +589,14 @@ impl Machine {
         }
         self.held.clear();
         self.waiting.clear();
+        self.deferred.clear();
         self.tickets.clear();
         self.failure.send_replace(Some(why));
     }
+}
+
+/// Whether [`Host::read_catalog`] may see the effect of a record.
+fn is_of_catalog(record: &LogRecord) -> bool {
+    use LogRecord::{Groups, Offsets, Partitions, Transactions};
+    !matches!(record, Partitions(_) | Transactions(_) | Groups(_) | Offsets(_))
 }

@@ -12,6 +12,7 @@
 
 mod assignment;
 mod compact;
+mod erase;
 mod error;
 mod job;
 mod merge;
@@ -19,11 +20,13 @@ mod object_sweep;
 mod outside_runs;
 mod overlap;
 mod pace;
+mod sparse;
 mod tail;
 mod task;
 mod workers;
 
 pub(crate) use assignment::{JobAssignment, JobOutcome};
+pub(super) use erase::ErasureGoal;
 pub(super) use error::JobError;
 pub(super) use job::JobResult;
 pub(super) use outside_runs::write_runs;
@@ -35,12 +38,13 @@ use super::space::DiskPressure;
 use super::tail::{Tail, TailBound};
 use crate::Metrics;
 use compact::Compaction;
+use erase::ErasureJobs;
 use job::Job;
 use object_sweep::ObjectSweep;
 use ottla_core::Shard;
 use ottla_core::config::Settings;
 use ottla_core::partitions::{
-    AdoptBatches, AdoptionLimits, Hole, Install, InstallParts, RunBounds, RunEnds, RunsPlan, TailPlan,
+    AdoptBatches, AdoptionLimits, Hole, Install, InstallParts, RunBounds, RunEnds, TailPlan,
 };
 use ottla_store::{Log, LogReader, OpenError, Runs};
 use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord};
@@ -139,6 +143,7 @@ pub(super) struct Rewriter {
     adoptions: Option<AdoptBatches>,
     /// Segments whose adopted batches cannot be rewritten.
     damaged_segments: BTreeSet<u64>,
+    erasure: ErasureJobs,
     object_sweep: ObjectSweep,
     pub(super) workers: Arc<Workers>,
     pace: Pace,
@@ -191,6 +196,7 @@ impl Rewriter {
             taken: 0,
             adoptions: None,
             damaged_segments: BTreeSet::new(),
+            erasure: ErasureJobs::default(),
             object_sweep: ObjectSweep::new(shard),
             workers: Arc::default(),
             pace: Pace::new(log.reader(), threads),
@@ -281,8 +287,7 @@ impl Rewriter {
         self.object_sweep.consider(now, shard, log);
         let tail = self.tail(shard, log);
         if let Some(below) = self.due(shard, log, tail, seen) {
-            let most = usize::try_from(self.bound.batches / 4).unwrap_or(usize::MAX);
-            self.state = State::Planning(TailPlan::new(below, most.max(1)));
+            self.plan_tail(below);
             self.consider(now, shard, log, seen);
         } else if !self.unknown.is_empty() {
             let unknown = std::mem::take(&mut self.unknown);
@@ -296,6 +301,20 @@ impl Rewriter {
         if matches!(self.state, State::Idle) && self.compact_at <= now {
             self.begin_compaction(now, shard, seen.durable);
         }
+        if matches!(self.state, State::Idle) {
+            self.continue_erasure(now, shard, log, seen);
+        }
+    }
+
+    fn plan_tail(&mut self, below: LogPosition) {
+        let most = usize::try_from(self.bound.batches / 4).unwrap_or(usize::MAX);
+        self.state = State::Planning(TailPlan::new(below, most.max(1)));
+    }
+
+    /// The end of the whole segments that one job takes from `start` on.
+    fn end_of_job(&self, start: u64, segment_size: u64) -> LogPosition {
+        let enough = start.saturating_add(self.buffer.saturating_mul(2)).next_multiple_of(segment_size);
+        LogPosition(enough.max(start + segment_size))
     }
 
     /// Begins to compact what is due; if nothing is, looks again after a while.
@@ -327,8 +346,7 @@ impl Rewriter {
         let start = log.segment_of(oldest).saturating_mul(size);
         let sealed = log.segment_of(durable).saturating_mul(size);
         if sealed.saturating_sub(start) >= self.bound.bytes / 2 {
-            let enough = start.saturating_add(self.buffer.saturating_mul(2)).next_multiple_of(size);
-            return Some(LogPosition(enough.max(start + size).min(sealed)));
+            return Some(self.end_of_job(start, size).min(LogPosition(sealed)));
         }
         let wanted = tail.batches > self.bound.batches / 2 || (seen.waiting && tail.batches > 0);
         wanted.then_some(durable)
@@ -342,7 +360,8 @@ impl Rewriter {
             return;
         }
         // In a bucket, each adopted batch would cost a request of each reader. An archive must empty its disk.
-        if !self.reader.has_bucket() {
+        let may_adopt = |oldest| oldest >= self.erasure.adopts_from;
+        if !self.reader.has_bucket() && shard.partitions().oldest_live().is_none_or(may_adopt) {
             let settings = shard.catalog().settings();
             self.adoptions = Some(plan.adopt(AdoptionLimits {
                 min_batch_bytes: settings.adopt_min_batch_bytes,
@@ -363,69 +382,6 @@ impl Rewriter {
         // Their records end this pause. If the log refuses those, the same plan must not follow at once.
         self.again_at = Some(now.after(PAUSE));
         Some(adoptions)
-    }
-
-    /// Begins to rewrite the adopted batches of sparse segments and of compacted topics.
-    fn look_at_adopted(&mut self, now: Millis, shard: &Shard, pressure: DiskPressure) {
-        if let State::Idle = self.state
-            && let ranges = shard.plan_adopted(pressure > DiskPressure::Plenty, &self.damaged_segments)
-            && !ranges.is_empty()
-        {
-            self.start(now, span_of(&ranges), Task::Tail(ranges));
-            if let State::Writing(busy) = &mut self.state {
-                busy.is_cleanup = true;
-            }
-        }
-    }
-
-    /// Rewriting adopted batches has failed. That must not hold up the tail.
-    fn skip_cleanup(&mut self, now: Millis, error: &JobError) {
-        if let JobError::Damaged { position, .. } = error {
-            self.damaged_segments.insert(self.reader.segment_of(LogPosition(*position)));
-        }
-        (self.changed, self.look_at) = (true, now.after(PAUSE));
-        self.metrics.rewrites_failed.add(1);
-        tracing::warn!(%error, "adopted batches were not rewritten");
-    }
-
-    /// Removes dead runs, gives dead ranges back, and begins to write runs again that are half dead or too many.
-    fn look_at_runs(&mut self, now: Millis, shard: &Shard, rung: DiskPressure) {
-        let partitions = shard.partitions();
-        let dead: Vec<u64> = self.ends.keys().copied().filter(|run| partitions.run(*run).is_none()).collect();
-        if !dead.is_empty() {
-            tracing::debug!(runs = dead.len(), "runs hold nothing readable any more");
-            self.runs.remove(&dead);
-            self.ends.retain(|run, _| !dead.contains(run));
-            self.punched.retain(|hole| !dead.contains(&hole.run));
-        }
-        self.metrics.runs.set(self.ends.len() as u64);
-        if !self.is_worth_a_plan(shard) {
-            return;
-        }
-        let bounds = RunBounds { scarce: rung > DiskPressure::Plenty, ..self.bounds };
-        let RunsPlan { holes, inputs, ranges } = shard.plan_runs(&self.ends, bounds);
-        for hole in holes {
-            if self.punched.insert(hole) {
-                self.runs.punch(hole.run, hole.from..hole.from + hole.bytes);
-            }
-        }
-        if !ranges.is_empty() {
-            tracing::info!(runs = inputs.len(), "writing runs again");
-            self.changed = true;
-            self.start(now, LogPosition(0)..LogPosition(0), Task::Merge(ranges));
-        }
-    }
-
-    /// False if a plan for the runs would surely be empty: it looks at every part.
-    fn is_worth_a_plan(&self, shard: &Shard) -> bool {
-        let (mut runs, mut parts, mut dead) = (0, 0, false);
-        for (run, used) in shard.partitions().runs() {
-            runs += 1;
-            parts += used.parts;
-            let end = self.ends.get(&run).copied().unwrap_or(0);
-            dead |= end.saturating_sub(used.bytes) >= (1 << 20).min(end / 2);
-        }
-        dead || runs > self.bounds.runs || parts > self.bounds.parts as u64
     }
 
     /// Starts a job.
@@ -477,7 +433,8 @@ impl Rewriter {
                 self.skip_cleanup(now, &error)
             }
             Err(error) => self.fail(now, &error),
-            Ok(JobResult { installs, ends, bytes, aside }) => {
+            Ok(JobResult { installs, ends, bytes, aside, dead }) => {
+                self.erase_dead_parts(dead);
                 self.aside.extend(aside);
                 self.failed = false;
                 self.taken = 0;
@@ -493,6 +450,7 @@ impl Rewriter {
     fn fail(&mut self, now: Millis, error: &JobError) {
         self.state = State::Idle;
         self.failed = true;
+        self.erasure.has_failed = true;
         self.again_at = Some(now.after(PAUSE));
         // What the job would have done is still to be done.
         self.changed = true;

@@ -6,8 +6,11 @@
 //!   ├── free ───┼── is rewritten ──┼── and throttled ───────┤ Produce waits
 //! ```
 
+use ottla_core::partitions::{Produce, ProduceBatch};
 use ottla_types::Millis;
 
+/// Bytes of a batch's record in addition to the batch, and of the records that its transaction may add, rounded up.
+const BESIDE_BATCH: u64 = 512;
 /// The longest that a connection is muted at once.
 const LONGEST: u64 = 5_000_000;
 /// The assumed rate of the rewriter before the first measurement, in bytes a second.
@@ -29,6 +32,12 @@ pub(super) struct TailBound {
 pub(super) struct Tail {
     pub(super) bytes: u64,
     pub(super) batches: u64,
+}
+
+/// What a Produce adds to the tail.
+pub(super) fn brings(produce: &Produce) -> Tail {
+    let size = |batch: &ProduceBatch| u64::from(batch.summary.size) + BESIDE_BATCH;
+    Tail { bytes: produce.batches.iter().map(size).sum(), batches: produce.batches.len() as u64 }
 }
 
 impl TailBound {

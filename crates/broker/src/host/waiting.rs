@@ -40,7 +40,7 @@ impl WaitingProduces {
     }
 
     /// The first in the queue, if there is room for it. Requests whose callers gave up are dropped.
-    pub(super) fn pop_if(&mut self, takes: impl Fn(Tail) -> bool) -> Option<Waiter> {
+    pub(super) fn pop_if(&mut self, takes: impl FnOnce(Tail) -> bool) -> Option<Waiter> {
         self.forget_gone();
         self.queue.front().filter(|first| takes(first.brings))?;
         let first = self.queue.pop_front()?;

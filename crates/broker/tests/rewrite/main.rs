@@ -3,6 +3,7 @@
 
 mod adoption;
 mod bound;
+mod erasure;
 mod kept;
 mod race;
 mod space;

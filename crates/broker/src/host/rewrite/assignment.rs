@@ -178,7 +178,7 @@ impl JobAssignment {
                 assignment.now = work.now.0;
                 assignment.compact = work.plan.iter().cloned().map(RangeMessage::of).collect();
             }
-            Task::Survey(_) => {}
+            Task::Survey(_) | Task::FindDeadParts(_) => {}
         }
         assignment
     }
@@ -214,7 +214,7 @@ impl JobAssignment {
 }
 
 impl JobOutcome {
-    pub(super) fn of(JobResult { installs, ends, bytes, aside }: JobResult) -> JobOutcome {
+    pub(super) fn of(JobResult { installs, ends, bytes, aside, .. }: JobResult) -> JobOutcome {
         let row = |Install { partition, from, to, parts, bytes }| {
             (encode(PartsInstalled { partition, from, to, parts }), bytes)
         };
@@ -245,6 +245,7 @@ impl JobOutcome {
                 .collect::<Option<_>>()?,
             ends: self.ends,
             bytes: self.bytes,
+            dead: Vec::new(),
         })
     }
 }

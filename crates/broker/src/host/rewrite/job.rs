@@ -6,6 +6,7 @@ use ottla_core::partitions::{Install, RetentionClass, RunEnds};
 use ottla_store::{CutBatch, LogReader, PartCutter, PartEnd, RunWriter, Runs};
 use ottla_types::{Millis, Offset, TopicPartition};
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// What a job has written.
 #[derive(Debug, Default)]
@@ -18,6 +19,17 @@ pub(in crate::host) struct JobResult {
     pub(super) bytes: u64,
     /// Partitions that cannot be compacted: they are not tried again.
     pub(super) aside: BTreeSet<TopicPartition>,
+    pub(super) dead: Vec<DeadParts>,
+}
+
+/// The parts of a run that no partition has.
+#[derive(Debug)]
+pub(super) struct DeadParts {
+    pub(super) run: u64,
+    /// The number of its other parts.
+    pub(super) live_parts: u64,
+    /// Their bytes in the file. Neighbours are one range.
+    pub(super) ranges: Vec<Range<u64>>,
 }
 
 /// What a job works with.

@@ -158,7 +158,9 @@ impl ReplicaJob {
             None => tracing::warn!("a job cannot be decoded; the leader does it instead"),
         };
         // Without a thread, the sender is dropped.
-        drop(std::thread::Builder::new().name("ottla-rewrite".to_owned()).spawn(work));
+        if let Err(error) = std::thread::Builder::new().name("ottla-rewrite".to_owned()).spawn(work) {
+            tracing::warn!(%error, "cannot start a thread for a job; the leader does it instead");
+        }
         ReplicaJob { pace, outcome }
     }
 }

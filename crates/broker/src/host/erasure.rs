@@ -1,0 +1,221 @@
+//! Erases deleted records from all files. Freeing space is not enough for that: the records remain in the open segment,
+//! in segments and runs that they share with live ones, and in files that are kept for reuse.
+//!
+//! ```text
+//!   deletion ──delay──▶ ending the segment ──▶ rewriting what shares a file ──▶ freeing segments ──▶ remnants
+//! ```
+//! One pass covers all deletions before it. The log does not say whether a pass has finished, so each start has one.
+//! docs/decisions/0026-deleted-records-are-erased-in-passes.md has the reasons.
+
+use super::housekeeping::Housekeeping;
+use super::rewrite::{ErasureGoal, Rewriter};
+use ottla_core::Shard;
+use ottla_core::partitions::Deletion;
+use ottla_store::{Log, RecoveryReport};
+use ottla_types::record::LogRecord;
+use ottla_types::{LogPosition, Millis};
+
+/// How often a pass looks whether its step has finished.
+const POLL_INTERVAL: Millis = Millis(50);
+/// How often a pass asks for a snapshot while a dead segment remains, for example during a backup.
+const SNAPSHOT_INTERVAL: Millis = Millis(60_000);
+/// A pass that fails is repeated no earlier than this.
+const MIN_RETRY_DELAY: Millis = Millis(5000);
+/// With a bucket, passes are this many delays apart, because each fills a segment and may rewrite whole runs.
+const DELAYS_BETWEEN_BUCKET_PASSES: i64 = 30;
+
+/// The tail that has to be rewritten.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct TailBoundary {
+    /// The end of a segment.
+    position: LogPosition,
+    /// All batches that were appended before this wall time lie before the position.
+    time: Millis,
+}
+
+/// Deletions that no pass has begun with.
+#[derive(Clone, Copy, Debug)]
+struct Request {
+    due: Millis,
+    /// None if the tail cannot have their records.
+    tail: Option<TailBoundary>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Stage {
+    EndingSegment,
+    Rewriting,
+    /// Dead segments before `below` remain.
+    Freeing {
+        below: LogPosition,
+        next_snapshot: Millis,
+    },
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Pass {
+    tail: Option<TailBoundary>,
+    stage: Stage,
+    next_look: Millis,
+    has_failed: bool,
+}
+
+/// What a pass works with.
+pub(super) struct ErasureContext<'a> {
+    pub(super) shard: &'a Shard,
+    pub(super) log: &'a mut Log,
+    pub(super) rewriter: &'a mut Rewriter,
+    pub(super) housekeeping: &'a mut Housekeeping,
+    /// The disk has no room for copies.
+    pub(super) is_full: bool,
+}
+
+/// Decides when a pass begins, and takes it through its stages.
+#[derive(Debug)]
+pub(super) struct Erasure {
+    /// None if nothing is erased.
+    delay: Option<Millis>,
+    /// Set by a deletion until the end of its turn: whether the tail may have its records.
+    deleted: Option<bool>,
+    request: Option<Request>,
+    pass: Option<Pass>,
+    /// Only segments with adopted batches have batches that were appended before this wall time.
+    tail_since: Millis,
+    /// A deletion has set the log's mark since the last pass began.
+    is_mark_new: bool,
+    /// A client or retention has deleted something since the start.
+    has_deleted: bool,
+    not_before: Millis,
+}
+
+impl Erasure {
+    pub(super) fn new(shard: &Shard, recovered: &RecoveryReport) -> Erasure {
+        let delay = shard.catalog().settings().erase_delay;
+        let is_new_log = recovered.snapshot.is_none() && recovered.records == 0;
+        Erasure {
+            delay,
+            deleted: (delay.is_some() && !is_new_log).then_some(true),
+            request: None,
+            pass: None,
+            tail_since: Millis(0),
+            is_mark_new: false,
+            has_deleted: false,
+            not_before: Millis(0),
+        }
+    }
+
+    /// Takes note of a record before it is applied.
+    pub(super) fn note(&mut self, shard: &Shard, log: &Log, record: &LogRecord) {
+        let deletion = self.delay.and_then(|_| shard.partitions().deletion(shard.catalog(), record));
+        let Some(Deletion { newest, touches_tail, among_adopted }) = deletion else { return };
+        self.has_deleted = true;
+        self.deleted = self.deleted.max(Some(touches_tail || newest >= self.tail_since));
+        if among_adopted.is_some() {
+            self.is_mark_new = true;
+            log.set_erasure_mark(log.erasure_mark().max(among_adopted));
+        }
+    }
+
+    /// When [`Erasure::consider`] has something to do.
+    pub(super) fn deadline(&self) -> Option<Millis> {
+        let due = || self.request.map(|request| request.due.max(self.not_before));
+        self.pass.map(|pass| pass.next_look).or_else(due)
+    }
+
+    /// Whether [`Erasure::consider`] has something to do now.
+    pub(super) fn is_due(&self, now: Millis) -> bool {
+        self.deleted.is_some() || self.deadline().is_some_and(|deadline| deadline <= now)
+    }
+
+    /// Call this before the rewriter continues, so that it adopts nothing from a segment that must be freed.
+    pub(super) fn consider(&mut self, now: Millis, mut context: ErasureContext<'_>) {
+        let Some(delay) = self.delay else { return };
+        if let Some(in_tail) = self.deleted.take() {
+            let log = &context.log;
+            let segment = log.segment_of(LogPosition(log.end().0.saturating_sub(1)));
+            let position = LogPosition((segment + 1) * log.segment_size());
+            if in_tail {
+                context.rewriter.adopt_nothing_before(position);
+            }
+            let tail = in_tail.then(|| TailBoundary { position, time: context.shard.wall(now) });
+            self.add_request(Request { due: now.after(delay), tail });
+        }
+        if self.deadline().is_none_or(|deadline| now < deadline) {
+            return;
+        }
+        if self.pass.is_none() && context.is_full {
+            self.not_before = now.after(MIN_RETRY_DELAY);
+        } else if let Some(pass) = self.pass.or_else(|| self.begin(now, delay, context.log)) {
+            self.pass = self.advance(now, Pass { next_look: now.after(POLL_INTERVAL), ..pass }, &mut context);
+        }
+    }
+
+    fn add_request(&mut self, new: Request) {
+        let old = self.request.unwrap_or(new);
+        self.request = Some(Request { due: old.due.min(new.due), tail: old.tail.max(new.tail) });
+    }
+
+    fn begin(&mut self, now: Millis, delay: Millis, log: &Log) -> Option<Pass> {
+        let Request { tail, .. } = self.request.take()?;
+        if self.has_deleted && log.reader().has_bucket() {
+            self.not_before = now.after(Millis(delay.0 * DELAYS_BETWEEN_BUCKET_PASSES));
+        }
+        Some(Pass { tail, stage: Stage::EndingSegment, next_look: now, has_failed: false })
+    }
+
+    /// Returns none when the pass has ended.
+    fn advance(&mut self, now: Millis, mut pass: Pass, context: &mut ErasureContext<'_>) -> Option<Pass> {
+        let (partitions, log) = (context.shard.partitions(), &mut *context.log);
+        let size = log.segment_size();
+        match pass.stage {
+            Stage::EndingSegment if pass.tail.is_some_and(|tail| !log.advance_to(tail.position)) => {}
+            Stage::EndingSegment => {
+                self.is_mark_new = false;
+                context.rewriter.begin_erasure(ErasureGoal {
+                    tail_below: pass.tail.map(|tail| tail.position),
+                    objects: pass.tail.iter().flat_map(|_| partitions.objects()).collect(),
+                    last_adopted: log
+                        .erasure_mark()
+                        .and_then(|mark| partitions.last_adopted_segment_by(mark)),
+                });
+                pass.stage = Stage::Rewriting;
+            }
+            Stage::Rewriting => {
+                if let Some(has_succeeded) = context.rewriter.take_erasure_outcome() {
+                    let segment = log.segment_of(LogPosition(log.durable().0.saturating_sub(1)));
+                    pass.stage = Stage::Freeing { below: LogPosition(segment * size), next_snapshot: now };
+                    pass.has_failed = !has_succeeded;
+                }
+            }
+            Stage::Freeing { below, next_snapshot } => {
+                let starts = log.segments().into_iter().map(|segment| LogPosition(segment * size));
+                let is_dead = |start: LogPosition| !partitions.needs_log(start, LogPosition(start.0 + size));
+                if !starts.take_while(|start| *start < below).any(is_dead) {
+                    self.finish(now, pass, log);
+                    return None;
+                }
+                if next_snapshot <= now {
+                    context.housekeeping.look_for_dead_segments();
+                    pass.stage = Stage::Freeing { below, next_snapshot: now.after(SNAPSHOT_INTERVAL) };
+                }
+            }
+        }
+        Some(pass)
+    }
+
+    fn finish(&mut self, now: Millis, pass: Pass, log: &Log) {
+        log.erase_remnants();
+        if pass.has_failed {
+            tracing::warn!("deleted records remain in files, because a job has failed; it is tried again");
+            let due = now.after(self.delay.unwrap_or_default().max(MIN_RETRY_DELAY));
+            return self.add_request(Request { due, tail: pass.tail });
+        }
+        self.tail_since = pass.tail.map_or(self.tail_since, |tail| tail.time);
+        if !self.is_mark_new {
+            log.set_erasure_mark(None);
+        }
+        if self.has_deleted {
+            tracing::info!("a pass has erased the records that were deleted before it");
+        }
+    }
+}
