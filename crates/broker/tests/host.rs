@@ -5,15 +5,19 @@ use ottla_broker::host::{self, Host, HostGone, HostOptions, RunningHost, Snapsho
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Server};
 use ottla_core::catalog::{CreateTopics, CreateTopicsReply, DeleteTopics, NewTopic, TopicRef};
 use ottla_core::config::Settings;
+use ottla_core::partitions::{Produce, ProduceBatch};
+use ottla_core::transactions::TransactionCheck;
 use ottla_store::testing::{Fault, FaultMedium};
 use ottla_store::{Medium, MediumFile, MemoryMedium, Options};
-use ottla_types::TopicId;
+use ottla_types::{BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, TimestampType, TopicId};
+use ottla_wire::batch::{BatchBuilder, NewRecord};
+use ottla_wire::codec::Compression;
 use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_wire::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use ottla_wire::messages::{
-    FetchRequest, ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest, Request,
+    FetchRequest, ListOffsetsRequest, MetadataRequest, OffsetCommitRequest, OffsetFetchRequest, Request,
 };
 use ottla_wire::{ErrorCode, Message, Text, frame};
 use std::collections::BTreeMap;
@@ -105,9 +109,13 @@ impl MediumFile for GatedFile {
 }
 
 fn start(medium: Arc<dyn Medium>) -> RunningHost {
+    start_with(medium, Options::memory())
+}
+
+fn start_with(medium: Arc<dyn Medium>, log: Options) -> RunningHost {
     let options = HostOptions {
         settings: Settings::default(),
-        log: Options::memory(),
+        log,
         cluster_id: "ottla-test-cluster-id0".to_owned(),
         snapshots: Snapshots::every(u64::MAX),
     };
@@ -352,4 +360,115 @@ async fn what_comes_after_a_stop_is_refused() {
     started.host.stop();
     assert_eq!(started.host.read(|_, _| ()).await, Err(HostGone));
     started.thread.join().unwrap();
+}
+
+/// One record with a value of this size for the topic `a`.
+fn produce_of(bytes: usize) -> Produce {
+    let now = Millis(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64);
+    let mut builder = BatchBuilder::new(Compression::None);
+    builder.push(&NewRecord { timestamp: now.0, key: None, value: Some(&vec![7; bytes]), headers: &[] });
+    let payload = builder.build().unwrap();
+    let summary = BatchSummary {
+        size: payload.len() as u32,
+        last_offset_delta: 0,
+        record_count: 1,
+        base_timestamp: now,
+        max_timestamp: now,
+        timestamp_type: TimestampType::CreateTime,
+        producer_id: ProducerId::NONE,
+        producer_epoch: ProducerEpoch::NONE,
+        base_sequence: -1,
+        transactional: false,
+        control: false,
+    };
+    let mut id = [0; 16];
+    id[0] = b'a';
+    let topic = TopicRef::Id(TopicId(id));
+    let batch = ProduceBatch {
+        topic,
+        partition: 0,
+        keyless: true,
+        earliest: now,
+        stamped: false,
+        summary,
+        payload,
+        address: None,
+    };
+    Produce { is_internal: false, transactional_id: None, check: TransactionCheck::Add, batches: vec![batch] }
+}
+
+/// With small segments the commands wait for the next segment, and with large ones for the writer.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stalled_disk_stops_neither_fetches_nor_metadata() {
+    for segment_size in [4 << 20, 128 << 20] {
+        let medium = Gated::open(MemoryMedium::new());
+        let log = Options { segment_size, recent: 1 << 20, ..Options::memory() };
+        let RunningHost { host, reader, thread, .. } = start_with(Arc::new(medium.clone()), log);
+        let address = AdvertisedAddress { host: "localhost".to_owned(), port: 9092 };
+        let context =
+            Context::new(host.clone(), reader, ContextOptions::new(address, "memory")).await.unwrap();
+        let server = Server::bind(TcpListener::bind("127.0.0.1:0").await.unwrap(), context).unwrap();
+        assert!(create(&host, "a").await.is_ok());
+        host.produce(produce_of(10)).await.unwrap().unwrap();
+
+        medium.shut(true);
+        let (submitter, produce) = (host.clone(), produce_of(1_000_000));
+        // On a thread of its own, so that the test fails instead of hanging if a command blocks.
+        let submitted = tokio::task::spawn_blocking(move || {
+            let submit = |_| {
+                let (host, produce) = (submitter.clone(), produce.clone());
+                let mut outcome = Box::pin(async move { host.produce(produce).await });
+                assert!(
+                    outcome
+                        .as_mut()
+                        .poll(&mut std::task::Context::from_waker(std::task::Waker::noop()))
+                        .is_pending()
+                );
+                outcome
+            };
+            (0..40).map(submit).collect::<Vec<_>>()
+        });
+        let connect = async || TcpStream::connect(server.local_addr()).await.unwrap();
+        let during_the_stall = tokio::time::timeout(Duration::from_secs(60), async {
+            let outcomes = submitted.await.unwrap();
+            let metadata =
+                call(connect().await, MetadataRequest { topics: None, ..Default::default() }, 9).await;
+            let partitions = vec![FetchPartition { partition_max_bytes: 1000, ..Default::default() }];
+            let topics = vec![FetchTopic { topic: "a".into(), partitions, ..Default::default() }];
+            let fetched = call(connect().await, FetchRequest { topics, ..Default::default() }, 11).await;
+            let appended = host.peek(|shard, _, _| shard.partitions().tail_entries()).await.unwrap();
+            (
+                outcomes,
+                [metadata.topics.len() as i64, fetched.responses[0].partitions[0].high_watermark],
+                appended,
+            )
+        });
+        let during_the_stall = during_the_stall.await;
+        medium.shut(false);
+        let (outcomes, seen, appended) = during_the_stall.unwrap();
+        assert_eq!(seen, [1, 1]);
+        assert!(appended < 41, "no command has waited");
+        for (offset, outcome) in (1..).map(Offset).zip(outcomes) {
+            assert_eq!(outcome.await.unwrap().unwrap().results[0].as_ref().unwrap().base_offset, offset);
+        }
+        server.stop().await;
+        host.stop();
+        thread.join().unwrap();
+    }
+}
+
+#[tokio::test]
+async fn the_catalog_shows_no_topic_that_is_not_durable() {
+    let medium = Gated::open(MemoryMedium::new());
+    let RunningHost { host, thread, .. } = start(Arc::new(medium.clone()));
+    assert_eq!(topics(&host).await, 0);
+    medium.shut(true);
+    let mut created = Box::pin(create(&host, "a"));
+    assert!(waits(&host, &mut created).await);
+    let mut seen = Box::pin(host.read_catalog(|shard, _| shard.catalog().topics().count()));
+    assert!(waits(&host, &mut seen).await, "the read showed what was not durable");
+    medium.shut(false);
+    assert_eq!(seen.await, Ok(1));
+    host.stop();
+    thread.join().unwrap();
 }

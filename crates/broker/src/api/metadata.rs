@@ -140,7 +140,7 @@ async fn all(
     let mut views: Vec<TopicView> = ctx
         .shards
         .catalog()
-        .read(|shard, _| shard.catalog().topics_by_name().map(TopicView::from).collect())
+        .read_catalog(|shard, _| shard.catalog().topics_by_name().map(TopicView::from).collect())
         .await?;
     let rights = ctx.rights(session);
     views.retain(|topic| rights.probes(Operation::Describe, Resource::Topic(&topic.name)));
@@ -152,7 +152,7 @@ async fn by_id(
     brokers: &Brokers,
     ids: Vec<TopicId>,
 ) -> Result<Vec<MetadataResponseTopic>, HostGone> {
-    let look = ctx.shards.catalog().read(|shard, _| {
+    let look = ctx.shards.catalog().read_catalog(|shard, _| {
         let find = |id| (id, shard.catalog().topic(id).map(TopicView::from));
         ids.into_iter().map(find).collect::<Vec<_>>()
     });
@@ -220,7 +220,7 @@ fn may_be_created(
 
 /// The topics of these names that exist, and whether the broker is configured to create the others.
 async fn look_up(ctx: &Context, names: Vec<String>) -> Result<(BTreeMap<String, TopicView>, bool), HostGone> {
-    let look = ctx.shards.catalog().read(move |shard, _| {
+    let look = ctx.shards.catalog().read_catalog(move |shard, _| {
         let catalog = shard.catalog();
         let found = names.into_iter().filter_map(|name| {
             let topic = catalog.topic_named(&name)?;

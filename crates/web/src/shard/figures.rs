@@ -81,7 +81,8 @@ pub(crate) struct OffsetFigures {
 
 /// Reads the figures of this moment.
 pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostGone> {
-    let mut figures = broker.shards().catalog().read(ShardFigures::of).await?;
+    // Figures are needed most while the disk is slow, so they do not wait for it.
+    let mut figures = broker.shards().catalog().peek(|shard, now, _| ShardFigures::of(shard, now)).await?;
     let is_estimate = |one: &&mut OffsetFigures| one.oldest_unread.is_some_and(|oldest| oldest.is_estimate);
     let refine = async {
         for one in figures.offsets.iter_mut().filter(is_estimate).take(MAX_AGE_READS) {
