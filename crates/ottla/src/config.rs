@@ -1,6 +1,7 @@
 //! Configuration of a broker: built-in defaults, a file, the environment, flags; a later source overrides an
 //! earlier one.
 
+mod check;
 #[cfg(feature = "cli")]
 mod file;
 mod kafka;
@@ -152,6 +153,10 @@ impl Config {
     /// The key is unknown or does not take the value; `source` is named in the message.
     pub fn set(&mut self, source: &str, name: &str, value: &str) -> Result<(), BadConfig> {
         let name = if name == "broker.id" { "node.id" } else { name };
+        if name.ends_with(".location") {
+            Config::check_path(value.as_ref())
+                .map_err(|why| BadConfig::new(source, format!("'{name}' cannot be '{value}': {why}")))?;
+        }
         if kafka::LOG_DIRS.contains(&name) {
             if value.trim().is_empty() || value.contains(',') {
                 return Err(BadConfig::new(

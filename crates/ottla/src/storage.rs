@@ -1,13 +1,14 @@
 //! Opens the log of a configuration, in a folder, a bucket or memory, and starts its host.
 
 mod bucket;
+mod first_user;
 
 use crate::config::{BadConfig, Config, Durability, Storage};
 use crate::error::StartError;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ottla_broker::ClusterKey;
-use ottla_broker::host::{self, ClusterHost, HostOptions, RunningHost, SkippedTime, Snapshots};
+use ottla_broker::host::{self, ClusterHost, Host, HostOptions, RunningHost, SkippedTime, Snapshots};
 use ottla_core::config::Settings;
 use ottla_store::{DiskMedium, Location, Medium, MemoryMedium, OpenError, Options, RecoveryReport};
 use std::io;
@@ -30,6 +31,15 @@ const MIN_SEGMENT_SIZE: u64 = 4 << 20;
 pub(crate) struct Environment {
     memory: MemoryMedium,
     pub(crate) skipped_time: SkippedTime,
+    /// See [`Options::is_offline`].
+    is_offline: bool,
+}
+
+impl Environment {
+    /// For a command that changes the log of a stopped broker.
+    pub(crate) fn offline() -> Environment {
+        Environment { is_offline: true, ..Environment::default() }
+    }
 }
 
 /// A host that runs.
@@ -41,18 +51,22 @@ pub(crate) enum NodeHost {
 
 impl NodeHost {
     pub(crate) fn stop(&self) {
+        self.host().stop();
+    }
+
+    fn host(&self) -> &Host {
         match self {
-            NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) => {
-                running.host.stop()
-            }
-            NodeHost::Cluster(ClusterHost::Replica(running), _) => running.host.stop(),
+            NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) => &running.host,
+            NodeHost::Cluster(ClusterHost::Replica(running), _) => &running.host,
         }
     }
 }
 
 pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<NodeHost, StartError> {
-    let (settings, begun) = (config.settings()?, Instant::now());
-    let (mut location, log) = location(config, &settings, environment)?;
+    config.check_storage()?;
+    let (settings, begun) = (settings(config)?, Instant::now());
+    let (mut location, mut log) = location(config, &settings, environment)?;
+    log.is_offline = environment.is_offline;
     let snapshots = Snapshots::every(match config.storage {
         Storage::Memory => SNAPSHOT_EVERY_IN_MEMORY,
         Storage::Folder(_) => bytes(&settings, "ottla.snapshot.bytes") as u64,
@@ -70,6 +84,7 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
                 {
                     log_recovery(&running.recovered, begun);
                 }
+                first_user::warn_if_missing(config, &options.settings, started.host());
                 return Ok(started);
             }
             Err(host::StartError::Log(OpenError::Outdated)) => tracing::info!("loading a newer snapshot"),
@@ -82,6 +97,15 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
             Err(error) => return Err(refusal(config, error)),
         }
     }
+}
+
+fn settings(config: &Config) -> Result<Settings, BadConfig> {
+    let mut config = config.clone();
+    if config.storage == Storage::Memory {
+        // There are no files to erase records from.
+        config.broker.entry("ottla.erase.delay.ms".to_owned()).or_insert_with(|| "-1".to_owned());
+    }
+    config.settings()
 }
 
 /// `new_secret` becomes the secret of a cluster that has none yet.
@@ -105,11 +129,7 @@ fn location(
 ) -> Result<(Location, Options), StartError> {
     let log = Options { recent: bytes(settings, "ottla.recent.bytes"), ..Options::disk() };
     match (&config.storage, &config.bucket, config.archive) {
-        (_, None, true) => Err(BadConfig::new("--archive", "it needs --bucket").into()),
-        (Storage::Memory, Some(_), _) => {
-            Err(BadConfig::new("--memory", "it cannot be used with --bucket").into())
-        }
-        (Storage::Memory, None, _) => Ok((Arc::new(environment.memory.clone()).into(), Options::memory())),
+        (Storage::Memory, ..) => Ok((Arc::new(environment.memory.clone()).into(), Options::memory())),
         (_, Some(url), false) => Ok((
             Location::Bucket(bucket::connect(url, config, settings)?),
             Options { segment_size: BUCKET_SEGMENT_SIZE, ..log },

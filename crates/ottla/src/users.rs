@@ -1,16 +1,21 @@
-//! The users of a data folder whose broker does not run: how the first administrator is made, without a moment in which
-//! clients could connect without a password.
+//! The users of a data folder or a bucket whose broker does not run: how the first administrator is made, without a
+//! moment in which clients could connect without a password.
 
 use crate::config::{Config, Storage};
 use crate::error::StartError;
-use crate::storage::{Environment, NodeHost, start_host};
+use crate::storage::{Environment, NodeHost, start_host, storage_name};
 use bytes::Bytes;
 use ottla_auth::scram::{Credential, Mechanism, SALT_RANDOM_BYTES, salt};
 use ottla_auth::secret::Secret;
-use ottla_broker::host::RunningHost;
+use ottla_broker::host::{ClusterHost, ReplicaHost, RunningHost};
 use ottla_core::users::{AlterScram, ScramChange};
 use ottla_types::record::{ScramCredential, ScramMechanism};
 use std::path::Path;
+use std::time::{Duration, Instant};
+
+/// How long to wait for the lease of a leader that was killed. It is several times as long as a takeover.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(8);
+const TAKEOVER_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A SCRAM credential to store.
 #[derive(Clone, Debug)]
@@ -34,10 +39,12 @@ pub struct UserView {
     pub mechanisms: Vec<(&'static str, i32)>,
 }
 
-/// The users of a folder. The folder is locked while this exists, and no client can connect.
+/// The users of a folder or a bucket. No broker can write to it while this exists, and no client can connect.
 #[derive(Debug)]
 pub struct UserFolder {
     running: Option<RunningHost>,
+    /// The folder or the bucket, for messages.
+    place: String,
 }
 
 impl UserFolder {
@@ -46,11 +53,26 @@ impl UserFolder {
     /// # Errors
     /// A broker runs on the folder, or its data cannot be read.
     pub fn open(folder: &Path) -> Result<UserFolder, StartError> {
-        let config = Config { storage: Storage::Folder(folder.to_path_buf()), ..Config::default() };
-        match start_host(&config, &Environment::default())? {
-            NodeHost::Single(running) => Ok(UserFolder { running: Some(running) }),
-            NodeHost::Cluster(..) => unreachable!("the configuration names a folder"),
-        }
+        UserFolder::open_storage(&Config {
+            storage: Storage::Folder(folder.to_path_buf()),
+            ..Config::default()
+        })
+    }
+
+    /// Opens the folder, the bucket or both that a broker with this configuration uses, and creates a log if there is
+    /// none. Nothing expires meanwhile, whatever the other settings are.
+    ///
+    /// # Errors
+    /// A broker runs there, or the data cannot be read.
+    pub fn open_storage(config: &Config) -> Result<UserFolder, StartError> {
+        let place = storage_name(config);
+        let running = match start_host(config, &Environment::offline())? {
+            NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) => running,
+            NodeHost::Cluster(ClusterHost::Replica(replica), _) => {
+                take_over(replica).map_err(|source| StartError::Data { place: place.clone(), source })?
+            }
+        };
+        Ok(UserFolder { running: Some(running), place })
     }
 
     /// Stores a credential; it is durable when this returns.
@@ -101,7 +123,7 @@ impl UserFolder {
             };
             shard.users().all().map(view).collect()
         });
-        look.await.map_err(gone)
+        look.await.map_err(|error| self.gone(error))
     }
 
     async fn alter(
@@ -109,12 +131,23 @@ impl UserFolder {
         changes: Vec<ScramChange>,
     ) -> Result<ottla_core::users::AlterScramReply, StartError> {
         let Some(running) = &self.running else { return Ok(Vec::new()) };
-        running.host.submit(AlterScram { changes }).await.map_err(gone)
+        running.host.submit(AlterScram { changes }).await.map_err(|error| self.gone(error))
+    }
+
+    fn gone(&self, error: ottla_broker::host::HostGone) -> StartError {
+        StartError::Data { place: self.place.clone(), source: error.into() }
     }
 }
 
-fn gone(error: ottla_broker::host::HostGone) -> StartError {
-    StartError::Data { place: "the data folder".to_owned(), source: error.into() }
+/// Follows the log until its leader has been silent for its lease.
+fn take_over(replica: ReplicaHost) -> Result<RunningHost, Box<dyn std::error::Error + Send + Sync>> {
+    let deadline = Instant::now() + TAKEOVER_TIMEOUT;
+    while !replica.thread.is_finished() && Instant::now() < deadline {
+        std::thread::sleep(TAKEOVER_POLL_INTERVAL);
+    }
+    replica.host.stop();
+    let leader = replica.thread.join().map_err(|_| "the thread that follows the log has crashed")??;
+    Ok(leader.ok_or("a node of the cluster is running")?)
 }
 
 impl Drop for UserFolder {

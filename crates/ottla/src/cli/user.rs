@@ -6,7 +6,7 @@ use super::Connect;
 use super::failure::Failure;
 use super::out::Out;
 use clap::{Args, Subcommand, ValueEnum};
-use ottla::{NewUser, UserView};
+use ottla::{Config, NewUser, UserView};
 use ottla_auth::scram::Mechanism;
 use ottla_auth::secret::Secret;
 use serde_json::{Value, json};
@@ -14,12 +14,21 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 use store::UserStore;
 
-/// Add, delete and list SCRAM users: in a running cluster, or with --data in the folder of a stopped broker.
+/// Add, delete and list SCRAM users: in a running cluster, or with --data or --bucket while it is stopped.
 #[derive(Args)]
 pub(crate) struct User {
     /// Use this data folder of a stopped broker instead of a cluster; created if it does not exist.
     #[arg(long, global = true, value_name = "FOLDER")]
     data: Option<PathBuf>,
+    /// Use this bucket of a cluster whose nodes are all stopped; a new prefix gets an empty log.
+    #[arg(long, global = true, value_name = "s3://BUCKET/PREFIX")]
+    bucket: Option<String>,
+    /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
+    #[arg(long, global = true, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
+    bucket_endpoint: Option<String>,
+    /// The bucket is the archive of the data folder, as for `ottla serve`.
+    #[arg(long, global = true)]
+    archive: bool,
     #[command(flatten)]
     connect: Connect,
     #[command(subcommand)]
@@ -76,8 +85,9 @@ impl User {
                 (document, format!("user {} can log in with {mechanism}", user.name))
             }
             UserCommand::Delete { name } => {
-                if !self.open().await?.remove(name).await? {
-                    let known = self.open().await?.users().await.unwrap_or_default();
+                let store = self.open().await?;
+                if !store.remove(name).await? {
+                    let known = store.users().await.unwrap_or_default();
                     return Err(Failure::new(format!("there is no user {name}"))
                         .remedy("`ottla user list` lists the users.")
                         .suggest(name, known.iter().map(|user| &user.name)));
@@ -92,10 +102,21 @@ impl User {
     }
 
     async fn open(&self) -> Result<UserStore, Failure> {
-        match &self.data {
-            Some(folder) => UserStore::open_folder(folder),
-            None => Ok(UserStore::Cluster(self.connect.client().await?)),
+        if self.data.is_none() && self.bucket.is_none() && !self.archive {
+            return Ok(UserStore::Cluster(self.connect.client().await?));
         }
+        let mut config = Config {
+            bucket: self.bucket.clone(),
+            bucket_endpoint: self.bucket_endpoint.clone(),
+            archive: self.archive,
+            ..Config::default()
+        };
+        match &self.data {
+            Some(folder) => config.set_folder("--data", folder.clone()),
+            None if self.archive => return Err(Failure::usage("--archive needs --data and --bucket")),
+            None => {}
+        }
+        UserStore::open_offline(&config)
     }
 }
 

@@ -26,6 +26,9 @@ impl Config {
             let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
             BadConfig::new(source, format!("line {}: {}", before.split('\n').count(), error.message()))
         })?;
+        if table.contains_key("data") && table.get("memory").and_then(toml::Value::as_bool) == Some(true) {
+            return Err(BadConfig::new(source, "'memory' cannot be used with 'data': remove one of them"));
+        }
         check_all(table, |(key, value)| {
             match key.as_str() {
                 "listen" => self.listen = string(source, &key, &value)?,

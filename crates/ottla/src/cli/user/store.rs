@@ -1,8 +1,8 @@
-//! Reads and changes SCRAM credentials, in a data folder or by the APIs of KIP-554.
+//! Reads and changes SCRAM credentials, in a data folder or a bucket, or by the APIs of KIP-554.
 
 use crate::cli::failure::{Failure, refused};
 use bytes::Bytes;
-use ottla::{NewUser, StartError, UserFolder, UserView};
+use ottla::{Config, NewUser, StartError, UserFolder, UserView};
 use ottla_auth::scram::{Mechanism, SALT_RANDOM_BYTES, salt};
 use ottla_client::{Client, Node};
 use ottla_wire::ErrorCode;
@@ -10,7 +10,6 @@ use ottla_wire::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
 use ottla_wire::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
-use std::path::Path;
 
 const MECHANISMS: [Mechanism; 2] = [Mechanism::Sha256, Mechanism::Sha512];
 
@@ -21,9 +20,18 @@ pub(super) enum UserStore {
 }
 
 impl UserStore {
-    pub(super) fn open_folder(path: &Path) -> Result<UserStore, Failure> {
-        let remedy = "If a broker runs on this folder, use --bootstrap-server instead of --data.";
-        let folder = UserFolder::open(path).map_err(|error| folder_failure(error).remedy(remedy))?;
+    pub(super) fn open_offline(config: &Config) -> Result<UserStore, Failure> {
+        let remedy = match config.is_cluster() {
+            true => {
+                "If nodes run on this bucket, stop them all, or use --bootstrap-server instead of --bucket."
+            }
+            false => "If a broker runs on this folder, use --bootstrap-server instead of --data.",
+        };
+        let folder = UserFolder::open_storage(config).map_err(|error| match error {
+            StartError::Config(error) => Failure::usage(error.to_string()),
+            StartError::Bucket { .. } => folder_failure(error),
+            _ => folder_failure(error).remedy(remedy),
+        })?;
         Ok(UserStore::Folder(Box::new(folder)))
     }
 
