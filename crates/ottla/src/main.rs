@@ -1,6 +1,8 @@
 //! The `ottla` binary: a broker, and the commands to work with one.
 
-use clap::{Parser, Subcommand};
+use clap::builder::{PathBufValueParser, TypedValueParser, ValueParser};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use std::ffi::OsString;
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -30,13 +32,29 @@ enum Command {
     Cluster(cli::Command),
 }
 
+/// Makes every argument that is a path refuse URLs, also those of subcommands.
+fn refuse_urls(command: clap::Command) -> clap::Command {
+    let path = || PathBufValueParser::new().try_map(|path| ottla::Config::check_path(&path).map(|()| path));
+    let is_path =
+        |argument: &clap::Arg| argument.get_value_parser().type_id() == ValueParser::path_buf().type_id();
+    command
+        .mut_args(|argument| if is_path(&argument) { argument.value_parser(path()) } else { argument })
+        .mut_subcommands(refuse_urls)
+}
+
+/// Ends the process after wrong usage, or a request for help.
+fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Arguments {
+    let mut matches = refuse_urls(Arguments::command()).get_matches_from(words);
+    Arguments::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.exit())
+}
+
 fn main() -> ExitCode {
     let started = Instant::now();
-    match Arguments::parse().command {
+    match parse(std::env::args_os()).command {
         Some(Command::Serve(args)) => serve::run(&args, started),
         Some(Command::Cluster(command)) => cli::run(command),
         None => {
-            let Arguments { command } = Arguments::parse_from(["ottla", "serve"]);
+            let Arguments { command } = parse(["ottla", "serve"]);
             match command {
                 Some(Command::Serve(args)) => serve::run(&args, started),
                 _ => ExitCode::FAILURE,

@@ -283,7 +283,6 @@ pub(crate) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfi
     config.zone = args.zone.clone().or(config.zone);
     config.listen_internal = args.listen_internal.clone().or(config.listen_internal);
     config.advertise_internal = args.advertise_internal.clone().or(config.advertise_internal);
-    check_cluster(&config)?;
     if let Some(durability) = args.durability {
         config.durability = durability;
     }
@@ -293,6 +292,11 @@ pub(crate) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfi
             .ok_or_else(|| BadConfig::new("--set", format!("'{setting}' is not NAME=VALUE")))?;
         config.set("--set", name.trim(), value)?;
     }
+    if args.memory && config.storage != Storage::Memory {
+        return Err(BadConfig::new("--memory", "it cannot be used with --set log.dirs"));
+    }
+    config.check_storage()?;
+    check_cluster(&config)?;
     Ok((config, unknown))
 }
 
@@ -307,12 +311,8 @@ pub(crate) fn ignored_listen(args: &ServeArgs, config: &Config) -> Option<String
     ))
 }
 
-/// Refuses settings that only a cluster has, or that a cluster cannot have.
+/// Refuses settings that only a cluster has.
 fn check_cluster(config: &Config) -> Result<(), BadConfig> {
-    if config.is_cluster() && ![Storage::Memory, Config::default().storage].contains(&config.storage) {
-        let why = "a data folder is configured too: remove --data or log.dirs, or add --archive to use both";
-        return Err(BadConfig::new("--bucket", why));
-    }
     let of_nodes = [
         ("--zone", &config.zone),
         ("--listen-internal", &config.listen_internal),
