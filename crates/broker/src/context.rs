@@ -200,7 +200,12 @@ impl Context {
 
     /// Reads the rows of an answer from a shard.
     pub(crate) fn rows<'a>(&'a self, host: &'a Host) -> RowReader<'a> {
-        RowReader { host, work: &self.work }
+        RowReader { host, work: &self.work, is_catalog_only: false }
+    }
+
+    /// As [`Context::rows`], for topics and their configuration. A stalled write of records does not delay it.
+    pub(crate) fn catalog_rows(&self) -> RowReader<'_> {
+        RowReader { is_catalog_only: true, ..self.rows(self.shards.catalog()) }
     }
 
     /// What the client of a session may do.

@@ -102,9 +102,18 @@ pub(crate) fn distinct<T: Ord + Clone>(items: impl Iterator<Item = T>) -> Vec<T>
 pub(crate) struct RowReader<'a> {
     pub(crate) host: &'a Host,
     pub(crate) work: &'a Work,
+    /// The rows show only what [`Host::read_catalog`] may look at, and wait for nothing else.
+    pub(crate) is_catalog_only: bool,
 }
 
 impl RowReader<'_> {
+    async fn read<R: Send + 'static>(
+        self,
+        look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
+    ) -> Result<R, HostGone> {
+        if self.is_catalog_only { self.host.read_catalog(look).await } else { self.host.read(look).await }
+    }
+
     /// All rows of a scan.
     pub(crate) async fn scan<C, R>(self, scan: impl Scan<C, R>) -> Result<Vec<R>, HostGone>
     where
@@ -169,7 +178,7 @@ impl RowReader<'_> {
         C: Default + Send + 'static,
         R: Send + 'static,
     {
-        let read = self.host.read(move |shard, now| {
+        let read = self.read(move |shard, now| {
             let mut piece = Piece::new(SMALL_ANSWER);
             let is_complete = scan(shard, now, C::default(), &mut piece).is_none();
             (is_complete && piece.bytes <= SMALL_ANSWER).then_some(piece)
@@ -200,7 +209,7 @@ impl RowReader<'_> {
             tokio::task::yield_now().await;
         }
         work::release_reservation();
-        self.host.settled().await?;
+        self.read(|_, _| ()).await?;
         Ok(rows)
     }
 }

@@ -154,7 +154,7 @@ async fn all(
     session: &Session,
     brokers: &Brokers,
 ) -> Result<Vec<MetadataResponseTopic>, HostGone> {
-    let mut views = ctx.rows(ctx.shards.catalog()).topics(|topic| TopicView::from(topic)).await?;
+    let mut views = ctx.catalog_rows().topics(|topic| TopicView::from(topic)).await?;
     let rights = ctx.rights(session);
     views.retain(|topic| rights.probes(Operation::Describe, Resource::Topic(&topic.name)));
     charge(ctx, views.iter()).await;
@@ -169,7 +169,7 @@ async fn by_id(
     let find = |shard: &Shard, id: &TopicId| (*id, shard.catalog().topic(*id).map(TopicView::from));
     let heap_bytes =
         |(_, view): &(TopicId, Option<TopicView>)| view.as_ref().map_or(0, |view| view.name.len());
-    let views = ctx.rows(ctx.shards.catalog()).scan(by_keys(ids, find, heap_bytes)).await?;
+    let views = ctx.catalog_rows().scan(by_keys(ids, find, heap_bytes)).await?;
     charge(ctx, views.iter().filter_map(|(_, view)| view.as_ref())).await;
     let topics = views.into_iter().map(|(id, found)| match found {
         Some(topic) => present(brokers, topic),
@@ -244,7 +244,7 @@ async fn look_up(ctx: &Context, names: Vec<String>) -> Result<(BTreeMap<String, 
     };
     let heap_bytes =
         |(view, _): &(Option<TopicView>, bool)| view.as_ref().map_or(0, |view| 2 * view.name.len());
-    let rows = ctx.rows(ctx.shards.catalog()).scan(by_keys(names, find, heap_bytes)).await?;
+    let rows = ctx.catalog_rows().scan(by_keys(names, find, heap_bytes)).await?;
     let creates = rows.iter().any(|(_, creates)| *creates);
     Ok((
         rows.into_iter().filter_map(|(view, _)| view).map(|view| (view.name.clone(), view)).collect(),

@@ -79,6 +79,8 @@ pub struct Settings {
     pub cluster_inline_bytes_per_second: u64,
     /// `ottla.rewrite.buffer.bytes`.
     pub rewrite_buffer: u64,
+    /// `ottla.erase.delay.ms`; none if deleted records are not erased.
+    pub erase_delay: Option<Millis>,
     /// `ottla.runs.max`.
     pub runs_max: usize,
     /// `delegation.token.max.lifetime.ms`.
@@ -232,6 +234,7 @@ impl Settings {
             cluster_inline_max_bytes: count("ottla.cluster.inline.max.bytes"),
             cluster_inline_bytes_per_second: size("ottla.cluster.inline.bytes.per.second"),
             rewrite_buffer: size("ottla.rewrite.buffer.bytes"),
+            erase_delay: Some(millis("ottla.erase.delay.ms")).filter(|delay| delay.0 >= 0),
             runs_max: count("ottla.runs.max"),
             quota_windows: windows("quota"),
             controller_quota_windows: windows("controller.quota"),
