@@ -200,7 +200,7 @@ impl Context {
 
     /// Reads the rows of an answer from a shard.
     pub(crate) fn rows<'a>(&'a self, host: &'a Host) -> RowReader<'a> {
-        RowReader { host, work: &self.work }
+        RowReader::new(host, &self.work)
     }
 
     /// What the client of a session may do.

@@ -100,11 +100,21 @@ pub(crate) fn distinct<T: Ord + Clone>(items: impl Iterator<Item = T>) -> Vec<T>
 /// Reads from one shard for the current request. All rows are durable when they are returned.
 #[derive(Clone, Copy)]
 pub(crate) struct RowReader<'a> {
-    pub(crate) host: &'a Host,
-    pub(crate) work: &'a Work,
+    host: &'a Host,
+    work: &'a Work,
+    waits_for_log: bool,
 }
 
-impl RowReader<'_> {
+impl<'a> RowReader<'a> {
+    pub(crate) fn new(host: &'a Host, work: &'a Work) -> RowReader<'a> {
+        RowReader { host, work, waits_for_log: true }
+    }
+
+    /// A reader whose rows need not be durable. The caller awaits [`Host::settled`] once, after its last read.
+    pub(crate) fn unsettled(self) -> RowReader<'a> {
+        RowReader { waits_for_log: false, ..self }
+    }
+
     /// All rows of a scan.
     pub(crate) async fn scan<C, R>(self, scan: impl Scan<C, R>) -> Result<Vec<R>, HostGone>
     where
@@ -169,12 +179,16 @@ impl RowReader<'_> {
         C: Default + Send + 'static,
         R: Send + 'static,
     {
-        let read = self.host.read(move |shard, now| {
+        let read = move |shard: &Shard, now: Millis| {
             let mut piece = Piece::new(SMALL_ANSWER);
             let is_complete = scan(shard, now, C::default(), &mut piece).is_none();
             (is_complete && piece.bytes <= SMALL_ANSWER).then_some(piece)
-        });
-        let Some(piece) = read.await? else { return Ok(None) };
+        };
+        let piece = match self.waits_for_log {
+            true => self.host.read(read).await?,
+            false => self.host.peek(move |shard, now, _| read(shard, now)).await?,
+        };
+        let Some(piece) = piece else { return Ok(None) };
         self.work.charge(piece.bytes).await;
         Ok(Some(piece.rows))
     }
@@ -200,7 +214,9 @@ impl RowReader<'_> {
             tokio::task::yield_now().await;
         }
         work::release_reservation();
-        self.host.settled().await?;
+        if self.waits_for_log {
+            self.host.settled().await?;
+        }
         Ok(rows)
     }
 }

@@ -31,7 +31,7 @@ use ottla_core::partitions::{Isolation, ReadPlan};
 use ottla_store::LogReader;
 use ottla_types::{Offset, TopicPartition};
 use ottla_wire::batch::{self, Batch};
-use plan::{PartitionBounds, PartitionPlan, Plans};
+use plan::{PartitionBounds, PartitionPlan, Planner, Plans};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,6 +42,8 @@ use tokio::time::{Instant, sleep_until, timeout};
 const MAX_BUDGET_WAIT: Duration = Duration::from_secs(1);
 /// Bytes of a partition in a response without its records, roughly.
 const PARTITION_OVERHEAD: u64 = 64;
+/// The most partitions that are planned in one hold of the lock.
+const PIECE_PARTITIONS: usize = 4096;
 
 /// What a read takes from: the state machine, the log, and the memory budget of responses.
 #[derive(Clone, Copy, Debug)]
@@ -144,18 +146,49 @@ impl RecordReader<'_> {
         let may_wait = Instant::now() < deadline && !reads.is_empty();
         // Records that do not fit into the budget are left for the next request.
         let bounds = ReadBounds { max_bytes: bounds.max_bytes.min(self.budget.most()), ..bounds };
-        let reads = Arc::clone(reads);
-        let look = self.host.peek(move |shard, _, watchers| {
-            let plans = plan::plan_all(shard, &reads, bounds);
-            let waits = may_wait && !plans.is_enough(bounds.min_bytes);
-            let watch = waits.then(|| watchers.watch(plans.readable_partitions())).flatten();
-            (plans, watch)
-        });
-        let (plans, watch) = look.await?;
+        let (plans, watch) = if reads.len() > PIECE_PARTITIONS {
+            Box::pin(self.plan_in_pieces(reads, bounds, may_wait)).await?
+        } else {
+            let reads = Arc::clone(reads);
+            let look = self.host.peek(move |shard, _, watchers| {
+                let mut planner = Planner::new(reads.len(), bounds);
+                planner.add(shard, &reads);
+                let plans = planner.finish();
+                let waits = may_wait && !plans.is_enough(bounds.min_bytes);
+                let watch = waits.then(|| watchers.watch(plans.readable_partitions())).flatten();
+                (plans, watch)
+            });
+            look.await?
+        };
         if watch.is_none() && plans.has_error() {
             // The deletion of a topic or of records may not be durable yet.
             self.host.settled().await?;
         }
+        Ok((plans, watch))
+    }
+
+    /// As [`RecordReader::plan`], in several holds of the lock. Each piece is watched from the moment of its plans on.
+    async fn plan_in_pieces(
+        &self,
+        reads: &Arc<Vec<PartitionRead>>,
+        bounds: ReadBounds,
+        may_wait: bool,
+    ) -> Result<(Plans, Option<Watch>), HostGone> {
+        let mut planner = Planner::new(reads.len(), bounds);
+        let mut watch = self.host.peek(|_, _, watchers| watchers.watch([])).await?.filter(|_| may_wait);
+        for first in (0..reads.len()).step_by(PIECE_PARTITIONS) {
+            let reads = Arc::clone(reads);
+            let look = self.host.peek(move |shard, _, watchers| {
+                let plans = planner.add(shard, &reads[first..reads.len().min(first + PIECE_PARTITIONS)]);
+                let watch =
+                    watch.and_then(|watch| watchers.extend(watch, plans.iter().flatten().map(|(at, _)| *at)));
+                (planner, watch)
+            });
+            (planner, watch) = look.await?;
+            tokio::task::yield_now().await;
+        }
+        let plans = planner.finish();
+        let watch = watch.filter(|_| !plans.is_enough(bounds.min_bytes));
         Ok((plans, watch))
     }
 

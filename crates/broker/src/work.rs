@@ -30,6 +30,8 @@ use tokio::task::AbortHandle;
 const MAX_READER_THREADS: usize = 8;
 /// The most stored batches that are in memory because they wait for [`Pool::Batches`].
 const MAX_WAITING_BATCHES: usize = 8;
+/// The most lists of stored rows that are in memory because they wait for [`Pool::Patterns`].
+const MAX_WAITING_LISTS: usize = 4;
 
 /// Threads for one kind of work, so that one kind does not delay another. They start with their first task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +73,7 @@ struct Resources {
     runtimes: Option<[OnceLock<Option<Runtime>>; 3]>,
     answers: AnswerBudget,
     waiting_batches: Semaphore,
+    waiting_lists: Semaphore,
     max_time: Duration,
 }
 
@@ -153,6 +156,7 @@ impl Work {
             runtimes: has_threads.then(Default::default),
             answers: AnswerBudget::new(limits.max_answer_build_bytes),
             waiting_batches: Semaphore::new(MAX_WAITING_BATCHES),
+            waiting_lists: Semaphore::new(MAX_WAITING_LISTS),
             max_time: limits.max_work_time,
         }))
     }
@@ -197,6 +201,12 @@ impl Work {
     /// Waits until the request may read a stored batch for [`Pool::Batches`].
     pub(crate) async fn batch_permit(&self) -> Option<SemaphorePermit<'_>> {
         self.0.waiting_batches.acquire().await.ok()
+    }
+
+    /// Waits until the request may read a list for [`Pool::Patterns`]. The permit replaces the charge of the list while
+    /// it is matched, so that other answers do not wait for a slow pattern.
+    pub(crate) async fn list_permit(&self) -> Option<SemaphorePermit<'_>> {
+        self.0.waiting_lists.acquire().await.ok()
     }
 
     /// Charges memory that the current request takes for its answer. Once the answer is not small, the request leaves

@@ -14,6 +14,7 @@ use crate::authorizer::Rights;
 use crate::context::{Context, Role};
 use crate::session::Session;
 use crate::telemetry::ClientSelector;
+use crate::work::{self, Pool};
 use ottla_core::catalog::{ANY_BROKER, AlterConfigs, ConfigChange, ConfigOp, ConfigTarget, TopicError};
 use ottla_core::config::{ConfigError, listener_of_store_key};
 use ottla_types::acl::Operation;
@@ -199,6 +200,14 @@ async fn alter(
     for one in asked {
         let resource = key(&one);
         let keys: Vec<Text> = one.ops.iter().map(|(key, ..)| key.clone()).collect();
+        if one.resource_type == CLIENT_METRICS {
+            // The patterns of a subscription are compiled.
+            work::move_to(Pool::Patterns).await;
+            tokio::task::yield_now().await;
+        } else if one.resource_type == BROKER {
+            // A key is derived for each password.
+            work::move_to(Pool::Answers).await;
+        }
         let result = match parse(ctx, one) {
             Ok(Alteration::Catalog(change)) => {
                 changes.push(change);

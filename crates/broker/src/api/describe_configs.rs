@@ -4,10 +4,13 @@
 
 use super::authorization::{Verdict, denied_text};
 use super::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Layers, Row, Source, TOPIC};
-use super::{AnswerError, topic_error};
+use super::packed_rows::RowPacker;
+use super::{AnswerError, Outcome, topic_error};
 use crate::authorizer::Rights;
 use crate::context::Context;
+use crate::pieces::by_keys;
 use crate::session::Session;
+use ottla_core::Shard;
 use ottla_core::config::Kind;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -18,8 +21,13 @@ use ottla_wire::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use ottla_wire::{ErrorCode, Text};
 use std::collections::BTreeMap;
 
-/// The keys that were set for a resource, by its type and name.
-type Own = BTreeMap<(i8, Text), BTreeMap<String, String>>;
+/// A request with more resources gets one result for a resource that it names repeatedly.
+const MAX_WITH_REPEATS: usize = 16;
+/// The least cost of a result, in bytes. All its keys are computed, also if the request names few of them.
+const LEAST_RESULT_BYTES: usize = 4 << 10;
+
+/// The keys that were set for a resource.
+type Own = BTreeMap<String, String>;
 
 /// What the response shows of each key in addition to its value.
 #[derive(Clone, Copy)]
@@ -54,48 +62,89 @@ pub(crate) async fn answer(
     ctx: &Context,
     _session: &Session,
     request: DescribeConfigsRequest,
-    _version: i16,
-) -> Result<DescribeConfigsResponse, AnswerError> {
+    version: i16,
+) -> Result<Outcome<DescribeConfigsResponse>, AnswerError> {
+    let mut resources = request.resources;
+    if resources.len() > MAX_WITH_REPEATS {
+        resources = merge(resources);
+    }
     let names: Vec<(i8, Text)> =
-        request.resources.iter().map(|one| (one.resource_type, one.resource_name.clone())).collect();
-    let look = ctx.shards.catalog().read(move |shard, _| {
-        let own = |(resource_type, name): (i8, Text)| {
-            let configs = match resource_type {
-                TOPIC => &shard.catalog().topic_named(&name)?.configs,
-                CLIENT_METRICS => shard.catalog().client_metrics().get(&*name)?,
-                GROUP => shard.catalog().group_configs().get(&*name)?,
-                _ => return None,
-            };
-            Some(((resource_type, name), configs.clone()))
-        };
-        (Layers::of(shard), names.into_iter().filter_map(own).collect::<Own>())
-    });
-    let (layers, own) = look.await?;
+        resources.iter().map(|one| (one.resource_type, one.resource_name.clone())).collect();
+    let owns = ctx.rows(ctx.shards.catalog()).scan(by_keys(names, own, own_bytes)).await?;
+    let layers = ctx.shards.catalog().read(|shard, _| Layers::of(shard)).await?;
     let detail = Detail { synonyms: request.include_synonyms, documentation: request.include_documentation };
-    let result = |resource: DescribeConfigsResource| match rows(ctx, &layers, &own, &resource) {
-        Ok(rows) => found(resource, rows, detail),
-        Err((code, message)) => DescribeConfigsResult {
-            error_code: code.0,
-            error_message: Some(message.into()),
-            resource_type: resource.resource_type,
-            resource_name: resource.resource_name,
-            ..Default::default()
-        },
+    let mut results =
+        RowPacker::new(ctx, version, |results| DescribeConfigsResponse { results, ..Default::default() });
+    for (resource, own) in resources.into_iter().zip(owns) {
+        let result = match rows(ctx, &layers, own.as_ref(), &resource) {
+            Ok(rows) => found(resource, rows, detail),
+            Err((code, message)) => DescribeConfigsResult {
+                error_code: code.0,
+                error_message: Some(message.into()),
+                resource_type: resource.resource_type,
+                resource_name: resource.resource_name,
+                ..Default::default()
+            },
+        };
+        results.push(result, result_bytes).await;
+    }
+    Ok(results.finish(0))
+}
+
+/// Each resource once, with all keys that any of its entries asks for.
+fn merge(resources: Vec<DescribeConfigsResource>) -> Vec<DescribeConfigsResource> {
+    let mut positions = BTreeMap::new();
+    let mut merged: Vec<DescribeConfigsResource> = Vec::new();
+    for resource in resources {
+        let key = (resource.resource_type, resource.resource_name.clone());
+        let position = *positions.entry(key).or_insert(merged.len());
+        let Some(first) = merged.get_mut(position) else {
+            merged.push(resource);
+            continue;
+        };
+        match (&mut first.configuration_keys, resource.configuration_keys) {
+            (Some(keys), Some(more)) if !keys.is_empty() && !more.is_empty() => keys.extend(more),
+            (keys, _) => *keys = None,
+        }
+    }
+    merged
+}
+
+fn own(shard: &Shard, (resource_type, name): &(i8, Text)) -> Option<Own> {
+    match *resource_type {
+        TOPIC => Some(shard.catalog().topic_named(name)?.configs.clone()),
+        CLIENT_METRICS => shard.catalog().client_metrics().get(&**name).cloned(),
+        GROUP => shard.catalog().group_configs().get(&**name).cloned(),
+        _ => None,
+    }
+}
+
+fn own_bytes(own: &Option<Own>) -> usize {
+    /// The first node of a map that is not empty.
+    const NODE_BYTES: usize = 544;
+    let Some(own) = own.as_ref().filter(|own| !own.is_empty()) else { return 0 };
+    NODE_BYTES + own.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>()
+}
+
+fn result_bytes(result: &DescribeConfigsResult) -> usize {
+    let length = |text: &Option<Text>| text.as_deref().map_or(0, str::len);
+    let config = |config: &DescribeConfigsResourceResult| {
+        let synonyms: usize = config.synonyms.iter().map(|one| size_of_val(one) + length(&one.value)).sum();
+        size_of_val(config) + length(&config.value) + length(&config.documentation) + synonyms
     };
-    let results = request.resources.into_iter().map(result).collect();
-    Ok(DescribeConfigsResponse { results, ..Default::default() })
+    let configs: usize = result.configs.iter().map(config).sum();
+    (result.resource_name.len() + length(&result.error_message) + configs).max(LEAST_RESULT_BYTES)
 }
 
 fn rows(
     ctx: &Context,
     layers: &Layers,
-    own: &Own,
+    own: Option<&Own>,
     resource: &DescribeConfigsResource,
 ) -> Result<Vec<Row>, (ErrorCode, String)> {
     let name = &resource.resource_name[..];
     config_rows::check_name(ctx, resource.resource_type, name)
         .map_err(|why| (ErrorCode::INVALID_REQUEST, why))?;
-    let own = own.get(&(resource.resource_type, resource.resource_name.clone()));
     match resource.resource_type {
         TOPIC => match own {
             Some(own) => Ok(layers.topic(own)),

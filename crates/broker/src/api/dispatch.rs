@@ -163,7 +163,9 @@ async fn judge_and_answer<A: Api>(
 ) -> Outcome<A::Response> {
     match partition_lists::count(&request) {
         0 => {}
-        count @ ..=partition_lists::MAX_NUMBERS => ctx.work.charge(count * partition_lists::ROW_BYTES).await,
+        count @ ..=partition_lists::MAX_NUMBERS => {
+            ctx.work.charge(partition_lists::row_bytes(A::KEY, count)).await
+        }
         count => {
             let most = partition_lists::MAX_NUMBERS;
             return Outcome::Close(format!(

@@ -75,6 +75,8 @@ pub(crate) async fn answer(
     let scan =
         by_keys(Arc::clone(&queries), |shard, query: &PartitionQuery| query.look(shard, Offset(0)), |_| 0);
     let lookups = ctx.rows(ctx.shards.partitions()).scan(scan).await?;
+    // Searches may take long, and other answers must not wait for them. The rows are smaller than the request.
+    work::release_charge();
     let mut searcher = Searcher::new(ctx);
     let mut rows = Vec::with_capacity(queries.len());
     for (query, lookup) in queries.iter().zip(lookups) {

@@ -7,6 +7,7 @@ use crate::context::Context;
 use crate::pieces::Piece;
 use crate::session::Session;
 use crate::whole_match;
+use crate::work;
 use ottla_core::Shard;
 use ottla_core::transactions::{Transaction, TransactionFilter};
 use ottla_types::acl::Operation;
@@ -48,13 +49,23 @@ pub(crate) async fn answer(
         });
         next.map(|transaction| transaction.state().transactional_id.clone())
     };
+    let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
+    let _permit = match pattern {
+        Some(_) => {
+            // A request that waits must not hold the charge of its filters.
+            work::release_charge();
+            ctx.work.list_permit().await
+        }
+        None => None,
+    };
     let mut transaction_states = ctx.rows(ctx.shards.transactions()).scan(scan).await?;
     // S-357: ids that the client may not describe are not shown.
     let rights = ctx.rights(session);
     transaction_states.retain(|state| {
         rights.probes(Operation::Describe, Resource::TransactionalId(&state.transactional_id))
     });
-    if let Some(pattern) = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty()) {
+    if let Some(pattern) = pattern {
+        work::release_charge();
         let matching =
             whole_match::filter(&ctx.work, pattern, transaction_states, |state| &state.transactional_id);
         match matching.await {
@@ -65,6 +76,9 @@ pub(crate) async fn answer(
                 return Ok(ListTransactionsResponse { error_code: code.0, ..Default::default() });
             }
         }
+        let row_bytes = |state: &TransactionState| size_of_val(state) + state.transactional_id.len();
+        let bytes = transaction_states.iter().map(row_bytes).sum();
+        ctx.work.charge(bytes).await;
     }
     Ok(ListTransactionsResponse {
         transaction_states,

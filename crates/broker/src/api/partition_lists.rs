@@ -3,19 +3,25 @@
 //! A number takes four bytes of a frame and no memory when it is decoded, but it becomes a row of a hundred bytes. So
 //! these lists have a limit of their own, and are charged before a request is authorized.
 
-use ottla_wire::Numbers;
 use ottla_wire::messages::{
     AddPartitionsToTxnRequest, AlterReplicaLogDirsRequest, DescribeLogDirsRequest, DescribeProducersRequest,
     ElectLeadersRequest, FetchRequest, ListPartitionReassignmentsRequest, ListTransactionsRequest,
     OffsetFetchRequest, ShareFetchRequest, WriteTxnMarkersRequest,
 };
+use ottla_wire::{ApiKey, Numbers};
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most numbers in the lists of one request.
 pub(super) const MAX_NUMBERS: usize = 250_000;
 /// The memory of the row of a number, in bytes.
-pub(super) const ROW_BYTES: usize = 128;
+const ROW_BYTES: usize = 128;
+
+/// The memory of the rows for `count` numbers, in bytes. The numbers of a fetch are partitions to forget, which get no
+/// rows. A fetch must hold no charge anyway, because it may wait for as long as its client wants.
+pub(super) fn row_bytes(key: ApiKey, count: usize) -> usize {
+    if key == ApiKey::FETCH || key == ApiKey::SHARE_FETCH { 0 } else { count * ROW_BYTES }
+}
 
 /// The numbers in a request that become keys or rows. The APIs of groups limit their lists themselves.
 #[inline]

@@ -362,10 +362,12 @@ impl BatchChecks {
         let of_request = refused.find(|refused| refused.error == ProduceError::NoTransactionalId);
         let mut results: Vec<_> =
             results.into_iter().map(|result| result.map_err(|error| self.explain(error))).collect();
+        let mut clock = ctx.work.clock();
         for result in &mut results {
             if let Ok(appended) = result
                 && let Some(batch) = appended.presumed_duplicate.take()
-                && let Some(refusal) = Box::pin(duplicate::refusal(ctx, *batch, appended.base_offset)).await?
+                && let Some(refusal) =
+                    Box::pin(duplicate::refusal(ctx, *batch, appended.base_offset, &mut clock)).await?
             {
                 *result = Err(refusal);
             }

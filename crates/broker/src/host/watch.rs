@@ -37,14 +37,22 @@ impl Watchers {
     /// Registers a wait on partitions; none if the broker stops, and the reader must answer with the records that it
     /// has.
     pub fn watch(&mut self, partitions: impl IntoIterator<Item = TopicPartition>) -> Option<Watch> {
+        self.extend(Watch(Arc::new(Notify::new())), partitions)
+    }
+
+    /// As [`Watchers::watch`], for more partitions of the same wait.
+    pub(crate) fn extend(
+        &mut self,
+        watch: Watch,
+        partitions: impl IntoIterator<Item = TopicPartition>,
+    ) -> Option<Watch> {
         if self.closed {
             return None;
         }
-        let notify = Arc::new(Notify::new());
         for partition in partitions {
-            self.waiting.entry(partition).or_default().add(&notify);
+            self.waiting.entry(partition).or_default().add(&watch.0);
         }
-        Some(Watch(notify))
+        Some(watch)
     }
 
     /// Registers a wait that ends when more of the log is durable.

@@ -98,11 +98,11 @@ impl Refusal for ReadError {
 /// The plan for one partition.
 pub(super) type PartitionPlan = Result<(TopicPartition, ReadPlan), ReadError>;
 
-/// The plans for all partitions of a read, made at one moment.
+/// The plans for all partitions of a read.
 #[derive(Debug)]
 pub(super) struct Plans {
     pub(super) partitions: Vec<PartitionPlan>,
-    /// Bytes that could be read if each partition had only its own bound.
+    /// Bytes that could be read if each partition had only its own bound, counted up to `min_bytes`.
     readable: u64,
 }
 
@@ -145,25 +145,56 @@ impl Plans {
     }
 }
 
-/// Plans all partitions in order. The first batch of the first partition that has one is read whole, whatever its size
-/// (KIP-74).
-pub(super) fn plan_all(shard: &Shard, reads: &[PartitionRead], bounds: ReadBounds) -> Plans {
-    let mut left = bounds.max_bytes;
-    let (mut readable, mut total) = (0, 0);
-    let mut partitions = Vec::with_capacity(reads.len());
-    for read in reads {
-        partitions.push(find(shard, read).and_then(|(at, partition)| {
-            let max_bytes = left.min(read.max_bytes);
-            let plan = partition.read(read.from, max_bytes, total == 0, bounds.isolation);
-            let plan = plan.map_err(ReadError::OutOfRange)?;
-            let own = partition.readable_bytes(read.from, read.max_bytes, bounds.isolation);
-            readable += own.min(read.max_bytes);
-            total += plan.bytes;
-            left = left.saturating_sub(plan.most);
-            Ok((at, plan))
-        }));
+/// The most aborted transactions that the plans of one read list. Later partitions get no records.
+const MAX_ABORTED: usize = 100_000;
+
+/// Plans the partitions of a read in order. The first batch of the first partition that has one is read whole, whatever
+/// its size (KIP-74).
+pub(super) struct Planner {
+    plans: Plans,
+    bounds: ReadBounds,
+    /// Bytes that later partitions may still read.
+    left: u64,
+    /// Bytes of all plans.
+    total: u64,
+    aborted: usize,
+}
+
+impl Planner {
+    pub(super) fn new(partitions: usize, bounds: ReadBounds) -> Planner {
+        let plans = Plans { partitions: Vec::with_capacity(partitions), readable: 0 };
+        Planner { plans, bounds, left: bounds.max_bytes, total: 0, aborted: 0 }
     }
-    Plans { partitions, readable: readable.max(total) }
+
+    /// Plans the next partitions. Returns their plans.
+    pub(super) fn add(&mut self, shard: &Shard, reads: &[PartitionRead]) -> &[PartitionPlan] {
+        let first = self.plans.partitions.len();
+        for read in reads {
+            let plan = self.plan(shard, read);
+            self.plans.partitions.push(plan);
+        }
+        &self.plans.partitions[first..]
+    }
+
+    fn plan(&mut self, shard: &Shard, read: &PartitionRead) -> PartitionPlan {
+        let ReadBounds { min_bytes, isolation, .. } = self.bounds;
+        let (at, partition) = find(shard, read)?;
+        let plan = partition.read(read.from, self.left.min(read.max_bytes), self.total == 0, isolation);
+        let plan = plan.map_err(ReadError::OutOfRange)?;
+        // Counting costs time for each batch, so it ends when the read has enough.
+        let wanted = read.max_bytes.min(min_bytes.saturating_sub(self.plans.readable));
+        if wanted > 0 {
+            self.plans.readable += partition.readable_bytes(read.from, wanted, isolation).min(wanted);
+        }
+        self.total += plan.bytes;
+        self.aborted += plan.aborted.len();
+        self.left = if self.aborted > MAX_ABORTED { 0 } else { self.left.saturating_sub(plan.most) };
+        Ok((at, plan))
+    }
+
+    pub(super) fn finish(self) -> Plans {
+        Plans { readable: self.plans.readable.max(self.total), ..self.plans }
+    }
 }
 
 /// The bounds of one partition in a plan.

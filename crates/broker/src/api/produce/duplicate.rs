@@ -10,6 +10,7 @@ use crate::context::Context;
 use crate::host::HostGone;
 use crate::reading::{PartitionRead, ReadBounds, ReadError};
 use crate::stored;
+use crate::work::{self, Pool, WorkClock};
 use bytes::Bytes;
 use ottla_core::partitions::{Isolation, ProduceBatch, ProduceError};
 use ottla_store::ReadMode;
@@ -25,6 +26,7 @@ pub(super) async fn refusal(
     ctx: &Context,
     batch: ProduceBatch,
     offset: Offset,
+    clock: &mut WorkClock,
 ) -> Result<Option<BatchRefusal>, HostGone> {
     let topic = batch.topic.clone();
     let found = ctx.shards.catalog().read(move |shard, _| Some(shard.catalog().topic_by(&topic)?.id));
@@ -40,7 +42,7 @@ pub(super) async fn refusal(
         Some(Err(_)) | None => None,
     };
     let is_same = match original {
-        Some(original) => compare(ctx, batch, original).await,
+        Some(original) => compare(ctx, batch, original, clock).await,
         None => None,
     };
     Ok(match is_same {
@@ -60,21 +62,26 @@ fn with_reason(code: ErrorCode, why: String) -> BatchRefusal {
     BatchRefusal { reason: Some(Box::new(Reason(Some("T-59"), why.clone()))), ..BatchRefusal::new(code, why) }
 }
 
-/// Whether both batches have the same records; none if one cannot be read.
-async fn compare(ctx: &Context, batch: ProduceBatch, original: Batch) -> Option<bool> {
+/// Whether both batches have the same records; none if one cannot be read, or the request has used all its time.
+async fn compare(ctx: &Context, batch: ProduceBatch, original: Batch, clock: &mut WorkClock) -> Option<bool> {
     if batch.payload.get(HEADER_SIZE..) == original.bytes().get(HEADER_SIZE..) {
         return Some(true);
     }
-    let reader = ctx.reader.clone();
-    let work = move || {
-        let bytes: Bytes = match in_data_object(&batch) {
-            Some(stored) => stored::read_objects(&reader, &[&stored], ReadMode::Blocking).ok()?.pop()?,
-            None => batch.payload,
-        };
-        let checksum = |batch: &Batch| batch.content_checksum(MOST_RECORDS).ok();
-        Some(checksum(&Batch::only(&bytes).ok()?)? == checksum(&original)?)
+    let bytes: Bytes = match in_data_object(&batch) {
+        Some(stored) => {
+            let reader = ctx.reader.clone();
+            let read = move || stored::read_objects(&reader, &[&stored], ReadMode::Blocking).ok()?.pop();
+            if ctx.reader.is_driven() { read()? } else { tokio::task::spawn_blocking(read).await.ok()?? }
+        }
+        None => batch.payload,
     };
-    if ctx.reader.is_driven() { work() } else { tokio::task::spawn_blocking(work).await.ok()? }
+    work::move_to(Pool::Batches).await;
+    clock.pause().await;
+    if clock.is_exhausted() {
+        return None;
+    }
+    let checksum = |batch: &Batch| batch.content_checksum(MOST_RECORDS).ok();
+    clock.measure(|| Some(checksum(&Batch::only(&bytes).ok()?)? == checksum(&original)?))
 }
 
 /// The place of a batch that a replica has sent by reference.
