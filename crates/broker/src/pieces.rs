@@ -100,18 +100,43 @@ pub(crate) fn distinct<T: Ord + Clone>(items: impl Iterator<Item = T>) -> Vec<T>
 /// Reads from one shard for the current request. All rows are durable when they are returned.
 #[derive(Clone, Copy)]
 pub(crate) struct RowReader<'a> {
-    pub(crate) host: &'a Host,
-    pub(crate) work: &'a Work,
-    /// The rows show only what [`Host::read_catalog`] may look at, and wait for nothing else.
-    pub(crate) is_catalog_only: bool,
+    host: &'a Host,
+    work: &'a Work,
+    waits_for: Durable,
 }
 
-impl RowReader<'_> {
+/// What is durable when rows are returned.
+#[derive(Clone, Copy)]
+enum Durable {
+    Log,
+    Catalog,
+    Nothing,
+}
+
+impl<'a> RowReader<'a> {
+    pub(crate) fn new(host: &'a Host, work: &'a Work) -> RowReader<'a> {
+        RowReader { host, work, waits_for: Durable::Log }
+    }
+
+    /// A reader whose rows need not be durable. The caller awaits [`Host::settled`] once, after its last read.
+    pub(crate) fn unsettled(self) -> RowReader<'a> {
+        RowReader { waits_for: Durable::Nothing, ..self }
+    }
+
+    /// A reader whose rows show only what [`Host::read_catalog`] may look at.
+    pub(crate) fn of_catalog(self) -> RowReader<'a> {
+        RowReader { waits_for: Durable::Catalog, ..self }
+    }
+
     async fn read<R: Send + 'static>(
         self,
         look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
     ) -> Result<R, HostGone> {
-        if self.is_catalog_only { self.host.read_catalog(look).await } else { self.host.read(look).await }
+        match self.waits_for {
+            Durable::Log => self.host.read(look).await,
+            Durable::Catalog => self.host.read_catalog(look).await,
+            Durable::Nothing => self.host.peek(move |shard, now, _| look(shard, now)).await,
+        }
     }
 
     /// All rows of a scan.

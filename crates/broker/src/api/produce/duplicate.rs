@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::host::HostGone;
 use crate::reading::{PartitionRead, ReadBounds, ReadError};
 use crate::stored;
-use crate::work::{self, Pool};
+use crate::work::{self, Pool, WorkClock};
 use ottla_core::partitions::{Isolation, ProduceBatch, ProduceError, Source};
 use ottla_types::record::{BatchPlace, StoredBatch};
 use ottla_types::{Millis, Offset, TopicPartition};
@@ -24,6 +24,7 @@ pub(super) async fn refusal(
     ctx: &Context,
     batch: ProduceBatch,
     offset: Offset,
+    clock: &mut WorkClock,
 ) -> Result<Option<BatchRefusal>, HostGone> {
     let topic = batch.topic.clone();
     let found = ctx.shards.catalog().read(move |shard, _| Some(shard.catalog().topic_by(&topic)?.id));
@@ -39,7 +40,7 @@ pub(super) async fn refusal(
         Some(Err(_)) | None => None,
     };
     let is_same = match original {
-        Some(original) => compare(ctx, batch, original).await,
+        Some(original) => compare(ctx, batch, original, clock).await,
         None => None,
     };
     Ok(match is_same {
@@ -59,8 +60,8 @@ fn with_reason(code: ErrorCode, why: String) -> BatchRefusal {
     BatchRefusal { reason: Some(Box::new(Reason(Some("T-59"), why.clone()))), ..BatchRefusal::new(code, why) }
 }
 
-/// Whether both batches have the same records; none if one cannot be read.
-async fn compare(ctx: &Context, batch: ProduceBatch, original: Batch) -> Option<bool> {
+/// Whether both batches have the same records; none if one cannot be read, or the request has used all its time.
+async fn compare(ctx: &Context, batch: ProduceBatch, original: Batch, clock: &mut WorkClock) -> Option<bool> {
     if batch.payload.get(HEADER_SIZE..) == original.bytes().get(HEADER_SIZE..) {
         return Some(true);
     }
@@ -69,8 +70,12 @@ async fn compare(ctx: &Context, batch: ProduceBatch, original: Batch) -> Option<
         None => batch.payload,
     };
     work::move_to(Pool::Batches).await;
+    clock.pause().await;
+    if clock.is_exhausted() {
+        return None;
+    }
     let checksum = |batch: &Batch| batch.content_checksum(MOST_RECORDS).ok();
-    Some(checksum(&Batch::only(&bytes).ok()?)? == checksum(&original)?)
+    clock.measure(|| Some(checksum(&Batch::only(&bytes).ok()?)? == checksum(&original)?))
 }
 
 /// The place of a batch that a replica has sent by reference.
