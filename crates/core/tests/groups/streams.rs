@@ -61,6 +61,23 @@ fn g_158_g_164_timers_start_again_after_a_restart_and_a_shutdown_request_is_lost
 }
 
 #[test]
+fn g_160_a_member_has_no_claim_to_a_task_of_its_target_that_it_has_not_received() {
+    let mut world = World::with(&SETTINGS[..2]);
+    let [mut a, mut b, mut c] = [(); 3].map(|()| StreamThread::default());
+    b.beat(&mut world, "b", true);
+    // The target of c is 5 to 9, but b has not revoked these yet when a joins.
+    c.beat(&mut world, "c", true);
+    a.beat(&mut world, "a", true);
+    for _ in 0..3 {
+        b.beat(&mut world, "b", true);
+        a.beat(&mut world, "a", true);
+        c.beat(&mut world, "c", true);
+    }
+    let partitions = |thread: &StreamThread| thread.tasks().iter().map(|task| task.0).collect::<Vec<_>>();
+    assert_eq!([a, b, c].each_ref().map(partitions), [vec![4, 6, 8], vec![0, 1, 2, 3], vec![5, 7, 9]]);
+}
+
+#[test]
 fn g_157_a_repartition_topic_gets_the_largest_count_of_its_writers() {
     let internal = |name: &str, partitions| {
         vec![InternalTopic { name: name.to_owned(), partitions, ..Default::default() }]

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct MemberSpec<'a> {
     pub(super) process_id: &'a str,
-    /// Its previous target.
-    pub(super) previous: &'a [Task],
+    /// The tasks that it has. A task of its target that it has not received yet is none of them, as in Kafka.
+    pub(super) previous: Vec<Task>,
     /// The local state that it has reported, by active task.
     pub(super) offsets: Vec<(Task, Offset)>,
 }
@@ -67,6 +67,18 @@ struct Placement {
     targets: Vec<Vec<Task>>,
 }
 
+/// The order in which members receive tasks of which they have no state.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Load {
+    is_full: bool,
+    /// The tasks of its process for each member, times the members of the group.
+    of_process: usize,
+    /// Processes with equal loads are in the order of their ids.
+    process: usize,
+    tasks: usize,
+    member: usize,
+}
+
 #[derive(Default)]
 struct Process {
     members: Vec<usize>,
@@ -122,6 +134,8 @@ impl Placement {
         claims: &[(Affinity, Task, usize)],
         is_standby: bool,
     ) {
+        // For each process, the number of its first members that are full. A full member stays full.
+        let mut full_members = vec![0; self.processes.len()];
         for with_siblings in [false, true] {
             for &(_, task, member) in claims {
                 let task = Task { is_standby, ..task };
@@ -129,32 +143,61 @@ impl Placement {
                     continue;
                 };
                 let process = &self.processes[self.process_of[member]];
-                let candidates = if with_siblings { &process.members[..] } else { &[member] };
-                if let Some(&member) =
-                    candidates.iter().find(|&&member| self.has_room(member)).filter(|_| !process.has(task))
-                {
+                let candidate = if with_siblings {
+                    let full = &mut full_members[self.process_of[member]];
+                    *full +=
+                        process.members[*full..].iter().take_while(|&&other| !self.has_room(other)).count();
+                    process.members.get(*full).copied()
+                } else {
+                    self.has_room(member).then_some(member)
+                };
+                if let Some(member) = candidate.filter(|_| !process.has(task)) {
                     *remaining -= 1;
                     self.give(task, member);
                 }
             }
         }
-        for task in copies.into_iter().flat_map(|(task, remaining)| std::iter::repeat_n(task, remaining)) {
-            if let Some(member) = self.least_loaded(task) {
-                self.give(task, member);
-            }
+        self.place_by_load(
+            copies.into_iter().flat_map(|(task, remaining)| std::iter::repeat_n(task, remaining)),
+        );
+    }
+
+    /// Gives each task to the least loaded member of the least loaded process without it; to one below its quota if
+    /// possible. A search skips only the processes with a copy of the task, so it does not grow with the group.
+    fn place_by_load(&mut self, tasks: impl Iterator<Item = Task>) {
+        let loads_of =
+            |process: &Process| process.members.iter().map(|&member| self.member_load(member)).collect();
+        let mut members: Vec<BTreeSet<Load>> = self.processes.iter().map(loads_of).collect();
+        let mut processes: BTreeSet<Load> =
+            members.iter().filter_map(|loads| self.process_load(loads)).collect();
+        for task in tasks {
+            let lacks_task = |load: &&Load| !self.processes[load.process].has(task);
+            let Some(&least) = processes.iter().find(lacks_task) else { continue };
+            let siblings = &mut members[least.process];
+            processes.remove(&least);
+            siblings.pop_first();
+            self.give(task, least.member);
+            siblings.insert(self.member_load(least.member));
+            processes.extend(self.process_load(siblings));
         }
     }
 
-    /// The least loaded member of the least loaded process without the task; one below its quota if possible.
-    fn least_loaded(&self, task: Task) -> Option<usize> {
-        let candidates = self.processes.iter().filter(|process| !process.has(task)).flat_map(|process| {
-            let load = process.tasks.len() * self.targets.len() / process.members.len();
-            process
-                .members
-                .iter()
-                .map(move |&member| (!self.has_room(member), load, self.targets[member].len(), member))
-        });
-        candidates.min().map(|(.., member)| member)
+    /// The rank of a member within its process.
+    fn member_load(&self, member: usize) -> Load {
+        Load {
+            is_full: !self.has_room(member),
+            of_process: 0,
+            process: self.process_of[member],
+            tasks: self.targets[member].len(),
+            member,
+        }
+    }
+
+    /// The rank of the first of the members of a process within the group.
+    fn process_load(&self, members: &BTreeSet<Load>) -> Option<Load> {
+        let first = members.first()?;
+        let process = &self.processes[first.process];
+        Some(Load { of_process: process.tasks.len() * self.targets.len() / process.members.len(), ..*first })
     }
 
     fn has_room(&self, member: usize) -> bool {

@@ -199,7 +199,7 @@ impl<'a> Change<'a> {
                 .filter_map(|one| Some((group.task_named(&one.subtopology, one.partition)?, one.offset)));
             MemberSpec {
                 process_id: &member.metadata.process_id,
-                previous: &member.target,
+                previous: member.assignment.assigned.iter().map(|(task, _)| *task).collect(),
                 offsets: offsets.collect(),
             }
         });

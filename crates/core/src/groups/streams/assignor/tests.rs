@@ -7,7 +7,7 @@ use proptest::prelude::*;
 fn next(subtopologies: &[(i32, usize)], processes: &[String], previous: &[Vec<Task>]) -> Vec<Vec<Task>> {
     let members = processes.iter().zip(previous).map(|(process_id, previous)| MemberSpec {
         process_id,
-        previous,
+        previous: previous.clone(),
         offsets: Vec::new(),
     });
     assign(subtopologies, &members.collect::<Vec<_>>())
@@ -68,11 +68,26 @@ fn g_160_a_task_goes_to_its_standby_or_to_the_newest_state() {
     let members = [
         MemberSpec {
             process_id: "a",
-            previous: &[],
+            previous: Vec::new(),
             offsets: vec![(task(0, false), Offset(9)), (task(1, false), Offset(5))],
         },
-        MemberSpec { process_id: "b", previous: &[], offsets: vec![(task(1, false), Offset(7))] },
-        MemberSpec { process_id: "c", previous: &[task(0, true)], offsets: Vec::new() },
+        MemberSpec { process_id: "b", previous: Vec::new(), offsets: vec![(task(1, false), Offset(7))] },
+        MemberSpec { process_id: "c", previous: vec![task(0, true)], offsets: Vec::new() },
     ];
     assert_eq!(assign(&[(3, 0)], &members), [[task(2, false)], [task(1, false)], [task(0, false)]]);
+}
+
+/// A search of all members for each task would take 2 * 10^9 steps for each placement here.
+#[test]
+fn g_160_the_largest_group_is_balanced() {
+    for members_of_process in [1, 10_000] {
+        let processes: Vec<String> =
+            (0..20_000).map(|member| (member / members_of_process).to_string()).collect();
+        let mut previous = vec![Vec::new(); processes.len()];
+        previous[0] =
+            (0..50_000).map(|partition| Task { is_standby: false, subtopology: 0, partition }).collect();
+        let targets = next(&[(100_000, 0)], &processes, &previous);
+        assert!(targets.iter().all(|target| target.len() == 5));
+        assert_eq!(targets.iter().flatten().collect::<BTreeSet<_>>().len(), 100_000);
+    }
 }
