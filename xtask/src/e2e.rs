@@ -4,6 +4,7 @@ use crate::{process, raw};
 use broker::Broker;
 use clap::Args;
 use clients::{Client, Mark, Task, Verdict};
+use skips::ExpectedSkips;
 use std::fs;
 use std::io::Write;
 use std::path::PathBuf;
@@ -16,6 +17,7 @@ pub(crate) mod broker;
 pub(crate) mod clients;
 mod proxy;
 pub(crate) mod secured;
+mod skips;
 pub(crate) mod store;
 mod table;
 mod tap;
@@ -68,6 +70,12 @@ pub(crate) struct Options {
     binary: Option<PathBuf>,
 }
 
+/// A broker under test.
+struct Target {
+    broker: Broker,
+    skips: ExpectedSkips,
+}
+
 /// Runs the scenarios, prints the table, and fails when one failed.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     let scenarios = chosen(&options.scenario)?;
@@ -79,7 +87,8 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let mut traffic = options.through_tap.then(Traffic::default);
     for against in &options.against {
         let broker = broker::start(against, options.binary.clone())?;
-        let result = run_all(&broker, &clients, &scenarios, (&mut traffic, options.verbose))?;
+        let target = Target { broker, skips: ExpectedSkips::load(against)? };
+        let result = run_all(&target, &clients, &scenarios, &mut traffic, options.verbose)?;
         println!("\n{}", result.plain(&clients));
         results.push(result);
     }
@@ -122,11 +131,13 @@ fn chosen(names: &[String]) -> Result<Vec<&'static str>, String> {
 
 /// Client by client, so that a program that breaks is seen at once.
 fn run_all(
-    broker: &Broker,
+    target: &Target,
     clients: &[Client],
     scenarios: &[&'static str],
-    (traffic, verbose): (&mut Option<Traffic>, bool),
+    traffic: &mut Option<Traffic>,
+    verbose: bool,
 ) -> Result<Results, String> {
+    let broker = &target.broker;
     println!("against {} on {}", broker.title, broker.address);
     let mut rows: Vec<Vec<Verdict>> = scenarios.iter().map(|_| Vec::new()).collect();
     for client in clients {
@@ -135,7 +146,7 @@ fn run_all(
         let tap = traffic.as_ref().map(|_| Tap::start(broker.address, &client.name)).transpose()?;
         let bootstrap = tap.as_ref().map_or(broker.address, |tap| tap.address).to_string();
         for (scenario, row) in scenarios.iter().zip(&mut rows) {
-            let verdict = run_one(broker, &bootstrap, client, scenario, verbose);
+            let verdict = run_one(target, &bootstrap, client, scenario, verbose);
             row.push(verdict);
         }
         println!(" ({} s)", started.elapsed().as_secs());
@@ -146,7 +157,8 @@ fn run_all(
     Ok(Results { broker: broker.title.clone(), scenarios: scenarios.to_vec(), rows })
 }
 
-fn run_one(broker: &Broker, bootstrap: &str, client: &Client, scenario: &str, verbose: bool) -> Verdict {
+fn run_one(target: &Target, bootstrap: &str, client: &Client, scenario: &str, verbose: bool) -> Verdict {
+    let broker = &target.broker;
     if scenario == "idempotent-reconnect" && broker.control.is_none() {
         return Verdict::new(Mark::Skip, "the broker is not behind the runner's proxy");
     }
@@ -154,7 +166,8 @@ fn run_one(broker: &Broker, bootstrap: &str, client: &Client, scenario: &str, ve
     let secured = broker.secured.as_ref();
     let task = Task { bootstrap, scenario, run_id: &run_id, control: broker.control, secured };
     let started = Instant::now();
-    let (mut verdict, stderr) = client.run(&task);
+    let (verdict, stderr) = client.run(&task);
+    let mut verdict = target.skips.judge(&client.name, scenario, verdict);
     let took = started.elapsed().as_millis();
     if let (Some(codec), Mark::Pass) = (scenario.strip_prefix("produce-consume-"), verdict.mark) {
         verdict = check_codec(broker, &run_id, codec, verdict);
