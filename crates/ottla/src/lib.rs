@@ -52,3 +52,7 @@ pub use error::{BrokerFailure, StartError, TestError};
 pub use ottla_broker::{Fault, FaultAction, Faults, Record};
 pub use ottla_wire::{ApiKey, ErrorCode};
 pub use users::{NewUser, UserFolder, UserView};
+
+/// Another name of [`BrokerFailure`].
+#[deprecated(note = "use `BrokerFailure`")]
+pub type Failed = BrokerFailure;

@@ -37,6 +37,8 @@ impl<'ast> Visit<'ast> for Walk<'_> {
             syn::Item::Enum(item) => Some(&item.ident),
             syn::Item::Struct(item) => Some(&item.ident),
             syn::Item::Trait(item) => Some(&item.ident),
+            // A deprecated alias keeps a published name working.
+            syn::Item::Type(item) if item.attrs.iter().any(|a| a.path().is_ident("deprecated")) => None,
             syn::Item::Type(item) => Some(&item.ident),
             syn::Item::Union(item) => Some(&item.ident),
             _ => None,
