@@ -106,6 +106,12 @@ impl Cursor {
                 let Some((place, from)) = wanted.map(|(place, from)| (*place, *from)) else { continue };
                 match ErrorCode(data.error_code) {
                     ErrorCode::NONE => {}
+                    // The broker checks what it reads, so it reports wrong bytes with this code.
+                    ErrorCode::KAFKA_STORAGE_ERROR if client.world.plan.has_faultless_disk() => {
+                        let text = format!("{}: {place:?} cannot be read from {from}", client.name);
+                        client.world.find(format!("{text}, on a disk without faults"));
+                        continue;
+                    }
                     code if is_passing(code) => continue,
                     code => {
                         let text = format!("{}: Fetch of {place:?} from {from} is answered", client.name);

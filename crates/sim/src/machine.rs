@@ -5,7 +5,7 @@ use crate::pipe::Latency;
 use crate::plan::ms;
 use crate::random::Random;
 use crate::world::{World, count};
-use crate::{BUCKET_SEEDS, TAKEOVER_SEEDS, bucket, exhausted_epochs};
+use crate::{bucket, exhausted_epochs};
 use ottla_broker::host::{self, DrivenHost, Host};
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Randomness, StreamServer};
 use ottla_bucket::{Clock, MemoryBucket};
@@ -75,9 +75,7 @@ impl Machine {
         let medium = FaultMedium::new(random.next());
         let wall = Wall { base: EPOCH, since: Instant::now() };
         Machine {
-            bucket: (BUCKET_SEEDS..TAKEOVER_SEEDS)
-                .contains(&world.plan.seed)
-                .then(|| MemoryBucket::new(world.plan.seed)),
+            bucket: world.plan.has_bucket().then(|| MemoryBucket::new(world.plan.seed)),
             world,
             random,
             medium,

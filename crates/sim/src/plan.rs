@@ -2,7 +2,7 @@
 
 use crate::pipe::Latency;
 use crate::random::Random;
-use crate::{LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS};
+use crate::{BUCKET_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS, TAKEOVER_SEEDS};
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
 use ottla_store::{Durability, Options};
@@ -216,7 +216,7 @@ impl Plan {
         plan.runs = c.pick(&[2, 2, 5, 128]);
         plan.part_span = c.pick(&[1, 500, 604_800_000]);
         plan.slow_jobs = c.pick(&[0, 0, 500, 900]);
-        plan.exhausted_epochs = c.per_mille(250) && seed < crate::BUCKET_SEEDS;
+        plan.exhausted_epochs = c.per_mille(250) && seed < BUCKET_SEEDS;
         match seed {
             ..LIBRDKAFKA_SEEDS => plan.specialize(c),
             LIBRDKAFKA_SEEDS..NETWORKED_SEEDS => plan.aborts_without_flush(Purge::OneBatch, c),
@@ -246,6 +246,7 @@ impl Plan {
         self.padding = c.pick(&[2500, 4500]);
         self.segment_size = 64 << 10;
         self.recent = 0;
+        self.faults.machine = c.pick(&[None, None, None, self.faults.machine]);
     }
 
     /// Producers of librdkafka on a bad network, and a broker that often starts from a recent snapshot.
@@ -344,6 +345,16 @@ impl Plan {
         self.faults.clients = c.pick(&[100, 250]);
         self.faults.machine = c.pick(&[None, Some(5000)]);
         self.faults.clock = false;
+    }
+
+    /// Whether the log is in a bucket, or has its archive there.
+    pub(crate) fn has_bucket(&self) -> bool {
+        (BUCKET_SEEDS..TAKEOVER_SEEDS).contains(&self.seed) || self.cluster.is_some()
+    }
+
+    /// Whether every read of the storage succeeds.
+    pub(crate) fn has_faultless_disk(&self) -> bool {
+        self.faults.machine.is_none() && !self.has_bucket()
     }
 
     pub(crate) fn host(&self) -> HostOptions {

@@ -58,3 +58,11 @@ fn c_24_c_25_transactions_through_any_node_are_exact_and_continue_after_each_fau
         assert!(totals[name] > 0, "no {name}");
     }
 }
+
+#[test]
+fn t_059_no_transaction_of_librdkafka_tears_after_an_abort_with_one_unanswered_batch() {
+    let totals = totals(ottla_sim::LIBRDKAFKA_SEEDS, 3);
+    for name in ["commits", "aborts with unanswered batches", "false duplicates refused"] {
+        assert!(totals[name] > 0, "no {name}");
+    }
+}

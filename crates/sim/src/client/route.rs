@@ -47,6 +47,10 @@ impl Client {
     pub(super) async fn connect_to_node(&mut self, key: ApiKey) -> Option<()> {
         let needs_coordinator = self.route.needs_coordinator(key);
         self.select(needs_coordinator);
+        // Metadata moves a consumer to another node, which may have applied less of the log.
+        if key == ApiKey::FETCH && !self.world.is_calm() && self.random.per_mille(500) {
+            self.hang_up();
+        }
         if self.connection.is_some() {
             return Some(());
         }
