@@ -6,17 +6,22 @@ mod jobs;
 mod leader;
 mod objects;
 mod replica;
+mod settings;
+
+pub use settings::shared_settings;
 
 use crate::context::{Context, Role};
 use crate::forwarding::LeaderRoute;
 use crate::host::{Host, HostGone};
 use crate::listeners::ServedListener;
+use crate::log_limit::LogLimit;
 use crate::peer::LiveNodes;
 use crate::peer_network::{ClusterKey, PeerListener};
 use crate::session::AdvertisedAddress;
 use crate::uploads::Uploads;
+use leader::NodeAcceptor;
 use ottla_core::config::Settings;
-use ottla_core::nodes::RegisterNode;
+use ottla_core::nodes::{DeclareSettings, RegisterNode};
 use ottla_store::LogReader;
 use ottla_types::record::NodeAddress;
 use std::io;
@@ -45,7 +50,7 @@ pub struct Membership {
     node_id: i32,
     role: Role,
     /// Only the leader accepts other nodes, once it has a context.
-    listener: Option<(PeerListener, ClusterKey)>,
+    listener: Option<NodeAcceptor>,
     tasks: JoinSet<()>,
     stop: watch::Sender<bool>,
     is_isolated: watch::Sender<bool>,
@@ -56,20 +61,15 @@ impl Membership {
     /// accepts other nodes on `socket`.
     ///
     /// # Errors
-    /// The host is gone, or the cluster has a higher level than `ottla.cluster.level.max`.
+    /// The host is gone, or the listeners are not legal.
     pub async fn join(
         (host, reader): (&Host, &LogReader),
         options: NodeOptions,
         socket: impl Into<PeerListener>,
     ) -> io::Result<Membership> {
         let NodeOptions { key, zone, listeners, internal, settings } = options;
-        let (level, max_level) = (host.settings().level(), settings.cluster_level_max);
-        if level > max_level {
-            let why = format!(
-                "the cluster has level {level}, and ottla.cluster.level.max is {max_level}: raise it"
-            );
-            return Err(io::Error::other(why));
-        }
+        let max_level = settings.cluster_level_max;
+        let shared = shared_settings(&settings, &key).map_err(io::Error::other)?;
         let listeners =
             listeners.iter().map(|one| (one.name().to_owned(), node_address(one.advertised()))).collect();
         let registration = RegisterNode { zone, listeners, internal: None, max_level };
@@ -77,12 +77,15 @@ impl Membership {
             (JoinSet::new(), watch::Sender::new(false), watch::Sender::new(false));
         if host.replica().is_none() {
             let registration = RegisterNode { internal: Some(node_address(&internal)), ..registration };
+            if let Some((_, address)) = registration.listeners.first() {
+                host.submit_detached(DeclareSettings(address.clone(), shared.clone()));
+            }
             let node_id = host.submit(registration).await.map_err(io::Error::other)?;
             let node_id = node_id.map_err(|error| io::Error::other(error.to_string()))?;
             return Ok(Membership {
                 node_id,
                 role: Role::Leader,
-                listener: Some((socket.into(), key)),
+                listener: Some(NodeAcceptor { socket: socket.into(), key, settings: shared }),
                 tasks,
                 stop,
                 is_isolated,
@@ -92,10 +95,10 @@ impl Membership {
         let uploads = Arc::new(Uploads::new(objects, host.clone(), &settings, reader.is_driven()));
         let (nodes, notifier) = LiveNodes::new(host.settings().nodes());
         tasks.spawn(notifier);
-        let route = Arc::new(LeaderRoute { key, nodes, uploads });
+        let route = Arc::new(LeaderRoute { key, nodes, uploads, warnings: LogLimit::default() });
         let worker = jobs::Worker { host: host.clone(), reader: reader.clone(), settings };
         let (joined, mut node_id) = watch::channel(None);
-        tasks.spawn(replica::keep_session(worker, Arc::clone(&route), registration, joined));
+        tasks.spawn(replica::keep_session(worker, Arc::clone(&route), registration, shared, joined));
         let node_id = node_id
             .wait_for(Option::is_some)
             .await
@@ -116,10 +119,9 @@ impl Membership {
 
     /// Begins to accept other nodes, if this one leads.
     pub(crate) fn serve(&mut self, context: &Arc<Context>) {
-        if let Some((socket, key)) = self.listener.take() {
+        if let Some(listener) = self.listener.take() {
             self.tasks.spawn(leader::accept_nodes(
-                socket,
-                key,
+                listener,
                 Arc::clone(context),
                 self.stop.subscribe(),
                 self.is_isolated.clone(),

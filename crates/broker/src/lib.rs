@@ -6,11 +6,13 @@
 //!
 //! ```text
 //!   limits  randomness  metrics  stored  faults  log_limit  loggers
+//!   work            threads and memory for expensive requests
 //!   trace           exchanges recorded for the microscope
 //!   quota           what clients may use, and meters
 //!   telemetry       metrics that clients push
 //!   host            runs the state machine and the log
 //!   shards          which shard serves what
+//!   pieces          reads many rows in short holds of the lock
 //!   net             connections; knows no API
 //!   security_protocol   how clients of a listener connect
 //!   tls             keys and certificates of a listener
@@ -61,8 +63,10 @@ mod peer;
 mod peer_network;
 #[cfg(feature = "tls")]
 mod peer_tls;
+mod pieces;
 mod quota;
 mod randomness;
+mod readiness;
 mod reading;
 mod routing;
 mod security_protocol;
@@ -79,12 +83,13 @@ mod uploads;
 mod whole_match;
 #[cfg(not(feature = "tls"))]
 mod without_tls;
+mod work;
 
 #[cfg(not(feature = "tls"))]
 use without_tls::{oauth, password_encoder, peer_tls, tls};
 
 pub use api::{LocalRequestError, answer_locally, served_versions};
-pub use cluster::{Membership, NodeOptions};
+pub use cluster::{Membership, NodeOptions, shared_settings};
 pub use context::{Context, ContextOptions, Memory};
 pub use direct::{DirectError, Record};
 pub use faults::{Fault, FaultAction, Faults};
@@ -96,6 +101,7 @@ pub use ottla_store::HistogramView;
 pub use peer_network::{ClusterKey, DuplexStream, PeerDialer, PeerListener, PeerStream};
 pub use quota::Throttling;
 pub use randomness::Randomness;
+pub use readiness::probe_request_path;
 pub use security_protocol::SecurityProtocol;
 pub use server::{Server, StreamServer};
 pub use session::AdvertisedAddress;

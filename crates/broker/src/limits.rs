@@ -9,11 +9,16 @@ pub struct Limits {
     /// `socket.request.max.bytes`: the largest request, in bytes without its length prefix. Default 64 MiB.
     pub max_request_bytes: usize,
     /// `queued.max.request.bytes`: requests that were received or are being answered, of all connections together, in
-    /// bytes. One of the largest is counted separately. Default 88 MiB.
+    /// bytes. It includes one of the largest. Default 88 MiB.
     pub max_queued_bytes: usize,
     /// `ottla.queued.max.response.bytes`: responses that their clients have not read yet, of all connections together,
     /// in bytes. Default 24 MiB.
     pub max_response_bytes: u64,
+    /// Large answers that are being built, of all connections together, in bytes. One answer at a time may exceed it.
+    /// Default 16 MiB.
+    pub max_answer_build_bytes: usize,
+    /// How long one request may work on patterns, filters and compressed batches. Default 10 seconds.
+    pub max_work_time: Duration,
     /// `connections.max.idle.ms`: how long a connection may send nothing while no request is pending. Default 10
     /// minutes.
     pub max_idle: Duration,
@@ -34,6 +39,8 @@ impl Default for Limits {
             max_request_bytes: 64 << 20,
             max_queued_bytes: 88 << 20,
             max_response_bytes: 24 << 20,
+            max_answer_build_bytes: 16 << 20,
+            max_work_time: Duration::from_secs(10),
             max_idle: Duration::from_secs(600),
             read_stall: Duration::from_secs(30),
             write_stall: Duration::from_secs(600),
@@ -46,19 +53,16 @@ impl Default for Limits {
 impl Limits {
     /// The limits that the broker's configuration sets. The others have their defaults.
     pub fn of(settings: &Settings) -> Limits {
-        let number = |key: &str| settings.value(key).and_then(|text| text.trim().parse::<u64>().ok());
-        let size = |key: &str, default| {
-            number(key).map_or(default, |number| usize::try_from(number).unwrap_or(usize::MAX))
-        };
+        let io = &settings.io;
         let default = Limits::default();
-        let max_idle = number("connections.max.idle.ms").map_or(default.max_idle, Duration::from_millis);
+        let for_bucket = if settings.is_in_cluster() { io.bucket_queued_request_bytes } else { 0 };
         Limits {
-            max_request_bytes: size("socket.request.max.bytes", default.max_request_bytes),
-            max_queued_bytes: size("queued.max.request.bytes", default.max_queued_bytes),
-            max_response_bytes: number("ottla.queued.max.response.bytes")
-                .unwrap_or(default.max_response_bytes),
-            max_idle,
-            write_stall: max_idle,
+            max_request_bytes: io.max_request_bytes,
+            max_queued_bytes: io.queued_request_bytes.saturating_add(for_bucket),
+            max_response_bytes: io.queued_response_bytes,
+            max_answer_build_bytes: settings.memory.scale(default.max_answer_build_bytes),
+            max_idle: io.connections_max_idle,
+            write_stall: io.connections_max_idle,
             ..default
         }
     }

@@ -50,6 +50,14 @@ impl ClusterKey {
         ClusterKey(Transport::InMemory(dialer))
     }
 
+    /// What the log holds in place of a secret setting. A simulation has no secret to keep.
+    pub(crate) fn digest(&self, text: &str) -> String {
+        match &self.0 {
+            Transport::Tls(key) => key.digest(text),
+            Transport::InMemory(_) => format!(":{text}"),
+        }
+    }
+
     pub(crate) async fn connect(&self, address: &NodeAddress) -> io::Result<PeerStream> {
         match &self.0 {
             Transport::Tls(key) => {

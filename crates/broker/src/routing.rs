@@ -1,12 +1,23 @@
 //! The brokers that a client sees, and which of them it uses for a partition.
 //!
-//! Every node can serve every partition, so the choice only spreads the load. It is a rendezvous hash: all nodes
-//! compute the same result without any state, and a node that joins or leaves moves only its own share. A client that
+//! Every node can serve every partition, so the choice only spreads the load, and nothing is copied when it changes.
+//! The partitions of a topic go to the nodes in turn, beginning with one that the topic's id selects. A client that
 //! names its zone is sent to the nodes of that zone.
+//!
+//! A leader that has left remains among the brokers for a while, without partitions. librdkafka stops connecting to a
+//! broker that Metadata omits, but continues to wait for it as the coordinator of `send_offsets_to_transaction`.
 
 use ottla_types::TopicId;
 use ottla_types::record::Node;
 use ottla_wire::Text;
+use std::time::Duration;
+
+/// How long after its leadership an absent node is named to producers and consumers. librdkafka forgets a coordinator
+/// that it has not used for this time.
+pub(crate) const FORMER_LEADER_TIME: Duration = Duration::from_secs(15 * 60);
+/// The same for requests that name no topic. Admin clients send those, and then a request to every broker, which fails
+/// for an absent one. Apache Kafka names a broker that has crashed for about as long.
+pub(crate) const FORMER_LEADER_TIME_WITHOUT_TOPICS: Duration = Duration::from_secs(10);
 
 /// A broker at the listener of one client.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,10 +28,19 @@ pub(crate) struct BrokerEndpoint {
     pub(crate) rack: Option<Text>,
 }
 
+impl BrokerEndpoint {
+    /// None if the node has no listener of this name.
+    fn of(node: &Node, listener: &str) -> Option<BrokerEndpoint> {
+        let (_, address) = node.listeners.iter().find(|(name, _)| name == listener)?;
+        let rack = node.zone.as_deref().map(Text::from);
+        Some(BrokerEndpoint { id: node.id, host: address.host.as_str().into(), port: address.port, rack })
+    }
+}
+
 /// The cluster as one client sees it.
 #[derive(Debug)]
 pub(crate) struct Brokers {
-    /// By id.
+    /// The live ones, by id.
     pub(crate) all: Vec<BrokerEndpoint>,
     /// The leader of the log, which is the controller and the coordinator of all groups and transactions; -1 if the
     /// log names none.
@@ -35,16 +55,18 @@ impl Brokers {
     }
 
     pub(crate) fn of(nodes: &[Node], listener: &str, client_id: &str) -> Brokers {
-        let endpoint = |node: &Node| {
-            let (_, address) = node.listeners.iter().find(|(name, _)| name == listener)?;
-            let rack = node.zone.as_deref().map(Text::from);
-            Some(BrokerEndpoint { id: node.id, host: address.host.as_str().into(), port: address.port, rack })
-        };
-        let all: Vec<BrokerEndpoint> = nodes.iter().filter_map(endpoint).collect();
+        let all: Vec<BrokerEndpoint> =
+            nodes.iter().filter_map(|node| BrokerEndpoint::of(node, listener)).collect();
         let zone = zone_of(client_id).filter(|zone| all.iter().any(|one| one.rack.as_deref() == Some(zone)));
         let candidates = all.iter().filter(|one| zone.is_none() || one.rack.as_deref() == zone);
         let controller_id = nodes.iter().find(|node| node.internal.is_some()).map_or(-1, |leader| leader.id);
         Brokers { candidates: candidates.map(|one| one.id).collect(), all, controller_id }
+    }
+
+    /// The brokers of those `nodes` that are not live.
+    pub(crate) fn absent(&self, nodes: &[Node], listener: &str) -> Vec<BrokerEndpoint> {
+        let absent = nodes.iter().filter(|node| self.all.iter().all(|live| live.id != node.id));
+        absent.filter_map(|node| BrokerEndpoint::of(node, listener)).collect()
     }
 
     pub(crate) fn controller(&self) -> Option<&BrokerEndpoint> {
@@ -53,13 +75,10 @@ impl Brokers {
 
     /// The broker that the client sends the requests for a partition to; -1 if there is none.
     pub(crate) fn leader_of(&self, topic: TopicId, partition: i32) -> i32 {
-        let key = topic
-            .0
-            .as_chunks()
-            .0
-            .iter()
-            .fold(partition as u64, |key, word| mix(key ^ u64::from_le_bytes(*word)));
-        self.candidates.iter().copied().max_by_key(|id| mix(key ^ mix(*id as u64))).unwrap_or(-1)
+        let first =
+            topic.0.as_chunks().0.iter().fold(0, |key, word| mix(key ^ u64::from_le_bytes(*word))) >> 1;
+        let turn = (first + u64::from(partition.unsigned_abs())).checked_rem(self.candidates.len() as u64);
+        turn.map_or(-1, |turn| self.candidates[turn as usize])
     }
 }
 
@@ -100,14 +119,23 @@ mod tests {
     }
 
     #[test]
-    fn partitions_are_spread_evenly_and_only_those_of_a_node_that_leaves_move() {
-        let nodes = [node(1, "a"), node(2, "a"), node(3, "b")];
-        let (before, after) = (leaders(&nodes, ""), leaders(&nodes[..2], ""));
-        for id in 1..=3 {
-            let share = before.iter().filter(|leader| **leader == id).count();
-            assert!((900..1100).contains(&share), "node {id} has {share} of 3000 partitions");
+    fn the_shares_of_a_topic_differ_by_one_at_most_and_first_partitions_are_spread_too() {
+        for count in 1..=5 {
+            let nodes: Vec<Node> = (1..=count).map(|id| node(3 * id, "a")).collect();
+            let brokers = Brokers::of(&nodes, "SSL", "");
+            let shares = |leaders: Vec<i32>| {
+                let share = |node: &Node| leaders.iter().filter(|id| **id == node.id).count();
+                (nodes.iter().map(share).min().unwrap(), nodes.iter().map(share).max().unwrap())
+            };
+            for (topic, partitions) in (0..=255).zip((1..=12).cycle()) {
+                let leader = |partition| brokers.leader_of(TopicId([topic; 16]), partition);
+                let (least, most) = shares((0..partitions).map(leader).collect());
+                assert!(most - least <= 1, "{partitions} partitions on {count} nodes: {least} to {most}");
+            }
+            let (least, most) =
+                shares((0..=255).map(|topic| brokers.leader_of(TopicId([topic; 16]), 0)).collect());
+            assert!(most < 2 * least, "256 topics on {count} nodes: {least} to {most}");
         }
-        assert!(before.iter().zip(after).all(|(before, after)| *before == after || *before == 3));
     }
 
     #[test]

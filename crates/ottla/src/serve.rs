@@ -1,6 +1,7 @@
 //! `ottla serve`: runs a broker until a signal stops it or its log fails.
 
 use crate::logging::{LogFormat, Logging};
+use crate::resources;
 use crate::signals::{reload_signal, stop_signal};
 use crate::terminal::{last_output, say};
 use ottla::{BadConfig, Broker, Config, Durability, Http, StartError, Storage};
@@ -92,6 +93,7 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
     let config = match config(args) {
         Ok((config, unknown)) => {
             log_configuration(&config, &unknown);
+            resources::log_memory(&config);
             if let Some(warning) = ignored_listen(args, &config) {
                 tracing::warn!("{warning}");
             }
@@ -99,6 +101,7 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
         }
         Err(error) => return refused(error),
     };
+    resources::raise_open_files();
     ottla_store::stalls::set_threshold(Duration::from_millis(args.stalls.unwrap_or(0)));
     match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime.block_on(serve(&config, &logging, started)).err().unwrap_or(ExitCode::SUCCESS),
@@ -118,7 +121,8 @@ fn failed(why: String) -> ExitCode {
 
 /// Serves until Ctrl-C, SIGTERM or a failure of the log. A node of a cluster changes its role in between.
 async fn serve(config: &Config, logging: &Logging, mut started: Instant) -> Result<(), ExitCode> {
-    let (mut stop_requested, mut has_served, mut previous) = (pin!(stop_signal()), false, None);
+    let mut stop_requested = pin!(stop_signal());
+    let mut previous = None;
     let outcome = loop {
         let start = match config.is_cluster() {
             false => Broker::start(config),
@@ -130,11 +134,6 @@ async fn serve(config: &Config, logging: &Logging, mut started: Instant) -> Resu
         let broker = match start {
             Ok(broker) => broker,
             Err(StartError::Config(error)) => return Err(refused(error)),
-            Err(error @ StartError::Bucket { .. }) if has_served => {
-                tracing::warn!(%error, "cannot join the cluster again; trying again");
-                tokio::time::sleep(Duration::from_secs(1)).await;
-                continue;
-            }
             Err(error) => return Err(failed(error.to_string())),
         };
         if let Some(loggers) = broker.loggers() {
@@ -142,12 +141,17 @@ async fn serve(config: &Config, logging: &Logging, mut started: Instant) -> Resu
         }
         match wait(&broker, logging, &mut stop_requested, started).await {
             None => break stop(broker),
+            // Usually it takes over. Any other cause has a warning of its own.
+            Some(failure) if broker.is_replica() => {
+                tracing::info!(reason = failure.reason(), "the role of this node has ended")
+            }
             Some(failure) if broker.has_next_role() => {
                 tracing::warn!(reason = failure.reason(), "the role of this node has ended")
             }
             Some(failure) => break Err(failure),
         }
-        (has_served, previous, started) = (true, Some(broker), Instant::now());
+        previous = Some(broker);
+        started = Instant::now();
     };
     outcome.map_err(|failure| failed(format!("{failure}; find out why before you start again")))
 }
