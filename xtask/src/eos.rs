@@ -15,6 +15,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 pub(crate) mod broker;
 mod cluster;
 pub(crate) mod evidence;
+mod line;
 mod pipeline;
 mod programs;
 mod progress;

@@ -1,7 +1,7 @@
 //! The history for the judge of the pipeline, from the lines that the programs wrote.
 
+use super::line::{Event, parse};
 use super::pipeline::{INPUT, OUTPUT};
-use super::programs::{Event, parse};
 use ottla_checker::pipeline::{History, Record, TopicRead};
 use std::collections::BTreeMap;
 

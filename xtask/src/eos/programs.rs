@@ -1,11 +1,11 @@
-//! The programs of a run: how they are started, and the lines that they write (e2e/exactly-once.md).
+//! The programs of a run: how they are started, and the ledger of what they write (e2e/exactly-once.md).
 
+use super::line::{Event, parse};
 use super::progress::{Progress, ProgressReader};
 use crate::e2e::clients;
 use crate::process;
 use crate::program::Running;
 use clap::ValueEnum;
-use serde::Deserialize;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -71,53 +71,6 @@ pub(crate) fn prepare(worker: Client) -> Result<(), String> {
         client.prepare()?;
     }
     Ok(())
-}
-
-/// One line that a program wrote to stdout: an event of its history, in the checker's format.
-#[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Line {
-    pub(crate) process: String,
-    /// The number of the operation within its process.
-    #[serde(default)]
-    pub(crate) op: u64,
-    #[serde(flatten)]
-    pub(crate) event: Event,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-#[serde(tag = "event", rename_all = "snake_case")]
-pub(crate) enum Event {
-    Begin {},
-    Read {
-        key: String,
-        offset: i64,
-        value: String,
-    },
-    Write {
-        key: String,
-        value: String,
-    },
-    Ack {
-        value: String,
-        offset: i64,
-    },
-    Committed {
-        key: String,
-        offset: Option<i64>,
-    },
-    Ends {
-        key: String,
-        high: i64,
-        stable: i64,
-    },
-    Ending {
-        ending: String,
-    },
-    End {
-        outcome: String,
-    },
-    #[serde(other)]
-    Other,
 }
 
 /// What the programs said so far, and how much was moved.
@@ -235,9 +188,4 @@ impl Scene {
         }
         Ok(())
     }
-}
-
-/// Reads a line.
-pub(crate) fn parse(line: &str) -> Result<Line, String> {
-    serde_json::from_str(line).map_err(|e| format!("not a line of the contract: {line:?}: {e}"))
 }

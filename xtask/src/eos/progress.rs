@@ -1,6 +1,6 @@
 //! After each event, every client must complete new work. Otherwise the next event could hide that one of them hangs.
 
-use super::programs::{Event, Line};
+use super::line::{Event, Line};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
@@ -57,7 +57,7 @@ impl ProgressReader {
 
 #[cfg(test)]
 mod tests {
-    use super::super::programs::parse;
+    use super::super::line::parse;
     use super::*;
     use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! DescribeCluster 0-2: the live brokers. The leader of the log is the controller. A request for controllers
-//! (KIP-919) is MISMATCHED_ENDPOINT_TYPE. A former leader that has left, and that Metadata still names, is a fenced broker.
+//! (KIP-919) is MISMATCHED_ENDPOINT_TYPE. A former leader that Metadata still names is a fenced broker.
 
 use crate::authorizer::Resource;
 use crate::context::Context;

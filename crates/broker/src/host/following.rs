@@ -81,7 +81,7 @@ fn check_fit(shard: &Shard, shared: &SharedSettings) -> Result<(), StartError> {
         .map_err(|why| StartError::Settings(why.to_string()))
 }
 
-/// Replays the log, except for the last slots of a leader that is writing. Also returns whether the node has claimed it.
+/// Replays the log, except for the last slots of a busy leader. Also returns whether the node has claimed it.
 pub(super) fn read_to_end(
     bucket: BucketOptions,
     options: &HostOptions,
