@@ -69,7 +69,7 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
     log.is_offline = environment.is_offline;
     let snapshots = Snapshots::every(match config.storage {
         Storage::Memory => SNAPSHOT_EVERY_IN_MEMORY,
-        Storage::Folder(_) => bytes(&settings, "ottla.snapshot.bytes") as u64,
+        Storage::Folder(_) => settings.io.snapshot_bytes,
     });
     let options =
         HostOptions { settings, log, cluster_id: URL_SAFE_NO_PAD.encode(random::<16>()?), snapshots };
@@ -129,9 +129,14 @@ fn location(
     settings: &Settings,
     environment: &Environment,
 ) -> Result<(Location, Options), StartError> {
-    let log = Options { recent: bytes(settings, "ottla.recent.bytes"), ..Options::disk() };
+    let disk = Options::disk();
+    let spare_buffers = settings.memory.scale(disk.spare_buffers);
+    let log = Options { recent: settings.io.recent_bytes, spare_buffers, ..disk };
     match (&config.storage, &config.bucket, config.archive) {
-        (Storage::Memory, ..) => Ok((Arc::new(environment.memory.clone()).into(), Options::memory())),
+        (Storage::Memory, ..) => {
+            let medium = environment.memory.clone().with_capacity(settings.memory.records);
+            Ok((Arc::new(medium).into(), Options { spare_buffers, ..Options::memory() }))
+        }
         (_, Some(url), false) => Ok((
             Location::Bucket(bucket::connect(url, config, settings)?),
             Options { segment_size: BUCKET_SEGMENT_SIZE, ..log },
@@ -196,12 +201,6 @@ fn log_recovery(report: &RecoveryReport, begun: Instant) {
         millis = begun.elapsed().as_millis() as u64,
         "log recovered"
     );
-}
-
-/// The value of a setting in bytes.
-pub(crate) fn bytes(settings: &Settings, key: &str) -> usize {
-    let value = settings.value(key).and_then(|text| text.trim().parse::<u64>().ok());
-    value.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX))
 }
 
 /// The size of segments in a new folder: the default, or less on a small disk, where a few large segments would fill

@@ -10,7 +10,7 @@ use ottla_client::{
 };
 use ottla_wire::messages::create_topics_request::CreatableTopic;
 use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
-use ottla_wire::messages::{CreateTopicsRequest, FetchRequest, ListGroupsRequest};
+use ottla_wire::messages::{CreateTopicsRequest, DeleteTopicsRequest, FetchRequest, ListGroupsRequest};
 use std::time::{Duration, Instant};
 
 const LONG: Duration = Duration::from_secs(60);
@@ -141,5 +141,36 @@ fn a_stop_answers_a_parked_fetch_and_a_kill_does_not() {
         }
         println!("ended after {:?}", begun.elapsed());
         assert_eq!(connection.receive::<FetchRequest>(11).is_err(), is_kill);
+    }
+}
+
+#[tokio::test]
+async fn records_in_memory_end_at_the_memory_limit_until_a_topic_is_deleted() {
+    let broker = Broker::in_memory().set("ottla.memory.limit.bytes", "128MiB").start().unwrap();
+    broker.create_topic("t", 1).unwrap();
+    broker.create_topic("next", 1).unwrap();
+    let options = ottla_client::Options { patience: Duration::from_secs(3), ..Default::default() };
+    let client = Client::connect_with(&broker.bootstrap(), options).await.unwrap();
+    let record = || vec![Record { value: Some(vec![7; 500_000].into()), ..Default::default() }];
+    let mut producer = Producer::start(client.clone(), ProducerOptions::default()).await.unwrap();
+    let mut acknowledged = 0;
+    let error = loop {
+        match producer.send("t", Some(0), record()).await {
+            Ok(_) => acknowledged += 1,
+            Err(error) => break error,
+        }
+        assert!(acknowledged < 100, "the records take more than their share");
+    };
+    assert_eq!(error.code(), Some(ErrorCode::KAFKA_STORAGE_ERROR), "{error}");
+    assert!(acknowledged > 20, "{acknowledged}");
+    assert_eq!(broker.records("t").unwrap().len(), acknowledged);
+
+    let delete = DeleteTopicsRequest { topic_names: vec!["t".into()], ..Default::default() };
+    assert_eq!(connect(&broker, "app").call(&delete, 5).unwrap().responses[0].error_code, 0);
+    let begun = Instant::now();
+    loop {
+        let mut producer = Producer::start(client.clone(), ProducerOptions::default()).await.unwrap();
+        let Err(error) = producer.send("next", Some(0), record()).await else { break };
+        assert!(begun.elapsed() < LONG, "{error}");
     }
 }

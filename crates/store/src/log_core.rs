@@ -34,12 +34,6 @@ use state::PendingFree;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
-/// Bytes of unused buffers that are kept for groups: a few of each size.
-const GROUP_POOL: usize = 20 << 20;
-/// The same for reads, and also the limit of their huge pages: slow consumers hold buffers for long, and the memory
-/// for responses counts only the bytes that they get.
-const READ_POOL: usize = 12 << 20;
-
 /// The stores of a log.
 pub(crate) struct Storage {
     pub(crate) groups: Arc<dyn GroupStore>,
@@ -91,6 +85,9 @@ impl LogCore {
         (chain, end): (GroupChain, u64),
         state: State,
     ) -> LogCore {
+        // Also the limit of the reads' huge pages: slow consumers hold buffers for long, and the memory for responses
+        // counts only the bytes that they get.
+        let for_reads = options.spare_buffers / 8 * 3;
         LogCore {
             callbacks,
             identity,
@@ -100,8 +97,8 @@ impl LogCore {
             read_ahead: storage.read_ahead,
             remote: storage.remote,
             // The recent groups count a buffer with its capacity, and so bound these huge pages.
-            pool: Pool::with_huge_pages(GROUP_POOL, usize::MAX),
-            read_pool: Pool::with_huge_pages(READ_POOL, READ_POOL),
+            pool: Pool::with_huge_pages(options.spare_buffers - for_reads, usize::MAX),
+            read_pool: Pool::with_huge_pages(for_reads, for_reads),
             recent: RecentGroups::new(options.recent),
             stats,
             state: Mutex::new(state),

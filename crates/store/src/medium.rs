@@ -44,6 +44,10 @@ pub trait Medium: Send + Sync + 'static {
     fn capacity(&self) -> io::Result<Option<u64>> {
         Ok(None)
     }
+    /// Whether the files are memory of this process, which nothing is gained by allocating ahead.
+    fn is_memory(&self) -> bool {
+        false
+    }
     /// Permission to free storage, which keeps backups from beginning until it is dropped. None during a backup.
     fn permit_freeing(&self) -> Option<FreeingPermit> {
         Some(Box::new(()))

@@ -83,6 +83,8 @@ pub struct Options {
     pub durability: Durability,
     /// Bytes of recent groups that are kept in memory for readers.
     pub recent: usize,
+    /// Bytes of unused buffers that are kept for the next write or read.
+    pub spare_buffers: usize,
     /// Write zeros ahead of the writer, so that a sync needs no change of metadata. Useless in memory.
     pub zero_fill: bool,
     /// The log has threads of its own. Without them, work is only done in [`crate::Log::drive`].
@@ -101,6 +103,7 @@ impl Options {
             segment_size: 128 << 20,
             durability: Durability::Sync,
             recent: 48 << 20,
+            spare_buffers: 32 << 20,
             zero_fill: true,
             threads: true,
             is_offline: false,

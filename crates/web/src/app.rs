@@ -87,7 +87,7 @@ impl App {
         let _ = self.history.sample(&self.broker).await;
     }
 
-    /// Free bytes on the disk with the data; none if the data is in memory or the system call fails.
+    /// Free bytes where the data is; none in a bucket, or if the system call fails.
     pub(crate) fn disk_free(&self) -> Option<u64> {
         self.broker.reader().free_space().ok().filter(|free| *free < u64::MAX)
     }

@@ -246,11 +246,10 @@ pub(super) fn prepare(
     Ok(Ready { machine, host, failure: failure_seen, recovered })
 }
 
-/// Bytes of requests that may wait for room: a quarter of the budget of all requests, so that other requests find
-/// memory.
+/// Bytes of requests that may wait for room: most of what requests share, so that other requests find memory.
 fn most_waiting(shard: &Shard) -> u64 {
-    let all = shard.catalog().settings().value("queued.max.request.bytes");
-    all.and_then(|text| text.trim().parse::<u64>().ok()).unwrap_or(0) / 4
+    let io = &shard.catalog().settings().io;
+    io.queued_request_bytes.saturating_sub(io.max_request_bytes) as u64 / 12 * 11
 }
 
 /// Something to send when the log is durable to a position.

@@ -11,6 +11,8 @@ use ottla_types::Millis;
 
 /// How long a measurement of the disk counts as current.
 const BELIEVED: Millis = Millis(1000);
+/// The same when so little is free that producers could fill it in that time.
+const BELIEVED_WHEN_SMALL: Millis = Millis(5);
 /// Free bytes below which space is scarce, at most.
 const SCARCE: u64 = 4 << 30;
 /// Free bytes below which the disk counts as full, at most.
@@ -44,8 +46,9 @@ impl Space {
     /// The level now, or a moment ago.
     pub(super) fn rung(&mut self, now: Millis) -> DiskPressure {
         if self.until.is_none_or(|until| until <= now || until > now.after(BELIEVED)) {
-            self.until = Some(now.after(BELIEVED));
             let seen = self.reader.free_space().ok().zip(self.reader.capacity().ok().flatten());
+            let is_small = seen.is_some_and(|(free, _)| free < SCARCE);
+            self.until = Some(now.after(if is_small { BELIEVED_WHEN_SMALL } else { BELIEVED }));
             let rung = seen.map_or(DiskPressure::Plenty, |(free, capacity)| rung(free, capacity));
             if std::mem::replace(&mut self.rung, rung) != rung {
                 tell(rung, seen);

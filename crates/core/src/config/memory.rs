@@ -59,11 +59,13 @@ pub struct Process {
     pub memory_bytes: u64,
     /// Whether it is a node of a cluster.
     pub is_in_cluster: bool,
+    /// Whether its records are in memory, and not on a disk or in a bucket.
+    pub has_records_in_memory: bool,
 }
 
 impl Default for Process {
     fn default() -> Process {
-        Process { memory_bytes: u64::MAX, is_in_cluster: false }
+        Process { memory_bytes: u64::MAX, is_in_cluster: false, has_records_in_memory: false }
     }
 }
 
@@ -74,6 +76,8 @@ pub struct MemoryPlan {
     pub limit: u64,
     /// The bytes of stored state from which no new state is accepted.
     pub state: usize,
+    /// The bytes of records that a process without a disk may hold.
+    pub records: u64,
     /// The keys that were given a value that does not fit, with the value in force.
     pub corrected: Vec<(&'static str, u64)>,
     values: BTreeMap<&'static str, u64>,
@@ -87,7 +91,7 @@ impl MemoryPlan {
         default: impl Fn(&str) -> u64,
     ) -> MemoryPlan {
         let limit = given(MEMORY_LIMIT).unwrap_or(process.memory_bytes).max(MIN_MEMORY_LIMIT);
-        let mut plan = MemoryPlan { limit, state: 0, corrected: Vec::new(), values: BTreeMap::new() };
+        let mut plan = MemoryPlan { limit, state: 0, records: 0, corrected: Vec::new(), values: BTreeMap::new() };
         let fitting = |key: &str| {
             scaled(if key == QUEUED_REQUESTS { SHARED_REQUEST_BYTES } else { default(key) }, limit)
         };
@@ -112,8 +116,15 @@ impl MemoryPlan {
             plan.values.insert(key, (base(key) + more as u64).max(least));
         }
         let remaining = divisible.saturating_sub(bytes(&|key| plan.value(key).unwrap_or(0)));
+        let mut remaining = remaining.max(u128::from(limit / 8));
+        if process.has_records_in_memory {
+            // The records need no second copy for readers.
+            let recent = plan.value("ottla.recent.bytes").unwrap_or(0);
+            plan.records = ((remaining / 4 * 3) as u64).saturating_add(recent);
+            remaining /= 4;
+        }
         // The ceiling of the state is a quarter higher.
-        plan.state = usize::try_from(remaining.max(u128::from(limit / 8)) * 4 / 5).unwrap_or(usize::MAX);
+        plan.state = usize::try_from(remaining * 4 / 5).unwrap_or(usize::MAX);
         let largest = plan.value(LARGEST_REQUEST).unwrap_or(0);
         plan.values.entry(QUEUED_REQUESTS).and_modify(|shared| *shared = shared.saturating_add(largest));
         let is_corrected = |(key, value): &(&str, u64)| given(key).is_some_and(|given| given != *value);

@@ -265,7 +265,7 @@ mod tests {
         let given = given.iter().map(|(key, value)| ((*key).to_owned(), value.to_string())).collect();
         Settings::from_configs(&given)
             .unwrap()
-            .in_process(Process { memory_bytes: limit, is_in_cluster: false })
+            .in_process(Process { memory_bytes: limit, ..Process::default() })
     }
 
     /// The largest request, and what all others share, in MiB.

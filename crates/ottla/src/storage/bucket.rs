@@ -18,15 +18,14 @@ pub(super) fn connect(url: &str, config: &Config, settings: &Settings) -> Result
     if properties.keeps_versions {
         tracing::warn!("the bucket has versioning, so deleted objects continue to cost money");
     }
-    let number = |key| settings.value(key).and_then(|text| text.trim().parse().ok()).unwrap_or(0);
+    let io = &settings.io;
     Ok(BucketOptions {
         client,
         nonce: 0,
-        heartbeat: Some(Duration::from_millis(number("ottla.bucket.heartbeat.ms")))
-            .filter(|span| !span.is_zero()),
-        puts_per_second: number("ottla.bucket.puts.per.second") as u32,
-        delete_delay: Duration::from_millis(number("ottla.bucket.delete.delay.ms")),
-        cache_bytes: number("ottla.cluster.cache.bytes"),
+        heartbeat: Some(io.bucket_heartbeat).filter(|span| !span.is_zero()),
+        puts_per_second: io.bucket_puts_per_second,
+        delete_delay: io.bucket_delete_delay,
+        cache_bytes: io.cluster_cache_bytes,
     })
 }
 

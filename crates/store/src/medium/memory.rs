@@ -4,6 +4,7 @@
 use super::{Medium, MediumFile, not_found};
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 const CHUNK: usize = 64 << 10;
@@ -13,12 +14,20 @@ const CHUNK: usize = 64 << 10;
 #[derive(Clone, Debug, Default)]
 pub struct MemoryMedium {
     files: Arc<Mutex<BTreeMap<String, Arc<MemoryFile>>>>,
+    /// Bytes of all chunks.
+    used: Arc<AtomicU64>,
+    capacity: Option<u64>,
 }
 
 impl MemoryMedium {
     /// An empty medium.
     pub fn new() -> MemoryMedium {
         MemoryMedium::default()
+    }
+
+    /// The medium with a size in bytes, which it reports as a disk does. It refuses no write.
+    pub fn with_capacity(self, capacity: u64) -> MemoryMedium {
+        MemoryMedium { capacity: Some(capacity), ..self }
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<String, Arc<MemoryFile>>) -> T) -> T {
@@ -37,7 +46,7 @@ impl Medium for MemoryMedium {
     }
 
     fn create(&self, name: &str) -> io::Result<Arc<dyn MediumFile>> {
-        let file = Arc::new(MemoryFile::default());
+        let file = Arc::new(MemoryFile { content: RwLock::default(), used: Arc::clone(&self.used) });
         self.with(|files| files.insert(name.to_owned(), file.clone()));
         Ok(file)
     }
@@ -70,7 +79,15 @@ impl Medium for MemoryMedium {
     }
 
     fn free_space(&self) -> io::Result<u64> {
-        Ok(u64::MAX)
+        Ok(self.capacity.map_or(u64::MAX, |all| all.saturating_sub(self.used.load(Ordering::Relaxed))))
+    }
+
+    fn capacity(&self) -> io::Result<Option<u64>> {
+        Ok(self.capacity)
+    }
+
+    fn is_memory(&self) -> bool {
+        true
     }
 
     fn describe(&self) -> String {
@@ -78,9 +95,17 @@ impl Medium for MemoryMedium {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct MemoryFile {
     content: RwLock<Content>,
+    used: Arc<AtomicU64>,
+}
+
+impl Drop for MemoryFile {
+    fn drop(&mut self) {
+        let content = self.content.get_mut().unwrap_or_else(PoisonError::into_inner);
+        self.used.fetch_sub((content.chunks.iter().flatten().count() * CHUNK) as u64, Ordering::Relaxed);
+    }
 }
 
 #[derive(Debug, Default)]
@@ -134,7 +159,10 @@ impl MediumFile for MemoryFile {
             if place.is_none() && source.iter().all(|byte| *byte == 0) {
                 continue;
             }
-            let bytes = place.get_or_insert_with(|| vec![0; CHUNK].into_boxed_slice());
+            let bytes = place.get_or_insert_with(|| {
+                self.used.fetch_add(CHUNK as u64, Ordering::Relaxed);
+                vec![0; CHUNK].into_boxed_slice()
+            });
             bytes[within..within + source.len()].copy_from_slice(source);
         }
         content.size = content.size.max(offset + buf.len() as u64);
@@ -161,7 +189,7 @@ impl MediumFile for MemoryFile {
                 break;
             };
             if range.len() == CHUNK {
-                *place = None;
+                self.used.fetch_sub(place.take().map_or(0, |_| CHUNK as u64), Ordering::Relaxed);
             } else if let Some(bytes) = place {
                 bytes[within..within + range.len()].fill(0);
             }
@@ -204,6 +232,21 @@ mod tests {
         let files = medium.files.lock().unwrap();
         let content = files["a"].content.read().unwrap();
         assert_eq!(content.chunks.iter().filter(|chunk| chunk.is_some()).count(), 2);
+    }
+
+    #[test]
+    fn free_space_follows_writes_holes_and_removals() {
+        let medium = MemoryMedium::new().with_capacity(10 * CHUNK as u64);
+        let free_chunks = || medium.free_space().unwrap() / CHUNK as u64;
+        let file = medium.create("a").unwrap();
+        file.write_at(&[7; 4 * CHUNK], 0).unwrap();
+        assert_eq!(free_chunks(), 6);
+        file.punch(0, CHUNK as u64).unwrap();
+        file.punch(0, CHUNK as u64).unwrap();
+        assert_eq!(free_chunks(), 7);
+        medium.remove("a").unwrap();
+        drop(file);
+        assert_eq!(free_chunks(), 10);
     }
 
     #[test]

@@ -128,7 +128,7 @@ impl SegmentFiles {
     }
 
     fn is_disk(&self) -> bool {
-        matches!(self.medium.capacity(), Ok(Some(_)))
+        !self.medium.is_memory() && matches!(self.medium.capacity(), Ok(Some(_)))
     }
 
     /// Allocates more of a segment that has `allocated` bytes. Returns how many it has then.

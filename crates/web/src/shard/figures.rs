@@ -1,17 +1,19 @@
-//! The figures of topics, groups and transactions at one moment.
+//! The figures of topics, groups and transactions. They are read in pieces, between which clients are served.
 
 use super::lag::{self, TopicLag};
 use super::lag_age::OldestUnread;
+use super::topics::partitions;
 use ottla_broker::Context;
 use ottla_broker::host::HostGone;
 use ottla_core::groups::{GroupListing, GroupState};
 use ottla_core::{Shard, StateBytes};
 use ottla_types::{Millis, TopicId};
-use std::collections::HashMap;
 use std::time::Duration;
 
 /// The most partitions, groups, and offsets of groups that get series of their own; the others are only counted.
 pub(crate) const MAX_SERIES: usize = 5000;
+/// The topics, partitions, groups and offsets after which a piece ends.
+const PIECE: usize = 4000;
 /// The most partitions of which a scrape reads a batch for the lag in seconds, and the longest time for all of them.
 const MAX_AGE_READS: usize = 200;
 const AGE_READ_TIME: Duration = Duration::from_secs(2);
@@ -26,7 +28,7 @@ pub(crate) const GROUP_STATES: [GroupState; 6] = [
     GroupState::Stable,
 ];
 
-/// What the shard holds at one moment.
+/// What the shard holds.
 #[derive(Debug, Default)]
 pub(crate) struct ShardFigures {
     /// Id, name and number of partitions.
@@ -86,7 +88,15 @@ pub(crate) struct OffsetFigures {
 /// Reads the figures of this moment.
 pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostGone> {
     // Figures are needed most while the disk is slow, so they do not wait for it.
-    let mut figures = broker.shards().catalog().peek(|shard, now, _| ShardFigures::of(shard, now)).await?;
+    let host = broker.shards().catalog();
+    let mut figures = host.peek(|shard, now, _| ShardFigures::totals(shard, now)).await?;
+    for add in [ShardFigures::add_topics, ShardFigures::add_groups] {
+        let mut cursor = Some(String::new());
+        while let Some(first) = cursor {
+            (cursor, figures) = host.peek(move |shard, _, _| (add(&mut figures, shard, &first), figures)).await?;
+            tokio::task::yield_now().await;
+        }
+    }
     let is_estimate = |one: &&mut OffsetFigures| one.oldest_unread.is_some_and(|oldest| oldest.is_estimate);
     let refine = async {
         for one in figures.offsets.iter_mut().filter(is_estimate).take(MAX_AGE_READS) {
@@ -102,9 +112,9 @@ pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostGone> 
 }
 
 impl ShardFigures {
-    fn of(shard: &Shard, now: Millis) -> ShardFigures {
+    fn totals(shard: &Shard, now: Millis) -> ShardFigures {
         let ages = shard.transactions().open().map(|one| now.since(one.state().started).0);
-        let mut figures = ShardFigures {
+        ShardFigures {
             transactional_ids: shard.transactions().count(),
             open_transactions: shard.transactions().open_count(),
             oldest_transaction_age_ms: ages.fold(0, i64::max),
@@ -116,51 +126,64 @@ impl ShardFigures {
             acls: shard.acls().all().count(),
             delegation_tokens: shard.delegation_tokens().all().count(),
             ..ShardFigures::default()
-        };
-        figures.add_topics(shard);
-        figures.add_groups(shard);
-        figures
-    }
-
-    fn add_topics(&mut self, shard: &Shard) {
-        let topics = shard.catalog().topics_by_name();
-        self.topics = topics.map(|topic| (topic.id, topic.name.clone(), topic.partitions)).collect();
-        let indexes: HashMap<TopicId, usize> =
-            self.topics.iter().enumerate().map(|(index, (id, ..))| (*id, index)).collect();
-        for (at, partition) in shard.partitions().iter() {
-            self.producers += partition.producer_count();
-            let Some(topic) = indexes.get(&at.topic) else { continue };
-            if self.partitions.len() >= MAX_SERIES {
-                self.left_out += 1;
-                continue;
-            }
-            self.partitions.push(PartitionFigures {
-                topic: *topic,
-                partition: at.partition,
-                start: partition.log_start().0,
-                last_stable: partition.last_stable().0,
-                high_watermark: partition.high_watermark().0,
-                bytes: partition.bytes(),
-            });
         }
-        self.left_out += self.topics.len().saturating_sub(MAX_SERIES);
-        self.topics.truncate(MAX_SERIES);
-        self.partitions.retain(|partition| partition.topic < MAX_SERIES);
     }
 
-    fn add_groups(&mut self, shard: &Shard) {
-        for listing in shard.groups().list() {
+    /// Adds a piece of the topics from a name on. Returns the name at which the next piece begins.
+    fn add_topics(&mut self, shard: &Shard, first: &str) -> Option<String> {
+        let mut seen = 0;
+        for topic in shard.catalog().topics_by_name_from(first) {
+            if seen >= PIECE {
+                return Some(topic.name.clone());
+            }
+            seen += 1 + topic.partitions as usize;
+            let index = self.topics.len();
+            if index < MAX_SERIES {
+                self.topics.push((topic.id, topic.name.clone(), topic.partitions));
+            } else {
+                self.left_out += 1;
+            }
+            for (number, partition) in partitions(shard, topic) {
+                self.producers += partition.producer_count();
+                if index >= MAX_SERIES || self.partitions.len() >= MAX_SERIES {
+                    self.left_out += 1;
+                    continue;
+                }
+                self.partitions.push(PartitionFigures {
+                    topic: index,
+                    partition: number,
+                    start: partition.log_start().0,
+                    last_stable: partition.last_stable().0,
+                    high_watermark: partition.high_watermark().0,
+                    bytes: partition.bytes(),
+                });
+            }
+        }
+        None
+    }
+
+    /// As [`ShardFigures::add_topics`], for groups.
+    fn add_groups(&mut self, shard: &Shard, first: &str) -> Option<String> {
+        let mut seen = 0;
+        for listing in shard.groups().list_from(first) {
+            if seen >= PIECE {
+                return Some(listing.group_id.to_owned());
+            }
+            seen += 1 + listing.members;
             if self.groups.len() >= MAX_SERIES {
                 self.left_out += 1;
                 continue;
             }
-            self.add_group(shard, &listing);
+            seen += self.add_group(shard, &listing);
         }
+        None
     }
 
-    /// Adds a group with its offsets. Its sums cover the partitions without a series too.
-    fn add_group(&mut self, shard: &Shard, listing: &GroupListing<'_>) {
+    /// Adds a group with its offsets. Its sums cover the partitions without a series too. Returns the number of
+    /// its partitions.
+    fn add_group(&mut self, shard: &Shard, listing: &GroupListing<'_>) -> usize {
         let lags = lag::of_group(shard, listing.group_id);
+        let count = lags.len();
         let mut topics = lag::by_topic(&lags);
         let room = MAX_SERIES.saturating_sub(self.group_topics);
         self.left_out += topics.len().saturating_sub(room);
@@ -188,5 +211,6 @@ impl ShardFigures {
             is_share: shard.groups().share(listing.group_id).is_some(),
             topics,
         });
+        count
     }
 }

@@ -18,8 +18,7 @@ pub(super) struct ObjectSweep {
 
 impl ObjectSweep {
     pub(super) fn new(shard: &Shard) -> ObjectSweep {
-        let delay = shard.catalog().settings().value("ottla.bucket.delete.delay.ms");
-        let delay: i64 = delay.and_then(|text| text.trim().parse().ok()).unwrap_or(0);
+        let delay = shard.catalog().settings().io.bucket_delete_delay.as_millis() as i64;
         ObjectSweep {
             interval: Millis(delay / 2).max(Millis(1000)),
             next_look: Millis(0),
