@@ -216,7 +216,11 @@ impl Config {
     /// # Errors
     /// A key is unknown or does not take its value.
     pub fn settings(&self) -> Result<Settings, BadConfig> {
-        let process = Process { memory_bytes: process::memory_bytes(), is_in_cluster: self.is_cluster(), has_records_in_memory: self.storage == Storage::Memory };
+        let process = Process {
+            memory_bytes: process::memory_bytes(),
+            is_in_cluster: self.is_cluster(),
+            has_records_in_memory: self.storage == Storage::Memory,
+        };
         Settings::from_configs(&kafka::without_controller(&self.broker, &self.ignored))
             .map(|settings| settings.in_process(process))
             .map_err(|error| BadConfig::new("broker configuration", explain(&error)))

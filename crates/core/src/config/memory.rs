@@ -91,7 +91,8 @@ impl MemoryPlan {
         default: impl Fn(&str) -> u64,
     ) -> MemoryPlan {
         let limit = given(MEMORY_LIMIT).unwrap_or(process.memory_bytes).max(MIN_MEMORY_LIMIT);
-        let mut plan = MemoryPlan { limit, state: 0, records: 0, corrected: Vec::new(), values: BTreeMap::new() };
+        let mut plan =
+            MemoryPlan { limit, state: 0, records: 0, corrected: Vec::new(), values: BTreeMap::new() };
         let fitting = |key: &str| {
             scaled(if key == QUEUED_REQUESTS { SHARED_REQUEST_BYTES } else { default(key) }, limit)
         };

@@ -6,7 +6,6 @@ use ottla_bucket::{Client, Probe};
 use ottla_core::config::Settings;
 use ottla_store::BucketOptions;
 use std::io;
-use std::time::Duration;
 
 /// The caller sets the nonce.
 pub(super) fn connect(url: &str, config: &Config, settings: &Settings) -> Result<BucketOptions, StartError> {

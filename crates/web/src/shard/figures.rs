@@ -93,7 +93,8 @@ pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostGone> 
     for add in [ShardFigures::add_topics, ShardFigures::add_groups] {
         let mut cursor = Some(String::new());
         while let Some(first) = cursor {
-            (cursor, figures) = host.peek(move |shard, _, _| (add(&mut figures, shard, &first), figures)).await?;
+            (cursor, figures) =
+                host.peek(move |shard, _, _| (add(&mut figures, shard, &first), figures)).await?;
             tokio::task::yield_now().await;
         }
     }
