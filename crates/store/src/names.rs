@@ -22,9 +22,9 @@ pub(crate) fn run_name(number: u64) -> String {
     format!("run-{number:012}")
 }
 
-/// An empty file whose name has a time in milliseconds: see [`crate::Log::erasure_mark`].
-pub(crate) fn erasure_mark_name(millis: u64) -> String {
-    format!("erasing-{millis}")
+/// An empty file whose name has a log position: see [`crate::Log::erasure_mark`].
+pub(crate) fn erasure_mark_name(position: u64) -> String {
+    format!("erasing-{position:020}")
 }
 
 /// The name that a file has until it is complete. A start removes files with such names.

@@ -12,8 +12,9 @@ use super::rewrite::{ErasureGoal, Rewriter};
 use ottla_core::Shard;
 use ottla_core::partitions::Deletion;
 use ottla_store::{Log, RecoveryReport};
-use ottla_types::record::LogRecord;
+use ottla_types::record::{LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, Millis};
+use std::collections::BTreeMap;
 
 /// How often a pass looks whether its step has finished.
 const POLL_INTERVAL: Millis = Millis(50);
@@ -23,22 +24,15 @@ const SNAPSHOT_INTERVAL: Millis = Millis(60_000);
 const MIN_RETRY_DELAY: Millis = Millis(5000);
 /// With a bucket, passes are this many delays apart, because each fills a segment and may rewrite whole runs.
 const DELAYS_BETWEEN_BUCKET_PASSES: i64 = 30;
-
-/// The tail that has to be rewritten.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct TailBoundary {
-    /// The end of a segment.
-    position: LogPosition,
-    /// All batches that were appended before this wall time lie before the position.
-    time: Millis,
-}
+/// The positions of removed runs are forgotten when this many are known.
+const MAX_RUN_POSITIONS: usize = 4096;
 
 /// Deletions that no pass has begun with.
 #[derive(Clone, Copy, Debug)]
 struct Request {
     due: Millis,
-    /// None if the tail cannot have their records.
-    tail: Option<TailBoundary>,
+    /// The end of the last segment that may have their records, unless an earlier pass has freed it.
+    tail: Option<LogPosition>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -54,7 +48,7 @@ enum Stage {
 
 #[derive(Clone, Copy, Debug)]
 struct Pass {
-    tail: Option<TailBoundary>,
+    tail: Option<LogPosition>,
     stage: Stage,
     next_look: Millis,
     has_failed: bool,
@@ -75,12 +69,14 @@ pub(super) struct ErasureContext<'a> {
 pub(super) struct Erasure {
     /// None if nothing is erased.
     delay: Option<Millis>,
-    /// Set by a deletion until the end of its turn: whether the tail may have its records.
-    deleted: Option<bool>,
+    /// Set by a deletion until the end of its turn: segments without adopted batches may have its records up to here.
+    deleted: Option<LogPosition>,
     request: Option<Request>,
     pass: Option<Pass>,
-    /// Only segments with adopted batches have batches that were appended before this wall time.
-    tail_since: Millis,
+    /// A pass has freed all segments before this position, except for those with adopted batches.
+    freed_below: LogPosition,
+    /// The originals of the batches in a run, and in all runs with lower numbers, lie before this position.
+    run_positions: BTreeMap<u64, LogPosition>,
     /// A deletion has set the log's mark since the last pass began.
     is_mark_new: bool,
     /// A client or retention has deleted something since the start.
@@ -94,10 +90,18 @@ impl Erasure {
         let is_new_log = recovered.snapshot.is_none() && recovered.records == 0;
         Erasure {
             delay,
-            deleted: (delay.is_some() && !is_new_log).then_some(true),
+            deleted: (delay.is_some() && !is_new_log).then_some(recovered.end),
             request: None,
             pass: None,
-            tail_since: Millis(0),
+            freed_below: LogPosition(0),
+            run_positions: shard
+                .partitions()
+                .runs()
+                .map(|(run, _)| run)
+                .max()
+                .map(|run| (run, recovered.end))
+                .into_iter()
+                .collect(),
             is_mark_new: false,
             has_deleted: false,
             not_before: Millis(0),
@@ -106,13 +110,30 @@ impl Erasure {
 
     /// Takes note of a record before it is applied.
     pub(super) fn note(&mut self, shard: &Shard, log: &Log, record: &LogRecord) {
-        let deletion = self.delay.and_then(|_| shard.partitions().deletion(shard.catalog(), record));
-        let Some(Deletion { newest, touches_tail, among_adopted }) = deletion else { return };
+        if self.delay.is_none() {
+            return;
+        }
+        if let LogRecord::Partitions(PartitionRecord::PartsInstalled(installed)) = record {
+            installed.parts.iter().for_each(|part| self.note_run(shard, log, part.run));
+        }
+        let Some(deletion) = shard.partitions().deletion(shard.catalog(), record) else { return };
+        let position_of =
+            |run| self.run_positions.range(run..).next().map_or(log.end(), |(_, position)| *position);
+        let originals = deletion.last_run.map_or(LogPosition(0), position_of);
         self.has_deleted = true;
-        self.deleted = self.deleted.max(Some(touches_tail || newest >= self.tail_since));
-        if among_adopted.is_some() {
+        self.deleted = self.deleted.max(Some(if deletion.touches_tail { log.end() } else { originals }));
+        if let mark @ Some(_) = mark_of(shard, deletion, originals) {
             self.is_mark_new = true;
-            log.set_erasure_mark(log.erasure_mark().max(among_adopted));
+            log.set_erasure_mark(log.erasure_mark().max(mark));
+        }
+    }
+
+    fn note_run(&mut self, shard: &Shard, log: &Log, run: u64) {
+        if self.run_positions.last_key_value().is_none_or(|(last, _)| *last < run) {
+            if self.run_positions.len() >= MAX_RUN_POSITIONS {
+                self.run_positions.retain(|run, _| shard.partitions().run(*run).is_some());
+            }
+            self.run_positions.insert(run, log.end());
         }
     }
 
@@ -130,14 +151,10 @@ impl Erasure {
     /// Call this before the rewriter continues, so that it adopts nothing from a segment that must be freed.
     pub(super) fn consider(&mut self, now: Millis, mut context: ErasureContext<'_>) {
         let Some(delay) = self.delay else { return };
-        if let Some(in_tail) = self.deleted.take() {
-            let log = &context.log;
-            let segment = log.segment_of(LogPosition(log.end().0.saturating_sub(1)));
-            let position = LogPosition((segment + 1) * log.segment_size());
-            if in_tail {
-                context.rewriter.adopt_nothing_before(position);
-            }
-            let tail = in_tail.then(|| TailBoundary { position, time: context.shard.wall(now) });
+        if let Some(position) = self.deleted.take() {
+            let end = LogPosition(position.0.next_multiple_of(context.log.segment_size()));
+            context.rewriter.adopt_nothing_before(end);
+            let tail = (end > self.freed_below).then_some(end);
             self.add_request(Request { due: now.after(delay), tail });
         }
         if self.deadline().is_none_or(|deadline| now < deadline) {
@@ -168,15 +185,13 @@ impl Erasure {
         let (partitions, log) = (context.shard.partitions(), &mut *context.log);
         let size = log.segment_size();
         match pass.stage {
-            Stage::EndingSegment if pass.tail.is_some_and(|tail| !log.advance_to(tail.position)) => {}
+            Stage::EndingSegment if pass.tail.is_some_and(|tail| !log.advance_to(tail)) => {}
             Stage::EndingSegment => {
                 self.is_mark_new = false;
                 context.rewriter.begin_erasure(ErasureGoal {
-                    tail_below: pass.tail.map(|tail| tail.position),
+                    tail_below: pass.tail,
                     objects: pass.tail.iter().flat_map(|_| partitions.objects()).collect(),
-                    last_adopted: log
-                        .erasure_mark()
-                        .and_then(|mark| partitions.last_adopted_segment_by(mark)),
+                    last_adopted: log.erasure_mark().map(|mark| log.segment_of(mark)),
                 });
                 pass.stage = Stage::Rewriting;
             }
@@ -210,7 +225,7 @@ impl Erasure {
             let due = now.after(self.delay.unwrap_or_default().max(MIN_RETRY_DELAY));
             return self.add_request(Request { due, tail: pass.tail });
         }
-        self.tail_since = pass.tail.map_or(self.tail_since, |tail| tail.time);
+        self.freed_below = self.freed_below.max(pass.tail.unwrap_or(self.freed_below));
         if !self.is_mark_new {
             log.set_erasure_mark(None);
         }
@@ -218,4 +233,11 @@ impl Erasure {
             tracing::info!("a pass has erased the records that were deleted before it");
         }
     }
+}
+
+/// Up to where segments with adopted batches may have the records of a deletion. Those segments also have the original
+/// of each batch that was rewritten from them. The originals of the deleted parts lie before `originals`.
+pub(super) fn mark_of(shard: &Shard, deletion: Deletion, originals: LogPosition) -> Option<LogPosition> {
+    let has_originals = deletion.last_run.is_some() && shard.partitions().adopted().batches > 0;
+    deletion.among_adopted.max(has_originals.then_some(originals))
 }

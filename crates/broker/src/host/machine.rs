@@ -3,7 +3,7 @@
 
 use super::clock::{Clock, SkippedTime};
 use super::deferred::DeferredCommands;
-use super::erasure::Erasure;
+use super::erasure::{Erasure, mark_of};
 use super::events::EventLog;
 use super::housekeeping::Housekeeping;
 use super::live_settings::LiveSettings;
@@ -114,10 +114,10 @@ pub(super) fn open_at(location: Location, options: Options) -> impl OpenLogFn {
     move |shard: &mut Shard, callbacks| {
         let mut erasure_mark = None;
         let open = Log::open(location, options, callbacks, &mut |item| {
-            if let ReplayItem::Entry(_, record) = &item
+            if let ReplayItem::Entry(at, record) = &item
                 && let Some(deletion) = shard.partitions().deletion(shard.catalog(), record)
             {
-                erasure_mark = erasure_mark.max(deletion.among_adopted);
+                erasure_mark = erasure_mark.max(mark_of(shard, deletion, at.position));
             }
             replay(shard, &item);
         })?;

@@ -85,10 +85,21 @@ fn expired_records_leave_too() {
     assert_eq!((values_in_files(&world, GONE), values_in_files(&world, KEPT)), (vec![], vec![100]));
 }
 
+#[test]
+fn the_originals_of_a_deleted_part_leave_the_open_segment() {
+    let mut world = world(&[("ottla.tail.max.batches", "10")]);
+    fill(&mut world, 4, &[(GONE, 100)]);
+    fill(&mut world, 3, &[(KEPT, 100)]);
+    world.run(5);
+    assert_eq!(world.driven.shard().partitions().get(at(GONE)).unwrap().tail_entries(), 0);
+    world.delete(GONE);
+    assert_erased(&mut world, &[]);
+}
+
 fn with_adopted_segments(gone_bytes: usize) -> World {
     let mut world = world(&[("ottla.adopt.min.batch.bytes", "4000")]);
     fill(&mut world, 6, &[(GONE, gone_bytes), (KEPT, LARGE), (KEPT, LARGE), (KEPT, LARGE), (KEPT, LARGE)]);
-    fill(&mut world, 70, &[(KEPT, LARGE)]);
+    fill(&mut world, 100, &[(KEPT, LARGE)]);
     assert!(world.driven.shard().partitions().adopted().batches > 60);
     world
 }

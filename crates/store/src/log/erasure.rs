@@ -6,7 +6,7 @@ use crate::free::{FreeQueue, FreeTarget};
 use crate::group_store::{Reservation, SpaceLevel};
 use ottla_layout::GROUP_HEADER;
 use ottla_types::record::{LogRecord, ProducersExpired};
-use ottla_types::{LogPosition, Millis, ProducerId, TopicId, TopicPartition};
+use ottla_types::{LogPosition, ProducerId, TopicId, TopicPartition};
 
 /// The size of an entry of filler, unless segments are small.
 const FILLER_BYTES: u64 = 1 << 20;
@@ -57,14 +57,13 @@ impl Log {
         self.core.free_later(vec![FreeTarget::Remnants]);
     }
 
-    /// Segments with adopted batches may hold deleted records that were appended up to this time. Each snapshot stores
-    /// the mark.
-    pub fn erasure_mark(&self) -> Option<Millis> {
-        self.core.lock().erasure_mark.map(|millis| Millis(millis.cast_signed()))
+    /// Segments with adopted batches may hold deleted records up to this position. Each snapshot stores the mark.
+    pub fn erasure_mark(&self) -> Option<LogPosition> {
+        self.core.lock().erasure_mark.map(LogPosition)
     }
 
     /// Sets [`Log::erasure_mark`].
-    pub fn set_erasure_mark(&self, mark: Option<Millis>) {
-        self.core.lock().erasure_mark = mark.map(|time| time.0.max(0).cast_unsigned());
+    pub fn set_erasure_mark(&self, mark: Option<LogPosition>) {
+        self.core.lock().erasure_mark = mark.map(|position| position.0);
     }
 }

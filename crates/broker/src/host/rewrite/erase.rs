@@ -56,7 +56,7 @@ pub(super) struct ErasureJobs {
 
 impl Rewriter {
     pub(in crate::host) fn adopt_nothing_before(&mut self, position: LogPosition) {
-        self.erasure.adopts_from = position;
+        self.erasure.adopts_from = self.erasure.adopts_from.max(position);
     }
 
     pub(in crate::host) fn begin_erasure(&mut self, goal: ErasureGoal) {
