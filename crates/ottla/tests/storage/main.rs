@@ -1,0 +1,8 @@
+//! The binary on folders, and on a mock of S3 on loopback: the probe, first users, and what remains in files.
+#![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
+
+mod files;
+mod places;
+mod probe;
+mod s3;
+mod world;

@@ -1,0 +1,136 @@
+//! Runs the binary in a temporary folder, with credentials for a mock of S3 and no other environment.
+
+use crate::s3::{self, Request, Response, Store};
+use rustix::process::{Pid, Signal, kill_process};
+use std::fs::File;
+use std::io::{BufRead, BufReader, Write};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tempfile::TempDir;
+
+/// Only a failing test waits this long.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+pub(crate) struct World {
+    pub(crate) store: Arc<Store>,
+    endpoint: String,
+    folder: TempDir,
+}
+
+#[derive(Debug)]
+pub(crate) struct Outcome {
+    pub(crate) status: Option<i32>,
+    pub(crate) out: String,
+    pub(crate) err: String,
+}
+
+/// A broker. Dropping it kills it.
+pub(crate) struct Serving {
+    child: Child,
+    pub(crate) address: String,
+    log: PathBuf,
+}
+
+impl World {
+    pub(crate) fn new() -> World {
+        World::with_store(|request, store| store.answer(&request))
+    }
+
+    pub(crate) fn with_store(answer: impl Fn(Request, &Store) -> Response + Send + Sync + 'static) -> World {
+        let store = Arc::<Store>::default();
+        let served = Arc::clone(&store);
+        let endpoint = s3::serve(move |request| answer(request, &served));
+        World { store, endpoint, folder: tempfile::tempdir().unwrap() }
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// A command line, split at blanks.
+    pub(crate) fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+        command.args(line.split(' ')).current_dir(self.folder.path()).env_clear().envs([
+            ("AWS_ENDPOINT_URL_S3", self.endpoint.as_str()),
+            ("AWS_ACCESS_KEY_ID", "test"),
+            ("AWS_SECRET_ACCESS_KEY", "test"),
+            ("AWS_REGION", "us-east-1"),
+            ("OTTLA_LISTEN", "127.0.0.1:0"),
+            ("OTTLA_HTTP", "off"),
+        ]);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command
+    }
+
+    pub(crate) fn run(&self, line: &str, input: &str) -> Outcome {
+        finish(self.command(line).spawn().unwrap(), input)
+    }
+
+    /// The output of a command that must succeed.
+    pub(crate) fn out(&self, line: &str, input: &str) -> String {
+        let outcome = self.run(line, input);
+        assert_eq!(outcome.status, Some(0), "{line}: {outcome:?}");
+        outcome.out
+    }
+
+    /// The message of a command that must end with this status.
+    pub(crate) fn err(&self, line: &str, status: i32) -> String {
+        let outcome = self.run(line, "password\n");
+        assert_eq!(outcome.status, Some(status), "{line}: {outcome:?}");
+        outcome.err
+    }
+
+    pub(crate) fn serve(&self, flags: &str) -> Serving {
+        let log = self.path("serve.log");
+        let mut child =
+            self.command(&format!("serve {flags}")).stderr(File::create(&log).unwrap()).spawn().unwrap();
+        let mut line = String::new();
+        BufReader::new(child.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+        let address = line.trim_start_matches("Ottla serves on ").split(',').next().unwrap().to_owned();
+        let serving = Serving { child, address, log };
+        assert!(!serving.address.is_empty(), "{}", serving.log());
+        serving
+    }
+}
+
+pub(crate) fn finish(mut child: Child, input: &str) -> Outcome {
+    // The command may end without reading its input.
+    let _ = child.stdin.take().unwrap().write_all(input.as_bytes());
+    let output = child.wait_with_output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    Outcome { status: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
+}
+
+pub(crate) fn terminate(child: &Child) {
+    kill_process(Pid::from_child(child), Signal::TERM).unwrap();
+}
+
+pub(crate) fn wait_until(what: &str, holds: impl Fn() -> bool) {
+    let deadline = Instant::now() + PATIENCE;
+    while !holds() {
+        assert!(Instant::now() < deadline, "it never happened that {what}");
+        std::thread::sleep(Duration::from_millis(200));
+    }
+}
+
+impl Serving {
+    fn log(&self) -> String {
+        std::fs::read_to_string(&self.log).unwrap()
+    }
+
+    /// Returns its log.
+    pub(crate) fn stop(mut self) -> String {
+        terminate(&self.child);
+        assert!(self.child.wait().unwrap().success(), "{}", self.log());
+        self.log()
+    }
+}
+
+impl Drop for Serving {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
