@@ -13,6 +13,9 @@ use ottla_wire::messages::alter_partition_reassignments_response::{
 use ottla_wire::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse};
 use ottla_wire::{ErrorCode, Text};
 
+/// The most replicas that an error message repeats.
+const SHOWN_REPLICAS: usize = 16;
+
 /// S-345: ALTER on the cluster.
 pub(crate) fn authorize(
     request: &mut AlterPartitionReassignmentsRequest,
@@ -74,7 +77,10 @@ fn judge(ctx: &Context, asked: &ReassignablePartition, is_known: bool) -> (Error
         None => (ErrorCode::NO_REASSIGNMENT_IN_PROGRESS, "no reassignment is in progress".to_owned()),
         Some(replicas) if ctx.is_assignment(&replicas) => (ErrorCode::NONE, String::new()),
         Some(replicas) => {
-            let why = format!("replicas must be live brokers, each at most once, and cannot be {replicas:?}");
+            let (shown, rest) = replicas.split_at(replicas.len().min(SHOWN_REPLICAS));
+            let more = if rest.is_empty() { "" } else { " and more" };
+            let why =
+                format!("replicas must be live brokers, each at most once, and cannot be {shown:?}{more}");
             (ErrorCode::INVALID_REPLICA_ASSIGNMENT, why)
         }
     }

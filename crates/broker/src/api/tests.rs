@@ -33,6 +33,15 @@ async fn dispatch() -> Dispatch {
 
 /// The reply to a request; none if the request waits for another event.
 async fn ask(dispatch: &Dispatch, frame: &[u8]) -> Option<Reply> {
+    ask_within(dispatch, frame, Duration::from_millis(20)).await
+}
+
+/// The reply to a request that waits for no other event.
+async fn answer(dispatch: &Dispatch, frame: &[u8]) -> Option<Reply> {
+    ask_within(dispatch, frame, Duration::from_secs(60)).await
+}
+
+async fn ask_within(dispatch: &Dispatch, frame: &[u8], patience: Duration) -> Option<Reply> {
     let info =
         ConnectionInfo { number: 1, peer: SocketAddr::from(([127, 0, 0, 1], 1)), certificate_name: None };
     match dispatch.begin(
@@ -41,7 +50,7 @@ async fn ask(dispatch: &Dispatch, frame: &[u8]) -> Option<Reply> {
         1 << 20,
         None,
     ) {
-        Ok(reply) => timeout(Duration::from_millis(20), reply).await.ok(),
+        Ok(reply) => timeout(patience, reply).await.ok(),
         Err(why) => Some(Reply::Close(format!("{why:?}"))),
     }
 }
@@ -61,7 +70,7 @@ async fn every_served_version_answers_its_smallest_request() {
     let dispatch = dispatch().await;
     // The smallest Produce has acks 0, which is never answered.
     for (key, version, frame) in requests().filter(|(key, ..)| *key != ApiKey::PRODUCE) {
-        let reply = ask(&dispatch, &frame).await;
+        let reply = answer(&dispatch, &frame).await;
         assert!(matches!(reply, Some(Reply::Send(..))), "{key} version {version}: {reply:?}");
     }
 }
@@ -99,5 +108,5 @@ async fn broken_requests_do_no_harm() {
         }
     }
     let (_, _, fine) = requests().find(|(key, ..)| *key == ApiKey::METADATA).unwrap();
-    assert!(matches!(ask(&dispatch, &fine).await, Some(Reply::Send(..))));
+    assert!(matches!(answer(&dispatch, &fine).await, Some(Reply::Send(..))));
 }

@@ -40,9 +40,11 @@ impl WorkClock {
     }
 
     /// Lets the other tasks run if this one has had its slice. A request whose client has left ends here.
+    ///
+    /// One part of the work may take many slices. The task then skips as many turns, so that all tasks get the same time.
     pub(crate) async fn pause(&mut self) {
-        if self.needs_pause() {
-            self.since_pause = Duration::ZERO;
+        while self.needs_pause() {
+            self.since_pause -= SLICE;
             tokio::task::yield_now().await;
         }
     }
