@@ -4,6 +4,7 @@
 mod charge;
 mod local;
 mod replica;
+mod throttle;
 
 pub use local::{LocalRequestError, answer_locally};
 
@@ -20,7 +21,7 @@ use crate::metrics::with_wait_timer;
 use crate::net::{
     BeginError, ConnectionEvent, ConnectionInfo, FrameBounds, Reply, ReplyFuture, RequestHandler,
 };
-use crate::quota::{self, Admission, OpenCounts, QuotaKind};
+use crate::quota::{Admission, OpenCounts, QuotaKind};
 use crate::session::{Listener, Session};
 use crate::trace::{Arrival, Recording, Stage};
 use crate::work::{self, AnswerCharge, Pool};
@@ -29,11 +30,10 @@ use charge::RepeatableRequest;
 use ottla_types::TopicId;
 use ottla_wire::frame::{self, RequestHeader};
 use ottla_wire::{ApiKey, DecodeError, DecodeProblem, Reader, Response, Uuid, Versions};
-use std::future::poll_fn;
 use std::net::IpAddr;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use throttle::with_busy_time;
 
 /// Bytes that the arrays of a request may take in addition to its frame, at most: about ten thousand partitions.
 const MOST_MEMORY: usize = 4 << 20;
@@ -183,20 +183,6 @@ async fn judge_and_answer<A: Api>(
     }
 }
 
-/// Runs a future, and measures the time during which it is not waiting.
-async fn with_busy_time<F: Future>(future: F) -> (F::Output, Duration) {
-    let mut future = pin!(future);
-    let mut busy = Duration::ZERO;
-    let output = poll_fn(|cx| {
-        let begun = Instant::now();
-        let polled = future.as_mut().poll(cx);
-        busy += begun.elapsed();
-        polled
-    });
-    let output = output.await;
-    (output, busy)
-}
-
 /// Takes out of a request what the client may not do, by the API's row.
 fn authorize<A: Api>(
     ctx: &Context,
@@ -210,45 +196,6 @@ fn authorize<A: Api>(
         Verdict::Allowed
     } else {
         check(request, &rights.for_request(A::KEY, version), version)
-    }
-}
-
-impl<T: Response> Outcome<T> {
-    /// The outcome with this throttle time, if it is longer than that of the response.
-    fn throttled(mut self, span: Duration) -> Outcome<T> {
-        if span.is_zero() {
-            return self;
-        }
-        match &mut self {
-            Outcome::Send(response)
-            | Outcome::Charged(response, _)
-            | Outcome::Packed(response, _)
-            | Outcome::SendAndClose(response, _) => {
-                response.set_throttle_time(response.throttle_time().max(quota::millis(span)));
-            }
-            Outcome::Nothing | Outcome::Close(_) | Outcome::Muted(..) => {}
-        }
-        Outcome::Muted(Box::new(self), span)
-    }
-
-    /// The outcome without its mute, and for how long the connection is muted: for the throttle time of the response at
-    /// least.
-    fn split_mute(self) -> (Outcome<T>, Duration) {
-        match self {
-            Outcome::Muted(outcome, span) => {
-                let (outcome, other) = outcome.split_mute();
-                (outcome, span.max(other))
-            }
-            Outcome::Send(ref response)
-            | Outcome::Charged(ref response, _)
-            | Outcome::Packed(ref response, _) => {
-                let span = u64::try_from(response.throttle_time()).unwrap_or(0);
-                (self, Duration::from_millis(span))
-            }
-            outcome @ (Outcome::Nothing | Outcome::Close(_) | Outcome::SendAndClose(..)) => {
-                (outcome, Duration::ZERO)
-            }
-        }
     }
 }
 
