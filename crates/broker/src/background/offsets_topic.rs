@@ -121,8 +121,8 @@ impl TopicCopy {
         Ok(())
     }
 
-    /// Begins a round. Returns the groups that differ from their copies. The copies are compared under the lock, so that
-    /// only the ids of these groups are copied.
+    /// Begins a round. Returns the groups that differ from their copies. The copies are compared under the lock, so
+    /// that only the ids of these groups are copied.
     async fn changed_groups(&mut self, ctx: &Context) -> Result<Vec<String>, Interruption> {
         self.round += 1;
         let mut comparison = Comparison {

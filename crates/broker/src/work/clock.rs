@@ -41,7 +41,7 @@ impl WorkClock {
 
     /// Lets the other tasks run if this one has had its slice. A request whose client has left ends here.
     ///
-    /// One part of the work may take many slices. The task then skips as many turns, so that all tasks get the same time.
+    /// One part of the work may take many slices. The task then skips as many turns, so that all get equal time.
     pub(crate) async fn pause(&mut self) {
         while self.needs_pause() {
             self.since_pause -= SLICE;

@@ -19,4 +19,5 @@ mod topics;
 mod trace;
 mod transactions;
 mod verdicts;
+mod work;
 mod world;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ottla_broker::host::{self, HostOptions, Snapshots};
-use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Server};
+use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Limits, Server};
 use ottla_core::config::Settings;
 use ottla_store::{MemoryMedium, Options};
 use ottla_wire::messages::Request;
@@ -15,6 +15,10 @@ use tokio::net::{TcpListener, TcpStream};
 
 /// A broker with the given configuration on top of the defaults.
 pub(crate) async fn broker(configs: &[(&str, &str)]) -> Server {
+    broker_with_limits(configs, Limits::default()).await
+}
+
+pub(crate) async fn broker_with_limits(configs: &[(&str, &str)], limits: Limits) -> Server {
     let configs: BTreeMap<String, String> =
         configs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     let options = HostOptions {
@@ -27,7 +31,7 @@ pub(crate) async fn broker(configs: &[(&str, &str)]) -> Server {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let advertised = AdvertisedAddress { host: "localhost".to_owned(), port: 0 };
     let advertised = advertised.bound_to(listener.local_addr().unwrap());
-    let options = ContextOptions::new(advertised, "memory");
+    let options = ContextOptions { limits, ..ContextOptions::new(advertised, "memory") };
     let context = Context::new(started.host, started.reader, options).await.unwrap();
     Server::bind(listener, context).unwrap()
 }

@@ -1,5 +1,5 @@
-//! Reads the offsets that an OffsetFetch asks for. The nested lists of the request become one list of steps, so that the
-//! read can pause anywhere.
+//! Reads the offsets that an OffsetFetch asks for. The nested lists of the request become one list of steps, so that
+//! the read can pause anywhere.
 
 use crate::api::group_member::fencing_code;
 use crate::api::offset_topics::topic_ref;
