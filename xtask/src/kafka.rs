@@ -127,7 +127,7 @@ fn log_file(options: &Options) -> PathBuf {
 }
 
 fn await_ready(guard: &mut Guard, port: u16, log: &Path) -> Result<(), String> {
-    let deadline = Instant::now() + Duration::from_secs(60);
+    let deadline = Instant::now() + Duration::from_secs(240);
     loop {
         let unready = match raw::api_versions(process::local(port)) {
             Ok(_) => return Ok(()),
@@ -138,7 +138,7 @@ fn await_ready(guard: &mut Guard, port: u16, log: &Path) -> Result<(), String> {
             return Err(format!("Apache Kafka ended with {status}; see {log}"));
         }
         if Instant::now() >= deadline {
-            return Err(format!("Apache Kafka is not ready after 60 s: {unready}; see {log}"));
+            return Err(format!("Apache Kafka is not ready after 240 s: {unready}; see {log}"));
         }
         std::thread::sleep(Duration::from_millis(50));
     }

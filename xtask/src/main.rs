@@ -8,6 +8,7 @@ mod access;
 mod apis;
 mod bench;
 mod certificates;
+mod client_faults;
 mod compaction;
 mod conformance;
 mod count;
@@ -55,6 +56,8 @@ enum Chore {
     Count(count::Options),
     /// Run stock clients against Ottla or Apache Kafka and print who can do what.
     E2e(e2e::Options),
+    /// Provoke known faults of stock clients on Ottla and on Apache Kafka.
+    ClientFaults(client_faults::Options),
     /// Administer a secured Ottla or Apache Kafka with Kafka's command line tools.
     Tools(tools::Options),
     /// Play the same requests to Apache Kafka and to Ottla and compare every field of every answer.
@@ -83,6 +86,7 @@ fn main() -> ExitCode {
         Chore::Bench(bench) => bench::run(&bench),
         Chore::Count(options) => count::run(&options),
         Chore::E2e(options) => e2e::run(&options),
+        Chore::ClientFaults(options) => client_faults::run(&options),
         Chore::Tools(options) => tools::run(&options),
         Chore::Conformance(options) => conformance::run(&options),
         Chore::Compaction(options) => compaction::run(&options),

@@ -13,7 +13,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-mod program;
+pub(crate) mod program;
 mod run;
 
 /// What to run.

@@ -345,7 +345,7 @@ def share_consume(bootstrap, run_id):
             check(not any(member.commit_sync().values()), "an acknowledgement failed")
         return sum(map(len, counts.values()))
 
-    # With two members for the single last record, one is closed while it is still starting. That close() sometimes does not return.
+    # With two members for the single last record, one is closed while it is still starting: see e2e/client-faults/share_close.py.
     for numbers, total, size in [(range(40), 70, 2), ([40], 71, 1)]:
         send(p, run_id, 0, *(b"%d" % i for i in numbers))
         flush(p)
