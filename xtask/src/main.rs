@@ -20,6 +20,7 @@ mod pages;
 mod planted;
 mod process;
 mod program;
+mod public_items;
 mod raw;
 mod rules;
 mod schemas;
@@ -47,6 +48,8 @@ enum Chore {
     Schemas(schemas::Schemas),
     /// Gather what is served into docs/evidence/apis.md.
     Apis(apis::Options),
+    /// Check that the public crates still have every feature and item of xtask/data/public-items.txt.
+    PublicItems(public_items::Options),
     /// Run the tests that name rules or bug reports, print which shows what, and write docs/evidence/rules.md.
     Rules(rules::Options),
     /// Measure Ottla beside its peers in one run and write docs/evidence/benchmarks.md.
@@ -82,6 +85,7 @@ fn main() -> ExitCode {
         Chore::Kafka { port, dir } => kafka::run(port, dir),
         Chore::Schemas(what) => schemas::run(&what),
         Chore::Apis(options) => apis::run(&options),
+        Chore::PublicItems(options) => public_items::run(&options),
         Chore::Rules(options) => rules::run(&options),
         Chore::Bench(bench) => bench::run(&bench),
         Chore::Count(options) => count::run(&options),
