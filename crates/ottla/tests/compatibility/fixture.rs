@@ -1,0 +1,75 @@
+//! A data folder or a bucket on which brokers run.
+
+use crate::files::{self, Files};
+use crate::program::{Program, Server};
+use crate::{here, s3, wait_for};
+use std::path::PathBuf;
+use tempfile::TempDir;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Medium {
+    Folder,
+    Bucket,
+}
+
+impl Medium {
+    /// The stored data (`zip`) of a fixture, or the answers (`jsonl`) of the version that wrote it.
+    pub(crate) fn file(self, fixture: &str, ending: &str) -> PathBuf {
+        here(&format!("fixtures/{fixture}/{}.{ending}", format!("{self:?}").to_lowercase()))
+    }
+}
+
+/// The names of all fixtures.
+pub(crate) fn names() -> Vec<String> {
+    let entries = here("fixtures").read_dir().unwrap();
+    let names: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+    assert!(names.iter().any(|name| name == FIRST));
+    names
+}
+
+/// The fixture of the first released version.
+pub(crate) const FIRST: &str = "a953df2";
+
+pub(crate) enum Storage {
+    Folder(TempDir),
+    Bucket(s3::Store),
+}
+
+impl Storage {
+    pub(crate) fn new(medium: Medium, files: Files) -> Storage {
+        if medium == Medium::Bucket {
+            return Storage::Bucket(s3::Store::start(files));
+        }
+        let folder = tempfile::tempdir().unwrap();
+        files.iter().for_each(|(name, bytes)| std::fs::write(folder.path().join(name), bytes).unwrap());
+        Storage::Folder(folder)
+    }
+
+    pub(crate) fn of_fixture(medium: Medium, fixture: &str) -> Storage {
+        Storage::new(medium, files::unpack(&medium.file(fixture, "zip")))
+    }
+
+    pub(crate) fn files(&self) -> Files {
+        match self {
+            Storage::Folder(folder) => files::read_folder(folder.path()),
+            Storage::Bucket(store) => store.objects(),
+        }
+    }
+
+    /// The flags of `ottla serve`.
+    pub(crate) fn flags(&self) -> Vec<String> {
+        match self {
+            Storage::Folder(folder) => vec![format!("--data={}", folder.path().display())],
+            Storage::Bucket(store) => {
+                vec!["--bucket=s3://events".to_owned(), format!("--bucket-endpoint=http://{}", store.address)]
+            }
+        }
+    }
+
+    /// Starts the only broker, and waits until it writes the log.
+    pub(crate) fn serve(&self, program: &Program, settings: &[&str]) -> Server {
+        let server = program.serve(&self.flags(), settings);
+        wait_for("a leader", || server.metric("ottla_is_leader") == Some(1.0));
+        server
+    }
+}

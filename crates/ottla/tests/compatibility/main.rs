@@ -1,0 +1,41 @@
+//! The promises of docs/guide/compatibility.md, checked on the binary: what a released version has stored opens whole,
+//! and none of its commands, flags, keys, routes, JSON fields and metrics is gone.
+#![expect(
+    clippy::unwrap_used,
+    reason = "helpers of tests; clippy.toml lets tests unwrap, but not their helpers"
+)]
+
+mod files;
+mod fixture;
+mod interfaces;
+mod program;
+mod s3;
+mod script;
+mod session;
+mod stored_data;
+mod writer;
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+/// Only a failing test waits this long.
+const PATIENCE: Duration = Duration::from_secs(180);
+
+fn here(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compatibility").join(name)
+}
+
+fn wait_for(what: &str, mut holds: impl FnMut() -> bool) {
+    let deadline = Instant::now() + PATIENCE;
+    while !holds() {
+        assert!(Instant::now() < deadline, "waited in vain for {what}");
+        std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+#[test]
+#[expect(deprecated, reason = "the alias is the subject")]
+fn the_deprecated_name_of_a_failure_is_the_same_type() {
+    let stopped: Result<(), ottla::Failed> = ottla::Broker::in_memory().start().unwrap().stop();
+    assert_eq!(stopped, Ok(()));
+}

@@ -1,0 +1,119 @@
+//! A build of `ottla`, and a broker of it as a child process.
+
+use crate::PATIENCE;
+use std::ffi::OsString;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+
+/// No member leaves its group during a test, and the user `admin` may do all.
+const SETTINGS: [&str; 20] = [
+    "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+    "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256",
+    "listener.name.sasl_plaintext.plain.sasl.jaas.config=\
+     org.apache.kafka.common.security.plain.PlainLoginModule required user_admin=\"admin\";",
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users=User:admin",
+    "delegation.token.secret.key=secret",
+    "transaction.max.timeout.ms=86400000",
+    "group.consumer.max.session.timeout.ms=1800000",
+    "group.consumer.session.timeout.ms=1800000",
+    "group.consumer.assignment.interval.ms=0",
+    "group.share.max.session.timeout.ms=1800000",
+    "group.share.session.timeout.ms=1800000",
+    "group.share.assignment.interval.ms=0",
+    "group.streams.max.session.timeout.ms=1800000",
+    "group.streams.session.timeout.ms=1800000",
+    "group.streams.assignment.interval.ms=0",
+    "group.streams.initial.rebalance.delay.ms=0",
+    "ottla.cluster.inline.max.bytes=0",
+    "ottla.cluster.flush.ms=10",
+    "ottla.bucket.puts.per.second=1000",
+];
+
+#[derive(Clone)]
+pub(crate) struct Program {
+    binary: PathBuf,
+    pub(crate) environment: Vec<(&'static str, OsString)>,
+}
+
+impl Program {
+    pub(crate) fn of_this_build() -> Program {
+        Program { binary: env!("CARGO_BIN_EXE_ottla").into(), environment: Vec::new() }
+    }
+
+    /// The binary that the variable `RELEASED_BINARY` names, or else this build.
+    pub(crate) fn released() -> Program {
+        let named = |binary: OsString| Program { binary: binary.into(), environment: Vec::new() };
+        std::env::var_os("RELEASED_BINARY").map_or_else(Program::of_this_build, named)
+    }
+
+    pub(crate) fn command(&self) -> Command {
+        let mut command = Command::new(&self.binary);
+        command.env_clear().envs([("AWS_ACCESS_KEY_ID", "test"), ("AWS_SECRET_ACCESS_KEY", "test")]);
+        command.envs(self.environment.iter().cloned()).stdin(Stdio::null());
+        command
+    }
+
+    /// The standard output of a command that must succeed.
+    pub(crate) fn output(&self, arguments: &[&str]) -> String {
+        let output = self.command().args(arguments).output().unwrap();
+        assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    pub(crate) fn serve(&self, storage: &[String], settings: &[&str]) -> Server {
+        let mut command = self.command();
+        command.args(["serve", "--http=127.0.0.1:0", "--log=warn", "--trace"]).args(storage);
+        command.args(SETTINGS.iter().chain(settings).map(|setting| format!("--set={setting}")));
+        let mut process = Process(command.stdout(Stdio::piped()).spawn().unwrap());
+        let output = BufReader::new(process.0.stdout.take().unwrap());
+        let (sender, lines) = std::sync::mpsc::channel();
+        std::thread::spawn(move || {
+            output.lines().map_while(Result::ok).for_each(|line| drop(sender.send(line)))
+        });
+        let line = lines.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("no broker starts on {storage:?}"));
+        let address_after =
+            |text| line.split_once(text).unwrap().1.split(',').next().unwrap().parse().unwrap();
+        Server { address: address_after("serves on "), http: address_after("http://"), _process: process }
+    }
+}
+
+struct Process(Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // It may have ended already.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// A broker, which is killed when this is dropped.
+pub(crate) struct Server {
+    pub(crate) address: SocketAddr,
+    pub(crate) http: SocketAddr,
+    _process: Process,
+}
+
+impl Server {
+    /// The status and the body of the response.
+    pub(crate) fn request(&self, method: &str, path: &str) -> (u16, String) {
+        let mut stream = TcpStream::connect(self.http).unwrap();
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        // HTTP/1.0 has no chunks.
+        let request = format!("{method} {path} HTTP/1.0\r\nhost: {}\r\ncontent-length: 0\r\n\r\n", self.http);
+        stream.write_all(request.as_bytes()).unwrap();
+        let mut response = Vec::new();
+        stream.read_to_end(&mut response).unwrap();
+        let response = String::from_utf8_lossy(&response);
+        (response[9..12].parse().unwrap(), response.split_once("\r\n\r\n").unwrap().1.to_owned())
+    }
+
+    /// The value of a metric without labels.
+    pub(crate) fn metric(&self, name: &str) -> Option<f64> {
+        let (_, text) = self.request("GET", "/metrics");
+        text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
+    }
+}

@@ -1,0 +1,63 @@
+//! This build must answer on the data of each fixture as the version that wrote it did.
+
+use crate::files;
+use crate::fixture::{self, Medium, Storage};
+use crate::program::Program;
+use crate::session::Session;
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+/// An empty line of the answers stands for `kill -9` and a new start.
+fn replay(medium: Medium, fixture: &str) {
+    let storage = Storage::of_fixture(medium, fixture);
+    let answers = std::fs::read_to_string(medium.file(fixture, "jsonl")).unwrap();
+    let lives: Vec<&str> = answers.split("\n\n").collect();
+    assert!(lives.len() > 1 && lives.iter().all(|life| !life.is_empty()));
+    for life in lives {
+        let server = storage.serve(&Program::of_this_build(), &[]);
+        let mut session = Session::log_in(server.address);
+        for exchange in life.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()) {
+            if let Some(difference) = difference(&exchange["response"], &session.answer(&exchange)) {
+                panic!("{medium:?} of {fixture}, {} {}: {difference}", exchange["api"], exchange["request"]);
+            }
+        }
+    }
+}
+
+/// The path and the values of the first difference.
+fn difference(expected: &Value, actual: &Value) -> Option<String> {
+    let inner = match (expected, actual) {
+        _ if expected == actual => return None,
+        (Value::Object(fields), Value::Object(_)) => fields
+            .iter()
+            .find_map(|(name, field)| Some(format!("/{name}{}", difference(field, &actual[name])?))),
+        (Value::Array(old), Value::Array(new)) => (0..old.len().min(new.len()))
+            .find_map(|index| Some(format!("/{index}{}", difference(&old[index], &new[index])?))),
+        _ => None,
+    };
+    inner.or_else(|| Some(format!(" was {expected}, but is {actual}")))
+}
+
+#[test]
+fn every_stored_folder_opens_whole_and_takes_more() {
+    fixture::names().iter().for_each(|fixture| replay(Medium::Folder, fixture));
+}
+
+#[test]
+fn every_stored_bucket_opens_whole_and_takes_more() {
+    fixture::names().iter().for_each(|fixture| replay(Medium::Bucket, fixture));
+}
+
+#[test]
+fn the_fixtures_have_every_kind_of_record_and_file() {
+    let mut tags = BTreeSet::new();
+    for fixture in fixture::names() {
+        let folder = files::unpack(&Medium::Folder.file(&fixture, "zip"));
+        let bucket = files::unpack(&Medium::Bucket.file(&fixture, "zip"));
+        assert!(["segment-", "snapshot-", "run-"].iter().all(|prefix| files::has(&folder, prefix)));
+        assert!(["log/", "snap/", "run/", "data/"].iter().all(|prefix| files::has(&bucket, prefix)));
+        tags.extend([folder, bucket].iter().flat_map(files::replayed_tags));
+    }
+    let missing: Vec<_> = ottla_layout::record::KINDS.iter().filter(|(tag, _)| !tags.contains(tag)).collect();
+    assert!(missing.is_empty(), "no fixture has {missing:?}; CONTRIBUTING.md says how to add one");
+}

@@ -1,0 +1,146 @@
+//! The program that writes a fixture; CONTRIBUTING.md has its command.
+//!
+//! The brokers that write have their clock in the next century. So no transaction, token or offset of a fixture expires
+//! when a test opens it. Every broker ends by `kill -9`.
+
+use crate::files::{self, Files};
+use crate::fixture::{Medium, Storage};
+use crate::program::{Program, Server};
+use crate::script::Player;
+use crate::session::Session;
+use crate::{here, wait_for};
+use ottla_layout::{Geometry, Identity};
+use serde_json::{Value, json};
+use std::path::Path;
+
+const HOUR: u64 = 3600;
+const CENTURY: u64 = 100 * 365 * 24 * HOUR;
+/// The section `bulk` has more batches than half of this, which starts a rewrite.
+const SHORT_TAIL: &str = "ottla.tail.max.batches=16";
+
+#[test]
+#[ignore = "writes a fixture"]
+fn write_fixture() {
+    let name = std::env::var("FIXTURE").unwrap();
+    std::fs::create_dir(here("fixtures").join(&name)).expect("a fixture is never written again");
+    let scratch = tempfile::tempdir().unwrap();
+    let library = scratch.path().join("future.so");
+    let mut compiler = std::process::Command::new("cc");
+    assert!(
+        compiler
+            .args(["-shared", "-fPIC", "-o"])
+            .arg(&library)
+            .arg(here("future.c"))
+            .status()
+            .unwrap()
+            .success()
+    );
+    for medium in [Medium::Folder, Medium::Bucket] {
+        let storage = Storage::new(medium, initial_files(medium));
+        let mut players = [Player::new("a"), Player::new("b")];
+        write(&storage, &library, &mut players);
+        files::pack(&storage.files(), &medium.file(&name, "zip"));
+        let answers = record(&Storage::of_fixture(medium, &name), &mut players);
+        std::fs::write(medium.file(&name, "jsonl"), answers).unwrap();
+    }
+}
+
+/// A folder gets the smallest segments, as it does on a small disk, because only whole segments are adopted.
+fn initial_files(medium: Medium) -> Files {
+    let identity = Identity { log_id: 1, shard: 0, geometry: Geometry::new(4 << 20).unwrap() };
+    let file = ("identity".to_owned(), identity.encode().to_vec());
+    (medium == Medium::Folder).then_some(file).into_iter().collect()
+}
+
+/// The first player's state ends up in the snapshot, and the second one's in the log after it.
+fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
+    let ahead = |seconds: u64| {
+        let mut program = Program::released();
+        program.environment =
+            vec![("LD_PRELOAD", library.into()), ("SECONDS_AHEAD", seconds.to_string().into())];
+        program
+    };
+    let server = storage.serve(&ahead(CENTURY), &["ottla.cluster.level.max=1"]);
+    first.play("idle", &mut Session::log_in(server.address), None);
+    drop(server);
+
+    let program = ahead(CENTURY + 4 * HOUR);
+    write_runs(storage, &program, first);
+    write_state(storage, &program, first);
+    let server = storage.serve(&program, &["ottla.snapshot.bytes=1048576"]);
+    first.play("once", &mut Session::log_in(server.address), None);
+    wait_for("a snapshot", || files::has(&storage.files(), "snap"));
+    drop(server);
+
+    let expiry = ["producer.id.expiration.ms=7200000", "transactional.id.expiration.ms=7200000"];
+    let server = storage.serve(&program, &expiry);
+    let mut session = Session::log_in(server.address);
+    wait_for("the expiry of the idle producer", || {
+        let producers = json!({"topics": [{"name": "idle", "partitionIndexes": [0]}]});
+        let producers = session.call("DescribeProducers", 0, &producers);
+        let ids = session.call("DescribeTransactions", 0, &json!({"transactionalIds": ["idle"]}));
+        producers.pointer("/topics/0/partitions/0/activeProducers/0").is_none()
+            && ids["transactionStates"][0]["errorCode"] != 0
+    });
+    drop(server);
+    write_runs(storage, &program, second);
+    write_state(storage, &program, second);
+}
+
+fn write_runs(storage: &Storage, program: &Program, player: &mut Player) {
+    if matches!(storage, Storage::Folder(_)) {
+        let server = storage.serve(program, &["ottla.tail.max.bytes=12582912"]);
+        let before = server.metric("ottla_adopted_bytes");
+        player.play("adopt", &mut Session::log_in(server.address), None);
+        wait_for("the adoption", || server.metric("ottla_adopted_bytes") > before);
+    }
+    let server = storage.serve(program, &[SHORT_TAIL]);
+    player.play("bulk", &mut Session::log_in(server.address), None);
+    wait_for("the rewrite", || server.metric("ottla_tail_batches").is_some_and(|batches| batches <= 8.0));
+}
+
+/// On a bucket, a replica takes the records and writes them to data objects.
+fn write_state(storage: &Storage, program: &Program, player: &mut Player) {
+    let server = storage.serve(program, &[]);
+    let mut session = Session::log_in(server.address);
+    let replica: Option<Server> = matches!(storage, Storage::Bucket(_)).then(|| {
+        raise_level(program, &server);
+        program.serve(&storage.flags(), &[])
+    });
+    let mut producer = replica.as_ref().map(|replica| Session::log_in(replica.address));
+    player.play("state", &mut session, producer.as_mut());
+}
+
+fn raise_level(program: &Program, server: &Server) {
+    let keys: Value =
+        serde_json::from_str(&program.output(&["config", "ottla.cluster.level.max", "--json"])).unwrap();
+    let password = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&password, "admin").unwrap();
+    program.output(&[
+        "cluster",
+        "level",
+        keys[0]["default"].as_str().unwrap(),
+        &format!("--bootstrap-server={}", server.address),
+        "--sasl-mechanism=PLAIN",
+        "--sasl-user=admin",
+        &format!("--sasl-password-file={}", password.path().display()),
+    ]);
+}
+
+/// What the writing version answers on its own data, at the true time.
+fn record(storage: &Storage, players: &mut [Player; 2]) -> String {
+    let first: &[&str] = match storage {
+        Storage::Folder(_) => &["read adopted", "read", "continue"],
+        Storage::Bucket(_) => &["read", "continue"],
+    };
+    let lives = [first, &["read again"]].map(|sections| {
+        let server = storage.serve(&Program::released(), &[]);
+        let mut session = Session::log_in(server.address);
+        let mut lines = Vec::new();
+        for section in sections {
+            lines.extend(players.iter_mut().flat_map(|player| player.play(section, &mut session, None)));
+        }
+        lines.iter().map(Value::to_string).collect::<Vec<_>>().join("\n")
+    });
+    lives.join("\n\n") + "\n"
+}
