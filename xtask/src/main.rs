@@ -8,6 +8,7 @@ mod access;
 mod apis;
 mod bench;
 mod certificates;
+mod client_faults;
 mod compaction;
 mod conformance;
 mod count;
@@ -19,6 +20,7 @@ mod pages;
 mod planted;
 mod process;
 mod program;
+mod public_items;
 mod raw;
 mod rules;
 mod schemas;
@@ -47,6 +49,8 @@ enum Chore {
     Schemas(schemas::Schemas),
     /// Gather what is served into docs/evidence/apis.md.
     Apis(apis::Options),
+    /// Check that the public crates still have every feature and item of xtask/data/public-items.txt.
+    PublicItems(public_items::Options),
     /// Run the tests that name rules or bug reports, print which shows what, and write docs/evidence/rules.md.
     Rules(rules::Options),
     /// Measure Ottla beside its peers in one run and write docs/evidence/benchmarks.md.
@@ -56,6 +60,8 @@ enum Chore {
     Count(count::Options),
     /// Run stock clients against Ottla or Apache Kafka and print who can do what.
     E2e(e2e::Options),
+    /// Provoke known faults of stock clients on Ottla and on Apache Kafka.
+    ClientFaults(client_faults::Options),
     /// Administer a secured Ottla or Apache Kafka with Kafka's command line tools.
     Tools(tools::Options),
     /// Play the same requests to Apache Kafka and to Ottla and compare every field of every answer.
@@ -82,10 +88,12 @@ fn main() -> ExitCode {
         Chore::Kafka { port, dir } => kafka::run(port, dir),
         Chore::Schemas(what) => schemas::run(&what),
         Chore::Apis(options) => apis::run(&options),
+        Chore::PublicItems(options) => public_items::run(&options),
         Chore::Rules(options) => rules::run(&options),
         Chore::Bench(bench) => bench::run(&bench),
         Chore::Count(options) => count::run(&options),
         Chore::E2e(options) => e2e::run(&options),
+        Chore::ClientFaults(options) => client_faults::run(&options),
         Chore::Tools(options) => tools::run(&options),
         Chore::Conformance(options) => conformance::run(&options),
         Chore::Compaction(options) => compaction::run(&options),
