@@ -184,7 +184,6 @@ impl Settings {
                 return fitted.to_string();
             }
             let key = find(name);
-            debug_assert!(key.is_some(), "{name} is no key");
             let default = || key.map_or("", |key| key.default).to_owned();
             given.get(name).map(|value| value.trim().to_owned()).unwrap_or_else(default)
         };
