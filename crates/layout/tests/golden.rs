@@ -350,11 +350,7 @@ fn access() -> Vec<LogRecord> {
 fn nodes() -> Vec<LogRecord> {
     let address = |port| NodeAddress { host: "a".to_owned(), port };
     let (zone, listeners) = (Some("z".to_owned()), vec![("SSL".to_owned(), address(9092))]);
-    let versions = vec![SharedSettings { version: 1, values: vec![("k".to_owned(), "v".to_owned())] }];
-    vec![
-        Node { id: 2, is_live: true, zone, listeners, internal: Some(address(9093)) }.into(),
-        SettingsAccepted { versions }.into(),
-    ]
+    vec![Node { id: 2, is_live: true, zone, listeners, internal: Some(address(9093)) }.into()]
 }
 
 fn consumer_group() -> ConsumerGroupUpdated {
@@ -486,6 +482,10 @@ fn placements() -> Vec<LogRecord> {
         BatchReferenced { batch: BatchAppended { payload: Bytes::new(), ..batch() }, address }.into(),
         LevelRaised { level: 2 }.into(),
         ObjectsReserved { next: 0x2_0000 }.into(),
+        SettingsAccepted {
+            versions: vec![SharedSettings { version: 1, values: vec![("k".to_owned(), "v".to_owned())] }],
+        }
+        .into(),
     ]
 }
 
