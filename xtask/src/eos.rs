@@ -208,9 +208,13 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
     let text = scene.ledger.text();
     let history = folder.join("history.jsonl");
     fs::write(&history, &text).map_err(|e| format!("cannot write {}: {e}", history.display()))?;
+    let is_drained = ran.is_ok();
     let mut found: Vec<String> = [ran, read].into_iter().filter_map(Result::err).collect();
     found.extend(checked(&text)?);
-    found.extend(judged(&text)?);
+    // This judge would call all input lost that was not consumed yet.
+    if is_drained {
+        found.extend(judged(&text)?);
+    }
     let (committed, aborted) = scene.ledger.transactions();
     let lines = text.lines().count() as u64;
     Ok((Tally { title, records, lines, committed, aborted, deeds, has_data_objects }, found))

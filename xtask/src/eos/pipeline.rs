@@ -23,7 +23,7 @@ const PORTION: u64 = 50;
 /// The input may be used up if nothing has moved for this long.
 const STARVED: Duration = Duration::from_secs(2);
 /// While some clients have not continued after an event, the input grows at this interval, so that each has work.
-const FEED_INTERVAL: Duration = Duration::from_millis(250);
+const FEED_INTERVAL: Duration = Duration::from_secs(1);
 /// How a worker ends whose client has reported a fatal error. Its watchdog against calls that hang ends it otherwise.
 const GAVE_UP: &str = "exit status: 3";
 /// A pause after which a replica has taken over, in milliseconds.
