@@ -26,6 +26,7 @@ mod snapshots;
 mod space;
 mod submission;
 mod tail;
+mod turn;
 mod waiting;
 mod watch;
 

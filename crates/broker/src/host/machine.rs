@@ -15,7 +15,7 @@ use super::rewrite::Rewriter;
 use super::snapshots::Snapshots;
 use super::space::Space;
 use super::submission::Pending;
-use super::tail::{Throttle, brings};
+use super::tail::Throttle;
 use super::waiting::WaitingProduces;
 use super::{Backend, Deliver, Host, Leader, Message, ReadShard, TraceNotes, Watchers, reach};
 use crate::Metrics;
@@ -37,16 +37,8 @@ use tokio::sync::watch;
 
 /// Runs that a thread does in a row after it has queued a message.
 const RUNS_IN_A_ROW: usize = 8;
-/// Commands handled before the appended records are given to the log's writer.
-const BATCH: usize = 256;
 /// A turn begins with no further message after this long, so that the runs in a row end within about 10 ms.
 const TURN_TIME: Duration = Duration::from_millis(1);
-/// How soon the log is asked again when it was not ready for records.
-const LOG_POLL_INTERVAL: Millis = Millis(2);
-/// The longest the thread sleeps without a look at its timers.
-const LONGEST_SLEEP: Millis = Millis(60_000);
-/// How long timers pause after the log refused a record. Timers that are due stay due.
-const AFTER_REFUSAL: Millis = Millis(200);
 
 /// How a host runs.
 #[derive(Clone, Debug)]
@@ -271,16 +263,16 @@ impl DelayedSend {
 pub(super) struct Machine {
     pub(super) shard: Shard,
     pub(super) log: Log,
-    inbox: Inbox,
-    mailbox: Mailbox,
-    deferred: DeferredCommands,
+    pub(super) inbox: Inbox,
+    pub(super) mailbox: Mailbox,
+    pub(super) deferred: DeferredCommands,
     /// The last turn has left something undone because the log was not ready for it.
     pub(super) waits_for_log: bool,
-    last_turn: Millis,
+    pub(super) last_turn: Millis,
     /// The end of the last record that [`Host::read_catalog`] may see.
     catalog_end: LogPosition,
     /// See [`Options::is_offline`].
-    is_offline: bool,
+    pub(super) is_offline: bool,
     pub(super) erasure: Erasure,
     failure: watch::Sender<Option<String>>,
     effects: Effects,
@@ -300,9 +292,9 @@ pub(super) struct Machine {
     pub(super) refused_batches: RefusedBatches,
     pub(super) space: Space,
     pub(super) metrics: Arc<Metrics>,
-    settings: Arc<LiveSettings>,
+    pub(super) settings: Arc<LiveSettings>,
     /// The log refused a record since the last look at the timers.
-    refused: bool,
+    pub(super) refused: bool,
     pub(super) failed: bool,
 }
 
@@ -335,97 +327,8 @@ impl Machine {
         self.shard.set_wall_offset(now, offset);
     }
 
-    /// A turn that no clock limits, so that a simulation is repeatable. False when it is time to end.
-    pub(super) fn run_at(&mut self, now: Millis) -> bool {
-        self.run_while(now, || true)
-    }
-
-    /// Handles the commands that are there, does what is due, then lets the log write. False when it is time to end.
-    fn run_while(&mut self, now: Millis, has_time: impl Fn() -> bool) -> bool {
-        self.settings.ran_at(self.shard.wall(now));
-        (self.last_turn, self.waits_for_log) = (now, false);
-        for _ in 0..BATCH {
-            let (message, resumed) =
-                (self.inbox.next(), self.deferred.pop_if(|bytes| self.log.is_ready(bytes)));
-            if message.is_none() && resumed.is_none() {
-                break;
-            }
-            // One of each, so that reads do not wait for a long queue of commands.
-            let continues = resumed.is_none_or(|command| self.handle(now, command))
-                && message.is_none_or(|message| self.handle_or_defer(now, message));
-            if !continues {
-                return false;
-            }
-            if !has_time() {
-                break;
-            }
-        }
-        if !self.deferred.is_empty() {
-            self.continue_with_deferred();
-        }
-        if !self.log.has_reserved(0) {
-            self.waits_for_log = true;
-        } else if !self.is_offline {
-            self.run_timers(now);
-            self.rewrite(now);
-        }
-        self.log.kick();
-        let _timer = StallTimer::start("state machine: beginning a snapshot");
-        self.housekeeping.consider(now, &self.shard, &self.log);
-        !self.failed
-    }
-
-    fn run_timers(&mut self, now: Millis) {
-        if self.shard.deadline().is_some_and(|deadline| deadline <= now) {
-            let _timer = StallTimer::start("state machine: timers");
-            if self.shard.forgets_producers() {
-                self.settings.warn_of_forgotten_producers();
-            }
-            self.step(now, Input::Tick);
-        }
-    }
-
-    /// A command waits if the log is not ready for it, or an earlier command waits. False when it is time to end.
-    fn handle_or_defer(&mut self, now: Millis, message: Message) -> bool {
-        let bytes = match &message {
-            Message::Submit(..) => 0,
-            Message::Produce(submission) => brings(&submission.produce).bytes,
-            _ => return self.handle(now, message),
-        };
-        if self.deferred.is_empty() && self.log.is_ready(bytes) {
-            return self.handle(now, message);
-        }
-        self.deferred.push(now, message, bytes);
-        true
-    }
-
-    fn continue_with_deferred(&mut self) {
-        self.waits_for_log = true;
-        if self.deferred.first_bytes().is_some_and(|bytes| self.log.is_ready(bytes)) {
-            // The inbox exists as long as the machine does.
-            let _ = self.mailbox.send(Message::Continue);
-        }
-    }
-
-    /// When the next timer is due.
-    pub(super) fn next_timer(&self) -> Option<Millis> {
-        if self.waits_for_log {
-            return Some(self.last_turn.after(LOG_POLL_INTERVAL));
-        }
-        let deadlines = [self.shard.deadline(), self.rewriter.deadline(), self.erasure.deadline()];
-        deadlines.into_iter().flatten().min().filter(|_| !self.is_offline)
-    }
-
-    /// How long nothing needs to be done without a command.
-    pub(super) fn idle_time(&mut self, now: Millis) -> Duration {
-        let until = self.next_timer().map_or(LONGEST_SLEEP, |deadline| deadline.since(now));
-        let least = if std::mem::take(&mut self.refused) { AFTER_REFUSAL } else { Millis(0) };
-        let until = until.max(least);
-        Duration::from_millis(u64::try_from(until.min(LONGEST_SLEEP).0).unwrap_or(0))
-    }
-
     /// Handles one command. False when it is time to end.
-    fn handle(&mut self, now: Millis, command: Message) -> bool {
+    pub(super) fn handle(&mut self, now: Millis, command: Message) -> bool {
         let _timer = StallTimer::start(command.stall_cause());
         match command {
             Message::Submit(submission, traced) => {
