@@ -297,9 +297,10 @@ impl<'a> Pipeline<'a> {
     /// that few kills test both.
     fn disturb(&mut self, number: u64) -> Result<(), String> {
         match if number < 2 { number } else { self.random.u64(..12) } {
+            // The group may need a session timeout after a worker's fault, and a cluster has more events of its own.
+            2..10 if self.broker.is_cluster() => self.pause_broker(),
             0 | 2 => self.kill_worker(),
             1 | 3 => self.pause_worker(),
-            4..10 if self.broker.is_cluster() => self.pause_broker(),
             4 if self.random.u64(..2) == 0 => self.pause_broker(),
             _ => Ok(()),
         }
