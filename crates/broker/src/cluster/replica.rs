@@ -99,6 +99,7 @@ impl Session<'_> {
         let (mut news, indexes) = tokio::try_join!(peer::connect(key, leader), peer::connect(key, leader))?;
         let registered_at = self.register(&mut news).await?;
         catch_up(replica, registered_at).await?;
+        self.last_contact = Instant::now();
         let listeners = &self.registration.listeners;
         let id =
             self.route.nodes.borrow().iter().find(|node| node.listeners == *listeners).map(|node| node.id);
