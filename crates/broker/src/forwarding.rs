@@ -12,7 +12,7 @@
 //! broker that crashes does, and forwards no later request of it.
 
 use crate::log_limit::LogLimit;
-use crate::net::{Reply, ResponseBudget};
+use crate::net::{LEADER_LOST, Reply, ResponseBudget};
 use crate::peer::{self, PeerRequest};
 use crate::peer_tls::{ClusterKey, PeerStream};
 use crate::uploads::{ObjectInUse, Uploads};
@@ -145,9 +145,7 @@ impl Upstream {
         let (reply, replied) = oneshot::channel();
         // If the task has ended, the sender of the reply is dropped here.
         let _ = self.requests.send(QueuedRequest { frame, replacement, has_response, reply });
-        async {
-            replied.await.unwrap_or_else(|_| Reply::Close("the connection to the leader was lost".to_owned()))
-        }
+        async { replied.await.unwrap_or_else(|_| Reply::Close(LEADER_LOST.to_owned())) }
     }
 }
 

@@ -51,6 +51,9 @@ pub(crate) enum Reply {
     Muted(Box<Reply>, Duration),
 }
 
+/// The reason of a [`Reply::Close`] that is no error: each takeover ends the requests that replicas have forwarded.
+pub(crate) const LEADER_LOST: &str = "the connection to the leader was lost";
+
 /// Why a request was not begun.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum BeginError {

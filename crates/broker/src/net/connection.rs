@@ -66,7 +66,7 @@ impl CloseReason {
                 )
             }
             CloseReason::Reading(_) | CloseReason::Writing(WriteError::Stalled { .. }) => false,
-            CloseReason::Refused(_) => false,
+            CloseReason::Refused(why) => why == super::LEADER_LOST,
         }
     }
 }
