@@ -82,7 +82,8 @@ def other_settings(world):
     for _ in range(2):
         node = Node(world, BUCKET)
         assert node.process.wait(60) == 2
-        assert "authorizer.class.name" in (said := node.log.read_text()) and "Ottla serves" not in said
+        said = node.log.read_text()
+        assert "authorizer.class.name" in said and "Ottla serves" not in said
         leader.kill()
     print("   ", said.splitlines()[-1])
     leader_of(Node(world, f"{BUCKET} --set ottla.cluster.settings.version=1"))
