@@ -58,7 +58,8 @@ pub(crate) async fn answer(
         });
         clock.pause().await;
     }
-    let filters = selector.selected.iter().map(|position| acls[*position].clone().into()).collect();
+    let selected = acls.iter().enumerate().filter(|(position, _)| !selector.remaining.contains(position));
+    let filters = selected.map(|(_, acl)| acl.clone().into()).collect();
     let deleted = ctx.shards.catalog().submit(DeleteAcls { filters }).await?;
     // Another request may have deleted some of them meanwhile.
     let deleted: BTreeSet<Acl> = deleted.into_iter().flatten().collect();
@@ -79,7 +80,8 @@ pub(crate) async fn answer(
 struct Selector<'a> {
     acls: &'a [Acl],
     by_name: BTreeMap<&'a str, Vec<usize>>,
-    selected: BTreeSet<usize>,
+    /// The ACLs that no filter has selected yet.
+    remaining: BTreeSet<usize>,
     repeated_bytes: usize,
 }
 
@@ -89,7 +91,7 @@ impl<'a> Selector<'a> {
         for (position, acl) in acls.iter().enumerate() {
             by_name.entry(&acl.resource_name).or_default().push(position);
         }
-        Selector { acls, by_name, selected: BTreeSet::new(), repeated_bytes: 0 }
+        Selector { acls, by_name, remaining: (0..acls.len()).collect(), repeated_bytes: 0 }
     }
 
     /// The ACLs that the response shows for a filter.
@@ -97,6 +99,7 @@ impl<'a> Selector<'a> {
         let mut positions =
             match filter.resource_name.as_deref().filter(|_| filter.pattern != PatternFilter::Match) {
                 Some(name) => self.by_name.get(name).cloned().unwrap_or_default(),
+                None if self.repeated_bytes > MAX_REPEATED_BYTES => self.remaining.iter().copied().collect(),
                 None => (0..self.acls.len()).collect(),
             };
         positions.retain(|position| filter.selects(&self.acls[*position]) && self.add(*position));
@@ -106,7 +109,7 @@ impl<'a> Selector<'a> {
 
     /// Notes that an ACL is selected. Returns whether the response has room to show it.
     fn add(&mut self, position: usize) -> bool {
-        if self.selected.insert(position) {
+        if self.remaining.remove(&position) {
             return true;
         }
         let bytes = size_of::<DeleteAclsMatchingAcl>() + acl_rows::heap_bytes(&self.acls[position]);
