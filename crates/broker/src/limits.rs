@@ -60,7 +60,7 @@ impl Limits {
             max_request_bytes: io.max_request_bytes,
             max_queued_bytes: io.queued_request_bytes.saturating_add(for_bucket),
             max_response_bytes: io.queued_response_bytes,
-            max_answer_build_bytes: settings.memory.scale(default.max_answer_build_bytes),
+            max_answer_build_bytes: settings.memory.scale(default.max_answer_build_bytes).max(8 << 20),
             max_idle: io.connections_max_idle,
             write_stall: io.connections_max_idle,
             ..default

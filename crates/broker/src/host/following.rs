@@ -47,9 +47,11 @@ pub fn start_on_bucket(
     skipped: SkippedTime,
 ) -> Result<ClusterHost, StartError> {
     let description = format!("a replica of {}", bucket.client.bucket.url());
+    // A command has none of the settings of the nodes. It serves no client, and declares nothing.
+    let shared = Some(shared).filter(|_| !options.log.is_offline);
     let (mut follower, shard, has_claimed) =
-        read_and_claim_if(bucket, &options, &|shard| check_fit(shard, &shared).is_ok())?;
-    check_fit(&shard, &shared)?;
+        read_and_claim_if(bucket, &options, &|shard| check_fit(shard, shared.as_ref()).is_ok())?;
+    check_fit(&shard, shared.as_ref())?;
     if has_claimed {
         return lead(follower, shard, options, skipped).map(ClusterHost::Leader);
     }
@@ -58,7 +60,7 @@ pub fn start_on_bucket(
     let (ended, failure) = watch::channel(None);
     let thread = std::thread::Builder::new().name("ottla-follow".to_owned()).spawn(move || {
         let end = ReplicaEnd { replica, ended };
-        let has_claimed = follow(&mut follower, &end.replica, &shared)?;
+        let has_claimed = follow(&mut follower, &end.replica, shared.as_ref())?;
         let shard = end.replica.take_shard().filter(|_| has_claimed);
         let settings = Arc::clone(&end.replica.settings);
         drop(end);
@@ -70,13 +72,14 @@ pub fn start_on_bucket(
 }
 
 /// A node that does not fit its cluster must neither serve nor claim the log (C-37).
-fn check_fit(shard: &Shard, shared: &SharedSettings) -> Result<(), StartError> {
+fn check_fit(shard: &Shard, shared: Option<&SharedSettings>) -> Result<(), StartError> {
     let (level, max_level) = (shard.nodes().level(), shard.catalog().given_settings().cluster_level_max);
     if level > max_level {
         let why =
             format!("the cluster has level {level}, and ottla.cluster.level.max is {max_level}: raise it");
         return Err(StartError::Settings(why));
     }
+    let Some(shared) = shared else { return Ok(()) };
     check_settings(shard.nodes().accepted_settings(), shared)
         .map_err(|why| StartError::Settings(why.to_string()))
 }
@@ -147,7 +150,7 @@ fn lead(
 fn follow(
     follower: &mut LogFollower,
     replica: &Replica,
-    shared: &SharedSettings,
+    shared: Option<&SharedSettings>,
 ) -> Result<bool, StartError> {
     let (mut items, mut slots, mut step) = (Vec::new(), 0, FollowStep::AtEnd);
     let mut poll_interval = POLL_INTERVAL.start;

@@ -42,7 +42,7 @@ fn the_cluster_is_described_and_configured() {
     assert!(sizes[0]["topic"] == "u" && sizes[0]["bytes"].as_u64() > Some(60), "{sizes}");
     broker.out("cluster config --set message.max.bytes=5000", "");
     assert_eq!(broker.column("cluster config message.max.bytes", "value"), "5000");
-    assert_eq!(broker.json("topic describe t --all")[0]["config_sources"]["max.message.bytes"], "broker");
+    assert_eq!(broker.json("topic describe t --all")[0]["config_sources"]["max.message.bytes"], "cluster");
     let is_listed = |line| broker.out(line, "").contains("\nmessage.max.bytes");
     assert!(is_listed("cluster config"));
     broker.out("cluster config --delete message.max.bytes", "");
