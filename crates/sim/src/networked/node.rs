@@ -29,6 +29,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 /// The default of `ottla.bucket.heartbeat.ms`.
 const HEARTBEAT: Duration = Duration::from_secs(1);
+/// As in the binary: an isolated leader that has resigned leaves the log to the other nodes for this long.
+const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
 
 /// What happens to the process of a node.
 #[derive(Clone, Copy, Debug)]
@@ -70,6 +72,9 @@ impl Node {
             let exit = self.run_process().await;
             self.bucket.disconnect_after(0);
             self.say(format_args!("ends: {exit:?}"));
+            if exit.resigns && !exit.stays_down {
+                sleep(HAND_OVER_PAUSE).await;
+            }
             while exit.stays_down && !matches!(self.orders.recv().await, None | Some(Order::Recover)) {}
         }
     }
