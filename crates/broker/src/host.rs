@@ -28,6 +28,7 @@ mod space;
 mod submission;
 mod tail;
 mod turn;
+mod unproven_duplicates;
 mod waiting;
 mod watch;
 
@@ -35,6 +36,7 @@ pub(crate) use live_access::LiveAccess;
 pub(crate) use live_settings::{BatchRule, LiveSettings};
 pub(crate) use replica::Replica;
 pub(crate) use rewrite::{Delegation, JobAssignment, JobOutcome, ReplicaJob, Workers};
+pub(crate) use unproven_duplicates::{SequencePlace, UnprovenDuplicates};
 
 /// The synchronisation primitives of the lock of the state machine.
 mod sync {
@@ -169,8 +171,18 @@ impl Host {
     /// # Errors
     /// The host is gone.
     pub async fn produce(&self, produce: Produce) -> Result<Result<ProduceOutcome, NoRoom>, HostGone> {
+        self.produce_behind(produce, None).await
+    }
+
+    /// As [`Host::produce`], for a connection that may have `unproven` duplicates.
+    pub(crate) async fn produce_behind(
+        &self,
+        produce: Produce,
+        unproven: Option<Arc<UnprovenDuplicates>>,
+    ) -> Result<Result<ProduceOutcome, NoRoom>, HostGone> {
         let (caller, outcome) = oneshot::channel();
-        self.send(Message::Produce(Box::new(ProduceSubmission { produce, caller, traced: self.asked() })))?;
+        let submission = ProduceSubmission { produce, caller, unproven, traced: self.asked() };
+        self.send(Message::Produce(Box::new(submission)))?;
         outcome.await.map_err(|_| HostGone)
     }
 

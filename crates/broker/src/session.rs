@@ -2,6 +2,7 @@
 //! says of itself.
 
 use crate::forwarding::{ForwardedClient, LeaderRoute, Upstream};
+use crate::host::UnprovenDuplicates;
 use crate::login::{Login, LoginOptions};
 use crate::metrics::ListenerMetrics;
 use crate::net::{FrameBounds, ResponseBudget};
@@ -107,6 +108,7 @@ pub(crate) struct Session {
 struct PendingProduces {
     order: tokio::sync::Mutex<()>,
     is_closed: AtomicBool,
+    unproven: Arc<UnprovenDuplicates>,
 }
 
 impl Session {
@@ -208,6 +210,10 @@ impl Session {
     /// Held by a Produce from its beginning until it is submitted, so that later ones cannot pass it.
     pub(crate) fn produce_order(&self) -> &tokio::sync::Mutex<()> {
         &self.produces.order
+    }
+
+    pub(crate) fn unproven_duplicates(&self) -> &Arc<UnprovenDuplicates> {
+        &self.produces.unproven
     }
 
     /// Notes that the connection has ended.

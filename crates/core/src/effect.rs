@@ -28,6 +28,11 @@ impl<R: Send + 'static> Ticket<R> {
         self.id
     }
 
+    /// As [`Ticket::open`], without taking the reply.
+    pub fn peek(self, reply: &Reply) -> Option<&R> {
+        reply.value.downcast_ref().filter(|_| reply.ticket == self.id)
+    }
+
     /// The value of the reply to this ticket's command.
     ///
     /// # Errors

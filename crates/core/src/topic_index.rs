@@ -4,39 +4,46 @@ use crate::memory::TEXT_BYTES;
 use ottla_types::{TopicId, TopicPartition};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
-/// Pairs of a topic and a group id.
+/// Pairs of a topic and a group id. The pairs of a group share one copy of its id, which may have 32 KiB.
 #[derive(Debug, Default)]
 pub(crate) struct TopicIndex {
-    pairs: BTreeSet<(TopicId, String)>,
-    bytes: usize,
+    pairs: BTreeSet<(TopicId, Arc<str>)>,
+    ids: BTreeSet<Arc<str>>,
+    id_bytes: usize,
 }
 
 impl TopicIndex {
     /// The memory of one pair, in bytes.
-    pub(crate) fn pair_bytes(group_id: &str) -> usize {
-        2 * TEXT_BYTES + group_id.len()
-    }
+    pub(crate) const PAIR_BYTES: usize = 2 * TEXT_BYTES;
 
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes
+        (self.pairs.len() + self.ids.len()) * TopicIndex::PAIR_BYTES + self.id_bytes
     }
 
     pub(crate) fn insert(&mut self, topic: TopicId, group_id: &str) {
-        if self.pairs.insert((topic, group_id.to_owned())) {
-            self.bytes += TopicIndex::pair_bytes(group_id);
-        }
+        let id = self.ids.get(group_id).cloned().unwrap_or_else(|| {
+            let id = Arc::<str>::from(group_id);
+            self.id_bytes += id.len();
+            self.ids.insert(Arc::clone(&id));
+            id
+        });
+        self.pairs.insert((topic, id));
     }
 
     pub(crate) fn remove(&mut self, topic: TopicId, group_id: &str) {
-        if self.pairs.remove(&(topic, group_id.to_owned())) {
-            self.bytes -= TopicIndex::pair_bytes(group_id);
+        let Some(id) = self.ids.get(group_id) else { return };
+        self.pairs.remove(&(topic, Arc::clone(id)));
+        if Arc::strong_count(id) == 1 {
+            self.id_bytes -= id.len();
+            self.ids.remove(group_id);
         }
     }
 
     pub(crate) fn groups_of(&self, topic: TopicId) -> impl Iterator<Item = &str> {
-        let following = self.pairs.range((topic, String::new())..);
-        following.take_while(move |(other, _)| *other == topic).map(|(_, group_id)| group_id.as_str())
+        let following = self.pairs.range((topic, Arc::default())..);
+        following.take_while(move |(other, _)| *other == topic).map(|(_, group_id)| &**group_id)
     }
 }
 

@@ -16,7 +16,7 @@ use super::subject::{Partition, Reason};
 use crate::api::{AnswerError, OnReplica, Outcome};
 use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_topic_id};
-use crate::host::{BatchRule, NoRoom, ProduceOutcome};
+use crate::host::{BatchRule, NoRoom, ProduceOutcome, SequencePlace};
 use crate::quota::{self, QuotaKind};
 use crate::session::Session;
 use crate::work;
@@ -36,6 +36,7 @@ use ottla_wire::{ErrorCode, Records, Text, Uuid};
 use schedule::CheckSchedule;
 use std::future::poll_fn;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// S-301, S-302: WRITE on the transactional id of transactional batches, also if the request has no id, and WRITE on
@@ -163,7 +164,7 @@ async fn respond(
     let mut order = Some(schedule::wait_for_earlier(session).await);
     let (slots, batches) = checks.check_all(ctx, session, &request).await?;
     let topics: Vec<TopicHead> = request.topic_data.into_iter().map(TopicHead::from).collect();
-    let mut submit = pin!(checks.submit(ctx, batches));
+    let mut submit = pin!(checks.submit(ctx, session, batches));
     let submitted = poll_fn(|cx| {
         // The first poll submits the command.
         let polled = submit.as_mut().poll(cx);
@@ -337,18 +338,29 @@ impl BatchChecks {
     }
 
     /// Submits the batches.
-    async fn submit(&self, ctx: &Context, batches: Vec<ProduceBatch>) -> Result<SubmitOutcome, AnswerError> {
+    async fn submit(
+        &self,
+        ctx: &Context,
+        session: &Session,
+        batches: Vec<ProduceBatch>,
+    ) -> Result<SubmitOutcome, AnswerError> {
         let count = batches.len();
         if count == 0 {
             return Ok(SubmitOutcome::default());
         }
         let transactional_id = self.transactional_id.clone();
         let check = if self.version >= 12 { TransactionCheck::Add } else { TransactionCheck::Verify };
+        let may_be_late = transactional_id.is_some() && check == TransactionCheck::Verify;
+        let unproven = may_be_late.then(|| Arc::clone(session.unproven_duplicates()));
         let produce = Produce { is_internal: false, transactional_id, check, batches };
-        let Ok(ProduceOutcome { results, mute }) = ctx.shards.partitions().produce(produce).await? else {
+        let outcome = ctx.shards.partitions().produce_behind(produce, unproven).await?;
+        let Ok(ProduceOutcome { results, mute }) = outcome else {
             let why = match self.is_by_reference {
                 true => "the leader takes no more data, or no longer takes the data object of the batch"
                     .to_owned(),
+                false if may_be_late && !session.unproven_duplicates().is_empty() => {
+                    "an earlier batch of this connection was not found equal to the stored one".to_owned()
+                }
                 false => NoRoom.to_string(),
             };
             let full = || BatchRefusal {
@@ -366,10 +378,12 @@ impl BatchChecks {
         for result in &mut results {
             if let Ok(appended) = result
                 && let Some(batch) = appended.presumed_duplicate.take()
-                && let Some(refusal) =
-                    Box::pin(duplicate::refusal(ctx, *batch, appended.base_offset, &mut clock)).await?
             {
-                *result = Err(refusal);
+                let place = SequencePlace::of(&batch);
+                match Box::pin(duplicate::refusal(ctx, *batch, appended.base_offset, &mut clock)).await? {
+                    Some(refusal) => *result = Err(refusal),
+                    None => session.unproven_duplicates().prove(&place),
+                }
             }
         }
         let mute = i32::try_from(mute.0).unwrap_or(i32::MAX);

@@ -110,6 +110,10 @@ impl Machine {
         if self.refused_batches.hold_back(now, &self.shard, &waiter.submission.produce) {
             return self.refuse(now, waiter);
         }
+        let ProduceSubmission { produce, unproven, .. } = &*waiter.submission;
+        if unproven.as_ref().is_some_and(|unproven| unproven.hold_back(&self.shard, produce)) {
+            return self.refuse(now, waiter);
+        }
         let Waiter { submission, brings } = waiter;
         let level = self.rewriter.bound.level(self.rewriter.tail(&self.shard, &self.log));
         let mute = self.throttle.mute(now, level, brings.bytes);
@@ -120,12 +124,12 @@ impl Machine {
                 Duration::from_millis(mute.0.unsigned_abs()),
             );
         }
-        let ProduceSubmission { produce, caller, traced } = *submission;
+        let ProduceSubmission { produce, caller, unproven, traced } = *submission;
         let ticket = Ticket::new(self.ticket());
         self.submit(
             now,
             produce.into_input(ticket),
-            (ticket.id(), Pending::Produce(ticket, caller, mute), traced),
+            (ticket.id(), Pending::Produce(ticket, caller, mute, unproven), traced),
         );
     }
 

@@ -457,6 +457,11 @@ impl Machine {
     fn reply(&mut self, reply: Reply) {
         let Some((pending, traced)) = self.tickets.remove(&reply.ticket()) else { return };
         reach(&traced, Stage::Judged);
+        if let Pending::Produce(ticket, _, _, Some(unproven)) = &pending
+            && let Some(results) = ticket.peek(&reply)
+        {
+            unproven.note(results);
+        }
         self.hold(DelayedSend::Reply(pending, reply, traced));
     }
 

@@ -1,10 +1,12 @@
 //! Commands on their way to the state machine, and the callers that await their replies.
 
+use super::unproven_duplicates::UnprovenDuplicates;
 use super::{NoRoom, ProduceOutcome, TraceNotes, reach};
 use crate::trace::Stage;
 use ottla_core::partitions::{Produce, ProduceReply};
 use ottla_core::{Command, Input, Reply, Ticket, TicketId};
 use ottla_types::Millis;
+use std::sync::Arc;
 use tokio::sync::oneshot;
 
 /// A command of any type with the caller that awaits its reply.
@@ -54,6 +56,8 @@ pub(super) type ProduceCaller = oneshot::Sender<Result<ProduceOutcome, NoRoom>>;
 pub(super) struct ProduceSubmission {
     pub(super) produce: Produce,
     pub(super) caller: ProduceCaller,
+    /// Those of its connection, if its batches can be false duplicates.
+    pub(super) unproven: Option<Arc<UnprovenDuplicates>>,
     pub(super) traced: TraceNotes,
 }
 
@@ -62,7 +66,7 @@ pub(super) enum Pending {
     /// Of a command without data.
     Command(Box<dyn Caller>),
     /// Of a Produce, and how long its connection is muted.
-    Produce(Ticket<ProduceReply>, ProduceCaller, Millis),
+    Produce(Ticket<ProduceReply>, ProduceCaller, Millis, Option<Arc<UnprovenDuplicates>>),
 }
 
 impl Pending {
@@ -71,7 +75,7 @@ impl Pending {
         reach(traced, Stage::Durable);
         match self {
             Pending::Command(caller) => caller.send(reply),
-            Pending::Produce(ticket, caller, mute) => {
+            Pending::Produce(ticket, caller, mute, _) => {
                 if let Ok(results) = ticket.open(reply) {
                     // A caller that is gone needs no reply.
                     let _ = caller.send(Ok(ProduceOutcome { results, mute }));

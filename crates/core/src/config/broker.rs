@@ -235,6 +235,12 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "0",
         "raise it together with each change of the settings that must be equal on all nodes of a cluster",
     ),
+    fixed(
+        "ottla.erase.delay.ms",
+        Kind::Long(-1, 31_536_000_000),
+        "30000",
+        "how long after a deletion the broker begins to erase the records from all files; -1 for never",
+    ),
     BrokerKey {
         name: "ottla.group.bytes",
         kind: Kind::Long(0, i64::MAX),
@@ -276,12 +282,6 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         Kind::Long(65_536, 1 << 40),
         "33554432",
         "bytes of memory in which batches are sorted for a run",
-    ),
-    fixed(
-        "ottla.erase.delay.ms",
-        Kind::Long(-1, 31_536_000_000),
-        "30000",
-        "how long after a deletion the broker begins to erase the records from all files; -1 for never",
     ),
     fixed("ottla.runs.max", Kind::Int(2, i32::MAX), "128", "runs above which small ones are merged"),
     fixed(

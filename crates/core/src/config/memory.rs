@@ -90,7 +90,8 @@ impl MemoryPlan {
         given: impl Fn(&str) -> Option<u64>,
         default: impl Fn(&str) -> u64,
     ) -> MemoryPlan {
-        let limit = given(MEMORY_LIMIT).unwrap_or(process.memory_bytes).max(MIN_MEMORY_LIMIT);
+        let limit =
+            given(MEMORY_LIMIT).unwrap_or(process.memory_bytes).clamp(MIN_MEMORY_LIMIT, i64::MAX as u64);
         let mut plan =
             MemoryPlan { limit, state: 0, records: 0, corrected: Vec::new(), values: BTreeMap::new() };
         let fitting = |key: &str| {

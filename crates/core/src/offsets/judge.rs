@@ -210,7 +210,7 @@ impl<'a> OffsetMemory<'a> {
             old,
             growth: if is_new { Growth::New } else { Growth::Existing },
             first_bytes: if is_new { empty_group_bytes(group_id) } else { 0 },
-            topic_bytes: TopicIndex::pair_bytes(group_id),
+            topic_bytes: TopicIndex::PAIR_BYTES,
             last_topic: None,
         }
     }

@@ -121,6 +121,11 @@ impl Partition {
         self.producers.get(id)
     }
 
+    /// Whether the epoch and the sequence number of a batch would let it be appended.
+    pub fn is_next_in_sequence(&self, summary: &BatchSummary) -> bool {
+        matches!(self.judge_batch(summary, false), Ok(Verdict::Append))
+    }
+
     pub(crate) fn judge_batch(
         &self,
         summary: &BatchSummary,

@@ -47,9 +47,7 @@ fn write_memory(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt
     encoder.gauge("ottla_state_limit_bytes", what, figures.state_limit_bytes)?;
     let what = "Requests that were refused new state for lack of memory";
     encoder.counter("ottla_state_refusals", what, figures.memory_refusals)?;
-    // A gauge has 63 bits.
-    let limit = figures.memory_limit_bytes.min(i64::MAX as u64);
-    encoder.gauge("ottla_process_memory_limit_bytes", "ottla.memory.limit.bytes", limit)
+    encoder.gauge("ottla_process_memory_limit_bytes", "ottla.memory.limit.bytes", figures.memory_limit_bytes)
 }
 
 fn write_topics(figures: &ShardFigures, metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
