@@ -78,7 +78,7 @@ mod tests {
             check: TransactionCheck::Add,
             batches: Vec::new(),
         };
-        let submission = Box::new(ProduceSubmission { produce, caller, traced: None });
+        let submission = Box::new(ProduceSubmission { produce, caller, unproven: None, traced: None });
         (Waiter { submission, brings: Tail { bytes, batches: 1 } }, receiver)
     }
 
