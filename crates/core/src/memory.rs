@@ -111,6 +111,10 @@ impl Room {
 pub(crate) const PRODUCER_BYTES: usize = 512;
 /// The memory of a string in a list or a tree, without its text, in bytes.
 pub(crate) const TEXT_BYTES: usize = 64;
+/// The memory of a partition or a task that a member is to own, in its target and its assignment, in bytes.
+pub(crate) const TARGET_BYTES: usize = 112;
+/// The memory of the first nodes of the trees that hold the members of a group and their timers, in bytes.
+pub(crate) const TREES_BYTES: usize = 6144;
 /// The memory of the first node of a tree with strings as keys and values, in bytes.
 const MAP_BYTES: usize = 640;
 

@@ -9,10 +9,10 @@ mod history;
 mod node;
 
 use crate::Report;
+use crate::lock::hold;
 use crate::plan::ms;
 use crate::random::Random;
 use crate::schedule::{Schedule, Scheduled};
-use crate::world::hold;
 use history::History;
 use node::{Node, PeerMessage};
 use ottla_broker::host::{

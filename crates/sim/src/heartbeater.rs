@@ -1,9 +1,9 @@
 //! A member of a consumer group or a streams group, which receives partitions of the topic "in" by its heartbeats.
 
 use crate::client::{Care, Client, PATIENCE};
+use crate::lock::hold;
 use crate::place::{IN, TOPICS};
 use crate::plan::{Protocol, SESSION};
-use crate::world::hold;
 use ottla_checker::ownership::Heartbeat;
 use ottla_wire::messages::consumer_group_heartbeat_request::TopicPartitions;
 use ottla_wire::messages::streams_group_heartbeat_request::{Subtopology, TaskIds, Topology};

@@ -16,6 +16,7 @@ mod exhausted_epochs;
 mod fetch;
 mod heartbeater;
 mod ledger;
+mod lock;
 mod machine;
 mod member;
 mod nemesis;
@@ -44,6 +45,7 @@ mod txn;
 mod world;
 
 use client::{Care, Client, LATEST};
+use lock::hold;
 use machine::Machine;
 use order::{Fate, Order};
 use ottla_wire::messages::CreateTopicsRequest;
@@ -58,7 +60,7 @@ use tokio::sync::mpsc::unbounded_channel;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use transformer::Manner;
-use world::{Figures, World, hold};
+use world::{Figures, World};
 
 /// The longest that the clients work, in virtual time.
 const LONGEST: Duration = Duration::from_secs(1200);
@@ -73,8 +75,8 @@ pub const CLUSTER_SEEDS: u64 = 3_000_000_000;
 pub const LIBRDKAFKA_SEEDS: u64 = 4_000_000_000;
 /// The first seed of three nodes with their network: clients with transactions use any node, and replicas forward.
 pub const NETWORKED_SEEDS: u64 = 5_000_000_000;
-/// The first seed in which an abort of librdkafka may leave several batches of a partition on their way. Some of these seeds
-/// fail: with version 1 of transactions, the second batch is indistinguishable from one of the next transaction.
+/// The first seed in which an abort of librdkafka may leave several batches of a partition on their way. Some of these
+/// seeds fail: with version 1 of transactions, a late batch can be indistinguishable from one of the next transaction.
 pub const LATE_BATCHES_SEEDS: u64 = 9_000_000_000;
 
 /// The result of a seed.

@@ -3,9 +3,9 @@
 //! A connection is held while a node at one of its ends is frozen, and one between nodes also while either is isolated.
 //! Its bytes then wait, as they do in the buffers of TCP. The end of a process cuts all its connections.
 
+use crate::lock::hold;
 use crate::pipe::{self, Control, Latency, Reader, Writer};
 use crate::random::Random;
-use crate::world::hold;
 use ottla_broker::{PeerDialer, PeerStream, StreamServer};
 use ottla_types::record::NodeAddress;
 use std::io;

@@ -1,6 +1,6 @@
 //! A cluster with its network: three nodes on one bucket, and the clients of the single broker, each connected to any
-//! node. The nodes run the product's connections, dispatch, sessions, read indexes, forwarding and uploads, over streams
-//! in memory. Only TLS, and the jobs that a leader gives to replicas, do not run.
+//! node. The nodes run the product's connections, dispatch, sessions, read indexes, forwarding and uploads, over
+//! streams in memory. Only TLS, and the jobs that a leader gives to replicas, do not run.
 //!
 //! Nodes are killed, stopped, frozen and isolated. `ottla_checker` judges the history, and [`progress`] checks that
 //! every node serves again after a fault.

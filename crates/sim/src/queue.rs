@@ -2,11 +2,12 @@
 
 use crate::client::{Care, Client, PATIENCE};
 use crate::fetch::Cursor;
+use crate::lock::hold;
 use crate::place::{DEAD_LETTERS, IN, LOG, OUT, Place, TOPICS};
 use crate::plan::{LOCK_DURATION, ms};
 use crate::random::Random;
 use crate::records::take;
-use crate::world::{World, hold, rest};
+use crate::world::{World, rest};
 use ottla_checker::Outcome;
 use ottla_checker::queue::{Delivery, Verdict};
 use ottla_wire::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};

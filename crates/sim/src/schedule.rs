@@ -1,8 +1,8 @@
 //! Decides which of several nodes on one bucket runs next. A node may pause before and after each request to the
 //! bucket, and the other nodes then run for any time.
 
+use crate::lock::hold;
 use crate::random::Random;
-use crate::world::hold;
 use ottla_bucket::{Clock, MemoryBucket};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;

@@ -4,13 +4,14 @@
 use crate::client::Client;
 use crate::fetch::Cursor;
 use crate::ledger::{Fate, Key, Row, Write};
+use crate::lock::hold;
 use crate::place::{ConsumedRecord, Place, TABLE};
 use crate::plan::{Plan, ms};
 use crate::random::Random;
 use crate::records::Fresh;
 use crate::transactor::{Habit, falter};
 use crate::txn::{Batches, Producer, Trouble};
-use crate::world::{World, count, hold, rest};
+use crate::world::{World, count, rest};
 use ottla_wire::messages::create_topics_request::CreatableTopicConfig;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -4,10 +4,10 @@
 //! The state of a node is the list of all records. The nodes have no clients: this exercises the store alone.
 
 use crate::Report;
+use crate::lock::hold;
 use crate::plan::ms;
 use crate::random::Random;
 use crate::schedule::{Schedule, Scheduled};
-use crate::world::hold;
 use ottla_bucket::{Bucket, Clock, MemoryBucket};
 use ottla_store::{BucketOptions, Callbacks, Location, Log, OpenError, Options, ReplayItem};
 use ottla_types::record::{GroupDeleted, GroupRecord, LogRecord};

@@ -4,11 +4,12 @@
 mod librdkafka;
 
 use crate::client::{Care, Client, NoAnswer};
+use crate::lock::hold;
 use crate::member::Committer;
 use crate::place::{Place, TOPICS};
 use crate::plan::ms;
 use crate::records::{self, Fresh, Sender};
-use crate::world::{World, count, hold, rest};
+use crate::world::{World, count, rest};
 use librdkafka::Purges;
 use ottla_checker::{OpId, Value};
 use ottla_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;

@@ -1,6 +1,7 @@
 //! The shared state of a run: the time, the trace, the history, and the connections to the broker.
 
 use crate::ledger::Ledger;
+use crate::lock::hold;
 use crate::network::Network;
 use crate::order::Order;
 use crate::pipe::{self, Reader, Writer};
@@ -17,7 +18,7 @@ use std::collections::BTreeSet;
 use std::fmt::Arguments;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::{AbortHandle, JoinHandle};
@@ -271,10 +272,6 @@ impl World {
             open.server.stop();
         }
     }
-}
-
-pub(crate) fn hold<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Adds one.

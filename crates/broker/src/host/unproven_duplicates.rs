@@ -2,8 +2,8 @@
 //!
 //! A connection that its client has given up may still deliver several batches of an aborted transaction. The first
 //! then has the sequence numbers of a batch of the next transaction, and the second may follow that batch in sequence.
-//! It arrives before the first has been compared. So a batch behind an unproven duplicate is not appended. It is refused
-//! with a retriable error, which costs a true retry one more round.
+//! It arrives before the first has been compared. So a batch behind an unproven duplicate is not appended. It is
+//! refused with a retriable error, which costs a true retry one more round.
 
 use ottla_core::Shard;
 use ottla_core::catalog::TopicRef;

@@ -37,10 +37,9 @@ mod view;
 pub(super) use member::{join_bytes, size};
 
 use super::command::{JoinError, JoinGroup, JoinGroupReply, MemberError, SyncError, SyncGroup};
-use super::sizes::TREES_BYTES;
 use super::turn::Turn;
 use crate::effect::{Ticket, TicketId};
-use crate::memory::text_bytes;
+use crate::memory::{TREES_BYTES, text_bytes};
 use crate::refusal::Facts;
 use index::MemberIndex;
 use member::Member;

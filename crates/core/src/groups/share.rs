@@ -20,11 +20,10 @@ pub use partition::SharePartition;
 
 use super::epochs;
 use super::member_timers::{MemberTimers, next_look};
-use super::sizes::{TARGET_BYTES, TREES_BYTES};
 use super::turn::{Proposal, Turn};
 use super::view::{GroupListing, GroupState, GroupType};
 use crate::catalog::Catalog;
-use crate::memory::text_bytes;
+use crate::memory::{TARGET_BYTES, TREES_BYTES, text_bytes};
 use crate::topic_index::all_partitions;
 use ottla_types::record::{
     DeliveriesUpdated, DeliveryRange, GroupEpochs, LogRecord, PartitionDeliveries, RecordState,

@@ -6,15 +6,11 @@
 use super::group::Group;
 use super::{Groups, consumer, share, streams};
 use crate::effect::Effects;
-use crate::memory::{Growth, text_bytes};
+use crate::memory::{Growth, TARGET_BYTES, text_bytes};
 use crate::refusal::Rejection;
 use ottla_types::record::{GroupRecord, LogRecord};
 use std::collections::BTreeMap;
 
-/// The memory of a partition or a task that a member is to own, in its target and its assignment, in bytes.
-pub(super) const TARGET_BYTES: usize = 112;
-/// The memory of the first nodes of the trees that hold the members of a group and their timers, in bytes.
-pub(super) const TREES_BYTES: usize = 6144;
 /// What the removal of a member or of a topic counts as a change, in bytes.
 const REMOVAL_BYTES: usize = 1024;
 

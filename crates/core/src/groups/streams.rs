@@ -23,11 +23,11 @@ pub(super) use topology::check_topology;
 
 use super::fencing::OffsetFence;
 use super::member_timers::MemberTimers;
-use super::sizes::{TARGET_BYTES, TREES_BYTES};
 use super::turn::Turn;
 use super::view::{GroupListing, GroupState, GroupType};
 use super::{epochs, reconcile};
 use crate::catalog::Catalog;
+use crate::memory::{TARGET_BYTES, TREES_BYTES};
 use ottla_types::Millis;
 use ottla_types::record::{GroupEpochs, StreamsGroupUpdated, Task, Topology};
 use std::collections::BTreeMap;

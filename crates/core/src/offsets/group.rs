@@ -112,7 +112,7 @@ impl GroupOffsets {
         old.is_none()
     }
 
-    /// Drops the committed and staged offsets of these partitions. Returns the producers that have none staged any more.
+    /// Drops the committed and staged offsets of these partitions. Returns the producers that then stage none.
     pub(super) fn forget(&mut self, partitions: RangeInclusive<TopicPartition>) -> Vec<ProducerId> {
         for (_, offset) in self.committed.extract_if(partitions.clone(), |_, _| true) {
             self.offset_bytes -= offset.bytes();

@@ -2,8 +2,8 @@
 
 use super::Cluster;
 use super::history::PARTITIONS;
+use crate::lock::hold;
 use crate::plan::ms;
-use crate::world::hold;
 use ottla_broker::host::{DrivenNode, Host};
 use ottla_bucket::{Clock, MemoryBucket};
 use ottla_core::catalog::{CreateTopics, NewTopic, TopicRef};
