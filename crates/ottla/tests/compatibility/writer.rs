@@ -89,7 +89,8 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
 
 fn write_runs(storage: &Storage, program: &Program, player: &mut Player) {
     if matches!(storage, Storage::Folder(_)) {
-        let server = storage.serve(program, &["ottla.tail.max.bytes=12582912"]);
+        // The erasure after a start would rewrite these segments.
+        let server = storage.serve(program, &["ottla.tail.max.bytes=12582912", "ottla.erase.delay.ms=-1"]);
         let before = server.metric("ottla_adopted_bytes");
         player.play("adopt", &mut Session::log_in(server.address), None);
         wait_for("the adoption", || server.metric("ottla_adopted_bytes") > before);
