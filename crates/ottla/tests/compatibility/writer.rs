@@ -66,7 +66,8 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
 
     let program = ahead(CENTURY + 4 * HOUR);
     write_runs(storage, &program, first);
-    write_state(storage, &program, first);
+    // Level 2 has data objects, and still lets the next servers have other settings.
+    write_state(storage, &program, first, "2");
     let server = storage.serve(&program, &["ottla.snapshot.bytes=1048576"]);
     first.play("once", &mut Session::log_in(server.address), None);
     wait_for("a snapshot", || files::has(&storage.files(), "snap"));
@@ -84,7 +85,7 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     });
     drop(server);
     write_runs(storage, &program, second);
-    write_state(storage, &program, second);
+    write_state(storage, &program, second, &highest_level(&program));
 }
 
 fn write_runs(storage: &Storage, program: &Program, player: &mut Player) {
@@ -101,26 +102,30 @@ fn write_runs(storage: &Storage, program: &Program, player: &mut Player) {
 }
 
 /// On a bucket, a replica takes the records and writes them to data objects.
-fn write_state(storage: &Storage, program: &Program, player: &mut Player) {
+fn write_state(storage: &Storage, program: &Program, player: &mut Player, level: &str) {
     let server = storage.serve(program, &[]);
     let mut session = Session::log_in(server.address);
     let replica: Option<Server> = matches!(storage, Storage::Bucket(_)).then(|| {
-        raise_level(program, &server);
+        raise_level(program, &server, level);
         program.serve(&storage.flags(), &[])
     });
     let mut producer = replica.as_ref().map(|replica| Session::log_in(replica.address));
     player.play("state", &mut session, producer.as_mut());
 }
 
-fn raise_level(program: &Program, server: &Server) {
+fn highest_level(program: &Program) -> String {
     let keys: Value =
         serde_json::from_str(&program.output(&["config", "ottla.cluster.level.max", "--json"])).unwrap();
+    keys[0]["default"].as_str().unwrap().to_owned()
+}
+
+fn raise_level(program: &Program, server: &Server, level: &str) {
     let password = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&password, "admin").unwrap();
     program.output(&[
         "cluster",
         "level",
-        keys[0]["default"].as_str().unwrap(),
+        level,
         &format!("--bootstrap-server={}", server.address),
         "--sasl-mechanism=PLAIN",
         "--sasl-user=admin",
