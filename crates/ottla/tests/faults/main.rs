@@ -14,6 +14,7 @@ mod full;
 mod handshakes;
 mod limits;
 mod memory;
+mod one_client;
 mod peers;
 mod rot;
 mod syscalls;
