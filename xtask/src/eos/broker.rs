@@ -82,9 +82,10 @@ impl Broker {
         format!("a pause of the broker for {time:.1?}")
     }
 
-    /// Whether clients must be able to continue without a restart.
-    pub(crate) fn has_survivor(&self) -> bool {
-        matches!(&self.kind, Kind::Cluster(cluster) if cluster.has_running_node())
+    /// Whether clients must be able to continue without a restart. With two nodes down they need not: the third may
+    /// have joined after their last Metadata, and the workers do not return to their bootstrap addresses.
+    pub(crate) fn has_known_survivor(&self) -> bool {
+        matches!(&self.kind, Kind::Cluster(cluster) if cluster.nodes_down() <= 1)
     }
 
     /// Starts it on the same folder, and returns when it answers.

@@ -136,8 +136,8 @@ impl Cluster {
         format!("{role} at port {}", self.nodes[index].port.number)
     }
 
-    pub(super) fn has_running_node(&self) -> bool {
-        self.nodes.iter().any(|node| node.guard.is_some())
+    pub(super) fn nodes_down(&self) -> usize {
+        self.nodes.iter().filter(|node| node.guard.is_none()).count()
     }
 
     /// Starts the nodes that do not run, and waits for a leader.

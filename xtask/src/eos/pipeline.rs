@@ -318,7 +318,7 @@ impl<'a> Pipeline<'a> {
             }
         }
         // A node that returns wakes clients up, so they must continue before that.
-        if !self.broker.has_survivor() {
+        if !self.broker.has_known_survivor() {
             std::thread::sleep(Duration::from_millis(self.random.u64(..200)));
             self.broker.restart()?;
             return self.recover_from(event);
