@@ -94,7 +94,7 @@ class Worker:
             if message is None:
                 return
             if message.error():
-                if message.error().fatal():
+                if message.error().fatal() or message.error().code() == KafkaError._FATAL:
                     raise KafkaException(message.error())
                 note(f"poll: {message.error()}")
                 continue

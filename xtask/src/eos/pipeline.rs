@@ -105,6 +105,8 @@ pub(crate) struct Pipeline<'a> {
     /// How many values were asked for; they are numbered from 0.
     pub(crate) fed: u64,
     fed_at: Instant,
+    /// Since two nodes were down at once, some client may know of no node but the leader.
+    has_narrow_clients: bool,
     pub(crate) deeds: Deeds,
 }
 
@@ -132,6 +134,7 @@ impl<'a> Pipeline<'a> {
             zombies: Vec::new(),
             fed: 0,
             fed_at: Instant::now(),
+            has_narrow_clients: false,
             deeds: Deeds::default(),
         };
         let roles = (0..options.workers).map(Role::Work).chain((0..options.mixers).map(Role::Mix));
@@ -309,7 +312,8 @@ impl<'a> Pipeline<'a> {
     fn kill_broker(&mut self) -> Result<(), String> {
         self.deeds.broker_kills += 1;
         let mut event = self.broker.kill();
-        while self.random.u64(..3) == 0 {
+        let was_leader = event.contains("the leader");
+        while self.random.u64(..if self.broker.is_cluster() { 8 } else { 3 }) == 0 {
             let after = Duration::from_millis(self.random.u64(..15));
             if self.broker.stumble(after)? {
                 self.deeds.broker_kills += 1;
@@ -318,13 +322,18 @@ impl<'a> Pipeline<'a> {
             }
         }
         // A node that returns wakes clients up, so they must continue before that.
-        if !self.broker.has_known_survivor() {
+        let may_know_no_survivor = self.has_narrow_clients || !self.broker.has_known_survivor();
+        // The end of the leader makes its clients ask for the nodes again.
+        self.has_narrow_clients =
+            !self.broker.has_known_survivor() || (self.has_narrow_clients && !was_leader);
+        if may_know_no_survivor {
             std::thread::sleep(Duration::from_millis(self.random.u64(..200)));
             self.broker.restart()?;
             return self.recover_from(event);
         }
-        self.recover_from(event)?;
-        self.broker.restart()
+        // The last reads need all nodes, also after a stall.
+        let recovered = self.recover_from(event);
+        self.broker.restart().and(recovered)
     }
 
     fn pause_broker(&mut self) -> Result<(), String> {
