@@ -15,6 +15,8 @@
 //!                                      └───────┘ or nothing is left in the planned range
 //! ```
 //!
+//! After [`MAX_READ_TIME`] the results have what was read by then, if that is at least one batch.
+//!
 //! A plan may rest on state that is not durable yet only in one case: an error, such as a deleted topic. The read then
 //! waits until the log is durable before it reports the error. Records below the high watermark are durable.
 
@@ -40,6 +42,9 @@ use tokio::time::{Instant, sleep_until, timeout};
 /// How long a read waits for the response budget. After that it returns no records, so that requests do not accumulate
 /// behind clients that do not read their responses; the client fetches again.
 const MAX_BUDGET_WAIT: Duration = Duration::from_secs(1);
+/// How long a read continues to add records. Small batches in many objects of a bucket can take longer than a client
+/// waits, and it would then ask for the same ones again. Kafka's `remote.fetch.max.wait.ms` has the same default.
+const MAX_READ_TIME: Duration = Duration::from_millis(500);
 /// Bytes of a partition in a response without its records, roughly.
 const PARTITION_OVERHEAD: u64 = 64;
 /// The most partitions that are planned in one hold of the lock.
@@ -211,8 +216,16 @@ impl RecordReader<'_> {
         };
         let mut results = Vec::with_capacity(plans.partitions.len());
         let mut bytes = 0;
-        for (read, plan) in reads.iter().zip(plans.partitions) {
-            let result = self.read_partition(read, plan, isolation).await?;
+        let until = Instant::now() + MAX_READ_TIME;
+        for (read, mut plan) in reads.iter().zip(plans.partitions) {
+            if let Ok((_, planned)) = &mut plan
+                && bytes > 0
+                && !planned.sources.is_empty()
+                && Instant::now() >= until
+            {
+                plan::clear(planned);
+            }
+            let result = self.read_partition(read, plan, isolation, until).await?;
             bytes += result.as_ref().map_or(0, |records| records.bytes);
             results.push(result.map(|records| PartitionRecords { is_postponed, ..records }));
         }
@@ -227,6 +240,7 @@ impl RecordReader<'_> {
         read: &PartitionRead,
         mut plan: PartitionPlan,
         isolation: Isolation,
+        until: Instant,
     ) -> Result<ReadResult, HostGone> {
         let mut from = read.from;
         let mut freed = 0;
@@ -235,7 +249,7 @@ impl RecordReader<'_> {
                 Err(error) => return Ok(Err(error)),
                 Ok(plan) => plan,
             };
-            match stored::read_plan(self.log, &planned).await {
+            match stored::read_plan_until(self.log, &planned, Some(until)).await {
                 Ok(stored) if stored.bytes > 0 || planned.sources.is_empty() => {
                     return Ok(Ok(records(at, planned, stored)));
                 }

@@ -9,6 +9,7 @@ use ottla_types::{BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, Times
 use ottla_wire::batch::{BatchHeader, EndMarker, control_batch, patch_leader_epoch};
 use std::io;
 use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
 /// How often a read is planned again because its segment or run was freed before it was read. Each time the data has
 /// moved, or is deleted.
@@ -36,6 +37,15 @@ pub(crate) struct StoredBatches {
 /// # Errors
 /// `NotFound`: a segment or a run was freed since the plan was made. Plan again.
 pub(crate) async fn read_plan(reader: &LogReader, plan: &ReadPlan) -> io::Result<StoredBatches> {
+    read_plan_until(reader, plan, None).await
+}
+
+/// As [`read_plan`], but once it has a batch, it begins no access to the disk or the bucket after `until`.
+pub(crate) async fn read_plan_until(
+    reader: &LogReader,
+    plan: &ReadPlan,
+    until: Option<Instant>,
+) -> io::Result<StoredBatches> {
     let in_memory: Vec<Option<Bytes>> = plan.sources.iter().map(|source| recent(reader, source)).collect();
     let blocks = in_memory.iter().any(Option::is_none) && !reader.is_driven();
     let reading = || PlanReader::new(reader.clone(), plan);
@@ -49,7 +59,7 @@ pub(crate) async fn read_plan(reader: &LogReader, plan: &ReadPlan) -> io::Result
             other => return other,
         }
     }
-    let reading = reading();
+    let reading = PlanReader { until, ..reading() };
     spawn_blocking(move || reading.all(&in_memory, ReadMode::Blocking)).await.map_err(io::Error::other)?
 }
 
@@ -84,6 +94,7 @@ struct PlanReader {
     following: Option<BatchPlace>,
     max_bytes: u64,
     first_whole: bool,
+    until: Option<Instant>,
     stored: StoredBatches,
 }
 
@@ -96,27 +107,32 @@ impl PlanReader {
             following: plan.following,
             max_bytes,
             first_whole,
+            until: None,
             stored: StoredBatches::default(),
         }
     }
 
     /// Reads the sources that are not in memory. Blocks, or fails with `WouldBlock` under [`ReadMode::NonBlocking`].
     fn all(mut self, in_memory: &[Option<Bytes>], mode: ReadMode) -> io::Result<StoredBatches> {
-        let missing = self.sources.iter().zip(in_memory).filter_map(|pair| match pair {
+        let sources = std::mem::take(&mut self.sources);
+        let missing = sources.iter().zip(in_memory).filter_map(|pair| match pair {
             (Source::Batch(batch), None) => Some(batch),
             _ => None,
         });
         let missing: Vec<_> = missing.collect();
+        let mut missing = &missing[..];
+        let mut read = Vec::new().into_iter();
         // An error drops everything: a segment that was freed during the read may have been read in part.
-        let mut read =
-            if missing.is_empty() { Vec::new() } else { read_batches(&self.reader, &missing, mode)? }
-                .into_iter();
-        if let Some(BatchPlace::Log { position, size }) = self.following {
-            self.reader.read_ahead(position, size as usize);
-        }
-        for (source, found) in std::mem::take(&mut self.sources).iter().zip(in_memory) {
+        for (source, found) in sources.iter().zip(in_memory) {
+            let needs_access = found.is_none() && (matches!(source, Source::Part { .. }) || read.len() == 0);
+            if needs_access && self.is_late() {
+                return Ok(self.stored);
+            }
             let more = match source {
                 Source::Batch(batch) => {
+                    if needs_access {
+                        read = self.next_round(&mut missing, mode)?.into_iter();
+                    }
                     let bytes = found.clone().or_else(|| read.next()).ok_or(io::ErrorKind::InvalidData)?;
                     self.push(bytes, batch.base_offset, batch.last_offset)
                 }
@@ -126,7 +142,21 @@ impl PlanReader {
                 break;
             }
         }
+        if let Some(BatchPlace::Log { position, size }) = self.following {
+            self.reader.read_ahead(position, size as usize);
+        }
         Ok(self.stored)
+    }
+
+    /// Takes batches from the front of `missing`, and reads them: all, unless the time is limited.
+    fn next_round(&self, missing: &mut &[&StoredBatch], mode: ReadMode) -> io::Result<Vec<Bytes>> {
+        let count = if self.until.is_some() { self.reader.first_round(missing) } else { missing.len() };
+        let round = missing.split_off(..count).unwrap_or_default();
+        read_batches(&self.reader, round, mode)
+    }
+
+    fn is_late(&self) -> bool {
+        self.stored.bytes > 0 && self.until.is_some_and(|until| Instant::now() >= until)
     }
 
     fn left(&self) -> u64 {

@@ -10,7 +10,7 @@ use crate::stats::LogStats;
 use bytes::{Bytes, BytesMut};
 use ottla_layout::{BLOCK, align_up};
 use ottla_types::LogPosition;
-use ottla_types::record::StoredBatch;
+use ottla_types::record::{BatchPlace, StoredBatch};
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
@@ -211,6 +211,28 @@ impl LogReader {
         Ok(all)
     }
 
+    /// How many of these batches, from the first on, take one round of accesses: one range of the log, and as many data
+    /// objects as are read in parallel. The first batch always counts.
+    pub fn first_round(&self, batches: &[&StoredBatch]) -> usize {
+        let most_objects = self.core.slot_store().map_or(1, |store| store.epoch.client.parallelism.max(1));
+        let mut span: Option<Range<u64>> = None;
+        let mut objects = 0;
+        let mut last_object = None;
+        let mut fits = |place: BatchPlace| match place {
+            BatchPlace::Log { position, size } => {
+                let range = position.0..position.0 + u64::from(size);
+                let Some(span) = &mut span else { return span.replace(range).is_none() };
+                extend(span, range, |position| self.core.store.segment_of(position))
+            }
+            BatchPlace::Object { address, .. } => {
+                objects += usize::from(last_object.replace(address.object()) != Some(address.object()));
+                objects <= most_objects
+            }
+            BatchPlace::Marker(_) => true,
+        };
+        batches.iter().take_while(|batch| fits(batch.place)).count()
+    }
+
     /// Gives the durable bytes of these ranges, each of which lies in one segment, to `show`: in order and in pieces,
     /// each with the position of its first byte. The pieces are read in whole blocks, for jobs that read much of the
     /// log. Errors are those of [`LogReader::read`]; `show` may end it with one of its own.
@@ -336,17 +358,21 @@ impl LogReader {
 /// The first ranges that one access can read: ascending, in one segment, with small gaps.
 fn near(segment_of: impl Fn(u64) -> u64, ranges: &[(LogPosition, usize)]) -> &[(LogPosition, usize)] {
     let Some((first, first_len)) = ranges.first() else { return ranges };
-    let segment = segment_of(first.0);
-    let mut end = first.0 + *first_len as u64;
+    let mut span = first.0..first.0 + *first_len as u64;
     let mut fits = |(position, len): &(LogPosition, usize)| {
-        let gap = position.0.checked_sub(end);
-        end = position.0 + *len as u64;
-        gap.is_some_and(|gap| gap <= MOST_GAP)
-            && segment_of(position.0) == segment
-            && end - first.0 <= MOST_SPAN
+        extend(&mut span, position.0..position.0 + *len as u64, &segment_of)
     };
     let more = ranges[1..].iter().take_while(|range| fits(range)).count();
     &ranges[..=more]
+}
+
+/// Extends the span of one access up to the end of a later range. False if that range needs an access of its own.
+fn extend(span: &mut Range<u64>, range: Range<u64>, segment_of: impl Fn(u64) -> u64) -> bool {
+    let gap = range.start.checked_sub(span.end);
+    span.end = range.end;
+    gap.is_some_and(|gap| gap <= MOST_GAP)
+        && segment_of(range.start) == segment_of(span.start)
+        && span.end - span.start <= MOST_SPAN
 }
 
 /// Cuts ranges out of `bytes`, which begin at position `start`. Ranges that are less than half of the bytes are copied,

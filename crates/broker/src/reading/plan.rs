@@ -129,9 +129,7 @@ impl Plans {
     /// Changes the plans so that they read no records.
     pub(super) fn clear(&mut self) {
         for (_, plan) in self.partitions.iter_mut().flatten() {
-            plan.sources.clear();
-            plan.aborted.clear();
-            (plan.bytes, plan.most) = (0, 0);
+            clear(plan);
         }
     }
 
@@ -143,6 +141,15 @@ impl Plans {
     fn plans(&self) -> impl Iterator<Item = &ReadPlan> {
         self.partitions.iter().flatten().map(|(_, plan)| plan)
     }
+}
+
+/// Changes a plan so that it reads no records.
+pub(super) fn clear(plan: &mut ReadPlan) {
+    plan.sources.clear();
+    plan.aborted.clear();
+    plan.following = None;
+    plan.bytes = 0;
+    plan.most = 0;
 }
 
 /// The most aborted transactions that the plans of one read list. Later partitions get no records.

@@ -13,4 +13,5 @@ mod reading;
 mod replicas;
 mod requests;
 mod settings;
+mod slow_bucket;
 mod world;

@@ -39,6 +39,8 @@ pub(crate) struct Gate {
     opened: Condvar,
     /// It holds back only the requests for keys that begin with this.
     pub(crate) prefix: Mutex<&'static str>,
+    /// How long each of those requests takes at least.
+    pub(crate) delay: Mutex<Duration>,
 }
 
 impl Gate {
@@ -54,6 +56,8 @@ impl Gate {
     fn pass(&self, key: &str) {
         if key.starts_with(*self.prefix.lock().unwrap()) {
             drop(self.opened.wait_while(self.is_closed.lock().unwrap(), |is_closed| *is_closed));
+            let delay = *self.delay.lock().unwrap();
+            std::thread::sleep(delay);
         }
     }
 }
