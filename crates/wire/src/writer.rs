@@ -6,32 +6,13 @@ use crate::{
     At, EncodeError, EncodeProblem, Number, Numbers, Records, TagCursor, Tags, Text, Uuid, Versions,
 };
 use bytes::Bytes;
-use std::cell::Cell;
 
 /// Chunks of records below this size in bytes are copied into the frame, which is cheaper than one more slice in a
 /// vectored write.
 const MAX_COPIED_CHUNK: usize = 1024;
 
-/// The capacity of a spare buffer in bytes. Most messages fit into it.
-const SPARE_BYTES: usize = 256;
-
-thread_local! {
-    /// The empty buffer of an earlier message. With it, a small message takes one allocation of its exact size.
-    static SPARE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
-}
-
-/// Copies a small message and keeps its buffer as the spare one. Shares the buffer of a larger message.
-#[inline]
-fn freeze(mut buffer: Vec<u8>) -> Bytes {
-    if buffer.capacity() != SPARE_BYTES {
-        return Bytes::from(buffer);
-    }
-    let bytes = Bytes::copy_from_slice(&buffer);
-    buffer.clear();
-    // This fails only while the thread ends.
-    let _ = SPARE.try_with(|spare| spare.set(buffer));
-    bytes
-}
+/// Most messages fit into this many bytes.
+const USUAL_BYTES: usize = 256;
 
 /// A growing frame. Large record chunks are not copied: the frame records their position, and [`Writer::into_chunks`]
 /// returns them.
@@ -56,12 +37,10 @@ impl Writer {
         Writer { out: Vec::with_capacity(capacity), ..Writer::default() }
     }
 
-    /// An empty frame with the spare buffer of this thread, or a new one.
+    /// An empty frame with room for most messages.
     #[inline]
     pub fn for_message() -> Writer {
-        let mut out = SPARE.try_with(Cell::take).unwrap_or_default();
-        out.reserve_exact(SPARE_BYTES);
-        Writer { out, ..Writer::default() }
+        Writer::with_capacity(USUAL_BYTES)
     }
 
     /// Removes all bytes and keeps the buffer.
@@ -83,7 +62,7 @@ impl Writer {
 
     /// The bytes in order, in as few chunks as possible without a copy.
     pub fn into_chunks(self) -> Vec<Bytes> {
-        let own = freeze(self.out);
+        let own = Bytes::from(self.out);
         if self.shared.is_empty() && !own.is_empty() {
             return vec![own];
         }
@@ -105,7 +84,7 @@ impl Writer {
     /// The bytes as one buffer.
     #[inline]
     pub fn into_bytes(self) -> Bytes {
-        if self.shared.is_empty() { freeze(self.out) } else { self.joined() }
+        if self.shared.is_empty() { Bytes::from(self.out) } else { self.joined() }
     }
 
     #[cold]
