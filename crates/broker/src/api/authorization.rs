@@ -57,23 +57,18 @@ impl<R> Verdict<R> {
 
 /// Adds results to the response of an outcome. A request without a response (acks 0) closes its connection instead,
 /// because a part of it was refused (T-50).
-pub(super) fn complete<R>(outcome: Outcome<R>, completion: Completion<R>) -> Outcome<R> {
+pub(super) fn complete<R>(mut outcome: &mut Outcome<R>, completion: Completion<R>) {
+    while let Outcome::Muted(inner, _) = outcome {
+        outcome = inner;
+    }
     match outcome {
-        Outcome::Send(mut response) => {
-            completion(&mut response);
-            Outcome::Send(response)
+        Outcome::Send(response) | Outcome::Charged(response, _) | Outcome::Packed(response, _) => {
+            completion(response);
         }
-        Outcome::Charged(mut response, charge) => {
-            completion(&mut response);
-            Outcome::Charged(response, charge)
+        Outcome::Nothing => {
+            *outcome = Outcome::Close("acks is 0 and the client may not write to a topic".to_owned());
         }
-        Outcome::Packed(mut response, rows) => {
-            completion(&mut response);
-            Outcome::Packed(response, rows)
-        }
-        Outcome::Muted(outcome, span) => Outcome::Muted(Box::new(complete(*outcome, completion)), span),
-        Outcome::Nothing => Outcome::Close("acks is 0 and the client may not write to a topic".to_owned()),
-        other @ (Outcome::Close(_) | Outcome::SendAndClose(..)) => other,
+        Outcome::Close(_) | Outcome::SendAndClose(..) | Outcome::Muted(..) => {}
     }
 }
 

@@ -1,40 +1,34 @@
-//! Serves requests by the dispatch table: reads the header, finds the row, decodes the request, checks the
-//! authorization, answers, counts, and charges the response budget.
+//! Serves requests by the dispatch table: reads the header, finds the row, decodes the request, has it
+//! answered, and charges the response budget.
 
+mod any_api;
 mod charge;
 mod local;
 mod replica;
+mod serve;
 mod throttle;
 
 pub use local::{LocalRequestError, answer_locally};
 
-use super::authorization::{self, Authorization, Verdict};
-use super::{
-    APIS, Api, Order, Outcome, Repeat, api_versions, illegal_sasl_state, injection, partition_lists,
-    sasl_authenticate,
-};
-use crate::ApiMetrics;
+use super::{APIS, Api, Order, Repeat, api_versions, illegal_sasl_state, sasl_authenticate};
 use crate::connections::ListedSession;
 use crate::context::Context;
 use crate::forwarding::ForwardedClient;
 use crate::login::Inadmissible;
-use crate::metrics::with_wait_timer;
 use crate::net::{
     BeginError, ConnectionEvent, ConnectionInfo, FrameBounds, Reply, ReplyFuture, RequestHandler,
 };
-use crate::quota::{Admission, OpenCounts, QuotaKind};
+use crate::quota::{Admission, OpenCounts};
 use crate::session::{Listener, Session};
-use crate::trace::{Arrival, Recording, Stage};
-use crate::work::{self, AnswerCharge, Pool};
+use crate::trace::{Arrival, Recording};
+use crate::work::AnswerCharge;
 use bytes::Bytes;
 use charge::RepeatableRequest;
-use ottla_types::TopicId;
 use ottla_wire::frame::{self, RequestHeader};
-use ottla_wire::{ApiKey, DecodeError, DecodeProblem, Reader, Response, Uuid, Versions};
+use ottla_wire::{ApiKey, DecodeError, DecodeProblem, Reader, Versions};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use throttle::with_busy_time;
 
 /// Bytes that the arrays of a request may take in addition to its frame, at most: about ten thousand partitions.
 const MOST_MEMORY: usize = 4 << 20;
@@ -48,28 +42,12 @@ pub(super) struct ApiRow {
     pub(super) key: ApiKey,
     repeat: Repeat,
     order: Order,
-    begin: fn(Call, Reader) -> Result<ReplyFuture, DecodeError>,
-    begin_on_replica: fn(Call, Bytes, Reader) -> Result<ReplyFuture, DecodeError>,
+    decode: any_api::Decode,
 }
 
 impl ApiRow {
     pub(super) const fn of<A: Api>() -> ApiRow {
-        ApiRow {
-            key: A::KEY,
-            repeat: A::REPEAT,
-            order: A::ORDER,
-            begin: begin::<A>,
-            begin_on_replica: replica::begin::<A>,
-        }
-    }
-
-    /// Decodes a request. `frame` is the whole request without its length prefix, and `body` its part after the header.
-    fn begin(&self, call: Call, frame: Bytes, body: Reader) -> Result<ReplyFuture, DecodeError> {
-        if call.ctx.is_replica() {
-            (self.begin_on_replica)(call, frame, body)
-        } else {
-            (self.begin)(call, body)
-        }
+        ApiRow { key: A::KEY, repeat: A::REPEAT, order: A::ORDER, decode: any_api::decode::<A> }
     }
 
     pub(super) fn find(key: ApiKey) -> Option<&'static ApiRow> {
@@ -107,6 +85,7 @@ static ROWS: [u8; KEYS] = {
 
 /// A request whose header has been read.
 pub(super) struct Call {
+    row: &'static ApiRow,
     begun: Instant,
     ctx: Arc<Context>,
     session: Arc<Session>,
@@ -116,171 +95,16 @@ pub(super) struct Call {
     is_large: bool,
 }
 
-/// Decodes a request. Its answer begins with the first poll, so that overlapping requests keep their order.
-fn begin<A: Api>(call: Call, mut body: Reader) -> Result<ReplyFuture, DecodeError> {
-    let request = A::decode(&mut body, call.version)?;
-    if let Some(notes) = &call.ctx.notes {
-        notes.reach(Stage::Decoded);
-    }
-    let Some(action) = call.ctx.faults.take(A::KEY, &call.session.client_id) else {
-        return Ok(Box::pin(with_wait_timer(serve(request, call))));
-    };
-    let call = Call { ctx: injection::context(call.ctx, action), ..call };
-    Ok(injection::disturb(Box::pin(with_wait_timer(serve(request, call))), action))
-}
-
-async fn serve<A: Api>(request: A, call: Call) -> Reply {
-    let Call { begun, ctx, session, version, correlation_id, is_large } = call;
-    // A request that overlaps must take its place in the order first.
-    if is_large && A::ORDER == Order::InOrder {
-        work::move_to(Pool::Answers).await;
-    }
-    let quotas = ctx.shards.settings().quotas();
-    let answered = judge_and_answer(request, &ctx, &session, version);
-    let outcome = if quotas.limits_any(QuotaKind::RequestTime) {
-        let (outcome, busy) = with_busy_time(answered).await;
-        let percent = busy.as_secs_f64() * 100.0;
-        outcome.throttled(quotas.record(QuotaKind::RequestTime, session.client(), percent))
-    } else {
-        answered.await
-    };
-    let (mut outcome, mute) = outcome.split_mute();
-    if let Some(code) = ctx.injected_error {
-        injection::set_error(&mut outcome, code);
-    }
-    let metrics = ctx.metrics().api(A::KEY);
-    note_errors(&ctx, &outcome, metrics);
-    let reply = reply(outcome, &session, correlation_id, version);
-    count_reply(&reply, metrics, begun);
-    note_reply(&ctx, &reply).await;
-    if mute.is_zero() { reply } else { Reply::Muted(Box::new(reply), mute) }
-}
-
-async fn judge_and_answer<A: Api>(
-    mut request: A,
-    ctx: &Context,
-    session: &Session,
-    version: i16,
-) -> Outcome<A::Response> {
-    match partition_lists::count(&request) {
-        0 => {}
-        count @ ..=partition_lists::MAX_NUMBERS => {
-            ctx.work.charge(partition_lists::row_bytes(A::KEY, count)).await
-        }
-        count => {
-            let most = partition_lists::MAX_NUMBERS;
-            return Outcome::Close(format!(
-                "the request lists {count} partitions or ids, and may list {most}"
-            ));
-        }
-    }
-    match authorize(ctx, session, &mut request, version) {
-        Verdict::Allowed => request.answer(ctx, session, version).await,
-        Verdict::Refused(response) => Outcome::Send(response),
-        Verdict::Partly(completion) => {
-            authorization::complete(request.answer(ctx, session, version).await, completion)
-        }
-        Verdict::Closed(why) => Outcome::Close(why.to_owned()),
-    }
-}
-
-/// Takes out of a request what the client may not do, by the API's row.
-fn authorize<A: Api>(
-    ctx: &Context,
-    session: &Session,
-    request: &mut A,
-    version: i16,
-) -> Verdict<A::Response> {
-    let Authorization::Checked(check) = A::AUTHORIZATION else { return Verdict::Allowed };
-    let rights = ctx.rights(session);
-    if rights.is_unlimited() {
-        Verdict::Allowed
-    } else {
-        check(request, &rights.for_request(A::KEY, version), version)
-    }
-}
-
-/// Counts the error codes of a response, and notes them if the request is traced.
-fn note_errors<T: Response>(ctx: &Context, outcome: &Outcome<T>, metrics: Option<&ApiMetrics>) {
-    let (Outcome::Send(response)
-    | Outcome::Charged(response, _)
-    | Outcome::Packed(response, _)
-    | Outcome::SendAndClose(response, _)) = outcome
-    else {
-        return;
-    };
-    if let Some(metrics) = metrics {
-        response.error_codes(&mut |code| metrics.error(code));
-    }
-    if let Some(notes) = &ctx.notes {
-        notes.errors(response);
-    }
-}
-
-/// Notes the names in a request that is traced. Asks the shard for the names of topics that only have an id.
-async fn note_reply(ctx: &Context, reply: &Reply) {
-    let Some(notes) = &ctx.notes else { return };
-    notes.reach(Stage::Answered);
-    let response = if let Reply::Send(chunks, _) = reply { Some(&chunks[..]) } else { None };
-    let subjects = notes.find_subjects(response);
-    let unknown = ctx.trace.unknown_topics(&subjects.topic_ids);
-    if !unknown.is_empty() {
-        let look = ctx.shards.catalog().peek(move |shard, _, _| {
-            let name = |id: &Uuid| Some((*id, shard.catalog().topic(TopicId(id.0))?.name.clone()));
-            unknown.iter().filter_map(name).collect::<Vec<_>>()
-        });
-        ctx.trace.add_topic_names(look.await.unwrap_or_default().into_iter());
-    }
-    notes.set_subjects(&ctx.trace, subjects);
-}
-
-fn count_reply(reply: &Reply, metrics: Option<&ApiMetrics>, begun: Instant) {
-    let Some(metrics) = metrics else { return };
-    metrics.record_latency(begun.elapsed());
-    match reply {
-        Reply::Send(chunks, _) | Reply::SendAndClose(chunks, _) => {
-            metrics.bytes_out.add(chunks.iter().map(|chunk| chunk.len() as u64).sum())
-        }
-        Reply::SendPacked(response, _) => metrics.bytes_out.add(response.plain_bytes() as u64),
-        Reply::Nothing | Reply::Muted(..) => {}
-        Reply::Close(_) => metrics.broken.add(1),
-    }
-}
-
-/// Encodes the response of an outcome, whose mute has been split off.
-fn reply<T: Response>(outcome: Outcome<T>, session: &Session, correlation_id: i32, version: i16) -> Reply {
-    let mut close = None;
-    let (response, charge) = match outcome {
-        Outcome::Send(response) => (response, None),
-        Outcome::SendAndClose(response, why) => {
-            close = Some(log_line(session, T::KEY, version, why));
-            (response, None)
-        }
-        Outcome::Charged(response, charge) => (response, Some(charge)),
-        Outcome::Packed(response, rows) => {
-            return match rows.frame(correlation_id, &response, version) {
-                Ok(packed) => Reply::SendPacked(Box::new(packed), None),
-                Err(error) => Reply::Close(log_line(
-                    session,
-                    T::KEY,
-                    version,
-                    format!("cannot encode the response: {error}"),
-                )),
-            };
-        }
-        Outcome::Nothing => return Reply::Nothing,
-        Outcome::Close(why) => return Reply::Close(log_line(session, T::KEY, version, why)),
-        Outcome::Muted(outcome, _) => return reply(*outcome, session, correlation_id, version),
-    };
-    match frame::response(correlation_id, &response, version) {
-        Ok(frame) => match close {
-            None => Reply::Send(frame.into_chunks(), charge),
-            Some(why) => Reply::SendAndClose(frame.into_chunks(), why),
-        },
-        Err(error) => {
-            let why = format!("cannot encode the response, which is a bug in the broker: {error}");
-            Reply::Close(log_line(session, T::KEY, version, why))
-        }
+impl Call {
+    /// Decodes the request. `frame` is the whole request without its length prefix, and `body` its part after the
+    /// header.
+    fn begin(self, frame: Bytes, mut body: Reader) -> Result<ReplyFuture, DecodeError> {
+        let request = (self.row.decode)(&mut body, self.version)?;
+        Ok(if self.ctx.is_replica() {
+            replica::begin(request, self, frame)
+        } else {
+            serve::begin(request, self)
+        })
     }
 }
 
@@ -461,8 +285,11 @@ impl Dispatch {
         };
         if !row.served().contains(version) {
             if key == ApiKey::API_VERSIONS {
-                let response = Outcome::Send(api_versions::unknown_version());
-                let reply = reply(response, session, correlation_id, 0);
+                let frame = frame::response(correlation_id, &api_versions::unknown_version(), 0);
+                let reply = match frame {
+                    Ok(frame) => Reply::Send(frame.into_chunks(), None),
+                    Err(error) => Reply::Close(log_line(session, key, version, error)),
+                };
                 return Ok(Box::pin(std::future::ready(reply)));
             }
             let why = format!("byte 6, field RequestApiVersion: served are {}", row.served());
@@ -472,6 +299,7 @@ impl Dispatch {
             metrics.bytes_in.add(PREFIX + frame.len() as u64);
         }
         let call = Call {
+            row,
             begun: Instant::now(),
             ctx: self.context(recording),
             session: Arc::clone(session),
@@ -479,7 +307,7 @@ impl Dispatch {
             correlation_id,
             is_large: frame.len().max(memory) > LARGE_REQUEST,
         };
-        row.begin(call, frame, body.with_memory_limit(memory)).map_err(|error| match error.problem() {
+        call.begin(frame, body.with_memory_limit(memory)).map_err(|error| match error.problem() {
             DecodeProblem::MemoryLimit(_) if memory < MOST_MEMORY => BeginError::NeedsMemory,
             _ => BeginError::Malformed(log_line(session, key, version, error)),
         })

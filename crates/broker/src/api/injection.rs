@@ -1,10 +1,8 @@
 //! Carries out the faults that a test has injected.
 
-use super::Outcome;
 use crate::context::Context;
 use crate::faults::FaultAction;
 use crate::net::{Reply, ReplyFuture};
-use ottla_wire::{ErrorCode, Response};
 use std::sync::Arc;
 
 /// The context in which a request with this fault is answered. Every API can refuse a request without executing it, and
@@ -13,15 +11,6 @@ pub(super) fn context(ctx: Arc<Context>, action: FaultAction) -> Arc<Context> {
     match action {
         FaultAction::Error(code) => Arc::new(ctx.refusing_with(code)),
         _ => ctx,
-    }
-}
-
-/// Replaces the errors of the refusal. A response without any gets the error in all its fields.
-pub(super) fn set_error<T: Response>(outcome: &mut Outcome<T>, injected: ErrorCode) {
-    if let Outcome::Send(response) | Outcome::Charged(response, _) = outcome {
-        let mut has_error = false;
-        response.error_codes(&mut |code| has_error |= code != ErrorCode::NONE);
-        response.replace_errors(&|code| if has_error && code == ErrorCode::NONE { code } else { injected });
     }
 }
 

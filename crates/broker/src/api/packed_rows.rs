@@ -7,7 +7,8 @@ use crate::context::Context;
 use crate::net::{PackedChunk, PackedResponse};
 use crate::work::SMALL_ANSWER;
 use bytes::Bytes;
-use ottla_wire::{At, Reader, Response, Writer, frame};
+use ottla_wire::frame::{self, Frame};
+use ottla_wire::{ApiKey, At, Reader, Response, Writer};
 
 /// Bytes of the length prefix of a frame.
 const PREFIX_BYTES: usize = 4;
@@ -96,15 +97,15 @@ impl<'a, T: Response, R> RowPacker<'a, T, R> {
 
 impl PackedRows {
     /// The frame of a response, with these rows in front of its own.
-    pub(super) fn frame<T: Response>(
+    pub(super) fn put_into(
         self,
-        correlation_id: i32,
-        response: &T,
+        own: &Frame,
+        key: ApiKey,
         version: i16,
     ) -> Result<PackedResponse, PackError> {
-        let is_flexible = T::FLEXIBLE.contains(version);
-        let own = frame::response(correlation_id, response, version)?.to_bytes().slice(PREFIX_BYTES..);
-        let (_, body) = frame::read_response_header(&own, T::KEY, version)?;
+        let is_flexible = key.info().is_some_and(|info| info.response_flexible.contains(version));
+        let own = own.to_bytes().slice(PREFIX_BYTES..);
+        let (_, body) = frame::read_response_header(&own, key, version)?;
         let count_at = own.len() - body.remaining() + THROTTLE_BYTES;
         let (own_count, tail) = split_count(own.slice(count_at..), is_flexible)?;
         let mut head = Writer::new();

@@ -24,13 +24,14 @@ pub(super) fn row_bytes(key: ApiKey, count: usize) -> usize {
 }
 
 /// The numbers in a request that become keys or rows. The APIs of groups limit their lists themselves.
-#[inline]
-pub(super) fn count<A: Any>(request: &A) -> usize {
+pub(super) fn count(key: ApiKey, request: &dyn Any) -> usize {
     fn sum<'a, T: 'a>(items: impl IntoIterator<Item = &'a T>, list: fn(&T) -> &Numbers<i32>) -> usize {
         items.into_iter().map(|item| list(item).len()).sum()
     }
-    let request: &dyn Any = request;
-    if let Some(request) = request.downcast_ref::<FetchRequest>() {
+    // The most frequent request is not compared with every type.
+    if key == ApiKey::PRODUCE {
+        0
+    } else if let Some(request) = request.downcast_ref::<FetchRequest>() {
         sum(&request.forgotten_topics_data, |topic| &topic.partitions)
     } else if let Some(request) = request.downcast_ref::<OffsetFetchRequest>() {
         let of_groups = request.groups.iter().flat_map(|group| group.topics.iter().flatten());

@@ -6,7 +6,7 @@ use super::{Arrival, FRAME_CAP, PENDING_OVERHEAD, Trace, TraceFilter, lock, secr
 use bytes::Bytes;
 use ottla_core::Refusal;
 use ottla_wire::tables::Direction;
-use ottla_wire::{ApiKey, ErrorCode, Response};
+use ottla_wire::{ApiKey, ErrorCode};
 use std::fmt::Display;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -75,14 +75,15 @@ impl Notes {
         gathered.verdicts.push(Verdict { subject: subject.to_string(), code, rule, words });
     }
 
-    /// Notes the error codes of a response.
-    pub(crate) fn errors<T: Response>(&self, response: &T) {
+    /// Notes an error code of the response.
+    pub(crate) fn error(&self, code: ErrorCode) {
+        if code == ErrorCode::NONE {
+            return;
+        }
         let mut gathered = lock(&self.gathered);
-        response.error_codes(&mut |code| {
-            if code != ErrorCode::NONE && !gathered.errors.contains(&code) {
-                gathered.errors.push(code);
-            }
-        });
+        if !gathered.errors.contains(&code) {
+            gathered.errors.push(code);
+        }
     }
 
     /// Finds the names in the request. A request in a fetch session names only the partitions that change, so the names

@@ -6,7 +6,7 @@ use crate::direct::LocalUser;
 use crate::net::Reply;
 use crate::work::AnswerCharge;
 use bytes::Bytes;
-use ottla_wire::{DecodeError, EncodeError, Message, Request, frame};
+use ottla_wire::{ApiKey, DecodeError, EncodeError, Message, Reader, Request, frame};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -33,16 +33,28 @@ pub async fn answer_locally<R: Request>(
     request: R,
     version: i16,
 ) -> Result<R::Response, LocalRequestError> {
+    let frame = frame::request(0, None, &request, version)?.to_bytes();
+    let mut body = answer_frame(user, R::KEY, frame, version).await?;
+    Ok(R::Response::decode(&mut body, version)?)
+}
+
+/// Answers a frame with its length prefix. Returns the body of the response.
+async fn answer_frame(
+    user: &LocalUser,
+    key: ApiKey,
+    bytes: Bytes,
+    version: i16,
+) -> Result<Reader, LocalRequestError> {
     let LocalUser { ctx, session } = user;
     let no_response = |why: &str| LocalRequestError::NoResponse(why.to_owned());
-    let row = ApiRow::find(R::KEY).ok_or_else(|| no_response("the API is not served"))?;
-    let bytes = frame::request(0, None, &request, version)?.to_bytes();
-    if let Some(metrics) = ctx.metrics().api(R::KEY) {
+    let row = ApiRow::find(key).ok_or_else(|| no_response("the API is not served"))?;
+    if let Some(metrics) = ctx.metrics().api(key) {
         metrics.bytes_in.add(bytes.len() as u64);
     }
     let bytes = bytes.slice(PREFIX as usize..);
     let (_, body) = frame::read_request_header(&bytes)?;
     let call = Call {
+        row,
         begun: Instant::now(),
         ctx: Arc::clone(ctx),
         session: Arc::clone(session),
@@ -50,7 +62,7 @@ pub async fn answer_locally<R: Request>(
         correlation_id: 0,
         is_large: bytes.len() > LARGE_REQUEST,
     };
-    let (mut reply, _charge) = ctx.work.run(row.begin(call, bytes, body)?, AnswerCharge::default()).await;
+    let (mut reply, _charge) = ctx.work.run(call.begin(bytes, body)?, AnswerCharge::default()).await;
     let response = loop {
         match reply {
             Reply::Send(chunks, _) | Reply::SendAndClose(chunks, _) => break Bytes::from(chunks.concat()),
@@ -63,6 +75,5 @@ pub async fn answer_locally<R: Request>(
             Reply::Nothing => return Err(no_response("the request asks for no response")),
         }
     };
-    let (_, mut body) = frame::read_response_header(&response.slice(PREFIX as usize..), R::KEY, version)?;
-    Ok(R::Response::decode(&mut body, version)?)
+    Ok(frame::read_response_header(&response.slice(PREFIX as usize..), key, version)?.1)
 }

@@ -1,22 +1,19 @@
 //! Serves a request on a replica, as the last column of the dispatch table says.
 
-use super::{Call, count_reply, note_reply, reply, serve};
-use crate::api::{Api, OnReplica, Outcome, produce};
+use super::Call;
+use super::any_api::AnyRequest;
+use super::serve::{finish, reply, serve};
+use crate::api::{OnReplica, Outcome, produce};
 use crate::context::Role;
 use crate::metrics::{count_as_wait, with_wait_timer};
 use crate::net::{Reply, ReplyFuture};
 use bytes::Bytes;
-use ottla_wire::{DecodeError, ErrorCode, Reader};
+use ottla_wire::ErrorCode;
 use std::any::Any;
 use std::sync::Arc;
 
-/// Decodes a request. `frame` is the whole request without its length prefix.
-pub(super) fn begin<A: Api>(
-    mut call: Call,
-    frame: Bytes,
-    mut body: Reader,
-) -> Result<ReplyFuture, DecodeError> {
-    let request = A::decode(&mut body, call.version)?;
+/// `frame` is the whole request without its length prefix.
+pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) -> ReplyFuture {
     let action = request.on_replica();
     if let (OnReplica::Forwarded | OnReplica::ForwardedOneWay, Role::Replica(route)) =
         (action, &call.ctx.role)
@@ -24,9 +21,9 @@ pub(super) fn begin<A: Api>(
         let Some(upstream) = call.session.upstream(route, call.ctx.node_id, &call.ctx.response_budget) else {
             let why =
                 "the client has changed between a password and a delegation token, and must connect again";
-            return Ok(Box::pin(std::future::ready(Reply::Close(why.to_owned()))));
+            return Box::pin(std::future::ready(Reply::Close(why.to_owned())));
         };
-        let replacement = (&request as &dyn Any).downcast_ref().and_then(|request| {
+        let replacement = (&*request as &dyn Any).downcast_ref().and_then(|request| {
             produce::upload(
                 &call.ctx,
                 &call.session,
@@ -36,33 +33,25 @@ pub(super) fn begin<A: Api>(
             )
         });
         let forwarded = upstream.forward(frame, replacement, action == OnReplica::Forwarded);
-        return Ok(Box::pin(with_wait_timer(async move {
+        return Box::pin(with_wait_timer(async move {
             let reply = count_as_wait(forwarded).await;
-            finish::<A>(&call, reply).await
-        })));
+            finish(&call, reply).await
+        }));
     }
-    Ok(Box::pin(with_wait_timer(async move {
+    Box::pin(with_wait_timer(async move {
         match action {
             OnReplica::Current => {
                 if let Err(gone) = count_as_wait(call.ctx.shards.catalog().settled()).await {
-                    return finish::<A>(&call, Reply::Close(gone.to_string())).await;
+                    return finish(&call, Reply::Close(gone.to_string())).await;
                 }
             }
             OnReplica::Coordinator => call.ctx = Arc::new(call.ctx.refusing_with(ErrorCode::NOT_COORDINATOR)),
             OnReplica::Empty => {
-                let empty = Outcome::Send(A::Response::default());
-                return finish::<A>(&call, reply(empty, &call.session, call.correlation_id, call.version))
-                    .await;
+                let empty = reply(Outcome::Send(request.empty_response()), &call);
+                return finish(&call, empty).await;
             }
             OnReplica::Local | OnReplica::Forwarded | OnReplica::ForwardedOneWay => {}
         }
         serve(request, call).await
-    })))
-}
-
-/// Counts and traces a reply that no API has made.
-async fn finish<A: Api>(call: &Call, reply: Reply) -> Reply {
-    count_reply(&reply, call.ctx.metrics().api(A::KEY), call.begun);
-    note_reply(&call.ctx, &reply).await;
-    reply
+    }))
 }

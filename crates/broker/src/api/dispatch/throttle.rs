@@ -1,8 +1,8 @@
 //! Applies the quota of request time to an outcome, and finds for how long its connection is muted.
 
+use super::any_api::AnyOutcome;
 use crate::api::Outcome;
 use crate::quota;
-use ottla_wire::Response;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::time::{Duration, Instant};
@@ -21,9 +21,9 @@ pub(super) async fn with_busy_time<F: Future>(future: F) -> (F::Output, Duration
     (output, busy)
 }
 
-impl<T: Response> Outcome<T> {
+impl AnyOutcome {
     /// The outcome with this throttle time, if it is longer than that of the response.
-    pub(super) fn throttled(mut self, span: Duration) -> Outcome<T> {
+    pub(super) fn throttled(mut self, span: Duration) -> AnyOutcome {
         if span.is_zero() {
             return self;
         }
@@ -41,7 +41,7 @@ impl<T: Response> Outcome<T> {
 
     /// The outcome without its mute, and for how long the connection is muted: for the throttle time of the response at
     /// least.
-    pub(super) fn split_mute(self) -> (Outcome<T>, Duration) {
+    pub(super) fn split_mute(self) -> (AnyOutcome, Duration) {
         match self {
             Outcome::Muted(outcome, span) => {
                 let (outcome, other) = outcome.split_mute();
