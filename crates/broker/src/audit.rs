@@ -4,9 +4,9 @@
 //! Each is a `tracing` event with the target [`AUDIT_TARGET`]. Denials, failures and changes have the level INFO,
 //! allowed operations DEBUG, and probes TRACE. No event has a secret.
 
+use crate::caller::Caller;
 use crate::log_limit::LogLimit;
 use crate::loggers::AUDIT_TARGET;
-use crate::session::Session;
 use ottla_core::acls::Access;
 use ottla_wire::ApiKey;
 use siphasher::sip::SipHasher13;
@@ -25,10 +25,10 @@ const MAX_PARTITIONS: usize = 100;
 
 /// Writes an event with the fields that describe the connection.
 macro_rules! audit {
-    ($level:expr, $session:expr, $($fields:tt)*) => {
+    ($level:expr, $caller:expr, $($fields:tt)*) => {
         tracing::event!(
             target: AUDIT_TARGET, $level,
-            principal = $session.principal(), host = %$session.host(), listener = $session.listener_name(),
+            principal = &*$caller.principal, host = %$caller.host, listener = &*$caller.listener,
             $($fields)*
         )
     };
@@ -56,12 +56,12 @@ impl Default for AuditLog {
 
 impl AuditLog {
     /// Logs a decision. `rule` names what decided, and is called only if the event is written.
-    pub(crate) fn decision(&self, session: &Session, event: &DecisionEvent<'_>, rule: impl Fn() -> String) {
+    pub(crate) fn decision(&self, caller: &Caller, event: &DecisionEvent<'_>, rule: impl Fn() -> String) {
         let Access { principal, operation, resource_type, resource_name, .. } = event.access;
         macro_rules! write_at {
             ($level:expr, $suppressed:expr) => {
                 audit!(
-                    $level, session, %operation, %resource_type, resource = truncate(resource_name),
+                    $level, caller, %operation, %resource_type, resource = truncate(resource_name),
                     api = event.api.map(|(key, _)| key.name()), version = event.api.map(|(_, version)| version),
                     rule = rule(), suppressed = $suppressed,
                     "{}", if event.is_allowed { "allowed" } else { "denied" }
@@ -78,17 +78,9 @@ impl AuditLog {
     }
 
     /// Logs a failed login. `user` is the name that the client claimed.
-    pub(crate) fn login_failure(&self, session: &Session, mechanism: &str, user: &str, reason: &str) {
-        if let Some(suppressed) = self.admit((session.host(), user)) {
-            audit!(
-                Level::INFO,
-                session,
-                mechanism,
-                user = truncate(user),
-                reason,
-                suppressed,
-                "login failed"
-            );
+    pub(crate) fn login_failure(&self, caller: &Caller, mechanism: &str, user: &str, reason: &str) {
+        if let Some(suppressed) = self.admit((caller.host, user)) {
+            audit!(Level::INFO, caller, mechanism, user = truncate(user), reason, suppressed, "login failed");
         }
     }
 
@@ -100,14 +92,14 @@ impl AuditLog {
 }
 
 /// Logs a change that a client has made. Call it when the change is durable.
-pub(crate) fn change(session: &Session, what: &'static str, subject: impl Display) {
-    audit!(Level::INFO, session, subject = subject.to_string(), "{what}");
+pub(crate) fn change(caller: &Caller, what: &'static str, subject: impl Display) {
+    audit!(Level::INFO, caller, subject = subject.to_string(), "{what}");
 }
 
 /// Logs a change of partitions of one topic, if there are any. `subject` is the group or the producer that it belongs
 /// to, or the topic. Each partition has a text that says how it has changed. Call it when the change is durable.
 pub(crate) fn partition_changes(
-    session: &Session,
+    caller: &Caller,
     what: &'static str,
     subject: &str,
     topic: &str,
@@ -120,7 +112,7 @@ pub(crate) fn partition_changes(
     for chunk in texts.chunks(MAX_PARTITIONS) {
         audit!(
             Level::INFO,
-            session,
+            caller,
             subject = truncate(subject),
             topic,
             partitions = chunk.join(", "),

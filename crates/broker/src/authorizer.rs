@@ -4,9 +4,9 @@
 //! decide about the others.
 
 use crate::audit::{AuditLog, DecisionEvent};
+use crate::caller::{ANONYMOUS, Caller};
 use crate::host::LiveAccess;
 use crate::metrics::Counter;
-use crate::session::{ANONYMOUS, Session};
 use ottla_core::acls::{Access, Decision};
 use ottla_core::config::Settings;
 use ottla_types::acl::{CLUSTER_NAME, Operation, ResourceType};
@@ -87,7 +87,7 @@ impl fmt::Display for Resource<'_> {
     }
 }
 
-/// Decides what the principal of a session may do.
+/// Decides what a principal may do.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Authorizer {
     /// None if every client may do everything.
@@ -167,29 +167,29 @@ impl Rules {
     }
 }
 
-fn wanted<'a>(session: &'a Session, operation: Operation, resource: Resource<'a>) -> Access<'a> {
+fn wanted<'a>(caller: &'a Caller, operation: Operation, resource: Resource<'a>) -> Access<'a> {
     Access {
-        principal: session.principal(),
-        host: session.host(),
+        principal: &caller.principal,
+        host: caller.host,
         operation,
         resource_type: resource.resource_type(),
         resource_name: resource.name(),
     }
 }
 
-/// What the client of one session may do.
+/// What one client may do.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rights<'a> {
     authorizer: &'a Authorizer,
     access: &'a LiveAccess,
-    session: &'a Session,
+    caller: &'a Caller,
     /// The API and version of the request, for the audit log.
     api: Option<(ApiKey, i16)>,
 }
 
 impl<'a> Rights<'a> {
-    pub(crate) fn new(authorizer: &'a Authorizer, access: &'a LiveAccess, session: &'a Session) -> Self {
-        Rights { authorizer, access, session, api: None }
+    pub(crate) fn new(authorizer: &'a Authorizer, access: &'a LiveAccess, caller: &'a Caller) -> Self {
+        Rights { authorizer, access, caller, api: None }
     }
 
     /// The same rights, checked for a request of this API and version.
@@ -222,14 +222,14 @@ impl<'a> Rights<'a> {
         if rules.denies_all {
             return false;
         }
-        let access = wanted(self.session, operation, resource);
+        let access = wanted(self.caller, operation, resource);
         let is_allowed = rules.allows(self.access, &access);
         if !is_probe {
             let counter = if is_allowed { &rules.allowed } else { &rules.denied };
             counter.add(1);
         }
         let event = DecisionEvent { access, api: self.api, is_allowed, is_probe };
-        rules.audit.decision(self.session, &event, || rules.deciding_rule(self.access, &access));
+        rules.audit.decision(self.caller, &event, || rules.deciding_rule(self.access, &access));
         is_allowed
     }
 
@@ -241,7 +241,7 @@ impl<'a> Rights<'a> {
             return false;
         }
         self.probes(operation, Resource::Topic(NO_TOPIC))
-            || self.access.allows_any(&wanted(self.session, operation, Resource::Topic(NO_TOPIC)))
+            || self.access.allows_any(&wanted(self.caller, operation, Resource::Topic(NO_TOPIC)))
     }
 
     /// The operations that the client may do on the resource, as the bits in which responses show them: bit n is the
@@ -256,18 +256,18 @@ impl<'a> Rights<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::session::{AdvertisedAddress, Listener};
     use ottla_core::Shard;
-    use std::net::SocketAddr;
+
+    fn caller(principal: &str) -> Caller {
+        Caller { principal: principal.into(), host: [127, 0, 0, 1].into(), listener: "PLAINTEXT".into() }
+    }
 
     #[test]
     fn s_220_full_sets_of_operations_are_as_in_kafka() {
-        let advertised = AdvertisedAddress { host: "localhost".to_owned(), port: 1 };
-        let listener = Arc::new(Listener::plaintext(advertised));
-        let session = Session::new(listener, SocketAddr::from(([127, 0, 0, 1], 1)));
+        let caller = caller(ANONYMOUS);
         let access = LiveAccess::of_shard(&Shard::new(Settings::default()));
         let authorizer = Authorizer::default();
-        let bits = |resource: Resource<'_>| Rights::new(&authorizer, &access, &session).operations(resource);
+        let bits = |resource: Resource<'_>| Rights::new(&authorizer, &access, &caller).operations(resource);
         assert_eq!(bits(Resource::Topic("t")), 3576);
         assert_eq!(bits(Resource::Group("g")), 3400);
         assert_eq!(bits(Resource::Cluster), 8096);
@@ -282,12 +282,9 @@ mod tests {
         let given = given.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
         let authorizer = Authorizer::of(&Settings::from_configs(&given).unwrap());
         let access = LiveAccess::of_shard(&Shard::new(Settings::default()));
-        let advertised = AdvertisedAddress { host: "localhost".to_owned(), port: 1 };
         let may = |principal: &str| {
-            let listener = Arc::new(Listener::plaintext(advertised.clone()));
-            let mut session = Session::new(listener, SocketAddr::from(([127, 0, 0, 1], 1)));
-            session.set_principal(principal);
-            Rights::new(&authorizer, &access, &session).probes(Operation::Write, Resource::Topic("t"))
+            Rights::new(&authorizer, &access, &caller(principal))
+                .probes(Operation::Write, Resource::Topic("t"))
         };
         assert!(may("User:CN=a,O=b"));
         assert!(may("User:c"));

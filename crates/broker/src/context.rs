@@ -8,7 +8,7 @@ use crate::faults::Faults;
 use crate::fetch_session::FetchSessions;
 use crate::forwarding::LeaderRoute;
 use crate::host::{Host, HostGone};
-use crate::listeners::ServedListener;
+use crate::listeners::{AdvertisedAddress, Listener, ServedListener};
 use crate::loggers::Loggers;
 use crate::net::{RequestBudget, ResponseBudget};
 use crate::pieces::RowReader;
@@ -16,7 +16,7 @@ use crate::quota::{Mutations, Throttling};
 use crate::randomness::NoRandomness;
 use crate::reading::RecordReader;
 use crate::routing::{BrokerEndpoint, Brokers};
-use crate::session::{AdvertisedAddress, Listener, Session};
+use crate::session::Session;
 use crate::shards::Shards;
 use crate::share_session::ShareSessions;
 use crate::telemetry::Telemetry;
@@ -213,7 +213,7 @@ impl Context {
 
     /// What the client of a session may do.
     pub(crate) fn rights<'a>(&'a self, session: &'a Session) -> Rights<'a> {
-        Rights::new(&self.authorizer, self.shards.settings().access(), session)
+        Rights::new(&self.authorizer, self.shards.settings().access(), session.caller())
     }
 
     /// The partitions that the client of a session may create and delete.

@@ -6,13 +6,13 @@ use crate::login::{LivePlainUsers, LoginOptions, SaslMechanism, USER_FILE_KEY};
 use crate::metrics::ListenerMetrics;
 use crate::oauth::TokenJudge;
 use crate::security_protocol::SecurityProtocol;
-use crate::session::{AdvertisedAddress, Listener};
 use crate::tls::{Tls, TlsError};
 use ottla_auth::jaas::{JaasConfig, JaasError, LoginModule};
 use ottla_auth::plain::PlainUsers;
 use ottla_core::config::Settings;
 use ottla_wire::Text;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -76,6 +76,58 @@ pub struct ListenerConfig {
     pub bind: String,
     /// The address that clients connect to, if it is not the one listened on.
     pub advertised: Option<AdvertisedAddress>,
+}
+
+/// The address that clients connect to (`advertised.listeners`).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AdvertisedAddress {
+    /// A host name or an IP address.
+    pub host: String,
+    /// The port. 0 is for a listener that is not bound yet.
+    pub port: u16,
+}
+
+impl AdvertisedAddress {
+    /// The same host, with the port of the bound address if the port is 0.
+    #[must_use]
+    pub fn bound_to(self, address: SocketAddr) -> AdvertisedAddress {
+        let port = if self.port == 0 { address.port() } else { self.port };
+        AdvertisedAddress { port, ..self }
+    }
+}
+
+impl fmt::Display for AdvertisedAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let AdvertisedAddress { host, port } = self;
+        if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
+    }
+}
+
+/// A listener as its clients see it.
+#[derive(Clone, Debug)]
+pub(crate) struct Listener {
+    /// Its name in `listeners`.
+    pub(crate) name: Text,
+    pub(crate) protocol: SecurityProtocol,
+    /// The address that clients of this listener connect to (S-13).
+    pub(crate) advertised: AdvertisedAddress,
+    /// How clients authenticate with SASL, if they do.
+    pub(crate) login: Option<Arc<LoginOptions>>,
+    pub(crate) metrics: Arc<ListenerMetrics>,
+}
+
+impl Listener {
+    /// A listener without encryption and authentication.
+    pub(crate) fn plaintext(advertised: AdvertisedAddress) -> Listener {
+        let protocol = SecurityProtocol::Plaintext;
+        Listener {
+            name: Text::from_static(protocol.name()),
+            protocol,
+            advertised,
+            login: None,
+            metrics: Arc::default(),
+        }
+    }
 }
 
 /// What a listener accepts connections with.

@@ -1,77 +1,21 @@
 //! The session of a connection: the listener that accepted it, the client's address, its principal, and what the client
 //! says of itself.
 
+use crate::caller::Caller;
 use crate::forwarding::{ForwardedClient, LeaderRoute, Upstream};
 use crate::host::UnprovenDuplicates;
-use crate::login::{Login, LoginOptions, SaslMechanism};
-use crate::metrics::ListenerMetrics;
+use crate::listeners::{AdvertisedAddress, Listener};
+use crate::login::{Login, SaslMechanism};
 use crate::net::{FrameBounds, ResponseBudget};
 use crate::quota::Client;
-use crate::security_protocol::SecurityProtocol;
 use crate::share_session::ShareConnection;
 use crate::telemetry::{ClientIdentity, ConnectionRef};
 use ottla_wire::{Text, Uuid};
-use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
-
-/// The address that clients connect to (`advertised.listeners`).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AdvertisedAddress {
-    /// A host name or an IP address.
-    pub host: String,
-    /// The port. 0 is for a listener that is not bound yet.
-    pub port: u16,
-}
-
-impl AdvertisedAddress {
-    /// The same host, with the port of the bound address if the port is 0.
-    #[must_use]
-    pub fn bound_to(self, address: SocketAddr) -> AdvertisedAddress {
-        let port = if self.port == 0 { address.port() } else { self.port };
-        AdvertisedAddress { port, ..self }
-    }
-}
-
-impl fmt::Display for AdvertisedAddress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let AdvertisedAddress { host, port } = self;
-        if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
-    }
-}
-
-/// A listener as its clients see it.
-#[derive(Clone, Debug)]
-pub(crate) struct Listener {
-    /// Its name in `listeners`.
-    pub(crate) name: Text,
-    pub(crate) protocol: SecurityProtocol,
-    /// The address that clients of this listener connect to (S-13).
-    pub(crate) advertised: AdvertisedAddress,
-    /// How clients authenticate with SASL, if they do.
-    pub(crate) login: Option<Arc<LoginOptions>>,
-    pub(crate) metrics: Arc<ListenerMetrics>,
-}
-
-impl Listener {
-    /// A listener without encryption and authentication.
-    pub(crate) fn plaintext(advertised: AdvertisedAddress) -> Listener {
-        let protocol = SecurityProtocol::Plaintext;
-        Listener {
-            name: Text::from_static(protocol.name()),
-            protocol,
-            advertised,
-            login: None,
-            metrics: Arc::default(),
-        }
-    }
-}
-
-/// The principal of clients that do not authenticate (S-50).
-pub(crate) const ANONYMOUS: &str = "User:ANONYMOUS";
 
 /// Characters that are kept of the name and of the version of a client library.
 const MAX_SOFTWARE_CHARS: usize = 100;
@@ -88,10 +32,7 @@ pub(crate) struct Session {
     pub(crate) listener: Arc<Listener>,
     /// The client's address.
     pub(crate) peer: SocketAddr,
-    /// The client's address, as ACLs compare it: an IPv4 address mapped into IPv6 is the IPv4 address (S-206).
-    host: IpAddr,
-    /// Who the client is: `User:name`.
-    principal: Text,
+    caller: Caller,
     /// The client id of the last request header; empty if the header has none.
     pub(crate) client_id: Text,
     /// The login of a connection that authenticates with SASL.
@@ -121,10 +62,9 @@ impl Session {
     /// The session of a connection without SASL.
     pub(crate) fn new(listener: Arc<Listener>, peer: SocketAddr) -> Session {
         Session {
+            caller: Caller::anonymous(listener.name.clone(), peer.ip()),
             listener,
             peer,
-            host: peer.ip().to_canonical(),
-            principal: Text::from_static(ANONYMOUS),
             client_id: Text::from_static(""),
             software: Arc::default(),
             share_connection: Arc::default(),
@@ -138,8 +78,10 @@ impl Session {
 
     /// The session of a client that a replica has authenticated.
     pub(crate) fn forwarded(listener: Arc<Listener>, client: Arc<ForwardedClient>) -> Session {
-        let session = Session::new(listener, client.address);
-        Session { principal: client.principal.clone(), origin: Some(client), ..session }
+        let mut session = Session::new(listener, client.address);
+        session.caller.principal = client.principal.clone();
+        session.origin = Some(client);
+        session
     }
 
     /// The id of the replica that the client is connected to; none if it is connected to this node.
@@ -180,7 +122,7 @@ impl Session {
                 node_id,
                 listener: self.listener.name.clone(),
                 address: self.peer,
-                principal: self.principal.clone(),
+                principal: self.caller.principal.clone(),
                 has_token_login: self.has_token_login(),
                 mechanism: self.mechanism(),
             };
@@ -203,20 +145,25 @@ impl Session {
         Session { login, ..Session::new(listener, peer) }
     }
 
+    /// The client as the authorizer and the audit log see it.
+    pub(crate) fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
     /// Who the client is, as `Type:name`.
     pub(crate) fn principal(&self) -> &str {
-        &self.principal
+        &self.caller.principal
     }
 
     /// Who the client is, for quotas: its user without the type, and its client id.
     pub(crate) fn client(&self) -> Client<'_> {
-        let user = self.principal.split_once(':').map_or(&*self.principal, |(_, name)| name);
+        let user = self.caller.principal.split_once(':').map_or(&*self.caller.principal, |(_, name)| name);
         Client { user, client_id: &self.client_id }
     }
 
     /// The client's address as ACLs compare it.
     pub(crate) fn host(&self) -> IpAddr {
-        self.host
+        self.caller.host
     }
 
     /// The name of the listener that accepted the connection.
@@ -258,14 +205,13 @@ impl Session {
     pub(crate) fn identity(&self, instance_id: Uuid) -> ClientIdentity {
         let software = self.software.get().cloned();
         let [software_name, software_version] = software.unwrap_or_else(|| ["unknown"; 2].map(str::to_owned));
-        let (client_id, principal) = (self.client_id.to_string(), self.principal.to_string());
         ClientIdentity {
             instance_id,
-            client_id,
+            client_id: self.client_id.to_string(),
             software_name,
             software_version,
             address: self.peer,
-            principal,
+            principal: self.caller.principal.to_string(),
         }
     }
 
@@ -276,7 +222,7 @@ impl Session {
 
     /// The client has proved who it is.
     pub(crate) fn set_principal(&mut self, principal: &str) {
-        self.principal = Text::from(principal);
+        self.caller.principal = Text::from(principal);
     }
 
     /// The address that this client connects to.
@@ -287,8 +233,8 @@ impl Session {
     /// Takes the principal of the login. Requests under way keep the session that they began with.
     pub(crate) fn take_principal(session: &mut Arc<Session>) {
         let principal = session.login.as_ref().and_then(|login| login.principal());
-        if let Some(principal) = principal.filter(|principal| *principal != session.principal) {
-            Arc::make_mut(session).principal = principal;
+        if let Some(principal) = principal.filter(|principal| *principal != session.caller.principal) {
+            Arc::make_mut(session).caller.principal = principal;
         }
     }
 

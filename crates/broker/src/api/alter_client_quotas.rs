@@ -62,7 +62,7 @@ pub(crate) async fn answer(
             changes.clear();
         }
         for change in &changes {
-            audit::change(session, "client quotas changed", format_args!("{}", describe(change)));
+            audit::change(session.caller(), "client quotas changed", format_args!("{}", describe(change)));
         }
     }
     Ok(AlterClientQuotasResponse { entries, ..Default::default() })

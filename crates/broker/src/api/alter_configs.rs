@@ -222,7 +222,7 @@ async fn alter(
             Err(rejection) => Err(rejection),
         };
         if result.is_ok() && !validate_only {
-            audit::change(session, "broker configuration changed", format_args!("{keys:?}"));
+            audit::change(session.caller(), "broker configuration changed", format_args!("{keys:?}"));
         }
         results.push(ResourceResult::new(resource, result));
     }
@@ -247,7 +247,7 @@ fn log_change(session: &Session, (resource_type, name): &(i8, Text), keys: &[Tex
         GROUP => "group configuration changed",
         _ => "client metrics configuration changed",
     };
-    audit::change(session, what, format_args!("{}: {keys:?}", audit::truncate(name)));
+    audit::change(session.caller(), what, format_args!("{}: {keys:?}", audit::truncate(name)));
 }
 
 /// Kafka's choice between INVALID_CONFIG and INVALID_REQUEST depends on the type of the resource.

@@ -73,7 +73,13 @@ fn log(session: &Session, group_id: &str, topics: &[TopicRow], starts: Vec<(Topi
     let mut starts = starts.into_iter().map(|(place, start)| (place.partition, format!("to {}", start.0)));
     for topic in topics {
         let set = starts.by_ref().take(topic.partitions.iter().filter(|one| one.error_code == 0).count());
-        audit::partition_changes(session, "share group offsets set", group_id, &topic.topic_name, set);
+        audit::partition_changes(
+            session.caller(),
+            "share group offsets set",
+            group_id,
+            &topic.topic_name,
+            set,
+        );
     }
 }
 

@@ -71,7 +71,7 @@ pub(crate) async fn answer(
     let judged = ctx.shards.catalog().submit(AlterScram { changes }).await?;
     results.extend(names.into_iter().zip(judged).map(|(name, result)| match result {
         Ok(()) => {
-            audit::change(session, "SCRAM credentials changed", &name);
+            audit::change(session.caller(), "SCRAM credentials changed", &name);
             AlterUserScramCredentialsResult { user: name, error_message: None, ..Default::default() }
         }
         Err(ScramError::NoMemory) => row(name, ErrorCode::POLICY_VIOLATION, &NoMemory.to_string()),

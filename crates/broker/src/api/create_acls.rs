@@ -41,7 +41,7 @@ pub(crate) async fn answer(
         Err(why) => row(ErrorCode::INVALID_REQUEST, &why),
         Ok(acl) => match judged.next() {
             Some(Ok(())) => {
-                audit::change(session, "ACL created", &acl);
+                audit::change(session.caller(), "ACL created", &acl);
                 row(ErrorCode::NONE, "")
             }
             Some(Err(error @ AclError::NoMemory)) => row(ErrorCode::POLICY_VIOLATION, &error.to_string()),

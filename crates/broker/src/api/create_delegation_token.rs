@@ -49,7 +49,11 @@ pub(crate) async fn answer(
         let _ = ctx.shards.catalog().submit(removal).await?;
         return Ok(CreateDelegationTokenResponse { error_code: code.0, ..base });
     }
-    audit::change(session, "delegation token created", format_args!("{} for {}", token.id, token.owner));
+    audit::change(
+        session.caller(),
+        "delegation token created",
+        format_args!("{} for {}", token.id, token.owner),
+    );
     let hmac = ctx.shards.settings().access().tokens().hmac(&token.id);
     Ok(CreateDelegationTokenResponse {
         issue_timestamp_ms: token.issued.0,

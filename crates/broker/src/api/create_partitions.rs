@@ -67,7 +67,7 @@ pub(crate) async fn answer(
     let validate_only = request.validate_only;
     let judged = ctx.shards.catalog().submit(CreatePartitions { topics, validate_only }).await?;
     for (name, _) in names.iter().zip(&judged).filter(|(_, result)| result.is_ok() && !validate_only) {
-        audit::change(session, "partition count raised", name);
+        audit::change(session.caller(), "partition count raised", name);
     }
     results.extend(names.into_iter().zip(judged).map(|(name, result)| row(name, result.map(drop))));
     let throttle_time_ms = mutations.throttle_millis();

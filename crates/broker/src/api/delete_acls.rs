@@ -64,7 +64,7 @@ pub(crate) async fn answer(
     // Another request may have deleted some of them meanwhile.
     let deleted: BTreeSet<Acl> = deleted.into_iter().flatten().collect();
     for acl in &deleted {
-        audit::change(session, "ACL deleted", acl);
+        audit::change(session.caller(), "ACL deleted", acl);
     }
     let result = |positions: Vec<usize>| {
         let selected = positions.into_iter().map(|position| &acls[position]);

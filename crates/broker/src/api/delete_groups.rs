@@ -39,7 +39,7 @@ pub(crate) async fn answer(
     let results = ctx.shards.groups().submit(DeleteGroups { groups }).await?;
     let results = request.groups_names.into_iter().zip(results).map(|(group_id, result)| {
         let Err(error) = result else {
-            audit::change(session, "group deleted", audit::truncate(&group_id));
+            audit::change(session.caller(), "group deleted", audit::truncate(&group_id));
             return DeletableGroupResult { group_id, ..Default::default() };
         };
         let (code, why) = explain(error);

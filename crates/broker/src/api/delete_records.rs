@@ -67,7 +67,7 @@ pub(crate) async fn answer(
         let partitions: Vec<_> = partitions.collect();
         let deleted = partitions.iter().filter(|one| one.error_code == 0);
         let starts = deleted.map(|one| (one.partition_index, format!("before {}", one.low_watermark)));
-        audit::partition_changes(session, "records deleted", &topic.name, &topic.name, starts);
+        audit::partition_changes(session.caller(), "records deleted", &topic.name, &topic.name, starts);
         topics.push(DeleteRecordsTopicResult { name: topic.name, partitions, ..Default::default() });
     }
     Ok(DeleteRecordsResponse { topics, ..Default::default() })

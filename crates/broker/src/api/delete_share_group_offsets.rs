@@ -55,7 +55,7 @@ pub(crate) async fn answer(
     };
     for (topic, _) in request.topics.iter().zip(&ids).filter(|(_, id)| id.is_some()) {
         let subject = format_args!("{}: {}", audit::truncate(&request.group_id), topic.topic_name);
-        audit::change(session, "share group offsets deleted", subject);
+        audit::change(session.caller(), "share group offsets deleted", subject);
     }
     let no_state =
         || (ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "the group has no offsets of this topic".to_owned());

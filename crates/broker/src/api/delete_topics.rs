@@ -119,7 +119,7 @@ pub(crate) async fn answer(
     let results = ctx.shards.catalog().submit(DeleteTopics { topics }).await?;
     responses.extend(asked_for.iter().zip(results).map(|(topic, result)| match result {
         Ok(deleted) => {
-            audit::change(session, "topic deleted", &deleted.name);
+            audit::change(session.caller(), "topic deleted", &deleted.name);
             ctx.deleted_topics.insert(&deleted.name);
             DeletableTopicResult {
                 name: Some(deleted.name.into()),

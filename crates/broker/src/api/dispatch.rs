@@ -17,13 +17,14 @@ use crate::ApiMetrics;
 use crate::connections::ListedSession;
 use crate::context::Context;
 use crate::forwarding::ForwardedClient;
+use crate::listeners::Listener;
 use crate::login::Inadmissible;
 use crate::metrics::with_wait_timer;
 use crate::net::{
     BeginError, ConnectionEvent, ConnectionInfo, FrameBounds, Reply, ReplyFuture, RequestHandler,
 };
 use crate::quota::{Admission, OpenCounts, QuotaKind};
-use crate::session::{Listener, Session};
+use crate::session::Session;
 use crate::trace::{Arrival, Recording, Stage};
 use crate::work::{self, AnswerCharge, Pool};
 use bytes::Bytes;

@@ -33,7 +33,7 @@ async fn expire(
     let period = Millis(request.expiry_time_period_ms);
     let result = ctx.shards.catalog().submit(ExpireToken { id: id.clone(), caller, period }).await?;
     if result.is_ok() {
-        audit::change(session, "delegation token expired", &id);
+        audit::change(session.caller(), "delegation token expired", &id);
     }
     Ok(result.map_err(token_caller::code))
 }

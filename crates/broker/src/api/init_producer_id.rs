@@ -64,7 +64,7 @@ pub(crate) async fn answer(
             let transactional_id = request.transactional_id.unwrap_or_default();
             if let Facts::Aborted { .. } = refusal.facts {
                 audit::change(
-                    session,
+                    session.caller(),
                     "open transaction aborted by fencing",
                     audit::truncate(&transactional_id),
                 );

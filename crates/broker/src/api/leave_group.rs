@@ -74,7 +74,11 @@ fn log_removal(session: &Session, group_id: &str, member: &MemberIdentity) {
         || member.reason.as_ref().is_some_and(|reason| reason.contains("by an admin"))
     {
         let name = audit::truncate(member.group_instance_id.as_ref().unwrap_or(&member.member_id));
-        audit::change(session, "member removed", format_args!("{}: {name}", audit::truncate(group_id)));
+        audit::change(
+            session.caller(),
+            "member removed",
+            format_args!("{}: {name}", audit::truncate(group_id)),
+        );
     }
 }
 

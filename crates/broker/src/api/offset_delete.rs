@@ -71,7 +71,13 @@ pub(crate) async fn answer(
     for topic in &topics {
         let deleted = topic.partitions.iter().filter(|one| one.error_code == 0);
         let deleted = deleted.map(|one| (one.partition_index, String::new()));
-        audit::partition_changes(session, "offsets deleted", &request.group_id, &topic.name, deleted);
+        audit::partition_changes(
+            session.caller(),
+            "offsets deleted",
+            &request.group_id,
+            &topic.name,
+            deleted,
+        );
     }
     Ok(OffsetDeleteResponse { topics, ..Default::default() })
 }

@@ -63,7 +63,13 @@ impl OffsetReset {
                 Some(from) => (partition, format!("from {from} to {to}")),
                 None => (partition, format!("to {to}")),
             });
-            audit::partition_changes(session, "offsets set from outside the group", group_id, &name, parts);
+            audit::partition_changes(
+                session.caller(),
+                "offsets set from outside the group",
+                group_id,
+                &name,
+                parts,
+            );
         }
     }
 }

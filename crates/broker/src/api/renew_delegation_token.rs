@@ -33,7 +33,7 @@ async fn renew(
     let period = Millis(request.renew_period_ms);
     let result = ctx.shards.catalog().submit(RenewToken { id: id.clone(), caller, period }).await?;
     if result.is_ok() {
-        audit::change(session, "delegation token renewed", &id);
+        audit::change(session.caller(), "delegation token renewed", &id);
     }
     Ok(result.map_err(token_caller::code))
 }

@@ -79,7 +79,7 @@ fn judge(ctx: &Context, session: &Session, token: &[u8]) -> TokenOutcome {
     };
     let outcome = login.token(token, &context, Instant::now(), |mechanism, failure| {
         failures.add(1);
-        ctx.login_audit.login_failure(session, mechanism.name(), &failure.user, &failure.reason);
+        ctx.login_audit.login_failure(session.caller(), mechanism.name(), &failure.user, &failure.reason);
     });
     if let TokenOutcome::Done(..) = outcome {
         successes.add(1);

@@ -1,8 +1,9 @@
 //! What the APIs of delegation tokens check of their caller and have in common (S-166).
 
+use crate::caller::ANONYMOUS;
 use crate::context::Context;
 use crate::security_protocol::SecurityProtocol;
-use crate::session::{ANONYMOUS, Session};
+use crate::session::Session;
 use ottla_core::delegation_tokens::TokenRefusal;
 use ottla_types::Millis;
 use ottla_wire::{ErrorCode, Text};

@@ -47,7 +47,7 @@ pub(crate) async fn answer(
             return Ok(refused(ErrorCode::INVALID_UPDATE_VERSION, &error.to_string()));
         }
         if !request.validate_only {
-            audit::change(session, "cluster level set", update.max_version_level);
+            audit::change(session.caller(), "cluster level set", update.max_version_level);
         }
     }
     let result = |update: FeatureUpdateKey| UpdatableFeatureResult {

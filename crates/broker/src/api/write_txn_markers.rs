@@ -94,7 +94,7 @@ fn log(session: &Session, marker: &WritableTxnMarker, topics: &[WritableTxnMarke
     for topic in topics {
         let written = topic.partitions.iter().filter(|one| one.error_code == 0);
         let written = written.map(|one| (one.partition_index, String::new()));
-        audit::partition_changes(session, what, &producer, &topic.name, written);
+        audit::partition_changes(session.caller(), what, &producer, &topic.name, written);
     }
 }
 

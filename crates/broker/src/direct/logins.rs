@@ -204,7 +204,7 @@ fn try_all(methods: &[LoginMethod], client: &LocalUser, credentials: &Credential
     }
     let kind = if credentials.user.is_some() { "password" } else { "token" };
     let user = credentials.user.as_deref().unwrap_or_default();
-    client.ctx.login_audit.login_failure(&client.session, kind, user, &reasons.join("; "));
+    client.ctx.login_audit.login_failure(client.session.caller(), kind, user, &reasons.join("; "));
     None
 }
 

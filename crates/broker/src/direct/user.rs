@@ -3,7 +3,8 @@
 use crate::audit;
 use crate::authorizer::Resource;
 use crate::context::Context;
-use crate::session::{Listener, Session};
+use crate::listeners::Listener;
+use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::Text;
 use std::fmt;
@@ -61,7 +62,7 @@ impl LocalUser {
 
     /// Writes to the audit log what the user has done. Call it when the change is durable.
     pub fn audit(&self, what: &'static str, subject: impl fmt::Display) {
-        audit::change(&self.session, what, subject);
+        audit::change(self.session.caller(), what, subject);
     }
 }
 
