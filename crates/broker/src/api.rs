@@ -20,7 +20,6 @@ mod create_acls;
 mod create_delegation_token;
 mod create_partitions;
 mod create_topics;
-mod declared_replicas;
 mod delete_acls;
 mod delete_groups;
 mod delete_records;
@@ -80,30 +79,10 @@ mod unregister_controller;
 mod update_features;
 mod write_txn_markers;
 
-mod acknowledgements;
-mod acl_rows;
-mod authorization;
-mod committed_rows;
-mod config_rows;
+mod common;
 mod dispatch;
-mod group_description;
-mod group_heartbeat;
-mod group_member;
-mod illegal_sasl_state;
-mod injection;
-mod leader_epoch;
-mod offset_resets;
-mod offset_topics;
-mod packed_rows;
-mod partition_lists;
-mod partition_lookup;
-mod quota_entity;
-mod raft_voter;
-mod subject;
 #[cfg(test)]
 mod tests;
-mod token_caller;
-mod topic_error;
 
 pub(crate) use api_versions::LEVEL_FEATURE;
 pub(crate) use dispatch::Dispatch;
@@ -111,15 +90,15 @@ pub use dispatch::{LocalRequestError, answer_locally};
 
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::host::randomness::NoRandomness;
 use crate::net::ResponseCharge;
 use crate::quota::Mutations;
-use crate::randomness::NoRandomness;
 use crate::session::Session;
-use authorization::Authorization;
+use common::authorization::Authorization;
+use common::packed_rows::PackedRows;
 use dispatch::ApiRow;
 use ottla_core::partitions::Isolation;
 use ottla_wire::{ApiKey, Request, Response, Versions, messages};
-use packed_rows::PackedRows;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

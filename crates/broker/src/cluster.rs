@@ -1,6 +1,6 @@
 //! The membership of a node in a cluster. The log names the live nodes and the leader's internal address. A replica
 //! keeps a session with the leader, and the leader appends a record when a session begins or ends.
-//! [`crate::peer`] lists the requests, and docs/internals/bucket.md explains the whole.
+//! [`crate::peers::requests`] lists the requests, and docs/internals/bucket.md explains the whole.
 
 mod jobs;
 mod leader;
@@ -11,13 +11,13 @@ mod settings;
 pub use settings::shared_settings;
 
 use crate::context::{Context, Role};
-use crate::forwarding::LeaderRoute;
 use crate::host::{Host, HostGone};
-use crate::listeners::{AdvertisedAddress, ServedListener};
-use crate::log_limit::LogLimit;
-use crate::peer::LiveNodes;
-use crate::peer_network::{ClusterKey, PeerListener};
-use crate::uploads::Uploads;
+use crate::observe::log_limit::LogLimit;
+use crate::peers::forwarding::LeaderRoute;
+use crate::peers::network::{ClusterKey, PeerListener};
+use crate::peers::requests::LiveNodes;
+use crate::peers::uploads::Uploads;
+use crate::security::listeners::{AdvertisedAddress, ServedListener};
 use leader::NodeAcceptor;
 use ottla_core::config::Settings;
 use ottla_core::nodes::{DeclareSettings, RegisterNode};

@@ -18,8 +18,8 @@ pub use user::LocalUser;
 pub use without_tls::ConsoleTls;
 
 use crate::context::{Context, random_topic_id};
+use crate::fetch::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError};
 use crate::host::HostGone;
-use crate::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError};
 use ottla_core::catalog::{CreateTopics, NewTopic, TopicError};
 use ottla_core::partitions::Isolation;
 use ottla_types::{Offset, TopicPartition};

@@ -1,5 +1,9 @@
 //! The limits of clients: bytes, connections and time.
 
+mod frame_bounds;
+
+pub(crate) use frame_bounds::{FrameBounds, SMALLEST_REQUEST};
+
 use ottla_core::config::Settings;
 use std::time::Duration;
 

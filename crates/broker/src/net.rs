@@ -2,7 +2,6 @@
 //! It must not know Kafka's messages: a [`RequestHandler`] answers them.
 
 mod connection;
-mod frame_bounds;
 #[cfg(feature = "tls")]
 mod handshake;
 mod listener;
@@ -18,7 +17,6 @@ mod response_writer;
 mod tests;
 
 pub(crate) use connection::{CloseReason, Connection, ConnectionInfo};
-pub(crate) use frame_bounds::FrameBounds;
 pub(crate) use handshake::HandshakeThread;
 pub(crate) use listener::{ListenerTask, SharedByListeners};
 pub(crate) use request_budget::{RequestBudget, RequestCharge};
@@ -27,10 +25,11 @@ pub(crate) use response_budget::{ResponseBudget, ResponseCharge};
 pub(crate) use response_packed::{PackedChunk, PackedResponse};
 pub(crate) use response_writer::ResponseWriter;
 
+use crate::limits::FrameBounds;
+use crate::observe::trace::{Arrival, Recording};
 use crate::quota::{Admission, OpenCounts};
-use crate::trace::{Arrival, Recording};
 #[cfg(not(feature = "tls"))]
-use crate::without_tls::handshake;
+use crate::security::without_tls::handshake;
 use bytes::Bytes;
 use std::net::IpAddr;
 use std::pin::Pin;

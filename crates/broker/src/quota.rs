@@ -10,7 +10,7 @@ mod meter;
 
 pub(crate) use connections::{Admission, ConnectionLimits, OpenCounts};
 
-use crate::metrics::Counter;
+use crate::observe::metrics::Counter;
 use limits::{Bucket, LimitTable};
 use meter::{Rate, TokenBucket, Windows};
 use ottla_core::config::Settings;

@@ -1,5 +1,6 @@
 //! Composes a broker: the [`Context`], the dispatch of its APIs, and the connections they answer.
 
+pub(crate) mod readiness;
 mod stream;
 
 pub use stream::StreamServer;
@@ -8,8 +9,8 @@ use crate::api::Dispatch;
 use crate::background;
 use crate::cluster::Membership;
 use crate::context::Context;
-use crate::listeners::ServedListener;
 use crate::net::{HandshakeThread, ListenerTask, SharedByListeners};
+use crate::security::listeners::ServedListener;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;

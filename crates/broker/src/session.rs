@@ -1,15 +1,18 @@
 //! The session of a connection: the listener that accepted it, the client's address, its principal, and what the client
 //! says of itself.
 
-use crate::caller::Caller;
-use crate::forwarding::{ForwardedClient, LeaderRoute, Upstream};
+pub(crate) mod connections;
+
+use crate::fetch::share_session::ShareConnection;
 use crate::host::UnprovenDuplicates;
-use crate::listeners::{AdvertisedAddress, Listener};
-use crate::login::{Login, SaslMechanism};
-use crate::net::{FrameBounds, ResponseBudget};
+use crate::limits::FrameBounds;
+use crate::net::ResponseBudget;
+use crate::observe::telemetry::{ClientIdentity, ConnectionRef};
+use crate::peers::forwarding::{ForwardedClient, LeaderRoute, Upstream};
 use crate::quota::Client;
-use crate::share_session::ShareConnection;
-use crate::telemetry::{ClientIdentity, ConnectionRef};
+use crate::security::caller::Caller;
+use crate::security::listeners::{AdvertisedAddress, Listener};
+use crate::security::login::{Login, SaslMechanism};
 use ottla_wire::{Text, Uuid};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};

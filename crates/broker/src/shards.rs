@@ -6,7 +6,7 @@
 
 use crate::Metrics;
 use crate::host::{Host, LiveSettings};
-use crate::trace::Notes;
+use crate::observe::trace::Notes;
 use std::sync::Arc;
 
 /// The shards of this node.

@@ -10,6 +10,8 @@
 
 mod answer_budget;
 mod clock;
+pub(crate) mod pieces;
+pub(crate) mod whole_match;
 
 pub(crate) use answer_budget::{AnswerCharge, SMALL_ANSWER};
 pub(crate) use clock::WorkClock;

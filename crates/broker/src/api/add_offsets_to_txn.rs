@@ -1,10 +1,10 @@
 //! AddOffsetsToTxn 0-4: adds the offsets of a group to a transaction (T-150 to T-153).
 
 use super::add_partitions_to_txn::code;
-use super::authorization::{GROUP_DENIED, TRANSACTIONAL_ID_DENIED, Verdict};
-use super::subject::TransactionalId;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, TRANSACTIONAL_ID_DENIED, Verdict};
+use super::common::subject::TransactionalId;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::transactions::AddOffsetsToTxn;
 use ottla_core::transactions::{TransactionCheck, TransactionClaim};

@@ -1,11 +1,13 @@
 //! AddPartitionsToTxn 0-5: adds partitions to a transaction (T-80 to T-87). Versions 4 and 5 are for brokers: several
 //! transactions, and verification without adding.
 
-use super::authorization::{CLUSTER_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict};
-use super::partition_lookup;
-use super::subject::{self, Partition, Reason, TransactionalId};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{
+    CLUSTER_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict,
+};
+use super::common::partition_lookup;
+use super::common::subject::{self, Partition, Reason, TransactionalId};
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Rejection;
 use ottla_core::catalog::is_internal;

@@ -1,11 +1,11 @@
 //! AlterClientQuotas 0-1: sets and removes the limits of users, client ids and addresses (KIP-546).
 
 use super::AnswerError;
-use super::authorization::{CLUSTER_DENIED, Verdict};
-use super::quota_entity;
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{CLUSTER_DENIED, Verdict};
+use super::common::quota_entity;
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::quotas::{AlterQuotas, QuotaChange, QuotaEntity};
 use ottla_types::acl::Operation;

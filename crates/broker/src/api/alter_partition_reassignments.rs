@@ -1,11 +1,12 @@
 //! AlterPartitionReassignments 0-1: every broker has every partition already, so nothing moves (KIP-455). The number of
 //! replicas becomes the replication factor of the topic.
 
-use super::authorization::Verdict;
-use super::declared_replicas::declare_replicas;
-use super::{AnswerError, partition_lookup};
-use crate::authorizer::{Resource, Rights};
+use super::AnswerError;
+use super::common::authorization::Verdict;
+use super::common::declared_replicas::declare_replicas;
+use super::common::partition_lookup;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::alter_partition_reassignments_request::ReassignablePartition;

@@ -1,10 +1,11 @@
 //! AlterReplicaLogDirs 1-2: there is one data folder, where every partition is already.
 
-use super::authorization::CLUSTER_DENIED;
-use super::authorization::Verdict;
-use super::{AnswerError, partition_lookup};
-use crate::authorizer::{Resource, Rights};
+use super::AnswerError;
+use super::common::authorization::CLUSTER_DENIED;
+use super::common::authorization::Verdict;
+use super::common::partition_lookup;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::alter_replica_log_dirs_request::AlterReplicaLogDir;

@@ -1,11 +1,11 @@
 //! AlterShareGroupOffsets 0: sets where a share group without members starts, and creates a missing group (G-141).
 
-use super::acknowledgements::{ShareFailure, error_fields, invalid, topic_denied};
-use super::authorization::{GROUP_DENIED, Verdict, denied_text, take_denied};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::acknowledgements::{ShareFailure, error_fields, invalid, topic_denied};
+use super::common::authorization::{GROUP_DENIED, Verdict, denied_text, take_denied};
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::catalog::Catalog;
 use ottla_core::groups::share::{SetStartOffsets, ShareOffsetsError};

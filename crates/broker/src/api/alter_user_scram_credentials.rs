@@ -2,10 +2,10 @@
 //! salted password, of which the keys are kept.
 
 use super::AnswerError;
-use super::authorization::{CLUSTER_DENIED, Verdict};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{CLUSTER_DENIED, Verdict};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use bytes::Bytes;
 use ottla_auth::scram::{Credential, Mechanism};

@@ -2,13 +2,15 @@
 //! Left out: assignors other than uniform and range; Unicode classes in regular expressions.
 
 use super::AnswerError;
-use super::authorization::Verdict;
-use super::group_heartbeat::{self, MAX_OWNED_PARTITIONS, code, is_blank, rebalance_timeout, sorted_names};
-use super::subject::Member;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
+use super::common::group_heartbeat::{
+    self, MAX_OWNED_PARTITIONS, code, is_blank, rebalance_timeout, sorted_names,
+};
+use super::common::subject::Member;
 use crate::context::{Context, to_topic_id, to_uuid};
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
-use crate::whole_match::{self, PatternError};
+use crate::work::whole_match::{self, PatternError};
 use crate::work::{self, Pool};
 use ottla_core::groups::{ConsumerHeartbeat, HeartbeatOutcome, MemberStatus, member_epoch};
 use ottla_types::acl::Operation;

@@ -1,11 +1,11 @@
 //! CreateAcls 1-3: creates ACLs, each judged by itself. Without an authorizer SECURITY_DISABLED.
 
 use super::AnswerError;
-use super::acl_rows::{NO_AUTHORIZER, number};
-use super::authorization::Verdict;
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::acl_rows::{NO_AUTHORIZER, number};
+use super::common::authorization::Verdict;
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::acls::{AclError, CreateAcls};
 use ottla_types::acl::{Acl, Operation, PatternType, Permission, ResourceType};

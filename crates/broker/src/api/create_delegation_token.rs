@@ -1,10 +1,10 @@
 //! CreateDelegationToken 1-3: a token with which others log in as its owner (KIP-48).
 
 use super::AnswerError;
-use super::token_caller;
-use crate::audit;
-use crate::authorizer::Resource;
+use super::common::token_caller;
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::Resource;
 use crate::session::Session;
 use bytes::Bytes;
 use ottla_core::delegation_tokens::{CreateToken, ExpireToken};

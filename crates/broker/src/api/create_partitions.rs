@@ -1,12 +1,13 @@
 //! CreatePartitions 0-3: raises the number of partitions of topics, or only validates it.
 //! Left out: the time limit.
 
-use super::authorization::{TOPIC_DENIED, Verdict, repeated, take_denied};
-use super::{AnswerError, named_once, take_over_quota, topic_error};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TOPIC_DENIED, Verdict, repeated, take_denied};
+use super::common::topic_error;
+use super::{AnswerError, named_once, take_over_quota};
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::catalog::{CreatePartitions, TopicError};
 use ottla_types::acl::Operation;

@@ -1,15 +1,16 @@
 //! CreateTopics 2-7: creates topics, or only validates them.
 //! Left out: policies, and the time limit. A topic exists when the response is sent.
 
-use super::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, take_denied};
-use super::config_rows::{Layers, Row};
-use super::declared_replicas::declare_replicas;
-use super::packed_rows::RowPacker;
-use super::subject::{Reason, Topic};
-use super::{AnswerError, Outcome, named_once, take_over_quota, topic_error};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, take_denied};
+use super::common::config_rows::{Layers, Row};
+use super::common::declared_replicas::declare_replicas;
+use super::common::packed_rows::RowPacker;
+use super::common::subject::{Reason, Topic};
+use super::common::topic_error;
+use super::{AnswerError, Outcome, named_once, take_over_quota};
 use crate::context::{Context, Role, random_topic_id, to_uuid};
-use crate::routing::Brokers;
+use crate::peers::routing::Brokers;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::catalog::{CreateTopics, NewTopic, TopicError, TopicResult};
 use ottla_types::acl::Operation;

@@ -3,11 +3,11 @@
 //! The filters are applied to a copy of the ACLs, outside the lock. The command then names each selected ACL.
 
 use super::AnswerError;
-use super::acl_rows::{self, NO_AUTHORIZER};
-use super::authorization::Verdict;
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::acl_rows::{self, NO_AUTHORIZER};
+use super::common::authorization::Verdict;
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::{self, Pool};
 use ottla_core::acls::{AclFilter, DeleteAcls, PatternFilter};

@@ -2,10 +2,10 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::{GROUP_DENIED, Verdict, take_denied};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, Verdict, take_denied};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::{DeleteGroupError, DeleteGroups};
 use ottla_types::acl::Operation;

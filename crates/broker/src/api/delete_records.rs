@@ -1,10 +1,10 @@
 //! DeleteRecords 0-2: moves the log start offset of partitions.
 
-use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use super::partition_lookup;
-use crate::audit;
-use crate::authorizer::Rights;
+use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::common::partition_lookup;
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::partitions::{DeleteRecords, DeleteRecordsError};
 use ottla_types::Offset;

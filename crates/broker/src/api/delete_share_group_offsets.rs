@@ -1,12 +1,12 @@
 //! DeleteShareGroupOffsets 0: a share group without members forgets topics, so that its reset policy applies (G-142).
 
-use super::acknowledgements::{ShareFailure, error_fields, topic_denied};
 use super::alter_share_group_offsets::code;
-use super::authorization::{GROUP_DENIED, Verdict, denied_text, take_denied};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::acknowledgements::{ShareFailure, error_fields, topic_denied};
+use super::common::authorization::{GROUP_DENIED, Verdict, denied_text, take_denied};
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::share::DeleteShareOffsets;
 use ottla_types::TopicId;

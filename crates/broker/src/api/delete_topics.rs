@@ -1,12 +1,13 @@
 //! DeleteTopics 1-6: deletes topics by name, or by id from version 6 on.
 //! Left out: the time limit. A topic is deleted when the response is sent.
 
-use super::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, topic_name};
-use super::{AnswerError, named_once, take_over_quota, topic_error};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, topic_name};
+use super::common::topic_error;
+use super::{AnswerError, named_once, take_over_quota};
 use crate::context::{Context, to_topic_id, to_uuid};
 use crate::host::HostGone;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_core::catalog::{DeleteTopics, TopicError, TopicRef};

@@ -1,10 +1,10 @@
 //! DescribeAcls 1-3: the ACLs that a filter selects. Without an authorizer SECURITY_DISABLED.
 
-use super::acl_rows::{self, FilterError, NO_AUTHORIZER};
-use super::authorization::Verdict;
-use crate::authorizer::{Resource, Rights};
+use super::common::acl_rows::{self, FilterError, NO_AUTHORIZER};
+use super::common::authorization::Verdict;
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::{Acl, Operation};
 use ottla_wire::messages::describe_acls_response::{AclDescription, DescribeAclsResource};

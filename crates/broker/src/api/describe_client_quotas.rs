@@ -1,12 +1,12 @@
 //! DescribeClientQuotas 0-1: the limits of the entities that a filter matches (KIP-546).
 
-use super::authorization::{CLUSTER_DENIED, Verdict};
-use super::quota_entity::{IP, TYPES};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{CLUSTER_DENIED, Verdict};
+use super::common::quota_entity::{IP, TYPES};
 use crate::context::Context;
 use crate::host::HostGone;
-use crate::pieces::Piece;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::Piece;
 use ottla_core::Shard;
 use ottla_core::quotas::QuotaEntity;
 use ottla_types::Millis;

@@ -1,9 +1,9 @@
 //! DescribeCluster 0-2: the live brokers. The leader of the log is the controller. A request for controllers
 //! (KIP-919) is MISMATCHED_ENDPOINT_TYPE. A former leader that Metadata still names is a fenced broker.
 
-use crate::authorizer::Resource;
 use crate::context::Context;
-use crate::routing::{BrokerEndpoint, FORMER_LEADER_TIME};
+use crate::peers::routing::{BrokerEndpoint, FORMER_LEADER_TIME};
+use crate::security::authorizer::Resource;
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::ErrorCode;

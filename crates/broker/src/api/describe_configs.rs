@@ -2,14 +2,17 @@
 //! subscriptions to client metrics (16) and of groups (32). The empty name of a broker stands for the cluster's
 //! default.
 
-use super::authorization::{Verdict, denied_text};
-use super::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Layers, Row, Source, TOPIC};
-use super::packed_rows::RowPacker;
-use super::{AnswerError, Outcome, topic_error};
-use crate::authorizer::Rights;
+use super::common::authorization::{Verdict, denied_text};
+use super::common::config_rows::{
+    self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Layers, Row, Source, TOPIC,
+};
+use super::common::packed_rows::RowPacker;
+use super::common::topic_error;
+use super::{AnswerError, Outcome};
 use crate::context::Context;
-use crate::pieces::by_keys;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
+use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::config::Kind;
 use ottla_types::acl::Operation;

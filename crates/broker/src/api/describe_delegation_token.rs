@@ -1,9 +1,9 @@
 //! DescribeDelegationToken 1-3: the tokens that the client may see, with what proves them (KIP-48).
 
-use super::token_caller;
-use crate::authorizer::{Resource, Rights};
+use super::common::token_caller;
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::{self, Pool};
 use bytes::Bytes;

@@ -1,10 +1,10 @@
 //! DescribeGroups 0-6: classic groups with their members. Any other group is Dead, and from version 6 on an error
 //! too. Left out: nothing.
 
-use super::authorization::{GROUP_DENIED, Verdict, take_denied};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, Verdict, take_denied};
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_core::groups::{GroupView, MemberView};

@@ -1,13 +1,13 @@
 //! DescribeLogDirs 1-5: the data folder, and the bytes of each partition's records in it.
 //! Left out: cordoned folders. In memory there is no volume, and its bytes are -1.
 
-use super::authorization::{CLUSTER_DENIED, Verdict};
-use super::partition_lists;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{CLUSTER_DENIED, Verdict};
+use super::common::partition_lists;
 use crate::context::Context;
 use crate::host::HostGone;
-use crate::pieces::{Piece, by_keys};
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::{Piece, by_keys};
 use ottla_core::Shard;
 use ottla_types::acl::Operation;
 use ottla_types::{Millis, TopicPartition};

@@ -1,11 +1,11 @@
 //! DescribeProducers 0: the state of the producers of partitions (T-230).
 
-use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use super::partition_lists;
-use crate::authorizer::Rights;
+use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::common::partition_lists;
 use crate::context::Context;
-use crate::pieces::by_keys;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
+use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::catalog::check_name;
 use ottla_types::acl::Operation;

@@ -1,10 +1,10 @@
 //! DescribeQuorum 0-2: tools check the health of the cluster with it. There is no metadata quorum: the broker is shown
 //! as its only voter and leader, with offsets of 0.
 
-use super::authorization::{CLUSTER_DENIED, Verdict};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{CLUSTER_DENIED, Verdict};
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::describe_quorum_response::{

@@ -1,11 +1,11 @@
 //! DescribeShareGroupOffsets 0-1: the start offset and the lag of the partitions of share groups (G-140).
 
-use super::authorization::{GROUP_DENIED, TOPIC_DENIED, denied_text};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, TOPIC_DENIED, denied_text};
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
-use crate::pieces::{Piece, by_keys};
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::{Piece, by_keys};
 use ottla_core::Shard;
 use ottla_core::groups::share::SharePartition;
 use ottla_types::acl::Operation;

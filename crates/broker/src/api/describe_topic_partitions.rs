@@ -1,12 +1,13 @@
 //! DescribeTopicPartitions 0 (KIP-966): topics by name with their partitions, in pages.
 
-use super::authorization::{Verdict, take_denied};
-use super::{AnswerError, topic_error};
-use crate::authorizer::{Resource, Rights};
+use super::AnswerError;
+use super::common::authorization::{Verdict, take_denied};
+use super::common::topic_error;
 use crate::context::{Context, to_uuid};
-use crate::pieces::by_keys;
-use crate::routing::Brokers;
+use crate::peers::routing::Brokers;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::catalog::{Topic, TopicError};

@@ -1,9 +1,9 @@
 //! DescribeTransactions 0: the state of transactional ids (T-231).
 
-use super::authorization::{TRANSACTIONAL_ID_DENIED, Verdict, take_denied};
-use super::partition_lookup::OFFSETS_TOPIC;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TRANSACTIONAL_ID_DENIED, Verdict, take_denied};
+use super::common::partition_lookup::OFFSETS_TOPIC;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_core::transactions::Transaction;

@@ -1,11 +1,11 @@
 //! DescribeUserScramCredentials 0: the mechanisms and iterations of users, never their keys (KIP-554).
 
-use super::authorization::Verdict;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
 use crate::context::Context;
 use crate::host::HostGone;
-use crate::pieces::Piece;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::Piece;
 use ottla_core::Shard;
 use ottla_types::Millis;
 use ottla_types::acl::Operation;

@@ -8,24 +8,21 @@ mod throttle;
 
 pub use local::{LocalRequestError, answer_locally};
 
-use super::authorization::{self, Authorization, Verdict};
-use super::{
-    APIS, Api, Order, Outcome, Repeat, api_versions, illegal_sasl_state, injection, partition_lists,
-    sasl_authenticate,
-};
+use super::common::authorization::{self, Authorization, Verdict};
+use super::common::{illegal_sasl_state, injection, partition_lists};
+use super::{APIS, Api, Order, Outcome, Repeat, api_versions, sasl_authenticate};
 use crate::ApiMetrics;
-use crate::connections::ListedSession;
 use crate::context::Context;
-use crate::forwarding::ForwardedClient;
-use crate::listeners::Listener;
-use crate::login::Inadmissible;
-use crate::metrics::with_wait_timer;
-use crate::net::{
-    BeginError, ConnectionEvent, ConnectionInfo, FrameBounds, Reply, ReplyFuture, RequestHandler,
-};
+use crate::limits::FrameBounds;
+use crate::net::{BeginError, ConnectionEvent, ConnectionInfo, Reply, ReplyFuture, RequestHandler};
+use crate::observe::metrics::with_wait_timer;
+use crate::observe::trace::{Arrival, Recording, Stage};
+use crate::peers::forwarding::ForwardedClient;
 use crate::quota::{Admission, OpenCounts, QuotaKind};
+use crate::security::listeners::Listener;
+use crate::security::login::Inadmissible;
 use crate::session::Session;
-use crate::trace::{Arrival, Recording, Stage};
+use crate::session::connections::ListedSession;
 use crate::work::{self, AnswerCharge, Pool};
 use bytes::Bytes;
 use charge::RepeatableRequest;

@@ -1,10 +1,11 @@
 //! ElectLeaders 0-2: one node leads every partition already, so each known partition is ELECTION_NOT_NEEDED.
 //! Left out: unclean elections, for which there is no other replica.
 
-use super::authorization::Verdict;
-use super::{AnswerError, partition_lookup};
-use crate::authorizer::{Resource, Rights};
+use super::AnswerError;
+use super::common::authorization::Verdict;
+use super::common::partition_lookup;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};

@@ -1,9 +1,9 @@
 //! EndTxn 0-5: commits or aborts a transaction (T-100 to T-109). Version 5 raises the epoch (transaction version 2).
 
-use super::authorization::{TRANSACTIONAL_ID_DENIED, Verdict};
-use super::subject::TransactionalId;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TRANSACTIONAL_ID_DENIED, Verdict};
+use super::common::subject::TransactionalId;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::transactions::EndError;
 use ottla_core::transactions::EndTxn;

@@ -1,9 +1,9 @@
 //! ExpireDelegationToken 1-2: ends a delegation token, now or after a time (KIP-48).
 
-use super::token_caller;
-use crate::audit;
+use super::common::token_caller;
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::audit;
 use crate::session::Session;
 use ottla_core::delegation_tokens::ExpireToken;
 use ottla_types::Millis;

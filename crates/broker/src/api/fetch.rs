@@ -1,17 +1,17 @@
 //! Fetch 4-18: whole batches from partitions, now or when there are enough of them.
 //! Left out: followers (there are none), tiered storage, and diverging epochs: the one leader epoch never ends.
 //!
-//! [`crate::reading`] plans and reads; this file applies the fetch session and encodes the rows.
+//! [`crate::fetch::reading`] plans and reads; this file applies the fetch session and encodes the rows.
 
-use super::authorization::TopicChecks;
-use super::subject::Reason;
+use super::common::authorization::TopicChecks;
+use super::common::subject::Reason;
 use super::{AnswerError, Outcome};
-use crate::authorizer::Resource;
 use crate::context::Context;
-use crate::fetch_session::{FetchTargets, SessionError};
+use crate::fetch::fetch_session::{FetchTargets, SessionError};
+use crate::fetch::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError, ReadResult, TopicKey};
 use crate::net::ResponseCharge;
 use crate::quota::{self, QuotaKind};
-use crate::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError, ReadResult, TopicKey};
+use crate::security::authorizer::Resource;
 use crate::session::Session;
 use ottla_core::partitions::Isolation;
 use ottla_types::acl::Operation;

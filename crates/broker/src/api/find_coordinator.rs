@@ -1,9 +1,9 @@
 //! FindCoordinator 0-6: the leader of the log coordinates every group, transactional id and share partition.
 
-use super::authorization::{Verdict, take_denied};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{Verdict, take_denied};
 use crate::context::Context;
-use crate::routing::BrokerEndpoint;
+use crate::peers::routing::BrokerEndpoint;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::find_coordinator_response::Coordinator;

@@ -2,11 +2,11 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::{GROUP_DENIED, Verdict};
-use super::group_member::member_ref;
-use super::subject::Member;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, Verdict};
+use super::common::group_member::member_ref;
+use super::common::subject::Member;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::{Heartbeat, HeartbeatError};
 use ottla_types::acl::Operation;

@@ -1,11 +1,11 @@
 //! InitProducerId 0-5: gives a producer its id and epoch (T-20 to T-39).
 //! Left out: two-phase commit (version 6 is not stable in Kafka either).
 
-use super::authorization::Verdict;
-use super::subject::{Reason, TransactionalId};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
+use super::common::subject::{Reason, TransactionalId};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Facts;
 use ottla_core::transactions::InitError;

@@ -2,12 +2,12 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::{GROUP_DENIED, Verdict};
-use super::group_member::{kept, new_member_id};
-use super::subject::Member;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, Verdict};
+use super::common::group_member::{kept, new_member_id};
+use super::common::subject::Member;
 use crate::context::Context;
-use crate::metrics::count_as_wait;
+use crate::observe::metrics::count_as_wait;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::{JoinError, JoinGroup, JoinRefusal, Membership};
 use ottla_types::Millis;

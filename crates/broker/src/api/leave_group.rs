@@ -2,12 +2,12 @@
 //! instance id. Left out: the reason (version 5) is not kept.
 
 use super::AnswerError;
-use super::authorization::Verdict;
-use super::group_member::member_code;
-use super::subject::{Member, Reason};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
+use super::common::group_member::member_code;
+use super::common::subject::{Member, Reason};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::{LeaveError, LeaveGroup, LeavingMember, MemberError};
 use ottla_types::acl::Operation;

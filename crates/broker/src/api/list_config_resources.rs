@@ -1,13 +1,13 @@
 //! ListConfigResources 0-1: what has a configuration (KIP-1142). Version 0 lists subscriptions of client metrics only.
 
-use super::authorization::CLUSTER_DENIED;
-use super::authorization::Verdict;
-use super::config_rows::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::CLUSTER_DENIED;
+use super::common::authorization::Verdict;
+use super::common::config_rows::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use crate::context::Context;
 use crate::host::HostGone;
-use crate::pieces::Piece;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::Piece;
 use ottla_core::Shard;
 use ottla_core::catalog::{Catalog, NamedConfigs};
 use ottla_types::Millis;

@@ -1,10 +1,10 @@
 //! ListGroups 0-5: all groups, or those in certain states and of certain types.
 
-use crate::authorizer::Resource;
 use crate::context::Context;
 use crate::host::HostGone;
-use crate::pieces::Piece;
+use crate::security::authorizer::Resource;
 use crate::session::Session;
+use crate::work::pieces::Piece;
 use ottla_core::Shard;
 use ottla_core::groups::GroupListing;
 use ottla_types::Millis;

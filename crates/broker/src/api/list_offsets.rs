@@ -1,14 +1,14 @@
 //! ListOffsets 1-11: the ends of a partition, and the first record from a timestamp on.
 //! Left out: tiered storage, so -4 (earliest local) is the earliest offset, and -5 and -6 (tiered) find nothing.
 
-use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use super::leader_epoch::check_epoch;
-use super::subject::{Partition, Reason};
-use crate::authorizer::Rights;
+use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::common::leader_epoch::check_epoch;
+use super::common::subject::{Partition, Reason};
 use crate::context::Context;
-use crate::pieces::by_keys;
+use crate::host::stored;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
-use crate::stored;
+use crate::work::pieces::by_keys;
 use crate::work::{self, Pool, WorkClock};
 use bytes::Bytes;
 use ottla_core::Shard;

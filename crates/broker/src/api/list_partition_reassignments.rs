@@ -1,8 +1,8 @@
 //! ListPartitionReassignments 0: no partition ever moves, so the list is empty.
 
-use super::authorization::Verdict;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::list_partition_reassignments_response::{

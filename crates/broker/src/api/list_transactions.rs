@@ -1,13 +1,13 @@
 //! ListTransactions 0-2: the transactional ids that pass filters (T-232, T-233).
 
+use super::common::subject::Reason;
 use super::describe_transactions::status_name;
-use super::subject::Reason;
-use crate::authorizer::Resource;
 use crate::context::Context;
-use crate::pieces::Piece;
+use crate::security::authorizer::Resource;
 use crate::session::Session;
-use crate::whole_match;
 use crate::work;
+use crate::work::pieces::Piece;
+use crate::work::whole_match;
 use ottla_core::Shard;
 use ottla_core::transactions::{Transaction, TransactionFilter};
 use ottla_types::acl::Operation;

@@ -2,15 +2,16 @@
 //! configured. The leader of a partition is the broker that this client should use for it. Its replicas are as
 //! many live brokers as were declared.
 
-use super::authorization::{TopicChecks, Verdict, take_denied};
+use super::AnswerError;
+use super::common::authorization::{TopicChecks, Verdict, take_denied};
+use super::common::topic_error;
 use super::describe_cluster::visible_operations;
-use super::{AnswerError, topic_error};
-use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, random_topic_id, to_topic_id, to_uuid};
 use crate::host::HostGone;
-use crate::pieces::by_keys;
-use crate::routing::{BrokerEndpoint, Brokers, FORMER_LEADER_TIME, FORMER_LEADER_TIME_WITHOUT_TOPICS};
+use crate::peers::routing::{BrokerEndpoint, Brokers, FORMER_LEADER_TIME, FORMER_LEADER_TIME_WITHOUT_TOPICS};
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::catalog::{

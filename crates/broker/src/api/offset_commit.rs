@@ -2,14 +2,14 @@
 //! Left out: the retention time of versions 2 to 4 is ignored; offsets.retention.minutes applies to all.
 
 use super::AnswerError;
-use super::authorization::{GROUP_DENIED, TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use super::committed_rows::{TopicResults, new_offset, offset_code};
-use super::group_member::member_ref;
-use super::offset_resets::OffsetReset;
-use super::offset_topics::topic_ref;
-use super::subject::Member;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::common::committed_rows::{TopicResults, new_offset, offset_code};
+use super::common::group_member::member_ref;
+use super::common::offset_resets::OffsetReset;
+use super::common::offset_topics::topic_ref;
+use super::common::subject::Member;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::CommitFencing;
 use ottla_core::offsets::{CommitOffsets, OffsetError, TopicOffsets};

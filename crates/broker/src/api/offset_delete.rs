@@ -2,10 +2,10 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::catalog::TopicRef;
 use ottla_core::offsets::{DeleteOffsets, DeleteOffsetsError, OffsetDeleteError};

@@ -1,11 +1,11 @@
 //! OffsetForLeaderEpoch 2-4: where a leader epoch ends. There is one epoch, and it has not ended.
 
-use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use super::leader_epoch::check_epoch;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::common::leader_epoch::check_epoch;
 use crate::context::Context;
-use crate::pieces::by_keys;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};

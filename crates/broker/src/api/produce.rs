@@ -11,13 +11,15 @@ mod schedule;
 
 pub(crate) use reference::upload;
 
-use super::authorization::{TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied};
-use super::subject::{Partition, Reason};
+use super::common::authorization::{
+    TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied,
+};
+use super::common::subject::{Partition, Reason};
 use crate::api::{AnswerError, OnReplica, Outcome};
-use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_topic_id};
 use crate::host::{BatchRule, NoRoom, ProduceOutcome, SequencePlace};
 use crate::quota::{self, QuotaKind};
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work;
 use check::{BatchRefusal, CheckedBatch, RecordSummary, SuspectRecords, TopicViolation};

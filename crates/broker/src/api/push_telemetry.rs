@@ -3,8 +3,8 @@
 //! dropped.
 
 use crate::context::Context;
+use crate::observe::telemetry::{Push, PushError};
 use crate::session::Session;
-use crate::telemetry::{Push, PushError};
 use crate::work::{self, Pool};
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::{PushTelemetryRequest, PushTelemetryResponse};

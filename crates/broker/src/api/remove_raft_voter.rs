@@ -1,10 +1,10 @@
 //! RemoveRaftVoter 0: there is no metadata quorum whose voters could change (kraft.version is 0), so a legal
 //! request is UNSUPPORTED_VERSION.
 
-use super::authorization::Verdict;
-use super::raft_voter;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
+use super::common::raft_voter;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};

@@ -1,9 +1,9 @@
 //! RenewDelegationToken 1-2: moves the end of a delegation token (KIP-48).
 
-use super::token_caller;
-use crate::audit;
+use super::common::token_caller;
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::audit;
 use crate::session::Session;
 use ottla_core::delegation_tokens::RenewToken;
 use ottla_types::Millis;

@@ -2,8 +2,8 @@
 
 use super::Outcome;
 use crate::context::Context;
-use crate::login::{TokenContext, TokenOutcome};
 use crate::net::Reply;
+use crate::security::login::{TokenContext, TokenOutcome};
 use crate::session::Session;
 use bytes::{BufMut, Bytes, BytesMut};
 use ottla_wire::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse};

@@ -2,7 +2,7 @@
 
 use super::Outcome;
 use crate::context::Context;
-use crate::login::Handshake;
+use crate::security::login::Handshake;
 use crate::session::Session;
 use ottla_wire::messages::{SaslHandshakeRequest, SaslHandshakeResponse};
 use ottla_wire::{ErrorCode, Text};

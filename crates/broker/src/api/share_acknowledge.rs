@@ -1,12 +1,14 @@
 //! ShareAcknowledge 1-2: a share consumer accepts, releases, rejects or renews records, or closes its session.
 
-use super::acknowledgements::{Acknowledgements, by_topic, error_fields, session_failure, session_key};
-use super::authorization::Verdict;
-use super::group_heartbeat;
-use super::subject::Reason;
-use crate::authorizer::Rights;
+use super::common::acknowledgements::{
+    Acknowledgements, by_topic, error_fields, session_failure, session_key,
+};
+use super::common::authorization::Verdict;
+use super::common::group_heartbeat;
+use super::common::subject::Reason;
 use crate::context::{Context, to_topic_id};
 use crate::host::HostGone;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_types::TopicPartition;
 use ottla_wire::messages::share_acknowledge_response::{PartitionData, ShareAcknowledgeTopicResponse};

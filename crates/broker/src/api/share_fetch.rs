@@ -5,18 +5,19 @@
 mod acquisition;
 mod plan;
 
-use super::acknowledgements::{
+use super::Outcome;
+use super::common::acknowledgements::{
     AcknowledgeResults, Acknowledgements, ShareFailure, by_topic, error_fields, invalid, session_failure,
     session_key,
 };
-use super::authorization::Verdict;
-use super::subject::Reason;
-use super::{Outcome, group_heartbeat};
-use crate::authorizer::Rights;
+use super::common::authorization::Verdict;
+use super::common::group_heartbeat;
+use super::common::subject::Reason;
 use crate::context::{Context, to_topic_id};
+use crate::fetch::share_session::{INITIAL_EPOCH, ShareSessionKey};
 use crate::quota::{self, QuotaKind};
+use crate::security::authorizer::Rights;
 use crate::session::Session;
-use crate::share_session::{INITIAL_EPOCH, ShareSessionKey};
 use acquisition::{Acquisition, Rows};
 use ottla_core::groups::share::AcquireLimits;
 use ottla_types::TopicPartition;

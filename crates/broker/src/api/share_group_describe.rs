@@ -1,10 +1,10 @@
 //! ShareGroupDescribe 1: share groups (KIP-932) with their epochs, members and assignments.
 
-use super::authorization::Verdict;
-use super::group_description::{self, GroupDescription, list_bytes, text_bytes};
-use crate::authorizer::Rights;
+use super::common::authorization::Verdict;
+use super::common::group_description::{self, GroupDescription, list_bytes, text_bytes};
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_core::catalog::Catalog;

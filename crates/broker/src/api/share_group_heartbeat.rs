@@ -1,11 +1,11 @@
 //! ShareGroupHeartbeat 1: a member joins a share group, receives the partitions to fetch from, and leaves (KIP-932).
 
-use super::authorization::Verdict;
-use super::group_heartbeat::{self, code, is_blank, is_share_member_id, sorted_names};
-use super::subject::Member;
-use crate::authorizer::Rights;
+use super::common::authorization::Verdict;
+use super::common::group_heartbeat::{self, code, is_blank, is_share_member_id, sorted_names};
+use super::common::subject::Member;
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::groups::share::ShareHeartbeat;
 use ottla_core::groups::{MemberStatus, member_epoch};

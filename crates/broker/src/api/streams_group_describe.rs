@@ -1,11 +1,11 @@
 //! StreamsGroupDescribe 0-1: streams groups (KIP-1071) with their topology, members and tasks.
 //! Left out: descriptions of processors, for which Kafka needs a plug-in.
 
-use super::authorization::Verdict;
-use super::group_description::{self, GroupDescription, list_bytes, text_bytes};
-use crate::authorizer::Rights;
+use super::common::authorization::Verdict;
+use super::common::group_description::{self, GroupDescription, list_bytes, text_bytes};
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::groups::NamedPartitions;
 use ottla_core::groups::streams::{StreamThread, StreamsGroup, TopologyResolution};

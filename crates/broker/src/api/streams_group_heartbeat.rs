@@ -3,12 +3,13 @@
 
 mod request;
 
-use super::authorization::Verdict;
-use super::group_heartbeat::{self, code};
-use super::subject::Member;
-use super::{AnswerError, topic_error};
-use crate::authorizer::{Resource, Rights};
+use super::AnswerError;
+use super::common::authorization::Verdict;
+use super::common::group_heartbeat::{self, code};
+use super::common::subject::Member;
+use super::common::topic_error;
 use crate::context::{Context, random_topic_id};
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::catalog::{CreateTopics, NewTopic, TopicError};
 use ottla_core::groups::{EndpointPartitions, NamedPartitions, StatusCode, StreamsResponse};

@@ -1,10 +1,10 @@
 //! StreamsGroupTopologyDescriptionUpdate 0: always UNSUPPORTED_VERSION, as in Kafka without a plug-in (G-162).
 //! Left out: storing descriptions of processors. No heartbeat asks a client for one.
 
-use super::authorization::Verdict;
-use super::group_heartbeat;
-use crate::authorizer::Rights;
+use super::common::authorization::Verdict;
+use super::common::group_heartbeat;
 use crate::context::Context;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{

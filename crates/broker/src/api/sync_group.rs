@@ -2,12 +2,12 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::Verdict;
-use super::group_member::{kept, member_ref};
-use super::subject::{Member, Reason};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
+use super::common::group_member::{kept, member_ref};
+use super::common::subject::{Member, Reason};
 use crate::context::Context;
-use crate::metrics::count_as_wait;
+use crate::observe::metrics::count_as_wait;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::{SyncError, SyncGroup};
 use ottla_types::acl::Operation;

@@ -3,8 +3,9 @@
 use super::{APIS, Dispatch};
 use crate::context::{Context, ContextOptions};
 use crate::host::{self, HostOptions, Snapshots};
-use crate::listeners::AdvertisedAddress;
-use crate::net::{ConnectionInfo, FrameBounds, Reply, RequestHandler};
+use crate::limits::FrameBounds;
+use crate::net::{ConnectionInfo, Reply, RequestHandler};
+use crate::security::listeners::AdvertisedAddress;
 use bytes::Bytes;
 use ottla_core::config::Settings;
 use ottla_store::{MemoryMedium, Options};

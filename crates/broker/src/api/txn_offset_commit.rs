@@ -2,15 +2,15 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::{
+use super::common::authorization::{
     GROUP_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied,
 };
-use super::committed_rows::{OtherOffsetError, TopicResults, new_offset, offset_code};
-use super::group_member::member_ref;
-use super::offset_topics::topic_ref;
-use super::subject::TransactionalId;
-use crate::authorizer::{Resource, Rights};
+use super::common::committed_rows::{OtherOffsetError, TopicResults, new_offset, offset_code};
+use super::common::group_member::member_ref;
+use super::common::offset_topics::topic_ref;
+use super::common::subject::TransactionalId;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::CommitFencing;
 use ottla_core::offsets::{OffsetError, StageOffsets, TopicOffsets};

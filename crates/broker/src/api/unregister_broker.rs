@@ -1,8 +1,8 @@
 //! UnregisterBroker 0: a broker cannot be unregistered while it runs, and unregisters itself when it stops.
 
-use super::authorization::Verdict;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};

@@ -1,8 +1,8 @@
 //! UnregisterController 0: the one controller cannot be unregistered while it runs, and there is no other.
 
-use super::authorization::Verdict;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::{UnregisterControllerRequest, UnregisterControllerResponse};

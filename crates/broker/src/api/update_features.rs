@@ -3,10 +3,10 @@
 
 use super::AnswerError;
 use super::api_versions::{LEVEL_FEATURE, finalized_level, supported_levels};
-use super::authorization::Verdict;
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
 use crate::context::{Context, Role};
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::nodes::RaiseLevel;
 use ottla_types::acl::Operation;

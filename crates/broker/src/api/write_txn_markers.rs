@@ -2,12 +2,12 @@
 //! markers for the offsets topic. Its partitions do not exist as partitions, and a transaction and its offsets end in
 //! one record, so none can hang there.
 
-use super::authorization::{CLUSTER_DENIED, Verdict};
-use super::partition_lookup;
-use super::subject::{Partition, Reason};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{CLUSTER_DENIED, Verdict};
+use super::common::partition_lookup;
+use super::common::subject::{Partition, Reason};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::partitions::{MarkerError, TxnMarker, WriteTxnMarkers};
 use ottla_core::{Facts, Rejection};

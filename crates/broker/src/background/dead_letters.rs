@@ -5,7 +5,7 @@
 
 use super::topic_io::{self, Appender, Interruption, MAX_DECOMPRESSED};
 use crate::context::{Context, random_topic_id};
-use crate::log_limit::LogLimit;
+use crate::observe::log_limit::LogLimit;
 use bytes::Bytes;
 use ottla_core::Shard;
 use ottla_core::catalog::{Catalog, CreateTopics, NewTopic};

@@ -1,10 +1,10 @@
 //! Reads and appends records on the broker's own behalf.
 
 use crate::context::Context;
+use crate::fetch::reading::{PartitionRead, ReadBounds, ReadError};
+use crate::host::randomness::NoRandomness;
+use crate::host::stored::summary;
 use crate::host::{HostGone, NoRoom};
-use crate::randomness::NoRandomness;
-use crate::reading::{PartitionRead, ReadBounds, ReadError};
-use crate::stored::summary;
 use ottla_core::catalog::TopicRef;
 use ottla_core::partitions::{Isolation, Produce, ProduceBatch};
 use ottla_core::transactions::TransactionCheck;

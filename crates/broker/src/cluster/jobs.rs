@@ -6,8 +6,8 @@
 //! Either side ends a job by closing the connection. The leader then does the job itself, if it still wants it.
 
 use crate::host::{Delegation, Host, JobAssignment, JobOutcome, ReplicaJob};
-use crate::peer::{self, PeerRequest, in_time};
-use crate::peer_network::{ClusterKey, PeerStream};
+use crate::peers::network::{ClusterKey, PeerStream};
+use crate::peers::requests::{self, PeerRequest, in_time};
 use ottla_core::config::Settings;
 use ottla_store::LogReader;
 use ottla_types::LogPosition;
@@ -81,10 +81,10 @@ impl Worker {
             // A simulated leader has no thread that could wait for a replica, so it does all jobs itself.
             return std::future::pending().await;
         }
-        let (mut stream, mut outcome) = (peer::connect(key, leader).await?, None);
+        let (mut stream, mut outcome) = (requests::connect(key, leader).await?, None);
         loop {
             let report = JobReport { is_running: false, outcome: outcome.take() };
-            let JobResponse { assignment } = peer::call_private(&mut stream, PURPOSE, &report).await?;
+            let JobResponse { assignment } = requests::call_private(&mut stream, PURPOSE, &report).await?;
             let Some(assignment) = assignment else { continue };
             let mut job = pin!(self.run(assignment));
             outcome = loop {
@@ -92,7 +92,7 @@ impl Worker {
                     break outcome;
                 }
                 let report = JobReport { is_running: true, outcome: None };
-                peer::call_private::<JobResponse>(&mut stream, PURPOSE, &report).await?;
+                requests::call_private::<JobResponse>(&mut stream, PURPOSE, &report).await?;
             };
             if outcome.is_none() {
                 drop(stream);

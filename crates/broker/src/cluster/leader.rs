@@ -3,12 +3,13 @@
 use super::{jobs, objects, settings};
 use crate::api::{Dispatch, LEVEL_FEATURE};
 use crate::context::Context;
-use crate::forwarding::ForwardedClient;
-use crate::listeners::Listener;
-use crate::log_limit::LogLimit;
-use crate::net::{CloseReason, Connection, ConnectionInfo, FrameBounds, RequestReader, ResponseWriter};
-use crate::peer::{self, PEER_TIMEOUT, PeerRequest, in_time};
-use crate::peer_network::{ClusterKey, PeerListener, PeerSocket, PeerStream};
+use crate::limits::FrameBounds;
+use crate::net::{CloseReason, Connection, ConnectionInfo, RequestReader, ResponseWriter};
+use crate::observe::log_limit::LogLimit;
+use crate::peers::forwarding::ForwardedClient;
+use crate::peers::network::{ClusterKey, PeerListener, PeerSocket, PeerStream};
+use crate::peers::requests::{self, PEER_TIMEOUT, PeerRequest, in_time};
+use crate::security::listeners::Listener;
 use ottla_core::nodes::{DeclareSettings, FIRST_LEVEL, RegisterNode, UnregisterNode, check_settings};
 use ottla_types::record::{NodeAddress, SharedSettings};
 use ottla_wire::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse, EnvelopeResponse};
@@ -256,7 +257,7 @@ impl Leader {
     ) -> io::Result<Infallible> {
         let (host, log) = (self.context.shards.catalog(), &self.context.reader);
         loop {
-            let (known, wait) = peer::fetch_arguments(&request.decode()?);
+            let (known, wait) = requests::fetch_arguments(&request.decode()?);
             if wait.is_zero() {
                 // It returns only within the lease, so no other leader has acknowledged anything (C-16).
                 host.settled().await.map_err(io::Error::other)?;
@@ -268,7 +269,7 @@ impl Leader {
                 }
             }
             request
-                .respond(&mut stream, &peer::fetch_response(log.durable(), &log.slots_from(known)))
+                .respond(&mut stream, &requests::fetch_response(log.durable(), &log.slots_from(known)))
                 .await?;
             request = timeout(silence, PeerRequest::read(&mut stream)).await??;
         }

@@ -2,11 +2,11 @@
 //! which numbers it still needs, and the leader closes the others. When none remains, the leader reserves new ones.
 //! The end of the connection closes all of them.
 
-use crate::forwarding::LeaderRoute;
 use crate::host::Host;
-use crate::peer::{self, PeerRequest, in_time};
-use crate::peer_network::PeerStream;
-use crate::uploads::Uploads;
+use crate::peers::forwarding::LeaderRoute;
+use crate::peers::network::PeerStream;
+use crate::peers::requests::{self, PeerRequest, in_time};
+use crate::peers::uploads::Uploads;
 use ottla_core::nodes::{CloseObjects, ReserveObjects};
 use ottla_types::record::NodeAddress;
 use std::convert::Infallible;
@@ -74,10 +74,10 @@ impl Drop for BlockInUse<'_> {
 
 /// The replica's side.
 pub(super) async fn keep_numbers(route: &LeaderRoute, leader: &NodeAddress) -> io::Result<Infallible> {
-    let (mut stream, block) = (peer::connect(&route.key, leader).await?, BlockInUse(&route.uploads));
+    let (mut stream, block) = (requests::connect(&route.key, leader).await?, BlockInUse(&route.uploads));
     loop {
         let remaining = ObjectNumbers::from(block.0.remaining_numbers());
-        let ObjectNumbers { start, end } = peer::call_private(&mut stream, PURPOSE, &remaining).await?;
+        let ObjectNumbers { start, end } = requests::call_private(&mut stream, PURPOSE, &remaining).await?;
         if start < end {
             block.0.set_block(start..end);
         }

@@ -10,10 +10,10 @@
 use super::jobs::Worker;
 use super::{objects, settings};
 use crate::api::LEVEL_FEATURE;
-use crate::forwarding::{LeaderRoute, RECONNECT_PAUSE};
 use crate::host::Replica;
-use crate::peer::{self, in_time};
-use crate::peer_network::PeerStream;
+use crate::peers::forwarding::{LeaderRoute, RECONNECT_PAUSE};
+use crate::peers::network::PeerStream;
+use crate::peers::requests::{self, in_time};
 use ottla_core::nodes::{DATA_OBJECTS_LEVEL, FIRST_LEVEL, RegisterNode};
 use ottla_types::LogPosition;
 use ottla_types::record::{NodeAddress, SharedSettings};
@@ -85,11 +85,11 @@ pub(super) async fn keep_session(
 impl Session<'_> {
     async fn attempt(&mut self) -> io::Result<Infallible> {
         let nodes = self.route.nodes.clone();
-        let leader = peer::leader_address(&nodes.borrow())
+        let leader = requests::leader_address(&nodes.borrow())
             .ok_or_else(|| io::Error::other("the log names no leader"))?;
         let error = tokio::select! {
             biased;
-            error = peer::leader_change(nodes, &leader) => error,
+            error = requests::leader_change(nodes, &leader) => error,
             Err(error) = self.run(&leader) => error,
         };
         Err(io::Error::other(format!("the leader at {}:{}: {error}", leader.host, leader.port)))
@@ -97,7 +97,8 @@ impl Session<'_> {
 
     async fn run(&mut self, leader: &NodeAddress) -> io::Result<Infallible> {
         let (replica, route, worker, key) = (self.replica, self.route, self.worker, &self.route.key);
-        let (mut news, indexes) = tokio::try_join!(peer::connect(key, leader), peer::connect(key, leader))?;
+        let (mut news, indexes) =
+            tokio::try_join!(requests::connect(key, leader), requests::connect(key, leader))?;
         let registered_at = self.register(&mut news).await?;
         catch_up(replica, registered_at).await?;
         self.last_contact = Instant::now();
@@ -109,7 +110,7 @@ impl Session<'_> {
         let follow = async {
             loop {
                 self.last_contact = Instant::now();
-                let (end, slots) = peer::fetch_end(&mut news, replica.applied(), NEWS_WAIT).await?;
+                let (end, slots) = requests::fetch_end(&mut news, replica.applied(), NEWS_WAIT).await?;
                 replica.replace_next_slots(slots);
                 catch_up(replica, end).await?;
             }
@@ -144,7 +145,7 @@ impl Session<'_> {
             ..Default::default()
         };
         settings::declare(&mut request, &self.settings);
-        let response = peer::call(stream, None, &request, 0).await?;
+        let response = requests::call(stream, None, &request, 0).await?;
         Err(io::Error::other(match ErrorCode(response.error_code) {
             ErrorCode::NONE => return Ok(LogPosition(response.broker_epoch.cast_unsigned())),
             ErrorCode::DUPLICATE_BROKER_REGISTRATION => {
@@ -183,7 +184,7 @@ async fn catch_up(replica: &Replica, end: LogPosition) -> io::Result<()> {
 async fn ask_for_read_indexes(replica: &Replica, mut stream: PeerStream) -> io::Result<Infallible> {
     let mut count = 0;
     loop {
-        let (index, slots) = peer::fetch_end(&mut stream, replica.applied(), Duration::ZERO).await?;
+        let (index, slots) = requests::fetch_end(&mut stream, replica.applied(), Duration::ZERO).await?;
         replica.replace_next_slots(slots);
         replica.set_read_index(count, index);
         // The leader closes a connection that is silent.

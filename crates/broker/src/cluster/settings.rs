@@ -1,7 +1,7 @@
 //! The settings that a node must share with its cluster, and the message in which it declares them to the leader.
 
-use crate::listeners::{ListenerConfig, ListenerError};
-use crate::peer_network::ClusterKey;
+use crate::peers::network::ClusterKey;
+use crate::security::listeners::{ListenerConfig, ListenerError};
 use ottla_core::config::Settings;
 use ottla_types::record::SharedSettings;
 use ottla_wire::messages::BrokerRegistrationRequest;

@@ -4,9 +4,9 @@
 use super::settings::ConsoleSettings;
 use super::user::LocalUser;
 use crate::context::Context;
-use crate::listeners::ServedListener;
-use crate::login::{Login, LoginOptions, SaslMechanism, TokenContext, TokenOutcome};
-use crate::net::FrameBounds;
+use crate::limits::FrameBounds;
+use crate::security::listeners::ServedListener;
+use crate::security::login::{Login, LoginOptions, SaslMechanism, TokenContext, TokenOutcome};
 use ottla_auth::scram::ClientExchange;
 use ottla_auth::secret::Secret;
 use ottla_auth::{oauthbearer, plain};

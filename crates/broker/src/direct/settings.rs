@@ -1,8 +1,8 @@
 //! The keys `ottla.http.…`, and the listeners whose users and certificate the web console takes.
 
 use crate::context::Context;
-use crate::listeners::ServedListener;
-use crate::security_protocol::SecurityProtocol;
+use crate::security::listeners::ServedListener;
+use crate::security::protocol::SecurityProtocol;
 use ottla_core::config::{Settings, list_items};
 use std::sync::Arc;
 

@@ -2,10 +2,10 @@
 
 use super::settings::ConsoleSettings;
 use crate::context::Context;
-use crate::listeners::ServedListener;
 use crate::net::HandshakeThread;
-use crate::peer_network::PeerStream;
-use crate::tls::{Tls, TlsError};
+use crate::peers::network::PeerStream;
+use crate::security::listeners::ServedListener;
+use crate::security::tls::{Tls, TlsError};
 use ottla_core::config::Settings;
 use rustls::ServerConfig;
 use std::collections::BTreeMap;

@@ -1,9 +1,9 @@
 //! A user of the web console. The broker treats it like a client with the same principal at the same address.
 
-use crate::audit;
-use crate::authorizer::Resource;
 use crate::context::Context;
-use crate::listeners::Listener;
+use crate::security::audit;
+use crate::security::authorizer::Resource;
+use crate::security::listeners::Listener;
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::Text;

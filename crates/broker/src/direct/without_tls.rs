@@ -2,7 +2,7 @@
 
 use super::settings::ConsoleSettings;
 use crate::context::Context;
-use crate::peer_network::PeerStream;
+use crate::peers::network::PeerStream;
 use std::io;
 use std::sync::Arc;
 use tokio::net::TcpStream;

@@ -8,7 +8,7 @@ use super::submission::{Pending, ProduceSubmission};
 use super::tail::{Tail, brings};
 use super::waiting::Waiter;
 use super::{NoRoom, reach};
-use crate::trace::Stage;
+use crate::observe::trace::Stage;
 use ottla_core::partitions::{PartitionCommand, ProduceBatch};
 use ottla_core::{Command, Input, Ticket};
 use ottla_store::SpaceLevel;

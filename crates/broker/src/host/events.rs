@@ -1,6 +1,6 @@
 //! The lines of the broker's log that say what happened to topics, groups and transactions.
 
-use crate::log_limit::LogLimit;
+use crate::observe::log_limit::LogLimit;
 use ottla_core::{NoMemory, Shard};
 use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, TransactionRecord};
 use std::time::Instant;

@@ -4,8 +4,8 @@
 
 use super::former_leaders::FormerLeaders;
 use super::live_access::LiveAccess;
+use crate::observe::telemetry::Telemetry;
 use crate::quota::{ClientQuotas, ConnectionLimits};
-use crate::telemetry::Telemetry;
 use ottla_core::Shard;
 use ottla_core::catalog::{OFFSETS_TOPIC, TopicRef};
 use ottla_core::config::{TopicCompression, TopicSettings, is_of_absent_part, key_without_effect};

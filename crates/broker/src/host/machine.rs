@@ -19,7 +19,7 @@ use super::tail::Throttle;
 use super::waiting::WaitingProduces;
 use super::{Backend, Deliver, Host, Leader, Message, ReadShard, TraceNotes, Watchers, reach};
 use crate::Metrics;
-use crate::trace::Stage;
+use crate::observe::trace::Stage;
 use ottla_core::config::Settings;
 use ottla_core::{Effect, Effects, Input, Reply, Shard, TicketId};
 use ottla_store::stalls::StallTimer;

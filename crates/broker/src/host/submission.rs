@@ -2,7 +2,7 @@
 
 use super::unproven_duplicates::UnprovenDuplicates;
 use super::{NoRoom, ProduceOutcome, TraceNotes, reach};
-use crate::trace::Stage;
+use crate::observe::trace::Stage;
 use ottla_core::partitions::{Produce, ProduceReply};
 use ottla_core::{Command, Input, Reply, Ticket, TicketId};
 use ottla_types::Millis;

@@ -13,7 +13,7 @@ use super::request_reader::{InboundRequest, NextRequest, ReadError, RequestReade
 use super::response_writer::{ResponseWriter, WriteError};
 use super::{BeginError, Reply, ReplyFuture, RequestBudget, RequestHandler};
 use crate::Limits;
-use crate::trace::{Arrival, Recording};
+use crate::observe::trace::{Arrival, Recording};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::future::poll_fn;

@@ -6,7 +6,7 @@
 
 use super::read_ahead::{BUFFERS, ReadAheadSocket};
 use super::request_reader::HANDSHAKE_RECORD;
-use crate::tls::Tls;
+use crate::security::tls::Tls;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;

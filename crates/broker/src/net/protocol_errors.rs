@@ -1,6 +1,6 @@
 //! Rate-limited warnings about connections.
 
-use crate::log_limit::LogLimit;
+use crate::observe::log_limit::LogLimit;
 use std::net::SocketAddr;
 use std::time::Instant;
 

@@ -1,8 +1,8 @@
 //! Reads requests from a socket: the length first, then only as many bytes as the request has paid for.
 
-use super::frame_bounds::{FrameBounds, SMALLEST_REQUEST};
 use super::request_budget::{RequestBudget, RequestCharge};
 use crate::Limits;
+use crate::limits::{FrameBounds, SMALLEST_REQUEST};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::io;
 use std::sync::Arc;

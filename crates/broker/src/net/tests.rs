@@ -2,12 +2,13 @@
 //! request says.
 
 use super::{
-    BeginError, Connection, ConnectionEvent, ConnectionInfo, FrameBounds, ListenerTask, Reply, ReplyFuture,
-    RequestBudget, RequestHandler, RequestReader, ResponseWriter, SharedByListeners,
+    BeginError, Connection, ConnectionEvent, ConnectionInfo, ListenerTask, Reply, ReplyFuture, RequestBudget,
+    RequestHandler, RequestReader, ResponseWriter, SharedByListeners,
 };
 use crate::Limits;
+use crate::limits::FrameBounds;
+use crate::observe::trace::Recording;
 use crate::quota::{Admission, OpenCounts};
-use crate::trace::Recording;
 use bytes::{BufMut, Bytes, BytesMut};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;

@@ -2,11 +2,11 @@
 //! the log, and is in force before the response is sent (S-01, S-40).
 
 use super::{Rejection, invalid_request, rejection};
-use crate::api::config_rows::BROKER;
+use crate::api::common::config_rows::BROKER;
 use crate::context::Context;
 use crate::host::HostGone;
-use crate::password_encoder;
-use crate::tls::{Tls, TlsStores};
+use crate::security::password_encoder;
+use crate::security::tls::{Tls, TlsStores};
 use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp, ConfigTarget};
 use ottla_core::config::{Settings, listener_of_store_key};
 use std::collections::BTreeMap;

@@ -2,9 +2,9 @@
 //! right to write to their topic.
 
 use super::Rejection;
-use crate::authorizer::Resource;
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::authorizer::Resource;
 use crate::session::Session;
 use ottla_core::catalog::{ConfigChange, ConfigOp, ConfigTarget};
 use ottla_types::acl::Operation;

@@ -1,7 +1,7 @@
 //! Changes of log levels.
 
 use super::{Rejection, invalid_request};
-use crate::loggers::{Loggers, ROOT};
+use crate::observe::loggers::{Loggers, ROOT};
 use ottla_core::catalog::ConfigOp;
 use ottla_wire::ErrorCode;
 use tracing::level_filters::LevelFilter;

@@ -3,8 +3,8 @@
 use super::{Call, count_reply, note_reply, reply, serve};
 use crate::api::{Api, OnReplica, Outcome, produce};
 use crate::context::Role;
-use crate::metrics::{count_as_wait, with_wait_timer};
 use crate::net::{Reply, ReplyFuture};
+use crate::observe::metrics::{count_as_wait, with_wait_timer};
 use bytes::Bytes;
 use ottla_wire::{DecodeError, ErrorCode, Reader};
 use std::any::Any;

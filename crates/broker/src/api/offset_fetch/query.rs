@@ -1,12 +1,12 @@
 //! Reads the offsets that an OffsetFetch asks for. The nested lists of the request become one list of steps, so that
 //! the read can pause anywhere.
 
-use crate::api::group_member::fencing_code;
-use crate::api::offset_topics::topic_ref;
-use crate::api::partition_lists;
+use crate::api::common::group_member::fencing_code;
+use crate::api::common::offset_topics::topic_ref;
+use crate::api::common::partition_lists;
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
-use crate::pieces::{Piece, Scan};
+use crate::work::pieces::{Piece, Scan};
 use ottla_core::Shard;
 use ottla_core::offsets::OffsetLookup;
 use ottla_types::{Millis, TopicId, TopicPartition};

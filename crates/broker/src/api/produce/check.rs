@@ -1,7 +1,7 @@
 //! The checks on the bytes of a batch, before it is submitted to the core.
 
 use crate::host::BatchRule;
-use crate::stored::summary;
+use crate::host::stored::summary;
 use bytes::Bytes;
 use ottla_types::{BatchSummary, Millis, ObjectAddress};
 use ottla_wire::batch::{Batch, BatchError, set_create_time};

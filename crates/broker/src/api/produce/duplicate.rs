@@ -5,11 +5,11 @@
 //! Timestamps and the codec do not count, because some clients encode a retry again with the current time.
 
 use super::check::{BatchRefusal, MOST_RECORDS};
-use crate::api::subject::Reason;
+use crate::api::common::subject::Reason;
 use crate::context::Context;
+use crate::fetch::reading::{PartitionRead, ReadBounds, ReadError};
 use crate::host::HostGone;
-use crate::reading::{PartitionRead, ReadBounds, ReadError};
-use crate::stored;
+use crate::host::stored;
 use crate::work::{self, Pool, WorkClock};
 use ottla_core::partitions::{Isolation, ProduceBatch, ProduceError, Source};
 use ottla_types::record::{BatchPlace, StoredBatch};

@@ -14,13 +14,13 @@
 use super::BatchChecks;
 use super::check::{BatchRefusal, CheckedBatch, RecordSummary, SuspectRecords};
 use super::schedule::{self, CheckSchedule};
-use crate::authorizer::Resource;
 use crate::context::Context;
-use crate::forwarding::Replacement;
 use crate::host::BatchRule;
+use crate::host::stored::summary;
+use crate::peers::forwarding::Replacement;
+use crate::peers::uploads::{KeyedBatch, Placement, Uploads};
+use crate::security::authorizer::Resource;
 use crate::session::Session;
-use crate::stored::summary;
-use crate::uploads::{KeyedBatch, Placement, Uploads};
 use crate::work::AnswerCharge;
 use bytes::{Buf, BufMut, Bytes};
 use ottla_core::catalog::TopicRef;

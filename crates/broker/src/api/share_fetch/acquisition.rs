@@ -13,16 +13,16 @@
 
 use super::plan::{FetchBounds, FetchPlan};
 use crate::api::AnswerError;
-use crate::api::acknowledgements::{ShareFailure, error_fields, may_read, topic_denied};
-use crate::api::authorization::{TopicChecks, take_denied};
+use crate::api::common::acknowledgements::{ShareFailure, error_fields, may_read, topic_denied};
+use crate::api::common::authorization::{TopicChecks, take_denied};
+use crate::api::common::subject::{Partition, Reason};
 use crate::api::list_offsets::offset_of;
-use crate::api::subject::{Partition, Reason};
-use crate::authorizer::Rights;
 use crate::context::{Context, to_uuid};
+use crate::fetch::reading::{self, PartitionRecords, ReadBounds, ReadError};
+use crate::fetch::share_session::ShareSessionKey;
 use crate::host::{HostGone, Watch};
 use crate::net::ResponseCharge;
-use crate::reading::{self, PartitionRecords, ReadBounds, ReadError};
-use crate::share_session::ShareSessionKey;
+use crate::security::authorizer::Rights;
 use ottla_core::groups::share::{Acquire, LogBatch, PartitionBatches, SetStartOffsets};
 use ottla_types::acl::Operation;
 use ottla_types::record::DeliveryRange;

@@ -1,8 +1,8 @@
 //! Plans a ShareFetch on the state machine: what has to be read to acquire the next available records.
 
-use crate::api::acknowledgements::ShareFailure;
+use crate::api::common::acknowledgements::ShareFailure;
 use crate::api::list_offsets::OffsetKind;
-use crate::reading::PartitionRead;
+use crate::fetch::reading::PartitionRead;
 use ottla_core::Shard;
 use ottla_core::config::OffsetReset;
 use ottla_core::groups::share::{AcquireLimits, SharePartition};

@@ -1,6 +1,6 @@
 //! Checks the shape of a StreamsGroupHeartbeat (G-150), and turns it into a command.
 
-use crate::api::group_heartbeat::{MAX_OWNED_PARTITIONS, is_blank, rebalance_timeout, sorted_names};
+use crate::api::common::group_heartbeat::{MAX_OWNED_PARTITIONS, is_blank, rebalance_timeout, sorted_names};
 use crate::session::Session;
 use ottla_core::catalog::{check_name, is_internal};
 use ottla_core::groups::{OwnedTasks, StreamsHeartbeat, StreamsRequest, TaskOffset, member_epoch};

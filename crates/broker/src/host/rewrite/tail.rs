@@ -7,7 +7,7 @@ use super::error::JobError;
 use super::job::{BatchToWrite, Job, JobResult, OpenPart, Output};
 use super::overlap::read_and_write;
 use super::pace::Steps;
-use crate::stored::{marker_bytes, read_objects};
+use crate::host::stored::{marker_bytes, read_objects};
 use bytes::Bytes;
 use ottla_core::partitions::{Install, TailRange};
 use ottla_store::{BatchHead, LogReader, PartCutter, ReadMode};

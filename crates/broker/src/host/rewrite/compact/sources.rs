@@ -1,7 +1,7 @@
 //! The batches of a partition that is compacted, from parts and from the log, in order.
 
 use super::Fault;
-use crate::stored::read_batches;
+use crate::host::stored::read_batches;
 use ottla_core::compaction::Compactable;
 use ottla_store::{LogReader, ReadMode, RunError, Runs};
 use ottla_types::record::{BatchPlace, StoredBatch};

@@ -1,0 +1,90 @@
+//! Finds the resets of offsets among OffsetCommit requests, for the audit log.
+//!
+//! An administrator commits without being a member of the group. So does a consumer that assigns its partitions itself,
+//! and the two requests are alike. Such a consumer commits often and only forwards. So a commit is logged if it moves
+//! an offset back, or if it does not continue a series of commits of its connection.
+
+use crate::context::Context;
+use crate::host::HostGone;
+use crate::security::audit;
+use crate::session::Session;
+use ottla_core::Shard;
+use ottla_core::offsets::{CommitOffsets, OffsetLookup, TopicOffsets};
+use ottla_types::TopicPartition;
+use ottla_wire::messages::OffsetCommitResponse;
+
+/// The offsets of a commit from outside the group, with those that it replaces.
+pub(crate) struct OffsetReset(Vec<TopicMoves>);
+
+/// It has a move for each partition of the request, and none if the topic is unknown.
+#[derive(Default)]
+struct TopicMoves {
+    name: String,
+    moves: Vec<Move>,
+}
+
+struct Move {
+    partition: i32,
+    from: Option<i64>,
+    to: i64,
+}
+
+impl OffsetReset {
+    /// Reads the offsets that a commit is about to replace, and returns the commit.
+    pub(crate) async fn before(
+        ctx: &Context,
+        group_id: &str,
+        commit: CommitOffsets,
+    ) -> Result<(OffsetReset, CommitOffsets), HostGone> {
+        let group = group_id.to_owned();
+        let look = ctx.shards.of_group(group_id).peek(move |shard, _, _| {
+            let topics = commit.topics.iter().map(|topic| TopicMoves::of(shard, &group, topic));
+            (OffsetReset(topics.collect()), commit)
+        });
+        look.await
+    }
+
+    /// Logs the offsets that the response confirms, unless they are the progress of a consumer.
+    pub(crate) fn log(self, session: &Session, group_id: &str, response: &OffsetCommitResponse) {
+        let mut topics = self.0;
+        for (topic, answer) in topics.iter_mut().zip(&response.topics) {
+            let mut codes = answer.partitions.iter().map(|partition| partition.error_code);
+            topic.moves.retain(|_| codes.next() == Some(0));
+        }
+        let mut moves = topics.iter().flat_map(|topic| &topic.moves).peekable();
+        if moves.peek().is_none() {
+            return;
+        }
+        if session.continues_commits(group_id) && moves.all(|one| one.from <= Some(one.to)) {
+            return;
+        }
+        for TopicMoves { name, moves } in topics {
+            let parts = moves.into_iter().map(|Move { partition, from, to }| match from {
+                Some(from) => (partition, format!("from {from} to {to}")),
+                None => (partition, format!("to {to}")),
+            });
+            audit::partition_changes(
+                session.caller(),
+                "offsets set from outside the group",
+                group_id,
+                &name,
+                parts,
+            );
+        }
+    }
+}
+
+impl TopicMoves {
+    fn of(shard: &Shard, group_id: &str, asked: &TopicOffsets) -> TopicMoves {
+        let Some(topic) = shard.catalog().topic_by(&asked.topic) else { return TopicMoves::default() };
+        let moves = asked.offsets.iter().map(|new| {
+            let place = TopicPartition { topic: topic.id, partition: new.partition };
+            let from = match shard.offsets().fetch(group_id, place, false) {
+                OffsetLookup::Offset(committed) => Some(committed.offset.0),
+                OffsetLookup::None | OffsetLookup::Unstable => None,
+            };
+            Move { partition: new.partition, from, to: new.offset.0 }
+        });
+        TopicMoves { name: topic.name.clone(), moves: moves.collect() }
+    }
+}

@@ -1,0 +1,5 @@
+//! Serves records to consumers: plans and reads them, and keeps the sessions of Fetch and ShareFetch.
+
+pub(crate) mod fetch_session;
+pub(crate) mod reading;
+pub(crate) mod share_session;

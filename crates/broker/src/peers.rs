@@ -1,0 +1,9 @@
+//! What a node sends to other nodes: their network and requests, and the forwarding of a replica to the leader.
+//!
+//! The sessions between the nodes are in [`crate::cluster`].
+
+pub(crate) mod forwarding;
+pub(crate) mod network;
+pub(crate) mod requests;
+pub(crate) mod routing;
+pub(crate) mod uploads;

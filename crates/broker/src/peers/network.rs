@@ -1,0 +1,123 @@
+//! The network between the nodes of a cluster: TCP with TLS, or streams in memory that a simulation provides.
+
+use crate::security::peer_tls::TlsKey;
+use ottla_types::record::NodeAddress;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc::UnboundedReceiver;
+
+/// Bytes in both directions.
+pub trait DuplexStream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> DuplexStream for S {}
+
+/// An authenticated connection to another node.
+pub type PeerStream = Box<dyn DuplexStream>;
+
+/// Opens the connections of one simulated node.
+pub trait PeerDialer: std::fmt::Debug + Send + Sync {
+    /// Connects to the internal address of a node.
+    ///
+    /// # Errors
+    /// No node listens there.
+    fn dial(&self, address: &NodeAddress) -> io::Result<PeerStream>;
+}
+
+/// What gives a node access to the other nodes of its cluster.
+#[derive(Clone, Debug)]
+pub struct ClusterKey(Transport);
+
+#[derive(Clone, Debug)]
+enum Transport {
+    Tls(TlsKey),
+    InMemory(Arc<dyn PeerDialer>),
+}
+
+impl ClusterKey {
+    /// Derives the key of TLS from the cluster's secret.
+    ///
+    /// # Errors
+    /// The build lacks the feature `tls`.
+    pub fn new(secret: &[u8; 32]) -> io::Result<ClusterKey> {
+        TlsKey::new(secret).map(|key| ClusterKey(Transport::Tls(key)))
+    }
+
+    /// For a simulation. Such a node opens no socket and accepts none.
+    pub fn in_memory(dialer: Arc<dyn PeerDialer>) -> ClusterKey {
+        ClusterKey(Transport::InMemory(dialer))
+    }
+
+    /// What the log holds in place of a secret setting. A simulation has no secret to keep.
+    pub(crate) fn digest(&self, text: &str) -> String {
+        match &self.0 {
+            Transport::Tls(key) => key.digest(text),
+            Transport::InMemory(_) => format!(":{text}"),
+        }
+    }
+
+    pub(crate) async fn connect(&self, address: &NodeAddress) -> io::Result<PeerStream> {
+        match &self.0 {
+            Transport::Tls(key) => {
+                let socket = TcpStream::connect((address.host.as_str(), address.port)).await?;
+                socket.set_nodelay(true)?;
+                Ok(Box::new(key.connect(socket).await?))
+            }
+            Transport::InMemory(dialer) => dialer.dial(address),
+        }
+    }
+
+    pub(crate) async fn accept(&self, socket: PeerSocket) -> io::Result<PeerStream> {
+        match (&self.0, socket) {
+            (Transport::Tls(key), PeerSocket::Tcp(socket)) => {
+                socket.set_nodelay(true)?;
+                Ok(Box::new(key.accept(socket).await?))
+            }
+            (Transport::InMemory(_), PeerSocket::InMemory(stream)) => Ok(stream),
+            _ => Err(io::Error::other("the key and the listener are for different networks")),
+        }
+    }
+}
+
+/// Where a leader accepts other nodes.
+#[derive(Debug)]
+pub enum PeerListener {
+    /// The internal port.
+    Tcp(TcpListener),
+    /// The other ends of the streams that a [`PeerDialer`] opens.
+    InMemory(UnboundedReceiver<PeerStream>),
+}
+
+impl From<TcpListener> for PeerListener {
+    fn from(listener: TcpListener) -> PeerListener {
+        PeerListener::Tcp(listener)
+    }
+}
+
+impl PeerListener {
+    pub(crate) async fn accept(&mut self) -> io::Result<PeerSocket> {
+        match self {
+            PeerListener::Tcp(listener) => Ok(PeerSocket::Tcp(listener.accept().await?.0)),
+            PeerListener::InMemory(streams) => {
+                Ok(PeerSocket::InMemory(streams.recv().await.ok_or(io::ErrorKind::NotConnected)?))
+            }
+        }
+    }
+}
+
+/// A connection that is not authenticated yet.
+pub(crate) enum PeerSocket {
+    Tcp(TcpStream),
+    InMemory(PeerStream),
+}
+
+impl PeerSocket {
+    pub(crate) fn peer_addr(&self) -> io::Result<SocketAddr> {
+        match self {
+            PeerSocket::Tcp(socket) => socket.peer_addr(),
+            PeerSocket::InMemory(_) => Err(io::ErrorKind::Unsupported.into()),
+        }
+    }
+}

@@ -1,0 +1,242 @@
+//! Requests between nodes. They are Kafka's own messages, so the codec and the microscope know them. The first request
+//! of a connection says what the connection is for:
+//!
+//! | first request | then | purpose |
+//! | --- | --- | --- |
+//! | BrokerRegistration | Fetch, with a wait | the session of a replica, and news of the durable end of the log |
+//! | Fetch | Fetch, without a wait | read indexes |
+//! | Envelope from `NODE:LISTENER` | the frames of one client | requests that only the leader can answer |
+//! | Envelope from `objects` | the same | the numbers of the replica's data objects |
+//! | Envelope from `jobs` | the same | jobs of rewriting and compaction |
+//!
+//! The last two carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have another
+//! meaning than in Kafka.
+
+use super::network::{ClusterKey, PeerStream};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use ottla_types::LogPosition;
+use ottla_types::record::{Node, NodeAddress};
+use ottla_wire::frame::{self, Frame, RequestHeader};
+use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use ottla_wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+use ottla_wire::messages::{EnvelopeRequest, EnvelopeResponse, FetchRequest, FetchResponse};
+use ottla_wire::{Message, Reader, Records, Request, Response, Text};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::sync::{Notify, watch};
+
+/// The longest time for a handshake, or between two requests of a session. After it, the other node counts as lost.
+pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Bytes of the length prefix of a frame.
+const PREFIX: usize = 4;
+/// The largest frame, in bytes. The largest real ones are jobs, with some tens of bytes for each batch of the tail.
+const MAX_FRAME_BYTES: u32 = 512 << 20;
+/// The memory that a frame gets before its bytes have arrived.
+const FIRST_BUFFER_BYTES: usize = 1 << 20;
+/// The last version of Fetch that names topics.
+const FETCH_VERSION: i16 = 12;
+/// The name of the log in a Fetch. Offsets are log positions, and a replica reads the bucket. In place of records,
+/// the response has the position and the size of each next slot, as two big-endian numbers of 64 bits.
+const LOG_TOPIC: Text = Text::from_static("__cluster_metadata");
+
+/// The internal address of the leader that the log names.
+pub(crate) fn leader_address(nodes: &[Node]) -> Option<NodeAddress> {
+    nodes.iter().find_map(|node| node.internal.clone())
+}
+
+/// The live nodes that the log names. A `watch` wakes its waiters in a random order. This wakes them in the order in
+/// which they began to wait, so that a simulation can be repeated.
+#[derive(Clone, Debug)]
+pub(crate) struct LiveNodes {
+    nodes: watch::Receiver<Vec<Node>>,
+    changed: Arc<Notify>,
+}
+
+impl LiveNodes {
+    /// Also returns the task that wakes the waiters.
+    pub(crate) fn new(mut nodes: watch::Receiver<Vec<Node>>) -> (LiveNodes, impl Future<Output = ()>) {
+        let live = LiveNodes { nodes: nodes.clone(), changed: Arc::default() };
+        let changed = Arc::clone(&live.changed);
+        let task = async move {
+            while nodes.changed().await.is_ok() {
+                changed.notify_waiters();
+            }
+        };
+        (live, task)
+    }
+
+    pub(crate) fn borrow(&self) -> watch::Ref<'_, Vec<Node>> {
+        self.nodes.borrow()
+    }
+}
+
+/// Waits until the log names another leader, and returns that as an error.
+pub(crate) async fn leader_change(nodes: LiveNodes, leader: &NodeAddress) -> io::Error {
+    loop {
+        // It receives every notification from its creation on.
+        let changed = nodes.changed.notified();
+        if leader_address(&nodes.borrow()).as_ref() != Some(leader) {
+            return io::Error::other("another node has taken over");
+        }
+        changed.await;
+    }
+}
+
+/// Limits work to [`PEER_TIMEOUT`].
+pub(crate) async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    tokio::time::timeout(PEER_TIMEOUT, work).await?
+}
+
+pub(crate) async fn connect(key: &ClusterKey, address: &NodeAddress) -> io::Result<PeerStream> {
+    in_time(key.connect(address)).await
+}
+
+/// Reads a frame, with its length prefix.
+async fn read_frame(source: &mut (impl AsyncRead + Unpin)) -> io::Result<Bytes> {
+    let len = source.read_u32().await?;
+    read_frame_of(source, len).await
+}
+
+/// As [`read_frame`], when the length prefix has been read.
+pub(crate) async fn read_frame_of(source: &mut (impl AsyncRead + Unpin), len: u32) -> io::Result<Bytes> {
+    if len > MAX_FRAME_BYTES {
+        let why = format!("a node has sent a frame of {len} bytes, and the limit is {MAX_FRAME_BYTES}");
+        return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+    }
+    let mut frame = BytesMut::with_capacity(PREFIX + FIRST_BUFFER_BYTES.min(len as usize));
+    frame.put_u32(len);
+    let mut body = source.take(len.into());
+    while body.limit() > 0 {
+        if body.read_buf(&mut frame).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+    }
+    Ok(frame.freeze())
+}
+
+async fn write_frame(stream: &mut PeerStream, frame: Frame) -> io::Result<()> {
+    stream.write_all(&frame.to_bytes()).await?;
+    stream.flush().await
+}
+
+/// Sends a request and reads its response.
+pub(crate) async fn call<R: Request>(
+    stream: &mut PeerStream,
+    client_id: Option<&Text>,
+    request: &R,
+    version: i16,
+) -> io::Result<R::Response> {
+    write_frame(stream, frame::request(0, client_id, request, version).map_err(io::Error::other)?).await?;
+    let response = in_time(read_frame(stream)).await?.slice(PREFIX..);
+    let (_, mut body) = frame::read_response_header(&response, R::KEY, version).map_err(io::Error::other)?;
+    R::Response::decode(&mut body, version).map_err(io::Error::other)
+}
+
+/// Sends a private message in an Envelope whose client id is the purpose of the connection, and reads the response.
+pub(crate) async fn call_private<R: prost::Message + Default>(
+    stream: &mut PeerStream,
+    purpose: &'static str,
+    message: &impl prost::Message,
+) -> io::Result<R> {
+    let request = EnvelopeRequest { request_data: message.encode_to_vec().into(), ..Default::default() };
+    let response = call(stream, Some(&Text::from_static(purpose)), &request, 0).await?;
+    R::decode(response.response_data.unwrap_or_default()).map_err(io::Error::other)
+}
+
+/// A request of another node, whose body is not decoded yet.
+pub(crate) struct PeerRequest {
+    pub(crate) header: RequestHeader,
+    body: Reader,
+}
+
+impl PeerRequest {
+    pub(crate) async fn read(stream: &mut PeerStream) -> io::Result<PeerRequest> {
+        let frame = read_frame(stream).await?.slice(PREFIX..);
+        let (header, body) = frame::read_request_header(&frame).map_err(io::Error::other)?;
+        Ok(PeerRequest { header, body })
+    }
+
+    pub(crate) fn decode<R: Request>(&mut self) -> io::Result<R> {
+        if self.header.api_key != R::KEY {
+            return Err(io::Error::other(format!("{} was sent in place of {}", self.header.api_key, R::KEY)));
+        }
+        R::decode(&mut self.body, self.header.api_version).map_err(io::Error::other)
+    }
+
+    /// The message of [`call_private`].
+    pub(crate) fn decode_private<M: prost::Message + Default>(&mut self) -> io::Result<M> {
+        M::decode(self.decode::<EnvelopeRequest>()?.request_data).map_err(io::Error::other)
+    }
+
+    pub(crate) async fn respond_private(
+        self,
+        stream: &mut PeerStream,
+        message: &impl prost::Message,
+    ) -> io::Result<()> {
+        let response =
+            EnvelopeResponse { response_data: Some(message.encode_to_vec().into()), ..Default::default() };
+        in_time(self.respond(stream, &response)).await
+    }
+
+    pub(crate) async fn respond(self, stream: &mut PeerStream, response: &impl Response) -> io::Result<()> {
+        let frame = frame::response(self.header.correlation_id, response, self.header.api_version);
+        write_frame(stream, frame.map_err(io::Error::other)?).await
+    }
+}
+
+/// Asks for the durable end of the leader's log. The leader answers when that is after `known`, or after `wait`.
+/// Without a wait, the answer is a read index (C-18). Also returns the slots that follow `known`.
+pub(crate) async fn fetch_end(
+    stream: &mut PeerStream,
+    known: LogPosition,
+    wait: Duration,
+) -> io::Result<(LogPosition, Vec<(u64, u64)>)> {
+    let partitions = vec![FetchPartition { fetch_offset: known.0.cast_signed(), ..Default::default() }];
+    let topics = vec![FetchTopic { topic: LOG_TOPIC, partitions, ..Default::default() }];
+    let request = FetchRequest { max_wait_ms: wait.as_millis() as i32, topics, ..Default::default() };
+    let response = call(stream, None, &request, FETCH_VERSION).await?;
+    let log = response.responses.iter().flat_map(|topic| &topic.partitions).next();
+    let log = log.ok_or(io::ErrorKind::InvalidData)?;
+    let slots = log.records.as_ref().map(Records::to_bytes).unwrap_or_default();
+    let slots = slots.chunks_exact(16).map(|mut slot| (slot.get_u64(), slot.get_u64()));
+    Ok((LogPosition(log.high_watermark.cast_unsigned()), slots.collect()))
+}
+
+/// The arguments of [`fetch_end`], on the leader.
+pub(crate) fn fetch_arguments(request: &FetchRequest) -> (LogPosition, Duration) {
+    let log = request.topics.iter().flat_map(|topic| &topic.partitions).next();
+    let known = LogPosition(log.map_or(0, |log| log.fetch_offset.cast_unsigned()));
+    (known, Duration::from_millis(request.max_wait_ms.unsigned_abs().into()))
+}
+
+/// The response to [`fetch_end`].
+pub(crate) fn fetch_response(end: LogPosition, slots: &[(u64, u64)]) -> FetchResponse {
+    let slots: Bytes = slots
+        .iter()
+        .flat_map(|(position, size)| [position, size])
+        .flat_map(|number| number.to_be_bytes())
+        .collect();
+    let partitions = vec![PartitionData {
+        high_watermark: end.0.cast_signed(),
+        records: Some(slots.into()),
+        ..Default::default()
+    }];
+    let responses = vec![FetchableTopicResponse { topic: LOG_TOPIC, partitions, ..Default::default() }];
+    FetchResponse { responses, ..Default::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_frame_is_read_whole_or_refused() {
+        let frame = [&(3_u32 << 20).to_be_bytes()[..], &vec![7; 3 << 20]].concat();
+        let mut source = &[&frame[..], b"next"].concat()[..];
+        assert!(read_frame(&mut source).await.unwrap() == frame && source == b"next");
+        assert_eq!(read_frame(&mut &frame[..100]).await.unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+        assert_eq!(read_frame(&mut &[0xff; 8][..]).await.unwrap_err().kind(), io::ErrorKind::InvalidData);
+    }
+}

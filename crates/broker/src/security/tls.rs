@@ -1,0 +1,232 @@
+//! The keys and certificates of a listener with TLS (S-20 to S-42).
+//!
+//! They are read at start, when their files change, and when a client changes their configuration. A set that cannot be
+//! used leaves the previous one in force.
+
+mod certificates;
+mod files;
+mod verifier;
+
+use super::password_encoder;
+use super::protocol::SecurityProtocol;
+use crate::observe::loggers::AUDIT_TARGET;
+use certificates::ChainSummary;
+use files::{FileStamp, TlsFiles};
+use ottla_auth::mapping_rules::MappingRules;
+use ottla_core::config::{Settings, listener_of_store_key};
+use ottla_tls::Identity;
+use rustls::pki_types::UnixTime;
+use rustls::version::{TLS12, TLS13};
+use rustls::{ServerConfig, SupportedProtocolVersion};
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use verifier::{ClientVerifier, Required};
+
+/// Why the keys and certificates of a listener cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("listener {listener}: {why}")]
+pub struct TlsError {
+    listener: String,
+    why: String,
+}
+
+/// The TLS of one listener.
+#[derive(Debug)]
+pub(crate) struct Tls {
+    policy: TlsPolicy,
+    stores: RwLock<TlsStores>,
+}
+
+/// The settings of a listener that do not change while the broker runs.
+#[derive(Debug)]
+struct TlsPolicy {
+    listener: String,
+    required: Required,
+    versions: Vec<&'static SupportedProtocolVersion>,
+    /// None on a listener with SASL, where the login names the client (S-27).
+    mapping_rules: Option<Arc<MappingRules>>,
+}
+
+/// A keystore and a truststore that were loaded.
+#[derive(Debug)]
+pub(crate) struct TlsStores {
+    files: TlsFiles,
+    stamp: FileStamp,
+    chain: ChainSummary,
+    config: Arc<ServerConfig>,
+}
+
+impl Tls {
+    /// Reads the keys and certificates of a listener.
+    ///
+    /// # Errors
+    /// The settings contradict each other, or a file cannot be read or used.
+    pub(crate) fn load(
+        settings: &Settings,
+        listener: &str,
+        protocol: SecurityProtocol,
+    ) -> Result<Tls, TlsError> {
+        let key = "ssl.principal.mapping.rules";
+        let mapping_rules = MappingRules::parse(&settings.value_for(listener, None, key).unwrap_or_default())
+            .map_err(|error| TlsError { listener: listener.to_owned(), why: format!("{key}: {error}") })?;
+        let policy = TlsPolicy::of(settings, listener, protocol, mapping_rules);
+        let stores = policy.load(policy.files(settings)?)?;
+        policy.warn_of(&stores.chain, None);
+        Ok(Tls { policy, stores: RwLock::new(stores) })
+    }
+
+    /// What new connections are accepted with.
+    pub(crate) fn config(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.read().config)
+    }
+
+    /// When the first certificate of the chain expires, in seconds since the Unix epoch.
+    pub(crate) fn expiry(&self) -> Option<i64> {
+        self.read().chain.expiry
+    }
+
+    /// The name of the client with this certificate; none if certificates do not name the clients of this listener.
+    pub(crate) fn client_name(&self, certificate: &[u8]) -> Result<Option<String>, String> {
+        self.policy.mapping_rules.as_ref().map(|rules| verifier::client_name(rules, certificate)).transpose()
+    }
+
+    /// Whether a configuration key belongs to the keystore or truststore of this listener.
+    pub(crate) fn has_store_key(&self, key: &str) -> bool {
+        listener_of_store_key(key).is_some_and(|name| name == self.policy.listener.to_lowercase())
+    }
+
+    /// Loads the stores that the settings of the start and a dynamic configuration describe, without using them (S-40).
+    ///
+    /// # Errors
+    /// As for [`Tls::load`], or a password cannot be decrypted.
+    pub(crate) fn prepare(
+        &self,
+        given: &Settings,
+        dynamic: &BTreeMap<String, String>,
+    ) -> Result<TlsStores, TlsError> {
+        let mut own = BTreeMap::new();
+        for (key, stored) in dynamic.iter().filter(|(key, _)| self.has_store_key(key)) {
+            let value = password_encoder::decode(given, key, stored).map_err(|why| self.policy.error(why))?;
+            own.insert(key.clone(), value);
+        }
+        self.policy.load(self.policy.files(&given.overlaid(&own))?)
+    }
+
+    /// Uses these stores for new connections.
+    pub(crate) fn install(&self, stores: TlsStores) {
+        self.replace(&mut self.write(), stores);
+    }
+
+    /// Reads the files again if one has changed, or in any case (S-42). Files that cannot be used are logged.
+    pub(crate) fn reload(&self, in_any_case: bool) {
+        let (files, previous) = {
+            let stores = self.read();
+            (stores.files.clone(), Arc::clone(&stores.config))
+        };
+        let stamp = files.stamp();
+        if stamp == self.read().stamp && !in_any_case {
+            return;
+        }
+        let loaded = self.policy.load(files);
+        let mut current = self.write();
+        match loaded {
+            // A client has installed other stores while the files were read.
+            _ if !Arc::ptr_eq(&current.config, &previous) => {}
+            Ok(stores) => self.replace(&mut current, stores),
+            Err(error) => {
+                current.stamp = stamp;
+                tracing::error!("{error}; the previous keys and certificates stay in force");
+            }
+        }
+    }
+
+    fn replace(&self, current: &mut TlsStores, new: TlsStores) {
+        self.policy.warn_of(&new.chain, Some(&current.chain));
+        tracing::info!(target: AUDIT_TARGET, listener = self.policy.listener, files = ?new.files, "certificates loaded");
+        *current = new;
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, TlsStores> {
+        self.stores.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, TlsStores> {
+        self.stores.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl TlsPolicy {
+    fn of(
+        settings: &Settings,
+        listener: &str,
+        protocol: SecurityProtocol,
+        mapping_rules: MappingRules,
+    ) -> TlsPolicy {
+        let value = |key: &str| settings.value_for(listener, None, key).unwrap_or_default();
+        let mut required = match value("ssl.client.auth").trim() {
+            "required" => Required::Yes,
+            "requested" => Required::IfSent,
+            _ => Required::No,
+        };
+        // S-27.
+        if protocol.has_sasl()
+            && required != Required::No
+            && settings.given_for(listener, "ssl.client.auth").is_none()
+        {
+            tracing::warn!(
+                listener,
+                "with SASL, ssl.client.auth counts only with the prefix of the listener"
+            );
+            required = Required::No;
+        }
+        let enabled = value("ssl.enabled.protocols");
+        let versions = [("TLSv1.2", &TLS12), ("TLSv1.3", &TLS13)]
+            .into_iter()
+            .filter(|(name, _)| enabled.split(',').any(|enabled| enabled.trim() == *name))
+            .map(|(_, version)| version)
+            .collect();
+        let mapping_rules = (!protocol.has_sasl()).then(|| Arc::new(mapping_rules));
+        TlsPolicy { listener: listener.to_owned(), required, versions, mapping_rules }
+    }
+
+    fn files(&self, settings: &Settings) -> Result<TlsFiles, TlsError> {
+        let value = |key: &str| settings.value_for(&self.listener, None, key).unwrap_or_default();
+        TlsFiles::of(&value).map_err(|why| self.error(why))
+    }
+
+    fn load(&self, files: TlsFiles) -> Result<TlsStores, TlsError> {
+        let stamp = files.stamp();
+        let identity = files.identity().map_err(|why| self.error(why))?;
+        if let Some(warning) = identity.warning() {
+            tracing::warn!(listener = self.listener, "{warning}");
+        }
+        let chain = ChainSummary::of(identity.chain());
+        let config = server_config(self, &files, &identity).map_err(|why| self.error(why))?;
+        Ok(TlsStores { files, stamp, chain, config: Arc::new(config) })
+    }
+
+    fn warn_of(&self, chain: &ChainSummary, previous: Option<&ChainSummary>) {
+        for warning in chain.warnings(previous, UnixTime::now().as_secs().cast_signed()) {
+            tracing::warn!(listener = self.listener, "{warning}");
+        }
+    }
+
+    fn error(&self, why: String) -> TlsError {
+        TlsError { listener: self.listener.clone(), why }
+    }
+}
+
+fn server_config(policy: &TlsPolicy, files: &TlsFiles, identity: &Identity) -> Result<ServerConfig, String> {
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let builder = ServerConfig::builder_with_provider(provider)
+        .with_protocol_versions(&policy.versions)
+        .map_err(|error| format!("ssl.enabled.protocols: {error}"))?;
+    let builder = if policy.required == Required::No {
+        files.check_unused_truststore()?;
+        builder.with_no_client_auth()
+    } else {
+        let verifier = ClientVerifier::new(files.trust()?, policy.required, policy.mapping_rules.clone());
+        builder.with_client_cert_verifier(Arc::new(verifier))
+    };
+    Ok(builder.with_cert_resolver(identity.resolver()))
+}

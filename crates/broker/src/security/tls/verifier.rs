@@ -1,0 +1,108 @@
+//! Judges the certificates of clients (S-26, S-34).
+
+use crate::observe::log_limit::LogLimit;
+use crate::observe::loggers::AUDIT_TARGET;
+use ottla_auth::distinguished_name::subject_name;
+use ottla_auth::mapping_rules::MappingRules;
+use ottla_tls::Trust;
+use rustls::client::danger::HandshakeSignatureValid;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use std::sync::Arc;
+use std::time::Instant;
+
+/// Whether clients present a certificate (`ssl.client.auth`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Required {
+    /// It is not asked for.
+    No,
+    /// It is asked for, and a client may have none.
+    IfSent,
+    /// A client without one is refused.
+    Yes,
+}
+
+/// The name that the rules give to the subject of a certificate in DER (S-50, S-54, S-57).
+pub(super) fn client_name(rules: &MappingRules, certificate: &[u8]) -> Result<String, String> {
+    let subject = subject_name(certificate).map_err(|error| error.to_string())?;
+    match rules.apply(&subject) {
+        Ok(Some(name)) if !name.is_empty() => Ok(name),
+        Ok(_) => Err(format!("no rule of ssl.principal.mapping.rules gives a name to {subject:?}")),
+        Err(error) => Err(format!("{error}: {subject:?}")),
+    }
+}
+
+/// Accepts a client that the truststore vouches for and that the rules give a name. It logs why it refuses one.
+#[derive(Debug)]
+pub(super) struct ClientVerifier {
+    trust: Trust,
+    required: Required,
+    mapping_rules: Option<Arc<MappingRules>>,
+    refusals: LogLimit,
+}
+
+impl ClientVerifier {
+    pub(super) fn new(
+        trust: Trust,
+        required: Required,
+        mapping_rules: Option<Arc<MappingRules>>,
+    ) -> ClientVerifier {
+        ClientVerifier { trust, required, mapping_rules, refusals: LogLimit::default() }
+    }
+
+    fn refuse(&self, reason: &str, kind: CertificateError) -> Error {
+        if let Some(suppressed) = self.refusals.admit(Instant::now()) {
+            tracing::info!(target: AUDIT_TARGET, reason, suppressed, "certificate refused");
+        }
+        kind.into()
+    }
+}
+
+impl ClientCertVerifier for ClientVerifier {
+    fn client_auth_mandatory(&self) -> bool {
+        self.required == Required::Yes
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        self.trust.subjects()
+    }
+
+    fn verify_client_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        if let Err(refusal) = self.trust.verify_client(certificate, intermediates, now) {
+            return Err(self.refuse(&refusal.to_string(), refusal.kind()));
+        }
+        if let Some(Err(reason)) = self.mapping_rules.as_ref().map(|rules| client_name(rules, certificate)) {
+            // S-54: rustls sends the alert access_denied for this error.
+            return Err(self.refuse(&reason, CertificateError::ApplicationVerificationFailure));
+        }
+        Ok(ClientCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        ottla_tls::verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        ottla_tls::verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        ottla_tls::signature_schemes()
+    }
+}
