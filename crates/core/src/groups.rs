@@ -9,9 +9,6 @@ mod classic;
 mod command;
 mod common_protocols;
 mod consumer;
-mod consumer_heartbeat;
-mod consumer_protocol;
-mod consumer_requests;
 mod epochs;
 mod fencing;
 mod group;
@@ -19,30 +16,28 @@ pub mod member_epoch;
 mod member_timers;
 mod membership;
 mod reconcile;
+mod requests;
 pub mod share;
-mod share_requests;
 mod sizes;
 pub mod streams;
-mod streams_heartbeat;
-mod streams_requests;
 mod turn;
 mod view;
 
 pub(crate) use command::CommitKind;
+pub use command::consumer::{ConsumerHeartbeat, ConsumerHeartbeatReply, HeartbeatOutcome, MemberStatus};
+pub use command::streams::{
+    EndpointPartitions, NamedPartitions, OwnedTasks, StatusCode, StreamsHeartbeat, StreamsHeartbeatReply,
+    StreamsRequest, StreamsResponse, TaskOffset,
+};
 pub use command::{
     Assignment, CommitFencing, DeleteGroupError, DeleteGroups, DeleteGroupsReply, GroupCommand, Heartbeat,
     HeartbeatError, HeartbeatReply, JoinError, JoinGroup, JoinGroupReply, JoinRefusal, JoinedMember,
     LeaveError, LeaveGroup, LeaveGroupReply, LeavingMember, MemberError, MemberRef, Membership, SyncError,
     SyncGroup, SyncGroupReply,
 };
-pub use consumer_heartbeat::{ConsumerHeartbeat, ConsumerHeartbeatReply, HeartbeatOutcome, MemberStatus};
 pub(crate) use group::{Group, RetentionStart};
 pub use membership::MembershipError;
 pub(crate) use sizes::empty_group_bytes;
-pub use streams_heartbeat::{
-    EndpointPartitions, NamedPartitions, OwnedTasks, StatusCode, StreamsHeartbeat, StreamsHeartbeatReply,
-    StreamsRequest, StreamsResponse, TaskOffset,
-};
 pub use view::{ConsumerGroupView, ConsumerView, GroupListing, GroupState, GroupType, GroupView, MemberView};
 
 use crate::catalog::Catalog;

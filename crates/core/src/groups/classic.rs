@@ -22,6 +22,7 @@
 //! awaited. A complete, changed or emptied generation is a record; applying the record changes the stored state and the
 //! live one that follows from it.
 
+pub(super) mod consumer_protocol;
 mod expire;
 mod heartbeat;
 mod index;

@@ -1,15 +1,18 @@
 //! The commands for groups, their replies, and why they are refused.
 
-use super::consumer_heartbeat::{ConsumerHeartbeat, ConsumerHeartbeatReply};
+pub(super) mod consumer;
+pub(super) mod streams;
+
 use super::membership::MembershipError;
-use super::streams_heartbeat::{StreamsHeartbeat, StreamsHeartbeatReply};
 use crate::effect::Ticket;
 use crate::memory::NO_MEMORY;
 use crate::refusal::{Facts, Rejection, words};
 use bytes::Bytes;
+use consumer::{ConsumerHeartbeat, ConsumerHeartbeatReply};
 use ottla_types::Millis;
 use ottla_types::record::ClassicMember;
 use std::fmt::{self, Display};
+use streams::{StreamsHeartbeat, StreamsHeartbeatReply};
 
 /// Joins a group, or rejoins it (JoinGroup).
 #[derive(Clone, Debug, PartialEq, Eq)]

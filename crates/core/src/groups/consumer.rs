@@ -24,8 +24,8 @@ mod timers;
 pub(super) use member::bytes as member_bytes;
 pub(super) use migration::upgrade;
 
+use super::classic::consumer_protocol::PROTOCOL_TYPE;
 use super::command::MemberError;
-use super::consumer_protocol::PROTOCOL_TYPE;
 use super::fencing::OffsetFence;
 use super::member_timers::MemberTimers;
 use super::view::{ConsumerGroupView, GroupListing, GroupState, GroupType};

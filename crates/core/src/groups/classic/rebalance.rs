@@ -1,9 +1,9 @@
 //! The way from one generation to the next: the join phase and its end.
 
+use super::consumer_protocol;
 use super::{ClassicGroup, Initial, JoinPhase, State, SyncPhase, Turn};
 use crate::groups::command::{JoinedMember, Membership, SyncError};
 use crate::groups::common_protocols::common_protocols;
-use crate::groups::consumer_protocol;
 use bytes::Bytes;
 use ottla_types::Millis;
 use ottla_types::record::ClassicGroupUpdated;

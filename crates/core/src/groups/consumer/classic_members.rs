@@ -7,12 +7,12 @@ use super::ConsumerGroup;
 use super::change::Change;
 use super::member::Consumer;
 use super::migration::{downgrade, to_consumer};
+use crate::groups::classic::consumer_protocol::{PROTOCOL_TYPE, encode_assignment};
 use crate::groups::command::{
     Assignment, HeartbeatError, HeartbeatReply, JoinError, JoinGroup, LeavingMember, MemberError, MemberRef,
     Membership, SyncError, SyncGroup, SyncGroupReply,
 };
 use crate::groups::common_protocols::common_protocols;
-use crate::groups::consumer_protocol::{PROTOCOL_TYPE, encode_assignment};
 use crate::groups::reconcile::without_epochs;
 use crate::groups::turn::{Proposal, Turn};
 use crate::refusal::{Facts, Rejection};

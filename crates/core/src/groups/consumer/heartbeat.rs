@@ -3,7 +3,7 @@
 use super::ConsumerGroup;
 use super::change::Change;
 use super::member::Consumer;
-use crate::groups::consumer_heartbeat::{ConsumerHeartbeat, HeartbeatOutcome, MemberStatus};
+use crate::groups::command::consumer::{ConsumerHeartbeat, HeartbeatOutcome, MemberStatus};
 use crate::groups::member_epoch;
 use crate::groups::membership::{self, MembershipError};
 use crate::groups::reconcile::without_epochs;

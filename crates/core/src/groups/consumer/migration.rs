@@ -6,10 +6,10 @@ use super::change::Change;
 use super::member::Consumer;
 use crate::catalog::Catalog;
 use crate::groups::classic::ClassicGroup;
-use crate::groups::common_protocols::common_protocols;
-use crate::groups::consumer_protocol::{
+use crate::groups::classic::consumer_protocol::{
     PROTOCOL_TYPE, decode_assignment, decode_subscription, encode_assignment,
 };
+use crate::groups::common_protocols::common_protocols;
 use crate::groups::membership::MembershipError;
 use crate::groups::reconcile::without_epochs;
 use crate::groups::turn::Turn;

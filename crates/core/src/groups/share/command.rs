@@ -1,7 +1,7 @@
 //! The commands for share groups, their replies, and why they are refused.
 
 use crate::effect::Ticket;
-use crate::groups::consumer_heartbeat::MemberStatus;
+use crate::groups::command::consumer::MemberStatus;
 use crate::groups::membership::MembershipError;
 use crate::memory::NO_MEMORY;
 use crate::refusal::{Rejection, words};

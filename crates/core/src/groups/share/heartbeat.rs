@@ -3,7 +3,7 @@
 use super::command::ShareHeartbeat;
 use super::{PARTITION_BYTES, ShareGroup, assignor, member_bytes};
 use crate::catalog::{Catalog, Topic};
-use crate::groups::consumer_heartbeat::MemberStatus;
+use crate::groups::command::consumer::MemberStatus;
 use crate::groups::membership::MembershipError;
 use crate::groups::turn::{Proposal, Turn};
 use crate::groups::{epochs, member_epoch};

@@ -1,8 +1,8 @@
 //! One member of a streams group.
 
+use crate::groups::command::streams::{StreamsRequest, TaskOffset};
 use crate::groups::member_epoch;
 use crate::groups::membership::StaticMember;
-use crate::groups::streams_heartbeat::{StreamsRequest, TaskOffset};
 use crate::memory::text_bytes;
 use ottla_types::record::{StreamsMember, Task, TaskAssignment};
 

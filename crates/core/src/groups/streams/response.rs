@@ -3,8 +3,8 @@
 use super::heartbeat::Change;
 use super::member::StreamThread;
 use crate::catalog::Catalog;
+use crate::groups::command::streams::{EndpointPartitions, StatusCode, StreamsResponse};
 use crate::groups::reconcile::without_epochs;
-use crate::groups::streams_heartbeat::{EndpointPartitions, StatusCode, StreamsResponse};
 
 impl Change<'_> {
     pub(super) fn response(&self, catalog: &Catalog) -> StreamsResponse {

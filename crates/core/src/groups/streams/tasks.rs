@@ -3,8 +3,8 @@
 use super::StreamsGroup;
 use super::topology::inputs;
 use crate::catalog::Catalog;
+use crate::groups::command::streams::{NamedPartitions, OwnedTasks};
 use crate::groups::membership::MembershipError;
-use crate::groups::streams_heartbeat::{NamedPartitions, OwnedTasks};
 use ottla_types::TopicPartition;
 use ottla_types::record::{Subtopology, Task};
 use std::collections::BTreeSet;

@@ -1,8 +1,8 @@
 //! Derives the tasks and the partition counts of internal topics from a topology and the existing topics (G-157).
 
 use crate::catalog::Catalog;
+use crate::groups::command::streams::StatusCode;
 use crate::groups::epochs;
-use crate::groups::streams_heartbeat::StatusCode;
 use crate::memory::text_bytes;
 use ottla_types::record::{InternalTopic, Subtopology, Topology};
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};

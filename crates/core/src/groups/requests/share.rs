@@ -1,15 +1,15 @@
 //! Finds or creates the share group that a command names.
 
-use super::group::Group;
-use super::membership::MembershipError;
-use super::share::{
+use crate::catalog::Catalog;
+use crate::effect::Effects;
+use crate::groups::group::Group;
+use crate::groups::membership::MembershipError;
+use crate::groups::share::{
     DeleteShareOffsets, DeleteShareOffsetsReply, SetStartOffsets, SetStartOffsetsReply, ShareCommand,
     ShareGroup, ShareHeartbeat, ShareHeartbeatReply, ShareOffsetsError,
 };
-use super::turn::Turn;
-use super::{Groups, member_epoch};
-use crate::catalog::Catalog;
-use crate::effect::Effects;
+use crate::groups::turn::Turn;
+use crate::groups::{Groups, member_epoch};
 use ottla_types::record::ShareGroupUpdated;
 use ottla_types::{Millis, Offset};
 

@@ -1,19 +1,19 @@
 //! The requests that may create a consumer group, enlarge it, or change the type of a group (G-22, G-70).
 
-use super::Groups;
-use super::classic::ClassicGroup;
-use super::command::{JoinError, JoinGroup, JoinGroupReply};
-use super::consumer::{self, ConsumerGroup};
-use super::consumer_heartbeat::{ConsumerHeartbeat, ConsumerHeartbeatReply, HeartbeatOutcome};
-use super::group::Group;
-use super::member_epoch;
-use super::membership::MembershipError;
-use super::turn::Turn;
 use crate::effect::Ticket;
+use crate::groups::Groups;
+use crate::groups::classic::ClassicGroup;
+use crate::groups::command::consumer::{ConsumerHeartbeat, ConsumerHeartbeatReply, HeartbeatOutcome};
+use crate::groups::command::{JoinError, JoinGroup, JoinGroupReply};
+use crate::groups::consumer::{self, ConsumerGroup};
+use crate::groups::group::Group;
+use crate::groups::member_epoch;
+use crate::groups::membership::MembershipError;
+use crate::groups::turn::Turn;
 use crate::refusal::{Facts, Rejection};
 
 impl Groups {
-    pub(super) fn consumer_heartbeat(
+    pub(in crate::groups) fn consumer_heartbeat(
         &mut self,
         request: &ConsumerHeartbeat,
         turn: &mut Turn,
@@ -61,7 +61,7 @@ impl Groups {
     }
 
     /// JoinGroup for a consumer group with members.
-    pub(super) fn join_consumer_group(
+    pub(in crate::groups) fn join_consumer_group(
         &mut self,
         request: JoinGroup,
         ticket: Ticket<JoinGroupReply>,
@@ -92,7 +92,7 @@ impl Groups {
 
     /// JoinGroup for an empty group of another type: appends the record of an empty classic group, and lets the client
     /// join the group that the record will install.
-    pub(super) fn replace_with_classic(
+    pub(in crate::groups) fn replace_with_classic(
         &mut self,
         request: JoinGroup,
         ticket: Ticket<JoinGroupReply>,

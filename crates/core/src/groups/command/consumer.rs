@@ -1,6 +1,6 @@
 //! The command behind ConsumerGroupHeartbeat (KIP-848), and its reply.
 
-use super::membership::MembershipError;
+use crate::groups::membership::MembershipError;
 use crate::refusal::Rejection;
 use ottla_types::{Millis, TopicId, TopicPartition};
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ pub struct ConsumerHeartbeat {
     pub group_id: String,
     /// The id that the client has chosen.
     pub member_id: String,
-    /// The member's epoch, or a constant of [`super::member_epoch`].
+    /// The member's epoch, or a constant of [`crate::groups::member_epoch`].
     pub member_epoch: i32,
     /// Static id (KIP-345).
     pub instance_id: Option<String>,
@@ -40,14 +40,14 @@ pub struct ConsumerHeartbeat {
 
 impl ConsumerHeartbeat {
     /// Whether the request has all fields, as it has after a failure. Its response has the assignment (G-30).
-    pub(super) fn is_full(&self) -> bool {
+    pub(in crate::groups) fn is_full(&self) -> bool {
         self.rebalance_timeout.is_some()
             && (self.topics.is_some() || self.regex.is_some())
             && self.owned.is_some()
     }
 
     /// False only if the member says that it does not own the partition.
-    pub(super) fn may_own(&self, at: &TopicPartition) -> bool {
+    pub(in crate::groups) fn may_own(&self, at: &TopicPartition) -> bool {
         let lists = |owned: &Vec<i32>| owned.binary_search(&at.partition).is_ok();
         self.owned.as_ref().is_none_or(|owned| owned.get(&at.topic).is_some_and(lists))
     }

@@ -1,6 +1,6 @@
 //! The command behind StreamsGroupHeartbeat (KIP-1071), and its reply.
 
-use super::membership::MembershipError;
+use crate::groups::membership::MembershipError;
 use crate::refusal::Rejection;
 use ottla_types::record::{InternalTopic, Topology};
 use ottla_types::{Millis, Offset};
@@ -16,7 +16,7 @@ pub struct StreamsRequest {
     pub group_id: String,
     /// The id that the client has chosen.
     pub member_id: String,
-    /// The member's epoch, or a constant of [`super::member_epoch`].
+    /// The member's epoch, or a constant of [`crate::groups::member_epoch`].
     pub member_epoch: i32,
     /// The version of the endpoints that the member knows.
     pub endpoints_epoch: i32,

@@ -15,26 +15,26 @@ use ottla_types::TopicPartition;
 use std::collections::BTreeSet;
 
 /// The protocol type of consumers.
-pub(super) const PROTOCOL_TYPE: &str = "consumer";
+pub(in crate::groups) const PROTOCOL_TYPE: &str = "consumer";
 /// Later versions only add fields at the end.
 const HIGHEST_VERSION: i16 = 3;
 
-pub(super) struct Subscription {
-    pub(super) topics: BTreeSet<String>,
+pub(in crate::groups) struct Subscription {
+    pub(in crate::groups) topics: BTreeSet<String>,
     /// Without the partitions that do not exist.
-    pub(super) owned: BTreeSet<TopicPartition>,
-    pub(super) rack_id: Option<String>,
+    pub(in crate::groups) owned: BTreeSet<TopicPartition>,
+    pub(in crate::groups) rack_id: Option<String>,
 }
 
 /// The topics of a subscription, whatever follows them; none if the bytes do not begin like a subscription.
-pub(super) fn topics(metadata: &[u8]) -> Option<Vec<String>> {
+pub(in crate::groups) fn topics(metadata: &[u8]) -> Option<Vec<String>> {
     let mut cursor = Cursor(metadata);
     cursor.i16()?;
     cursor.names()
 }
 
 /// None if the bytes are not a subscription.
-pub(super) fn decode_subscription(metadata: &[u8], catalog: &Catalog) -> Option<Subscription> {
+pub(in crate::groups) fn decode_subscription(metadata: &[u8], catalog: &Catalog) -> Option<Subscription> {
     let mut cursor = Cursor(metadata);
     let version = cursor.i16().filter(|version| *version >= 0)?;
     let topics = cursor.names()?;
@@ -48,7 +48,10 @@ pub(super) fn decode_subscription(metadata: &[u8], catalog: &Catalog) -> Option<
 }
 
 /// The partitions of an assignment. None if it is malformed or has user data, which only its assignor understands.
-pub(super) fn decode_assignment(bytes: &[u8], catalog: &Catalog) -> Option<BTreeSet<TopicPartition>> {
+pub(in crate::groups) fn decode_assignment(
+    bytes: &[u8],
+    catalog: &Catalog,
+) -> Option<BTreeSet<TopicPartition>> {
     if bytes.is_empty() {
         return Some(BTreeSet::new());
     }
@@ -59,7 +62,7 @@ pub(super) fn decode_assignment(bytes: &[u8], catalog: &Catalog) -> Option<BTree
 }
 
 /// Encodes sorted partitions in the version of a member's first subscription (G-72). Deleted topics are left out.
-pub(super) fn encode_assignment(
+pub(in crate::groups) fn encode_assignment(
     protocols: &[(String, Bytes)],
     partitions: &[TopicPartition],
     catalog: &Catalog,

@@ -1,11 +1,11 @@
 //! Finds or creates the streams group that a heartbeat names (G-151).
 
-use super::Groups;
-use super::group::Group;
-use super::membership::MembershipError;
-use super::streams::{StreamsGroup, check_topology};
-use super::streams_heartbeat::{StreamsHeartbeatReply, StreamsRequest};
-use super::turn::Turn;
+use crate::groups::Groups;
+use crate::groups::command::streams::{StreamsHeartbeatReply, StreamsRequest};
+use crate::groups::group::Group;
+use crate::groups::membership::MembershipError;
+use crate::groups::streams::{StreamsGroup, check_topology};
+use crate::groups::turn::Turn;
 
 impl Groups {
     /// The streams group with this id.
@@ -14,7 +14,7 @@ impl Groups {
         Some(group)
     }
 
-    pub(super) fn streams_heartbeat(
+    pub(in crate::groups) fn streams_heartbeat(
         &mut self,
         request: StreamsRequest,
         turn: &mut Turn,
