@@ -32,12 +32,13 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// A module of the folder: its file, and the files of its own folder.
+    /// A module of the folder or of `common`: its file, and the files of its own folder.
     fn module(&mut self, name: &str) -> Result<(), String> {
-        let file = self.folder.join(format!("{name}.rs"));
-        if !file.is_file() || !self.seen.insert(name.to_owned()) {
+        let places = [format!("{name}.rs"), format!("common/{name}.rs")];
+        let file = places.iter().map(|place| self.folder.join(place)).find(|file| file.is_file());
+        let Some(file) = file.filter(|_| name != "common" && self.seen.insert(name.to_owned())) else {
             return Ok(());
-        }
+        };
         let mut files = vec![file];
         if let Ok(inner) = fs::read_dir(self.folder.join(name)) {
             files.extend(inner.filter_map(|entry| Some(entry.ok()?.path())));
