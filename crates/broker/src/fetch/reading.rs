@@ -37,6 +37,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout};
 
+/// Operators set log levels by this name, so it does not follow the path of the module.
+const LOGGER: &str = "ottla_broker::reading";
 /// How long a read waits for the response budget. After that it returns no records, so that requests do not accumulate
 /// behind clients that do not read their responses; the client fetches again.
 const MAX_BUDGET_WAIT: Duration = Duration::from_secs(1);
@@ -252,7 +254,7 @@ impl RecordReader<'_> {
                     }
                 }
                 Err(error) => {
-                    tracing::error!(%error, "batches cannot be read from the log");
+                    tracing::error!(target: LOGGER, %error, "batches cannot be read from the log");
                     return Ok(Err(ReadError::Storage));
                 }
             }

@@ -31,6 +31,8 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
 
+/// Operators set log levels by this name, so it does not follow the path of the module.
+const LOGGER: &str = "ottla_broker::forwarding";
 /// How long a request waits for a leader. A takeover takes about 3 s.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause between two attempts to reach the leader.
@@ -135,7 +137,7 @@ impl Upstream {
         let (requests, queue) = mpsc::unbounded_channel();
         tokio::spawn(async move {
             if let Err(error) = run(&route, &client, &budget, queue).await {
-                tracing::debug!(%error, client = %client.address, "forwarding has ended");
+                tracing::debug!(target: LOGGER, %error, client = %client.address, "forwarding has ended");
             }
         });
         Upstream { requests, has_token_login }
@@ -203,7 +205,7 @@ async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(N
         return Ok(connected);
     }
     if let Some(suppressed) = route.warnings.admit(Instant::now()) {
-        tracing::warn!(%error, client = %client.address, suppressed, "a request cannot be forwarded; its connection is closed");
+        tracing::warn!(target: LOGGER, %error, client = %client.address, suppressed, "a request cannot be forwarded; its connection is closed");
     }
     Err(error)
 }

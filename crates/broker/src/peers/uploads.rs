@@ -20,6 +20,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+/// Operators set log levels by this name, so it does not follow the path of the module.
+const LOGGER: &str = "ottla_broker::uploads";
 /// A smaller request is always sent inline: its addresses would not be much smaller.
 const MIN_REQUEST_BYTES: usize = 1 << 10;
 /// After a failed upload, all requests are sent inline for this long.
@@ -205,7 +207,7 @@ impl Uploads {
 
     fn pause_after(&self, error: &std::io::Error) {
         self.state().paused_until = Some(Instant::now() + PAUSE_AFTER_FAILURE);
-        tracing::warn!(%error, "a data object was not written; its batches are sent to the leader");
+        tracing::warn!(target: LOGGER, %error, "a data object was not written; its batches are sent to the leader");
     }
 }
 

@@ -18,6 +18,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use thiserror::Error;
 
+/// Operators set log levels by this name, so it does not follow the path of the module.
+const LOGGER: &str = "ottla_broker::listeners";
+
 /// Why the listeners of a configuration are refused.
 #[derive(Debug, Error)]
 pub enum ListenerError {
@@ -262,9 +265,11 @@ impl ListenerConfig {
         let sends_secret = |mechanism: &SaslMechanism| !matches!(mechanism, SaslMechanism::Scram(_));
         match login {
             _ if self.protocol.has_tls() => {}
-            None => tracing::warn!(listener, "this listener neither encrypts nor authenticates its clients"),
+            None => {
+                tracing::warn!(target: LOGGER, listener, "this listener neither encrypts nor authenticates its clients")
+            }
             Some(login) if login.mechanisms.keys().any(sends_secret) => {
-                tracing::warn!(listener, "passwords or tokens cross the network in clear text; use SASL_SSL");
+                tracing::warn!(target: LOGGER, listener, "passwords or tokens cross the network in clear text; use SASL_SSL");
             }
             Some(_) => {}
         }
@@ -280,6 +285,7 @@ impl ListenerConfig {
         let host = match bound.ip() {
             ip if ip.is_unspecified() => {
                 tracing::warn!(
+                    target: LOGGER,
                     listener = self.name,
                     "clients receive the address localhost, so those of other machines and containers cannot connect; \
                      set --advertise or advertised.listeners"
@@ -298,7 +304,7 @@ impl ListenerConfig {
         let enabled = value("sasl.enabled.mechanisms");
         for name in enabled.split(',').map(str::trim).filter(|name| !name.is_empty()) {
             if name == "GSSAPI" {
-                tracing::warn!(listener = self.name, "GSSAPI is not offered, because Ottla has no Kerberos");
+                tracing::warn!(target: LOGGER, listener = self.name, "GSSAPI is not offered, because Ottla has no Kerberos");
                 continue;
             }
             let known = SaslMechanism::ALL.into_iter().find(|known| known.name() == name);

@@ -22,6 +22,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use verifier::{ClientVerifier, Required};
 
+/// Operators set log levels by this name, so it does not follow the path of the module.
+const LOGGER: &str = "ottla_broker::tls";
+
 /// Why the keys and certificates of a listener cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("listener {listener}: {why}")]
@@ -135,7 +138,7 @@ impl Tls {
             Ok(stores) => self.replace(&mut current, stores),
             Err(error) => {
                 current.stamp = stamp;
-                tracing::error!("{error}; the previous keys and certificates stay in force");
+                tracing::error!(target: LOGGER, "{error}; the previous keys and certificates stay in force");
             }
         }
     }
@@ -174,6 +177,7 @@ impl TlsPolicy {
             && settings.given_for(listener, "ssl.client.auth").is_none()
         {
             tracing::warn!(
+                target: LOGGER,
                 listener,
                 "with SASL, ssl.client.auth counts only with the prefix of the listener"
             );
@@ -198,7 +202,7 @@ impl TlsPolicy {
         let stamp = files.stamp();
         let identity = files.identity().map_err(|why| self.error(why))?;
         if let Some(warning) = identity.warning() {
-            tracing::warn!(listener = self.listener, "{warning}");
+            tracing::warn!(target: LOGGER, listener = self.listener, "{warning}");
         }
         let chain = ChainSummary::of(identity.chain());
         let config = server_config(self, &files, &identity).map_err(|why| self.error(why))?;
@@ -207,7 +211,7 @@ impl TlsPolicy {
 
     fn warn_of(&self, chain: &ChainSummary, previous: Option<&ChainSummary>) {
         for warning in chain.warnings(previous, UnixTime::now().as_secs().cast_signed()) {
-            tracing::warn!(listener = self.listener, "{warning}");
+            tracing::warn!(target: LOGGER, listener = self.listener, "{warning}");
         }
     }
 

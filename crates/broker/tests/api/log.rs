@@ -76,3 +76,24 @@ async fn a_closed_connection_leaves_one_line_with_peer_field_and_byte() {
     let torn = lines.iter().filter(|line| line.contains("after 2 of 4 bytes")).count();
     assert_eq!((lines.len(), torn), (2, 1), "a peer that comes and goes is not news: {lines:?}");
 }
+
+#[cfg(feature = "tls")]
+#[test]
+fn loggers_keep_their_names_wherever_their_modules_are() {
+    let log = Log::default();
+    let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(log.clone()).finish();
+    let _guard = tracing::subscriber::set_default(subscriber);
+    let given = [
+        ("listeners", "SASL_SSL://127.0.0.1:0"),
+        ("sasl.enabled.mechanisms", "GSSAPI,SCRAM-SHA-512"),
+        ("ssl.client.auth", "required"),
+    ];
+    let given = given.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    let settings = ottla_core::config::Settings::from_configs(&given).unwrap();
+    let listener = ottla_broker::ListenerConfig::all(&settings, "").unwrap().remove(0);
+    // It has no keystore, which is found after both warnings.
+    listener.serve(&settings, ([127, 0, 0, 1], 1).into()).unwrap_err();
+    let lines = log.lines();
+    assert!(lines[0].contains(" ottla_broker::listeners: GSSAPI"), "{lines:?}");
+    assert!(lines[1].contains(" ottla_broker::tls: with SASL"), "{lines:?}");
+}

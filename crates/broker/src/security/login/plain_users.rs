@@ -8,6 +8,8 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
+/// Operators set log levels by this name, so it does not follow the path of the module.
+const LOGGER: &str = "ottla_broker::login::plain_users";
 /// The setting with the path of the file.
 pub(crate) const USER_FILE_KEY: &str = "ottla.sasl.plain.users.location";
 
@@ -73,7 +75,7 @@ impl LivePlainUsers {
                 *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(users);
                 tracing::info!(target: AUDIT_TARGET, listener, ?file, "users of PLAIN loaded");
             }
-            Err(why) => tracing::error!(listener, "{why}; the previous users stay in force"),
+            Err(why) => tracing::error!(target: LOGGER, listener, "{why}; the previous users stay in force"),
         }
     }
 }

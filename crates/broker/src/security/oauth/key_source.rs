@@ -10,6 +10,8 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, RwLock};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
+/// Operators set log levels by this name, so it does not follow the path of the module.
+const LOGGER: &str = "ottla_broker::oauth::key_source";
 /// How often a file is looked at.
 const FILE_INTERVAL: Duration = Duration::from_secs(10);
 /// Unknown keys lead to one request in this time, also if several clients name them (S-159).
@@ -144,6 +146,7 @@ impl KeyState {
         match parsed.and_then(|keys| keys.map_err(|error| error.to_string())) {
             Ok(keys) => {
                 tracing::info!(
+                    target: LOGGER,
                     from = self.endpoint.name(),
                     keys = keys.len(),
                     "the keys that sign tokens are read"
@@ -154,7 +157,7 @@ impl KeyState {
             Err(why) => {
                 let why =
                     format!("the keys that sign tokens cannot be read from {}: {why}", self.endpoint.name());
-                tracing::error!("{why}; {consequence}");
+                tracing::error!(target: LOGGER, "{why}; {consequence}");
                 Err(why)
             }
         }
