@@ -21,7 +21,6 @@ use crate::security::authorizer::{Authorizer, Rights};
 use crate::security::listeners::{AdvertisedAddress, Listener, ServedListener};
 use crate::session::Session;
 use crate::session::connections::OpenConnections;
-use crate::shards::Shards;
 use crate::work::Work;
 use crate::work::pieces::RowReader;
 use crate::{Limits, Metrics, Randomness};
@@ -42,7 +41,7 @@ use std::sync::Arc;
 /// The parts of the broker that every API uses. It is built once, and copied only for a request that is traced.
 #[derive(Clone, Debug)]
 pub struct Context {
-    pub(crate) shards: Shards,
+    pub(crate) host: Host,
     pub(crate) reader: LogReader,
     pub(crate) fetch_sessions: FetchSessions,
     pub(crate) share_sessions: ShareSessions,
@@ -147,16 +146,15 @@ impl Context {
         let (cluster_id, settings) = identity.await?;
         let ContextOptions { advertised, data_folder, limits, trace, randomness, faults } = options;
         let listener = Arc::new(Listener::plaintext(advertised));
-        let shards = Shards::one(host);
         Ok(Context {
-            share_sessions: ShareSessions::new(shards.clone(), &settings),
+            share_sessions: ShareSessions::new(host.clone(), &settings),
             fetch_sessions: FetchSessions::new(randomness.clone()),
             request_budget: RequestBudget::of(&limits, Some(reader.clone())),
             response_budget: ResponseBudget::new(limits.max_response_bytes),
             work: Work::new(&limits, !reader.is_driven()),
             deleted_topics: DeletedTopics::default(),
             open_connections: OpenConnections::default(),
-            shards,
+            host,
             reader,
             limits,
             node_id: settings.node_id,
@@ -185,7 +183,7 @@ impl Context {
 
     /// A copy for one request that is traced.
     pub(crate) fn traced(&self, notes: &Arc<Notes>) -> Context {
-        Context { shards: self.shards.traced(notes), notes: Some(Arc::clone(notes)), ..self.clone() }
+        Context { host: self.host.traced(Arc::clone(notes)), notes: Some(Arc::clone(notes)), ..self.clone() }
     }
 
     /// A copy for one request that is refused with this error, without being executed.
@@ -202,27 +200,27 @@ impl Context {
 
     /// Reads records within the memory budget of responses.
     pub(crate) fn record_reader(&self) -> RecordReader<'_> {
-        RecordReader { host: self.shards.partitions(), log: &self.reader, budget: &self.response_budget }
+        RecordReader { host: &self.host, log: &self.reader, budget: &self.response_budget }
     }
 
-    /// Reads the rows of an answer from a shard.
-    pub(crate) fn rows<'a>(&'a self, host: &'a Host) -> RowReader<'a> {
-        RowReader::new(host, &self.work)
+    /// Reads the rows of an answer from the state machine.
+    pub(crate) fn rows(&self) -> RowReader<'_> {
+        RowReader::new(&self.host, &self.work)
     }
 
     /// As [`Context::rows`], for topics and their configuration. A stalled write of records does not delay it.
     pub(crate) fn catalog_rows(&self) -> RowReader<'_> {
-        self.rows(self.shards.catalog()).of_catalog()
+        self.rows().of_catalog()
     }
 
     /// What the client of a session may do.
     pub(crate) fn rights<'a>(&'a self, session: &'a Session) -> Rights<'a> {
-        Rights::new(&self.authorizer, self.shards.settings().access(), session.caller())
+        Rights::new(&self.authorizer, self.host.settings().access(), session.caller())
     }
 
     /// The partitions that the client of a session may create and delete.
     pub(crate) fn mutations<'a>(&'a self, session: &'a Session, is_strict: bool) -> Mutations<'a> {
-        self.shards.settings().quotas().mutations(session.client(), is_strict)
+        self.host.settings().quotas().mutations(session.client(), is_strict)
     }
 
     /// The listeners, in the order of `listeners`.
@@ -248,7 +246,7 @@ impl Context {
 
     /// The metrics that clients push.
     pub fn telemetry(&self) -> &Telemetry {
-        self.shards.settings().telemetry()
+        self.host.settings().telemetry()
     }
 
     /// The numbers of operations that the authorizer has allowed and denied.
@@ -258,12 +256,12 @@ impl Context {
 
     /// The throttling by each kind of quota, with the key of the quota.
     pub fn throttling(&self) -> impl Iterator<Item = (&'static str, &Throttling)> {
-        self.shards.settings().quotas().throttling()
+        self.host.settings().quotas().throttling()
     }
 
     /// The metrics since the start.
     pub fn metrics(&self) -> &Metrics {
-        self.shards.metrics()
+        self.host.metrics()
     }
 
     /// The bytes that requests and responses hold now, and their limits.
@@ -276,9 +274,9 @@ impl Context {
         }
     }
 
-    /// The shards of this node.
-    pub fn shards(&self) -> &Shards {
-        &self.shards
+    /// The host of the state machine and the log.
+    pub fn host(&self) -> &Host {
+        &self.host
     }
 
     /// The log, for reading.
@@ -300,7 +298,7 @@ impl Context {
     pub fn nodes(&self) -> Vec<Node> {
         match self.role {
             Role::Single => Vec::new(),
-            Role::Leader | Role::Replica(_) => self.shards.settings().nodes().borrow().clone(),
+            Role::Leader | Role::Replica(_) => self.host.settings().nodes().borrow().clone(),
         }
     }
 
@@ -308,7 +306,7 @@ impl Context {
     pub(crate) fn has_node(&self, id: i32) -> bool {
         id == self.node_id
             || !matches!(self.role, Role::Single)
-                && self.shards.settings().nodes().borrow().iter().any(|node| node.id == id)
+                && self.host.settings().nodes().borrow().iter().any(|node| node.id == id)
     }
 
     /// Whether an assignment of replicas names live nodes, and each of them once.
@@ -325,7 +323,7 @@ impl Context {
             let rack = self.given_settings.rack().map(Text::from);
             return Brokers::single(BrokerEndpoint { id: self.node_id, host, port: *port, rack });
         }
-        Brokers::of(&self.shards.settings().nodes().borrow(), session.listener_name(), &session.client_id)
+        Brokers::of(&self.host.settings().nodes().borrow(), session.listener_name(), &session.client_id)
     }
 
     /// The cluster id, of 22 characters.

@@ -90,8 +90,7 @@ impl Context {
             assignments: Vec::new(),
             configs,
         };
-        let results =
-            self.shards.catalog().submit(CreateTopics { topics: vec![topic], validate_only: false }).await?;
+        let results = self.host.submit(CreateTopics { topics: vec![topic], validate_only: false }).await?;
         results.into_iter().try_for_each(|result| result.map(drop)).map_err(DirectError::Topic)
     }
 
@@ -102,7 +101,7 @@ impl Context {
     pub async fn records(&self, topic: &str, isolation: Isolation) -> Result<Vec<Record>, DirectError> {
         let name = topic.to_owned();
         // The ends of all partitions are taken at one moment, so that a later transaction is not seen in part.
-        let ends = self.shards.partitions().read(move |shard, _| {
+        let ends = self.host.read(move |shard, _| {
             let topic = shard.catalog().topic_named(&name).ok_or(TopicError::UnknownName(name))?;
             let partitions =
                 (0..topic.partitions).map(|partition| TopicPartition { topic: topic.id, partition });

@@ -1,4 +1,4 @@
-//! The host of a shard: runs the core and the log, one thread at a time, and sends no reply before it is durable.
+//! Runs the state machine and the log, one thread at a time, and sends no reply before it is durable.
 //!
 //! Every answer is stamped with the end of the log when it was computed, and leaves when all before that is durable. So
 //! neither a write nor a read shows what a crash could take back, and no API has to wait itself.
@@ -136,7 +136,7 @@ enum Backend {
     Replica(Arc<Replica>),
 }
 
-/// A handle to the host of a shard. Commands take effect in the order of their first poll.
+/// A handle to the host. Commands take effect in the order of their first poll.
 #[derive(Clone, Debug)]
 pub struct Host {
     backend: Backend,

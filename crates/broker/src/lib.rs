@@ -20,7 +20,6 @@ mod quota;
 mod security;
 mod server;
 mod session;
-mod shards;
 mod work;
 
 pub use api::{LocalRequestError, answer_locally, served_versions};
@@ -50,4 +49,3 @@ pub use security::tls::TlsError;
 pub use server::readiness::probe_request_path;
 pub use server::{Server, StreamServer};
 pub use session::connections::{OpenConnection, OpenConnections};
-pub use shards::Shards;

@@ -127,9 +127,7 @@ impl Server {
             let _ = background.await;
         }
         // Readers that wait for records are answered now; a host that is gone has none.
-        for host in self.context.shards.all() {
-            let _ = host.peek(|_, _, watchers| watchers.close()).await;
-        }
+        let _ = self.context.host.peek(|_, _, watchers| watchers.close()).await;
         let mut stops =
             Vec::from_iter(self.membership.take().map(|membership| tokio::spawn(membership.leave())));
         stops.extend(self.listeners.drain(..).map(|listener| tokio::spawn(listener.stop())));

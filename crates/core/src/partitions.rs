@@ -63,7 +63,7 @@ struct Pending {
     end: Offset,
 }
 
-/// All partitions of a shard.
+/// All partitions.
 #[derive(Debug, Default)]
 pub struct Partitions {
     table: PartitionTable,

@@ -1,4 +1,4 @@
-//! The single writer: all machines of one shard behind step, apply and deadline.
+//! The single writer: all state machines behind step, apply and deadline.
 
 mod snapshot;
 
@@ -23,7 +23,7 @@ use ottla_types::record::LogRecord;
 use ottla_types::{Millis, NeededObjects, TopicPartition};
 use std::collections::BTreeSet;
 
-/// All state of one shard.
+/// All state of a broker. There is one shard; the headers on disk have its number.
 #[derive(Debug)]
 pub struct Shard {
     pub(crate) catalog: Catalog,

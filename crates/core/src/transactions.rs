@@ -61,7 +61,7 @@ fn transaction_bytes(transaction: &Transaction) -> usize {
     id_bytes(&transaction.state.transactional_id) + partitions * PARTITION_BYTES
 }
 
-/// All transactional ids of a shard.
+/// All transactional ids.
 #[derive(Debug)]
 pub struct Transactions {
     ids: ProducerIds,

@@ -48,7 +48,7 @@ pub(crate) async fn readiness(app: &App) -> Result<(), String> {
             MEMORY_TIMEOUT.as_secs()
         )
     })??;
-    match timeout(LOG_TIMEOUT, app.broker.shards().catalog().settled()).await {
+    match timeout(LOG_TIMEOUT, app.broker.host().settled()).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(gone)) => Err(gone.to_string()),
         Err(_) => Err(format!("the log wrote nothing for {} s", LOG_TIMEOUT.as_secs())),

@@ -231,7 +231,7 @@ async fn alter(
     if changes.is_empty() {
         return Ok(results);
     }
-    let judged = ctx.shards.catalog().submit(AlterConfigs { changes, validate_only }).await?;
+    let judged = ctx.host.submit(AlterConfigs { changes, validate_only }).await?;
     for ((resource, keys), result) in resources.into_iter().zip(judged) {
         if result.is_ok() && !validate_only {
             log_change(session, &resource, &keys);

@@ -50,7 +50,7 @@ pub(crate) async fn answer(
     request: AlterShareGroupOffsetsRequest,
     _version: i16,
 ) -> Result<AlterShareGroupOffsetsResponse, HostGone> {
-    let look = ctx.shards.catalog().peek(|shard, _, _| {
+    let look = ctx.host.peek(|shard, _, _| {
         let mut starts = Vec::new();
         let rows =
             request.topics.into_iter().map(|topic| check(shard.catalog(), topic, &mut starts)).collect();
@@ -59,7 +59,7 @@ pub(crate) async fn answer(
     let (responses, starts): (Vec<TopicRow>, _) = look.await?;
     let group_id = String::from(&request.group_id);
     let command = SetStartOffsets { group_id, starts: starts.clone(), is_reset: true };
-    Ok(match ctx.shards.of_group(&request.group_id).submit(command).await? {
+    Ok(match ctx.host.submit(command).await? {
         Ok(()) => {
             log(session, &request.group_id, &responses, starts);
             AlterShareGroupOffsetsResponse { responses, ..Default::default() }

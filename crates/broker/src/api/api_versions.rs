@@ -48,7 +48,7 @@ pub(crate) async fn answer(
             }
             let mut response = served(version);
             if !matches!(ctx.role, Role::Single) {
-                add_level(&mut response, ctx.shards.settings().level());
+                add_level(&mut response, ctx.host.settings().level());
             }
             if !ctx.telemetry().has_subscriptions() {
                 response.api_keys.retain(|api| !TELEMETRY.contains(&ApiKey(api.api_key)));

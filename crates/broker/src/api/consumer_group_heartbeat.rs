@@ -48,11 +48,11 @@ pub(crate) async fn answer(
         request.member_id = Uuid(ctx.randomness.uuid()?).to_string().into();
     }
     // Read before the topics are, so that a change in between causes another resolution.
-    let topics_version = ctx.shards.settings().access().topics_version();
+    let topics_version = ctx.host.settings().access().topics_version();
     let mut resolution = None;
     loop {
         let command = ConsumerHeartbeat { topics_version, resolution, ..command(&request, session) };
-        match ctx.shards.of_group(&request.group_id).submit(command).await? {
+        match ctx.host.submit(command).await? {
             Ok(HeartbeatOutcome::Accepted(status)) => return Ok(accepted(request.member_id, status)),
             Ok(HeartbeatOutcome::ResolveRegex(regex)) => match matching_topics(ctx, session, &regex).await {
                 Ok(topics) => resolution = Some((regex, topics)),

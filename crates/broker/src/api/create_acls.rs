@@ -36,7 +36,7 @@ pub(crate) async fn answer(
     }
     let read: Vec<Result<Acl, String>> = request.creations.into_iter().map(acl).collect();
     let acls: Vec<Acl> = read.iter().filter_map(|acl| acl.as_ref().ok().cloned()).collect();
-    let mut judged = ctx.shards.catalog().submit(CreateAcls { acls }).await?.into_iter();
+    let mut judged = ctx.host.submit(CreateAcls { acls }).await?.into_iter();
     let results = read.into_iter().map(|acl| match acl {
         Err(why) => row(ErrorCode::INVALID_REQUEST, &why),
         Ok(acl) => match judged.next() {

@@ -39,14 +39,14 @@ pub(crate) async fn answer(
         renewers: renewers.map(|one| format!("{}:{}", one.principal_type, one.principal_name)).collect(),
         max_lifetime: Millis(request.max_lifetime_ms),
     };
-    let Ok(token) = ctx.shards.catalog().submit(command).await? else {
+    let Ok(token) = ctx.host.submit(command).await? else {
         return Ok(CreateDelegationTokenResponse { error_code: ErrorCode::POLICY_VIOLATION.0, ..base });
     };
     // A deletion of the user between the check and the command has not removed this token.
     if let Err(code) = token_caller::check_connection(ctx, session) {
         let removal = ExpireToken { id: token.id, caller: token.owner, period: Millis(-1) };
         // It fails only if the token is gone already.
-        let _ = ctx.shards.catalog().submit(removal).await?;
+        let _ = ctx.host.submit(removal).await?;
         return Ok(CreateDelegationTokenResponse { error_code: code.0, ..base });
     }
     audit::change(
@@ -54,7 +54,7 @@ pub(crate) async fn answer(
         "delegation token created",
         format_args!("{} for {}", token.id, token.owner),
     );
-    let hmac = ctx.shards.settings().access().tokens().hmac(&token.id);
+    let hmac = ctx.host.settings().access().tokens().hmac(&token.id);
     Ok(CreateDelegationTokenResponse {
         issue_timestamp_ms: token.issued.0,
         expiry_timestamp_ms: token.expires.0,

@@ -66,7 +66,7 @@ pub(crate) async fn answer(
         results.extend(over_quota.into_iter().map(|name| refused(name, topic_error::over_quota())));
     }
     let validate_only = request.validate_only;
-    let judged = ctx.shards.catalog().submit(CreatePartitions { topics, validate_only }).await?;
+    let judged = ctx.host.submit(CreatePartitions { topics, validate_only }).await?;
     for (name, _) in names.iter().zip(&judged).filter(|(_, result)| result.is_ok() && !validate_only) {
         audit::change(session.caller(), "partition count raised", name);
     }
@@ -77,7 +77,7 @@ pub(crate) async fn answer(
 
 /// How many partitions each topic would get; none for a topic that is unknown or does not grow.
 async fn added_partitions(ctx: &Context, topics: Vec<(String, i32)>) -> Result<Vec<i64>, HostGone> {
-    let look = ctx.shards.catalog().read(move |shard, _| {
+    let look = ctx.host.read(move |shard, _| {
         let added = |(name, count): (String, i32)| {
             let now =
                 shard.catalog().topic_named(&name).map_or(i64::MAX, |topic| i64::from(topic.partitions));
@@ -95,10 +95,8 @@ async fn check_assignments(
 ) -> Result<Result<(), TopicError>, HostGone> {
     let Some(assignments) = &topic.assignments else { return Ok(Ok(())) };
     let name = String::from(&topic.name);
-    let look = ctx
-        .shards
-        .catalog()
-        .read(move |shard, _| shard.catalog().topic_named(&name).map(|topic| topic.partitions));
+    let look =
+        ctx.host.read(move |shard, _| shard.catalog().topic_named(&name).map(|topic| topic.partitions));
     let added = match look.await? {
         Some(now) if topic.count > now => i64::from(topic.count) - i64::from(now),
         // The topic is unknown, or does not grow: the catalog refuses the command.

@@ -70,22 +70,18 @@ pub(crate) async fn answer(
     let mut over_quota = Vec::new();
     if mutations.are_limited() {
         let judged = CreateTopics { topics: topics.clone(), validate_only: true };
-        let judged = ctx.shards.catalog().submit(judged).await?;
+        let judged = ctx.host.submit(judged).await?;
         let costs = judged.iter().map(|result| result.as_ref().map_or(0, |one| i64::from(one.partitions)));
         over_quota = take_over_quota(&mutations, costs, &mut asked, &mut topics);
     }
     let validate_only = request.validate_only;
-    let results = ctx.shards.catalog().submit(CreateTopics { topics, validate_only }).await?;
+    let results = ctx.host.submit(CreateTopics { topics, validate_only }).await?;
     let assigned = asked.iter().zip(&results).filter(|(_, result)| result.is_ok() && !validate_only);
     let assigned = assigned.filter_map(|(topic, _)| Some((&topic.name, assigned_replicas(topic)?)));
     declare_replicas(ctx, assigned.filter(|(_, count)| *count > 1).collect()).await?;
     let brokers = ctx.brokers(session);
     // Versions before 5 have no field for the configuration.
-    let layers = if version >= 5 {
-        Some(ctx.shards.catalog().read(|shard, _| Layers::of(shard)).await?)
-    } else {
-        None
-    };
+    let layers = if version >= 5 { Some(ctx.host.read(|shard, _| Layers::of(shard)).await?) } else { None };
     let rights = ctx.rights(session).for_request(ApiKey::CREATE_TOPICS, version);
     let mut rows =
         RowPacker::new(ctx, version, |topics| CreateTopicsResponse { topics, ..Default::default() });

@@ -49,7 +49,7 @@ pub(crate) async fn answer(
 ) -> Result<DeleteShareGroupOffsetsResponse, HostGone> {
     let topics = request.topics.iter().map(|topic| String::from(&topic.topic_name)).collect();
     let command = DeleteShareOffsets { group_id: String::from(&request.group_id), topics };
-    let ids = match ctx.shards.of_group(&request.group_id).submit(command).await? {
+    let ids = match ctx.host.submit(command).await? {
         Ok(ids) => ids,
         Err(rejection) => return Ok(refused(code(rejection.error), &rejection.to_string())),
     };

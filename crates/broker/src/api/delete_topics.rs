@@ -117,7 +117,7 @@ pub(crate) async fn answer(
         let over_quota = take_over_quota(&mutations, costs.into_iter(), &mut asked_for, &mut topics);
         responses.extend(over_quota.iter().map(|topic| refused(topic, topic_error::over_quota())));
     }
-    let results = ctx.shards.catalog().submit(DeleteTopics { topics }).await?;
+    let results = ctx.host.submit(DeleteTopics { topics }).await?;
     responses.extend(asked_for.iter().zip(results).map(|(topic, result)| match result {
         Ok(deleted) => {
             audit::change(session.caller(), "topic deleted", &deleted.name);
@@ -136,7 +136,7 @@ pub(crate) async fn answer(
 
 /// How many partitions each topic has; none if it is unknown.
 async fn partitions(ctx: &Context, topics: Vec<TopicRef>) -> Result<Vec<i64>, HostGone> {
-    let look = ctx.shards.catalog().read(move |shard, _| {
+    let look = ctx.host.read(move |shard, _| {
         let count = |topic: &TopicRef| {
             let found = match topic {
                 TopicRef::Name(name) => shard.catalog().topic_named(name),
@@ -162,11 +162,8 @@ async fn separate(
         return Ok((asked, topics, Vec::new()));
     }
     let name = |shard: &Shard, id| Some((id, shard.catalog().topic(to_topic_id(id))?.name.clone()));
-    let named: BTreeMap<_, _> = ctx
-        .shards
-        .catalog()
-        .peek(move |shard, _, _| ids.into_iter().filter_map(|id| name(shard, id)).collect())
-        .await?;
+    let named: BTreeMap<_, _> =
+        ctx.host.peek(move |shard, _, _| ids.into_iter().filter_map(|id| name(shard, id)).collect()).await?;
     let name_of = |topic: &DeleteTopicState| {
         topic.name.as_ref().map(String::from).or_else(|| named.get(&topic.topic_id).cloned())
     };

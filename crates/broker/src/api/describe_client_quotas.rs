@@ -51,7 +51,7 @@ pub(crate) async fn answer(
         next.map(|(entity, _)| entity.clone())
     };
     Ok(DescribeClientQuotasResponse {
-        entries: Some(ctx.rows(ctx.shards.catalog()).scan(scan).await?),
+        entries: Some(ctx.rows().scan(scan).await?),
         error_message: Some(Text::default()),
         ..Default::default()
     })

@@ -73,8 +73,8 @@ pub(crate) async fn answer(
     }
     let names: Vec<(i8, Text)> =
         resources.iter().map(|one| (one.resource_type, one.resource_name.clone())).collect();
-    let owns = ctx.rows(ctx.shards.catalog()).scan(by_keys(names, own, own_bytes)).await?;
-    let layers = ctx.shards.catalog().read(|shard, _| Layers::of(shard)).await?;
+    let owns = ctx.rows().scan(by_keys(names, own, own_bytes)).await?;
+    let layers = ctx.host.read(|shard, _| Layers::of(shard)).await?;
     let detail = Detail { synonyms: request.include_synonyms, documentation: request.include_documentation };
     let mut results =
         RowPacker::new(ctx, version, |results| DescribeConfigsResponse { results, ..Default::default() });

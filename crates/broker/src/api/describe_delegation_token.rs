@@ -32,7 +32,7 @@ pub(crate) async fn answer(
         named.collect::<BTreeSet<_>>()
     });
     let rights = ctx.rights(session);
-    let tokens = ctx.shards.settings().access().tokens();
+    let tokens = ctx.host.settings().access().tokens();
     let wanted = |token: &DelegationToken| match &owners {
         None => true,
         Some(owners) => principals(token).any(|principal| owners.contains(principal)),

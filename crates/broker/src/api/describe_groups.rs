@@ -34,7 +34,7 @@ pub(crate) async fn answer(
     version: i16,
 ) -> Result<DescribeGroupsResponse, HostGone> {
     let find = |shard: &Shard, group_id: &Text| (group_id.clone(), shard.groups().describe(group_id));
-    let views = ctx.rows(ctx.shards.groups()).describe(request.groups, find, heap_bytes).await?;
+    let views = ctx.rows().describe(request.groups, find, heap_bytes).await?;
     let shows_operations = request.include_authorized_operations;
     let operations = |group_id: &Text| ctx.rights(session).operations(Resource::Group(group_id));
     let groups = views.into_iter().map(|(group_id, found)| match found {

@@ -42,7 +42,7 @@ pub(crate) async fn answer(
     request: DescribeLogDirsRequest,
     _version: i16,
 ) -> Result<DescribeLogDirsResponse, HostGone> {
-    let rows = ctx.rows(ctx.shards.partitions());
+    let rows = ctx.rows();
     let sizes = match request.topics {
         None => rows.scan(all_sizes).await?,
         Some(topics) => {

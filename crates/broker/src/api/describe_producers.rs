@@ -52,7 +52,7 @@ pub(crate) async fn answer(
     let as_named = scan(lists().map(|(name, partitions)| (name, partitions.clone())).collect());
     let without_repeats = || scan(partition_lists::merge(lists()));
     let mut topics: Vec<TopicResponse> = Vec::new();
-    for row in ctx.rows(ctx.shards.partitions()).scan_or_distinct(as_named, without_repeats).await? {
+    for row in ctx.rows().scan_or_distinct(as_named, without_repeats).await? {
         match (row, topics.last_mut()) {
             (Row::Topic(name), _) => topics.push(TopicResponse { name, ..Default::default() }),
             (Row::Partition(partition), Some(topic)) => topic.partitions.push(partition),

@@ -49,7 +49,7 @@ pub(crate) async fn answer(
         }
         groups.push(row);
     }
-    ctx.shards.groups().settled().await?;
+    ctx.host.settled().await?;
     Ok(DescribeShareGroupOffsetsResponse { groups, ..Default::default() })
 }
 
@@ -81,7 +81,7 @@ enum Row {
 }
 
 async fn topics(ctx: &Context, query: GroupQuery) -> Result<Vec<TopicRow>, HostGone> {
-    let reader = ctx.rows(ctx.shards.of_group(&query.group_id)).unsettled();
+    let reader = ctx.rows().unsettled();
     let group_id = query.group_id;
     let lists_all = query.topics.is_none();
     let rows = match query.topics {

@@ -91,7 +91,7 @@ pub(crate) async fn answer(
     }
     let limit = request.response_partition_limit.clamp(1, MAX_PARTITIONS);
     let (first, skip) = from.unwrap_or_default();
-    let rows = ctx.rows(ctx.shards.catalog());
+    let rows = ctx.rows();
     let mut topics = if names.is_empty() {
         rows.topics(|topic| (topic.name.clone(), Some(TopicFacts::of(topic)))).await?
     } else {

@@ -39,7 +39,7 @@ pub(crate) async fn answer(
     request: DescribeTransactionsRequest,
     _version: i16,
 ) -> Result<DescribeTransactionsResponse, super::AnswerError> {
-    let rows = ctx.rows(ctx.shards.transactions());
+    let rows = ctx.rows();
     let mut transaction_states = rows.describe(request.transactional_ids, describe, heap_bytes).await?;
     let rights = ctx.rights(session);
     for state in &mut transaction_states {

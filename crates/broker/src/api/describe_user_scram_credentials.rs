@@ -45,7 +45,7 @@ pub(crate) async fn answer(
     request: DescribeUserScramCredentialsRequest,
     _version: i16,
 ) -> Result<DescribeUserScramCredentialsResponse, HostGone> {
-    let known: BTreeMap<_, _> = ctx.rows(ctx.shards.catalog()).scan(users).await?.into_iter().collect();
+    let known: BTreeMap<_, _> = ctx.rows().scan(users).await?.into_iter().collect();
     let wanted: Vec<Text> = match request.users.filter(|users| !users.is_empty()) {
         Some(users) => users.into_iter().map(|user| user.name).collect(),
         None => known.keys().map(|name| Text::from(name.as_str())).collect(),

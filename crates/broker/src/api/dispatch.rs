@@ -133,7 +133,7 @@ async fn serve<A: Api>(request: A, call: Call) -> Reply {
     if is_large && A::ORDER == Order::InOrder {
         work::move_to(Pool::Answers).await;
     }
-    let quotas = ctx.shards.settings().quotas();
+    let quotas = ctx.host.settings().quotas();
     let answered = judge_and_answer(request, &ctx, &session, version);
     let outcome = if quotas.limits_any(QuotaKind::RequestTime) {
         let (outcome, busy) = with_busy_time(answered).await;
@@ -223,7 +223,7 @@ async fn note_reply(ctx: &Context, reply: &Reply) {
     let subjects = notes.find_subjects(response);
     let unknown = ctx.trace.unknown_topics(&subjects.topic_ids);
     if !unknown.is_empty() {
-        let look = ctx.shards.catalog().peek(move |shard, _, _| {
+        let look = ctx.host.peek(move |shard, _, _| {
             let name = |id: &Uuid| Some((*id, shard.catalog().topic(TopicId(id.0))?.name.clone()));
             unknown.iter().filter_map(name).collect::<Vec<_>>()
         });
@@ -379,7 +379,7 @@ impl RequestHandler for Dispatch {
     }
 
     fn admit(&self, address: IpAddr, open: OpenCounts) -> Admission {
-        let settings = self.context.shards.settings();
+        let settings = self.context.host.settings();
         match settings.connections().admit(&self.listener.name, address, open) {
             Admission::Served => match settings.quotas().connect(address) {
                 Duration::ZERO => Admission::Served,
@@ -390,11 +390,11 @@ impl RequestHandler for Dispatch {
     }
 
     fn accept_pause(&self) -> Duration {
-        self.context.shards.settings().connections().accept_pause(&self.listener.name)
+        self.context.host.settings().connections().accept_pause(&self.listener.name)
     }
 
     fn unmutes(&self) -> u64 {
-        self.context.shards.settings().quotas().raises()
+        self.context.host.settings().quotas().raises()
     }
 
     fn is_recording(&self) -> bool {
@@ -438,7 +438,7 @@ impl Dispatch {
         Session::set_client_id(session, client_id.as_ref());
         if let Some(login) = session.login()
             && let Err(why) =
-                login.admit(key, self.context.shards.settings().access(), tokio::time::Instant::now())
+                login.admit(key, self.context.host.settings().access(), tokio::time::Instant::now())
         {
             if why == Inadmissible::Expired {
                 self.listener.metrics.expired_connections.add(1);

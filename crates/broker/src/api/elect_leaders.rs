@@ -40,7 +40,7 @@ pub(crate) async fn answer(
     }
     let Some(topics) = &request.topic_partitions else {
         // every topic, without partitions, as in Kafka.
-        let names = ctx.rows(ctx.shards.catalog()).topics(|topic| Text::from(topic.name.as_str()));
+        let names = ctx.rows().topics(|topic| Text::from(topic.name.as_str()));
         let result = |topic| ReplicaElectionResult { topic, ..Default::default() };
         let replica_election_results = names.await?.into_iter().map(result).collect();
         return Ok(ElectLeadersResponse { replica_election_results, ..Default::default() });

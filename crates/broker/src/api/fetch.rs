@@ -92,7 +92,7 @@ struct FetchMeter<'a> {
 impl FetchMeter<'_> {
     /// The most bytes of one response: with a quota no more than it gives in all its windows.
     fn most_at_once(&self, max_bytes: i32) -> i32 {
-        let quotas = self.ctx.shards.settings().quotas();
+        let quotas = self.ctx.host.settings().quotas();
         match quotas.most_at_once(QuotaKind::Fetch, self.client.client()) {
             Some(most) if !self.is_exempt => max_bytes.min(most as i32),
             _ => max_bytes,
@@ -102,7 +102,7 @@ impl FetchMeter<'_> {
     /// Counts the bytes of a response with these rows. If the client has to wait, it gets an empty response, nothing is
     /// counted, and this is for how long, in milliseconds.
     fn throttle(&self, rows: &[PartitionData]) -> i32 {
-        let quotas = self.ctx.shards.settings().quotas();
+        let quotas = self.ctx.host.settings().quotas();
         if self.is_exempt || !quotas.limits_any(QuotaKind::Fetch) {
             return 0;
         }
@@ -147,12 +147,12 @@ impl FetchAccess<'_> {
         deadline: Instant,
     ) -> Result<(Vec<PartitionData>, ResponseCharge), AnswerError> {
         let ctx = self.ctx;
-        let mut acl_changes = ctx.shards.settings().access().acl_changes();
+        let mut acl_changes = ctx.host.settings().access().acl_changes();
         let mut may_read = self.may_read(reads);
         if ctx.is_replica() && may_read.contains(&false) {
             // The ACL that allows it may not be replayed yet (C-19).
-            ctx.shards.catalog().settled().await?;
-            acl_changes = ctx.shards.settings().access().acl_changes();
+            ctx.host.settled().await?;
+            acl_changes = ctx.host.settings().access().acl_changes();
             may_read = self.may_read(reads);
         }
         let allowed = if may_read.iter().all(|may| *may) {
@@ -164,7 +164,7 @@ impl FetchAccess<'_> {
         let deadline = if allowed.is_empty() && !reads.is_empty() { Instant::now() } else { deadline };
         let (results, charge) = ctx.record_reader().read(&allowed, bounds, deadline).await?;
         // A replica may have learned the name of a topic id only during the read.
-        let unchanged = !ctx.is_replica() && acl_changes == ctx.shards.settings().access().acl_changes();
+        let unchanged = !ctx.is_replica() && acl_changes == ctx.host.settings().access().acl_changes();
         let still = if unchanged { None } else { Some(self.may_read(reads)) };
         let mut results = results.into_iter();
         let rows = reads.iter().enumerate().map(|(at, read)| {

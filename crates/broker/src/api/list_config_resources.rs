@@ -48,7 +48,7 @@ pub(crate) async fn answer(
         return Ok(refused(ErrorCode::UNSUPPORTED_VERSION));
     }
     types.sort_unstable();
-    let rows = ctx.rows(ctx.shards.catalog());
+    let rows = ctx.rows();
     let mut config_resources = Vec::new();
     for resource_type in types {
         let names = match resource_type {
@@ -70,7 +70,7 @@ async fn names(ctx: &Context, table: fn(&Catalog) -> &NamedConfigs) -> Result<Ve
             table(shard.catalog()).range((Bound::Included(first), Bound::Unbounded)).map(|(name, _)| name);
         piece.fill(names, |piece, name| piece.push(name.as_str().into(), name.len())).cloned()
     };
-    ctx.rows(ctx.shards.catalog()).scan(scan).await
+    ctx.rows().scan(scan).await
 }
 
 fn refused(code: ErrorCode) -> ListConfigResourcesResponse {

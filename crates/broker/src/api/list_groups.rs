@@ -32,7 +32,7 @@ pub(crate) async fn answer(
         });
         next.map(|group| group.group_id.to_owned())
     };
-    let mut groups = ctx.rows(ctx.shards.groups()).scan(scan).await?;
+    let mut groups = ctx.rows().scan(scan).await?;
     // S-319: a client that may not describe the cluster sees the groups that it may describe.
     let rights = ctx.rights(session);
     if !rights.probes(Operation::Describe, Resource::Cluster) {

@@ -74,7 +74,7 @@ pub(crate) async fn answer(
     let queries = Arc::new(queries);
     let scan =
         by_keys(Arc::clone(&queries), |shard, query: &PartitionQuery| query.look(shard, Offset(0)), |_| 0);
-    let lookups = ctx.rows(ctx.shards.partitions()).scan(scan).await?;
+    let lookups = ctx.rows().scan(scan).await?;
     // Searches may take long, and other answers must not wait for them. The rows are smaller than the request.
     work::release_charge();
     let mut searcher = Searcher::new(ctx);
@@ -108,7 +108,7 @@ pub(super) async fn offset_of(
     let query = PartitionQuery { topic, asked, kind: Some(kind), isolation: Isolation::Uncommitted };
     let queries = [query.clone(), PartitionQuery { kind: Some(OffsetKind::Latest), ..query.clone() }];
     let [wanted, latest] =
-        ctx.shards.partitions().peek(|shard, _, _| queries.map(|query| query.look(shard, Offset(0)))).await?;
+        ctx.host.peek(|shard, _, _| queries.map(|query| query.look(shard, Offset(0)))).await?;
     let mut searcher = Searcher::new(ctx);
     let mut row = query.settle(&mut searcher, wanted).await?;
     if row.error_code == 0 && row.offset < 0 {
@@ -200,7 +200,7 @@ impl PartitionQuery {
                 Err(SearchError::Refused(code)) => return Ok(self.refused(ctx, code)),
             }
             let again = self.clone();
-            lookup = ctx.shards.partitions().read(move |shard, _| again.look(shard, from)).await?;
+            lookup = ctx.host.read(move |shard, _| again.look(shard, from)).await?;
         }
     }
 }

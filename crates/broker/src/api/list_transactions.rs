@@ -58,7 +58,7 @@ pub(crate) async fn answer(
         }
         None => None,
     };
-    let mut transaction_states = ctx.rows(ctx.shards.transactions()).scan(scan).await?;
+    let mut transaction_states = ctx.rows().scan(scan).await?;
     // S-357: ids that the client may not describe are not shown.
     let rights = ctx.rights(session);
     transaction_states.retain(|state| {

@@ -129,7 +129,7 @@ fn named_brokers(
 ) -> Vec<MetadataResponseBroker> {
     let names_topics = request.topics.as_ref().is_some_and(|topics| !topics.is_empty());
     let time = if names_topics { FORMER_LEADER_TIME } else { FORMER_LEADER_TIME_WITHOUT_TOPICS };
-    let absent = brokers.absent(&ctx.shards.settings().former_leaders.within(time), session.listener_name());
+    let absent = brokers.absent(&ctx.host.settings().former_leaders.within(time), session.listener_name());
     // Some clients send their next request to the first broker.
     brokers.all.iter().cloned().chain(absent).map(broker).collect()
 }
@@ -196,7 +196,7 @@ async fn by_name(
     let (mut found, creates) = look_up(ctx, names.clone()).await?;
     if names.iter().any(|name| name == OFFSETS_TOPIC) && !found.contains_key(OFFSETS_TOPIC) {
         // The topic is a copy, which costs nothing until a client asks for it.
-        ctx.shards.catalog().submit(CreateOffsetsTopic(random_topic_id(&ctx.randomness)?)).await?;
+        ctx.host.submit(CreateOffsetsTopic(random_topic_id(&ctx.randomness)?)).await?;
         found.append(&mut look_up(ctx, vec![OFFSETS_TOPIC.to_owned()]).await?.0);
     }
     let missing = names.iter().filter(|name| !found.contains_key(*name) && !is_internal(name));
@@ -277,7 +277,7 @@ async fn create(
             configs: BTreeMap::new(),
         });
     }
-    let results = ctx.shards.catalog().submit(CreateTopics { topics, validate_only: false }).await?;
+    let results = ctx.host.submit(CreateTopics { topics, validate_only: false }).await?;
     let created: i64 = results.iter().flatten().map(|topic| i64::from(topic.partitions)).sum();
     ctx.mutations(session, false).admit(created);
     Ok(names.into_iter().zip(results).filter_map(|(name, result)| Some((name, result.err()?))).collect())

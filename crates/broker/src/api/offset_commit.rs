@@ -84,7 +84,7 @@ pub(crate) async fn answer(
     } else {
         (None, commit)
     };
-    let results = ctx.shards.of_group(&request.group_id).submit(commit).await?;
+    let results = ctx.host.submit(commit).await?;
     let owner = Member(&request.group_id, &request.member_id);
     let topics = request.topics.iter().zip(results).map(|(topic, results)| {
         let results = TopicResults { name: &topic.name, id: topic.topic_id, results };

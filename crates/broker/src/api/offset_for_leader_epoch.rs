@@ -50,7 +50,7 @@ pub(crate) async fn answer(
         asked.extend(topic.partitions.iter().map(|partition| (topic.topic.clone(), partition.clone())));
     }
     let scan = by_keys(asked, |shard, (topic, partition)| end(shard, topic, partition), |_| 0);
-    let mut ends = ctx.rows(ctx.shards.partitions()).scan(scan).await?.into_iter();
+    let mut ends = ctx.rows().scan(scan).await?.into_iter();
     let topic = |topic: OffsetForLeaderTopic| OffsetForLeaderTopicResult {
         partitions: ends.by_ref().take(topic.partitions.len()).collect(),
         topic: topic.topic,

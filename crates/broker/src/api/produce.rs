@@ -127,7 +127,7 @@ pub(crate) async fn answer(
         Err(broken) => return Outcome::Close(broken.to_string()),
         Ok(response) => response,
     };
-    let throttle = ctx.shards.settings().quotas().record(QuotaKind::Produce, session.client(), bytes);
+    let throttle = ctx.host.settings().quotas().record(QuotaKind::Produce, session.client(), bytes);
     response.throttle_time_ms = response.throttle_time_ms.max(quota::millis(throttle));
     // A client that asked for no response is muted too.
     let mute = u64::try_from(response.throttle_time_ms).unwrap_or(0);
@@ -148,7 +148,7 @@ pub(crate) async fn answer(
 
 /// Bytes of records in a request, as its client's quota counts them. 0 if no client has such a quota.
 fn record_bytes(ctx: &Context, request: &ProduceRequest, is_by_reference: bool) -> f64 {
-    if !ctx.shards.settings().quotas().limits_any(QuotaKind::Produce) {
+    if !ctx.host.settings().quotas().limits_any(QuotaKind::Produce) {
         return 0.0;
     }
     let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
@@ -275,7 +275,7 @@ impl BatchChecks {
         session: &Session,
         request: &ProduceRequest,
     ) -> Result<(Vec<Slot>, Vec<ProduceBatch>), AnswerError> {
-        let settings = ctx.shards.settings();
+        let settings = ctx.host.settings();
         let mut schedule = CheckSchedule::new(ctx, self, &request.topic_data);
         let (mut slots, mut batches) = (Vec::new(), Vec::new());
         let now = settings.now();
@@ -355,7 +355,7 @@ impl BatchChecks {
         let may_be_late = transactional_id.is_some() && check == TransactionCheck::Verify;
         let unproven = may_be_late.then(|| Arc::clone(session.unproven_duplicates()));
         let produce = Produce { is_internal: false, transactional_id, check, batches };
-        let outcome = ctx.shards.partitions().produce_behind(produce, unproven).await?;
+        let outcome = ctx.host.produce_behind(produce, unproven).await?;
         let Ok(ProduceOutcome { results, mute }) = outcome else {
             let why = match self.is_by_reference {
                 true => "the leader takes no more data, or no longer takes the data object of the batch"

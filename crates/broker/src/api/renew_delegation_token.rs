@@ -31,7 +31,7 @@ async fn renew(
     };
     let caller = session.principal().to_owned();
     let period = Millis(request.renew_period_ms);
-    let result = ctx.shards.catalog().submit(RenewToken { id: id.clone(), caller, period }).await?;
+    let result = ctx.host.submit(RenewToken { id: id.clone(), caller, period }).await?;
     if result.is_ok() {
         audit::change(session.caller(), "delegation token renewed", &id);
     }

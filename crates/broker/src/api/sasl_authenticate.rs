@@ -67,7 +67,7 @@ fn judge(ctx: &Context, session: &Session, token: &[u8]) -> TokenOutcome {
     });
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let context = TokenContext {
-        access: ctx.shards.settings().access(),
+        access: ctx.host.settings().access(),
         nonce: &nonce,
         decoy_secret: &[&ctx.reader.log_id().to_le_bytes(), ctx.cluster_id.as_bytes()].concat(),
         wall_seconds: wall.as_secs_f64(),

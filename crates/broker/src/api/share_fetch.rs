@@ -80,7 +80,7 @@ pub(crate) async fn answer(
         }
     }
     let bytes: usize = rows.values().map(|row| row.records.len()).sum();
-    let throttle = ctx.shards.settings().quotas().record(QuotaKind::Fetch, session.client(), bytes as f64);
+    let throttle = ctx.host.settings().quotas().record(QuotaKind::Fetch, session.client(), bytes as f64);
     let response =
         ShareFetchResponse { throttle_time_ms: quota::millis(throttle), ..response(rows, results) };
     match charge {

@@ -46,7 +46,7 @@ pub(crate) async fn answer(
         client_host: format!("/{}", session.peer.ip()),
         topics: request.subscribed_topic_names.as_deref().map(sorted_names),
     };
-    Ok(match ctx.shards.of_group(&request.group_id).submit(command).await? {
+    Ok(match ctx.host.submit(command).await? {
         Ok(status) => accepted(request.member_id, status),
         Err(rejection) => {
             ctx.refused(Member(&request.group_id, &request.member_id), code(rejection.error), &rejection);

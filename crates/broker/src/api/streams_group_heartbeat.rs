@@ -48,7 +48,7 @@ pub(crate) async fn answer(
         Ok(command) => command,
         Err((code, why)) => return Ok(refused(code, why)),
     };
-    let mut reply = match ctx.shards.of_group(&request.group_id).submit(command).await? {
+    let mut reply = match ctx.host.submit(command).await? {
         Ok(reply) => reply,
         Err(rejection) => {
             ctx.refused(Member(&request.group_id, &request.member_id), code(rejection.error), &rejection);
@@ -92,7 +92,7 @@ async fn create_topics(
             configs: topic.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect(),
         });
     }
-    let results = ctx.shards.catalog().submit(CreateTopics { topics, validate_only: false }).await?;
+    let results = ctx.host.submit(CreateTopics { topics, validate_only: false }).await?;
     ctx.mutations(session, false)
         .admit(results.iter().flatten().map(|topic| i64::from(topic.partitions)).sum());
     for (topic, result) in allowed.into_iter().zip(results) {

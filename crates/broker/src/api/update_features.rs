@@ -43,7 +43,7 @@ pub(crate) async fn answer(
     }
     if let Some(update) = request.feature_updates.iter().rfind(is_level) {
         let command = RaiseLevel { level: update.max_version_level, validate_only: request.validate_only };
-        if let Err(error) = ctx.shards.catalog().submit(command).await? {
+        if let Err(error) = ctx.host.submit(command).await? {
             return Ok(refused(ErrorCode::INVALID_UPDATE_VERSION, &error.to_string()));
         }
         if !request.validate_only {

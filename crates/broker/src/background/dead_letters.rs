@@ -47,9 +47,9 @@ struct DeadLetters {
 pub(super) async fn run(ctx: &Context) -> Result<Infallible, Interruption> {
     let warnings = LogLimit::default();
     loop {
-        let due = ctx.shards.groups().peek(|shard, _, _| due(shard)).await?;
+        let due = ctx.host.peek(|shard, _, _| due(shard)).await?;
         if due.is_empty() {
-            ctx.shards.settings().dead_letters_due.notified().await;
+            ctx.host.settings().dead_letters_due.notified().await;
         }
         for mut letters in due {
             let failure = letters.write(ctx).await?;
@@ -69,10 +69,7 @@ pub(super) async fn run(ctx: &Context) -> Result<Infallible, Interruption> {
                 .into_iter()
                 .map(|(offset, delivery)| DeliveryRange { first: offset, last: offset, delivery })
                 .collect();
-            ctx.shards
-                .of_group(&group_id)
-                .submit(ArchiveDeadLetters { group_id, partition: source, ranges })
-                .await?;
+            ctx.host.submit(ArchiveDeadLetters { group_id, partition: source, ranges }).await?;
         }
     }
 }
@@ -130,7 +127,7 @@ impl DeadLetters {
                 })
             })
             .collect();
-        let timestamp = ctx.shards.settings().now().0;
+        let timestamp = ctx.host.settings().now().0;
         let records = self.offsets.iter().zip(&headers).map(|((offset, _), headers)| {
             let reference = NewRecord { timestamp, key: None, value: None, headers };
             let copy = copies.get(offset).map(|[key, value]| NewRecord {
@@ -189,7 +186,7 @@ impl DeadLetters {
     async fn destination(&self, ctx: &Context) -> Result<Result<TopicPartition, &'static str>, Interruption> {
         let find = || {
             let (name, partition) = (self.queue.clone(), self.source.partition);
-            ctx.shards.catalog().peek(move |shard, _, _| find_queue(shard.catalog(), &name, partition))
+            ctx.host.peek(move |shard, _, _| find_queue(shard.catalog(), &name, partition))
         };
         if let Some(result) = find().await? {
             return Ok(result);
@@ -203,7 +200,7 @@ impl DeadLetters {
             assignments: Vec::new(),
             configs: configs.map(|(key, value)| (key.to_owned(), Some(value.to_owned()))).into(),
         };
-        ctx.shards.catalog().submit(CreateTopics { topics: vec![topic], validate_only: false }).await?;
+        ctx.host.submit(CreateTopics { topics: vec![topic], validate_only: false }).await?;
         Ok(find()
             .await?
             .unwrap_or(Err("the topic cannot be created with this name and the broker's defaults")))

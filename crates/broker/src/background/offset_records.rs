@@ -23,7 +23,7 @@ const PIECE_BYTES: usize = 128 << 10;
 
 /// The values of the records of a group, by key. Offsets that are committed meanwhile may be missing.
 pub(super) async fn of_group(ctx: &Context, group: Text) -> Result<BTreeMap<Bytes, Bytes>, HostGone> {
-    let host = ctx.shards.of_group(&group);
+    let host = &ctx.host;
     let mut records = BTreeMap::new();
     let mut first = None;
     loop {

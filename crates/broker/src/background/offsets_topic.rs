@@ -50,13 +50,13 @@ struct TopicCopy {
 
 pub(super) async fn run(ctx: &Context) -> Result<Infallible, Interruption> {
     let find = || {
-        ctx.shards.catalog().read(|shard, _| {
+        ctx.host.read(|shard, _| {
             shard.catalog().topic_named(OFFSETS_TOPIC).map(|topic| (topic.id, topic.partitions))
         })
     };
     loop {
         let Some((id, partitions)) = find().await? else {
-            ctx.shards.settings().offsets_topic_created.notified().await;
+            ctx.host.settings().offsets_topic_created.notified().await;
             continue;
         };
         let mut copy =
@@ -132,7 +132,7 @@ impl TopicCopy {
             next: Some(String::new()),
         };
         while comparison.next.is_some() {
-            comparison = ctx.shards.groups().peek(|shard, _, _| comparison.advance(shard)).await?;
+            comparison = ctx.host.peek(|shard, _, _| comparison.advance(shard)).await?;
             tokio::task::yield_now().await;
         }
         self.groups = comparison.copies;
@@ -146,7 +146,7 @@ impl TopicCopy {
         let replaced: BTreeSet<&Bytes> = new.iter().map(|(key, _)| key).collect();
         changes.retain(|(key, _)| !replaced.contains(key));
         changes.extend(new);
-        let timestamp = ctx.shards.settings().now().0;
+        let timestamp = ctx.host.settings().now().0;
         let appender = Appender::new(ctx, TopicPartition { topic: self.id, partition });
         let (fitting, mut refused): (Changes, Changes) =
             changes.into_iter().partition(|change| appender.fits(&record(change, timestamp)));

@@ -67,7 +67,7 @@ pub(super) struct Appender<'a> {
 
 impl Appender<'_> {
     pub(super) fn new(ctx: &Context, at: TopicPartition) -> Appender<'_> {
-        let of_topic = ctx.shards.settings().batch_rule(&TopicRef::Id(at.topic)).max_bytes.unsigned_abs();
+        let of_topic = ctx.host.settings().batch_rule(&TopicRef::Id(at.topic)).max_bytes.unsigned_abs();
         let max_bytes = of_topic.min(ctx.reader.largest_record().saturating_sub(LOG_RECORD_BYTES)) as usize;
         Appender { ctx, at, max_bytes }
     }
@@ -118,7 +118,7 @@ impl Appender<'_> {
         }];
         let produce =
             Produce { transactional_id: None, check: TransactionCheck::Verify, is_internal: true, batches };
-        let outcome = self.ctx.shards.partitions().produce(produce).await??;
+        let outcome = self.ctx.host.produce(produce).await??;
         Ok(outcome.results.into_iter().find_map(Result::err).map(|refusal| refusal.to_string()))
     }
 }

@@ -117,11 +117,11 @@ impl Leader {
         if self.until_stop(sleep(REJOIN_TIMEOUT)).await.is_none() {
             return;
         }
-        let nodes = self.context.shards.settings().nodes().borrow().clone();
+        let nodes = self.context.host.settings().nodes().borrow().clone();
         let sessions = lock(&self.sessions);
         for address in nodes.iter().filter_map(|node| node.address()).filter(|one| !sessions.contains(one)) {
             tracing::warn!(address.host, address.port, "a node has not joined the new leader");
-            self.context.shards.catalog().submit_detached(UnregisterNode(address.clone()));
+            self.context.host.submit_detached(UnregisterNode(address.clone()));
         }
     }
 
@@ -146,7 +146,7 @@ impl Leader {
         let Some(Ok(request)) = self.until_stop(in_time(PeerRequest::read(&mut stream))).await else {
             return;
         };
-        let (host, purpose) = (self.context.shards.catalog(), request.header.client_id.clone());
+        let (host, purpose) = (&self.context.host, request.header.client_id.clone());
         let error = match request.header.api_key {
             ApiKey::ENVELOPE if purpose.as_deref() == Some(objects::PURPOSE) => {
                 self.until_stop(objects::serve(host, stream, request)).await.and_then(Result::err)
@@ -177,7 +177,7 @@ impl Leader {
                 return request.respond(&mut stream, &response).await;
             }
         };
-        let host = self.context.shards.catalog();
+        let host = &self.context.host;
         if let Some(declared) = declared {
             // Where the log has the settings, the node has checked them itself.
             if let Err(mismatch) = check_settings(std::slice::from_ref(&self.settings), &declared)
@@ -218,7 +218,7 @@ impl Leader {
     async fn check_isolation(&self) {
         sleep(ISOLATION_DELAY).await;
         // Without the bucket it cannot hand over, and the replicas may only be waiting for the bucket too.
-        if self.context.shards.catalog().settled().await.is_err() {
+        if self.context.host.settled().await.is_err() {
             return;
         }
         let (sessions, mut silent) = (lock(&self.sessions), lock(&self.silent));
@@ -234,7 +234,7 @@ impl Leader {
         RegisterNode { listeners, max_level, .. }: &RegisterNode,
         declared: Option<&SharedSettings>,
     ) -> Result<NodeAddress, ErrorCode> {
-        if *max_level < self.context.shards.settings().level() {
+        if *max_level < self.context.host.settings().level() {
             return Err(ErrorCode::UNSUPPORTED_VERSION);
         }
         let own: BTreeSet<&str> = self.context.listeners.iter().map(|listener| listener.name()).collect();
@@ -255,7 +255,7 @@ impl Leader {
         mut request: PeerRequest,
         silence: Duration,
     ) -> io::Result<Infallible> {
-        let (host, log) = (self.context.shards.catalog(), &self.context.reader);
+        let (host, log) = (&self.context.host, &self.context.reader);
         loop {
             let (known, wait) = requests::fetch_arguments(&request.decode()?);
             if wait.is_zero() {

@@ -81,7 +81,7 @@ impl ConsoleLogin {
             .as_ref()
             .is_none_or(|(user, digest)| self.options.plain_users.digest_of(user) == *digest);
         has_same_password
-            && self.login.admit(ApiKey::METADATA, ctx.shards.settings().access(), Instant::now()).is_ok()
+            && self.login.admit(ApiKey::METADATA, ctx.host.settings().access(), Instant::now()).is_ok()
     }
 }
 
@@ -238,7 +238,7 @@ impl LoginMethod {
 fn send(ctx: &Context, login: &Login, message: Vec<u8>) -> Result<Vec<u8>, String> {
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let context = TokenContext {
-        access: ctx.shards.settings().access(),
+        access: ctx.host.settings().access(),
         nonce: NONCE,
         // No client sees the salt of an unknown user.
         decoy_secret: NONCE.as_bytes(),

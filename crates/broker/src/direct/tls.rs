@@ -64,8 +64,7 @@ impl ConsoleTls {
         if let Some((_, tls)) = copy.as_ref().filter(|(source, _)| Arc::ptr_eq(source, &config)) {
             return Ok(Arc::clone(tls));
         }
-        let dynamic =
-            self.ctx.shards.catalog().peek(|shard, _, _| shard.catalog().broker_configs().in_force());
+        let dynamic = self.ctx.host.peek(|shard, _, _| shard.catalog().broker_configs().in_force());
         let dynamic = dynamic.await.map_err(io::Error::other)?;
         let lender = self.lender.clone();
         let given = Arc::clone(&self.ctx.given_settings);

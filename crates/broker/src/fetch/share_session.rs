@@ -1,7 +1,7 @@
 //! Share sessions (G-110 to G-113): the partitions that a member of a share group fetches from, and the epoch of its
 //! next request. They are volatile. A session ends with the connection that has opened it.
 
-use crate::shards::Shards;
+use crate::host::Host;
 use ottla_core::config::Settings;
 use ottla_core::groups::share::Acknowledge;
 use ottla_types::TopicPartition;
@@ -42,7 +42,7 @@ pub(crate) enum ShareSessionError {
 pub(crate) struct ShareSessions {
     table: Arc<Mutex<SessionTable>>,
     max_sessions: usize,
-    shards: Shards,
+    host: Host,
 }
 
 #[derive(Debug, Default)]
@@ -77,7 +77,7 @@ impl Drop for ShareConnection {
             .collect();
         for (key, _) in closed.into_iter().filter(|(key, _)| !self.sessions.has_other_session(key)) {
             let ShareSessionKey { group_id, member_id, .. } = key;
-            let host = self.sessions.shards.of_group(&group_id);
+            let host = &self.sessions.host;
             host.submit_detached(Acknowledge {
                 group_id,
                 member_id,
@@ -89,8 +89,8 @@ impl Drop for ShareConnection {
 }
 
 impl ShareSessions {
-    pub(crate) fn new(shards: Shards, settings: &Settings) -> ShareSessions {
-        ShareSessions { table: Arc::default(), max_sessions: settings.io.max_share_sessions, shards }
+    pub(crate) fn new(host: Host, settings: &Settings) -> ShareSessions {
+        ShareSessions { table: Arc::default(), max_sessions: settings.io.max_share_sessions, host }
     }
 
     /// Opens a session without partitions. It replaces an older one of the member, whose locks stay.

@@ -97,7 +97,7 @@ pub(crate) fn distinct<T: Ord + Clone>(items: impl Iterator<Item = T>) -> Vec<T>
     items.filter(|item| seen.insert(item.clone())).collect()
 }
 
-/// Reads from one shard for the current request. All rows are durable when they are returned.
+/// Reads from the state machine for the current request. All rows are durable when they are returned.
 #[derive(Clone, Copy)]
 pub(crate) struct RowReader<'a> {
     host: &'a Host,

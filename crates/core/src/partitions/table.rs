@@ -1,4 +1,4 @@
-//! The partitions of a shard. Those of a topic are numbered from 0 without gaps, so they are kept in one vector, and a
+//! The table of partitions. Those of a topic are numbered from 0 without gaps, so they are kept in one vector, and a
 //! lookup searches only among the topics.
 
 use super::Partition;

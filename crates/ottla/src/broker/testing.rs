@@ -160,7 +160,7 @@ impl Broker {
         &self,
         look: impl FnOnce(&Shard, Millis) -> T + Send + 'static,
     ) -> Result<T, TestError> {
-        self.node.block_on(self.context()?.shards().catalog().read(look)).map_err(error)
+        self.node.block_on(self.context()?.host().read(look)).map_err(error)
     }
 }
 

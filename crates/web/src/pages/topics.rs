@@ -90,7 +90,7 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
     let (partitions, partitions_left_out) = super::truncate(topic.partitions);
     let (producers, producers_left_out) = super::truncate(topic.producers);
     let mut consumers = lag::of_all_groups(&request.app.broker).await?;
-    request.app.broker.shards().groups().settled().await?;
+    request.app.broker.host().settled().await?;
     consumers.retain_mut(|group| {
         group.topics.retain(|one| one.topic == name);
         !group.topics.is_empty()

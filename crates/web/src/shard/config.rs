@@ -41,12 +41,12 @@ pub(crate) fn reference() -> Vec<KeySection> {
 
 /// All keys with their values. Those of topics and groups have the value that applies unless one sets its own.
 pub(crate) async fn of_broker(broker: &Context) -> Result<Vec<KeySection>, HostGone> {
-    broker.shards().catalog().read(|shard, _| sections(Some(shard.catalog()))).await
+    broker.host().read(|shard, _| sections(Some(shard.catalog()))).await
 }
 
 /// The keys of a topic; none if no topic has the name.
 pub(crate) async fn of_topic(broker: &Context, name: String) -> Result<Option<Vec<KeyRow>>, HostGone> {
-    let read = broker.shards().catalog().read(move |shard, _| {
+    let read = broker.host().read(move |shard, _| {
         let own = &shard.catalog().topic_named(&name)?.configs;
         let rows = TOPIC_KEYS.iter().map(|key| KeyRow::of_topic_key(key, Some(shard.catalog())));
         let overridden = |row: KeyRow| match own.get(&row.name) {

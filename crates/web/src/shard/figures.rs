@@ -91,7 +91,7 @@ pub(crate) struct OffsetFigures {
 /// Reads the figures of this moment.
 pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostGone> {
     // Figures are needed most while the disk is slow, so they do not wait for it.
-    let host = broker.shards().catalog();
+    let host = broker.host();
     let mut figures = host.peek(|shard, now, _| ShardFigures::totals(shard, now)).await?;
     for add in [ShardFigures::add_topics, ShardFigures::add_groups] {
         let mut cursor = Some(String::new());

@@ -122,7 +122,7 @@ pub(crate) struct OffsetRow {
 
 /// The groups whose id contains `filter`, as far as the user may describe them and their topics.
 pub(crate) async fn list(broker: &Context, user: User, filter: String) -> Result<Vec<GroupRow>, HostGone> {
-    let rows = broker.shards().groups().read(move |shard, _| {
+    let rows = broker.host().read(move |shard, _| {
         let groups = shard.groups().list().filter(|group| group.group_id.contains(&filter));
         let visible = groups.filter(|group| user.sees_group(group.group_id));
         visible.map(|group| GroupRow::of(shard, &user, &group)).collect()
@@ -132,7 +132,7 @@ pub(crate) async fn list(broker: &Context, user: User, filter: String) -> Result
 
 /// One group, without the topics that the user may not describe; none if there is no group of that id.
 pub(crate) async fn find(broker: &Context, user: User, id: String) -> Result<Option<GroupDetail>, HostGone> {
-    let read = broker.shards().groups().read(move |shard, now| {
+    let read = broker.host().read(move |shard, now| {
         let mut lags = lag::of_group(shard, &id);
         let has_hidden_topics = hide_topics(&mut lags, &user);
         let detail = match shard.groups().share(&id) {

@@ -60,7 +60,7 @@ impl PartitionLag<'_> {
 
 /// Does not wait for the log, because an idle leader on a bucket would have to renew its lease with a write.
 pub(crate) async fn of_all_groups(broker: &Context) -> Result<Vec<GroupLag>, HostGone> {
-    let host = broker.shards().groups();
+    let host = broker.host();
     let listed = host.peek(|shard, _, _| {
         let groups = shard.groups().list().map(|group| GroupLag {
             id: group.group_id.to_owned(),
@@ -173,7 +173,7 @@ pub(crate) async fn positions(broker: &Context, id: String) -> Result<Option<Gro
         start: one.log.log_start().0,
         end: one.log.high_watermark().0,
     };
-    let read = broker.shards().groups().read(move |shard, _| {
+    let read = broker.host().read(move |shard, _| {
         Some(GroupPositions {
             members: shard.groups().list().find(|group| group.group_id == id)?.members,
             is_share: shard.groups().share(&id).is_some(),

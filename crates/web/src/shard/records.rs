@@ -85,7 +85,7 @@ pub(crate) async fn read(broker: &Context, mut query: RecordQuery) -> Result<Rec
     let mut replans = 0;
     loop {
         let copy = query.clone();
-        let plan = broker.shards().partitions().read(move |shard, _| plan(shard, &copy)).await?;
+        let plan = broker.host().read(move |shard, _| plan(shard, &copy)).await?;
         let (range, plan) = plan.ok_or(ReadError::NoPartition)?;
         match (broker.read_plan(&plan).await, plan.last_offset()) {
             // Compaction has removed the planned records.
@@ -118,7 +118,7 @@ pub(crate) async fn search_ranges(
     let all = move |shard: &Shard, _| {
         Some(partitions(shard, shard.catalog().topic_named(&topic)?).map(range).collect())
     };
-    broker.shards().partitions().read(all).await
+    broker.host().read(all).await
 }
 
 /// Reads about [`WINDOW_BYTES`] at the end of `offsets`. Returns the offset from which the batches are complete. The
@@ -130,7 +130,7 @@ pub(crate) async fn read_last(
     offsets: Range<i64>,
 ) -> Result<(i64, Vec<RecordRange>), ReadError> {
     let (name, Range { start, end }) = (topic.to_owned(), offsets);
-    let window = broker.shards().partitions().read(move |shard, _| {
+    let window = broker.host().read(move |shard, _| {
         let log = shard.partitions().get(shard.catalog().partition_named(&name, partition)?)?;
         let fits = |from: i64| log.bytes_holding(&(Offset(from)..Offset(end)), WINDOW_BYTES) < WINDOW_BYTES;
         let mut from = end - 1;

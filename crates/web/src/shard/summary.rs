@@ -25,7 +25,7 @@ pub(crate) struct Summary {
 }
 
 pub(crate) async fn summary(broker: &Context, user: User) -> Result<Summary, HostGone> {
-    broker.shards().catalog().read(move |shard, _| Summary::of(shard, &user)).await
+    broker.host().read(move |shard, _| Summary::of(shard, &user)).await
 }
 
 impl Summary {

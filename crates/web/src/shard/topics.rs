@@ -70,7 +70,7 @@ pub(crate) struct ProducerRow {
 /// The topics whose name contains `filter` or whose id is `filter`, by name.
 pub(crate) async fn list(broker: &Context, filter: String) -> Result<Vec<TopicRow>, HostGone> {
     let id = filter.parse().ok();
-    let rows = broker.shards().catalog().read(move |shard, _| {
+    let rows = broker.host().read(move |shard, _| {
         let topics = shard
             .catalog()
             .topics_by_name()
@@ -82,7 +82,7 @@ pub(crate) async fn list(broker: &Context, filter: String) -> Result<Vec<TopicRo
 
 /// One topic; none if no topic has the name.
 pub(crate) async fn find(broker: &Context, name: String) -> Result<Option<TopicDetail>, HostGone> {
-    broker.shards().catalog().read(move |shard, now| TopicDetail::of(shard, now, &name)).await
+    broker.host().read(move |shard, now| TopicDetail::of(shard, now, &name)).await
 }
 
 /// The name of the topic that a partition belongs to.
@@ -98,7 +98,7 @@ pub(super) fn newest_ms(partition: &Partition) -> Option<i64> {
 /// The id and the name of every topic. Like [`super::lag::of_all_groups`], it does not wait for the log.
 pub(crate) async fn names(broker: &Context) -> Result<Vec<(TopicId, String)>, HostGone> {
     let all = |shard: &Shard| shard.catalog().topics().map(|topic| (topic.id, topic.name.clone())).collect();
-    broker.shards().catalog().peek(move |shard, _, _| all(shard)).await
+    broker.host().peek(move |shard, _, _| all(shard)).await
 }
 
 impl TopicRow {

@@ -64,12 +64,7 @@ async fn alter_stores(
         return Ok(Err(invalid_request(why)));
     }
     let planned = change.clone();
-    let dynamic = match ctx
-        .shards
-        .catalog()
-        .read(move |shard, _| shard.catalog().broker_configs_after(&planned))
-        .await?
-    {
+    let dynamic = match ctx.host.read(move |shard, _| shard.catalog().broker_configs_after(&planned)).await? {
         Ok(layers) => layers.in_force(),
         Err(error) => return Ok(Err(rejection(BROKER, error))),
     };
@@ -114,6 +109,6 @@ async fn submit(
     change: ConfigChange,
     validate_only: bool,
 ) -> Result<Result<(), Rejection>, HostGone> {
-    let results = ctx.shards.catalog().submit(AlterConfigs { changes: vec![change], validate_only }).await?;
+    let results = ctx.host.submit(AlterConfigs { changes: vec![change], validate_only }).await?;
     Ok(results.into_iter().collect::<Result<(), _>>().map_err(|error| rejection(BROKER, error)))
 }

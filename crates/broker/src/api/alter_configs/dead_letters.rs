@@ -36,7 +36,7 @@ pub(super) async fn check(
 }
 
 async fn current_topic(ctx: &Context, group_id: String) -> Result<String, HostGone> {
-    let look = ctx.shards.catalog().peek(move |shard, _, _| {
+    let look = ctx.host.peek(move |shard, _, _| {
         shard.catalog().group_config(&group_id).share().dead_letter_topic.unwrap_or_default().to_owned()
     });
     look.await

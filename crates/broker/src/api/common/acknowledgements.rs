@@ -121,7 +121,7 @@ impl Acknowledgements {
         let ShareSessionKey { group_id, member_id, .. } = key.clone();
         let is_final = epoch == FINAL_EPOCH && !ctx.share_sessions.has_other_session(key);
         let command = Acknowledge { group_id, member_id, partitions: self.partitions, is_final };
-        let reply = ctx.shards.of_group(&key.group_id).submit(command).await?;
+        let reply = ctx.host.submit(command).await?;
         for (at, result) in reply.results {
             let failure = result.err().map(|rejection| {
                 ctx.refused(

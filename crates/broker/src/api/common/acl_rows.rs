@@ -60,7 +60,7 @@ pub(crate) async fn stored(
         });
         next.map(|acl| Some(acl.clone()))
     };
-    ctx.rows(ctx.shards.catalog()).scan(scan).await
+    ctx.rows().scan(scan).await
 }
 
 /// The memory that an ACL owns, in bytes.

@@ -16,5 +16,5 @@ pub(crate) async fn declare_replicas(ctx: &Context, topics: Vec<(&Text, usize)>)
         ops: Vec::new(),
     };
     let changes = topics.into_iter().map(change).collect();
-    ctx.shards.catalog().submit(AlterConfigs { changes, validate_only: false }).await.map(drop)
+    ctx.host.submit(AlterConfigs { changes, validate_only: false }).await.map(drop)
 }

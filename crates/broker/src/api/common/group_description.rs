@@ -53,7 +53,7 @@ pub(crate) async fn describe<G: GroupDescription>(
     let find = |shard: &Shard, group_id: &Text| (G::of(shard, group_id), group_id.clone());
     let heap_bytes =
         |(group, group_id): &(Option<G>, Text)| group_id.len() + group.as_ref().map_or(0, G::heap_bytes);
-    let groups = ctx.rows(ctx.shards.groups()).describe(group_ids, find, heap_bytes).await?;
+    let groups = ctx.rows().describe(group_ids, find, heap_bytes).await?;
     let rights = ctx.rights(session);
     let rows = groups.into_iter().map(|(group, group_id)| {
         let (code, why) = match group {

@@ -37,7 +37,7 @@ impl OffsetReset {
         commit: CommitOffsets,
     ) -> Result<(OffsetReset, CommitOffsets), HostGone> {
         let group = group_id.to_owned();
-        let look = ctx.shards.of_group(group_id).peek(move |shard, _, _| {
+        let look = ctx.host.peek(move |shard, _, _| {
             let topics = commit.topics.iter().map(|topic| TopicMoves::of(shard, &group, topic));
             (OffsetReset(topics.collect()), commit)
         });

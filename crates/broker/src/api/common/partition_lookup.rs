@@ -16,15 +16,12 @@ pub(crate) async fn find(
     let place =
         |shard: &Shard, (name, partition): &(Text, i32)| shard.catalog().partition_named(name, *partition);
     if asked.len() > SMALL_ENTRIES {
-        return Box::pin(ctx.rows(ctx.shards.partitions()).scan(by_keys(asked, place, |_| 0))).await;
+        return Box::pin(ctx.rows().scan(by_keys(asked, place, |_| 0))).await;
     }
-    let look = ctx
-        .shards
-        .partitions()
-        .peek(move |shard, _, _| asked.iter().map(|at| place(shard, at)).collect::<Vec<_>>());
+    let look = ctx.host.peek(move |shard, _, _| asked.iter().map(|at| place(shard, at)).collect::<Vec<_>>());
     let found = look.await?;
     if found.iter().any(Option::is_none) {
-        ctx.shards.partitions().settled().await?;
+        ctx.host.settled().await?;
     }
     Ok(found)
 }

@@ -31,7 +31,7 @@ fn is_of_deleted_user(ctx: &Context, session: &Session) -> bool {
     let served = ctx.listeners.iter().find(|served| served.name() == session.listener_name());
     let options = served.and_then(|served| served.listener.login.as_ref());
     options.zip(session.mechanism()).is_some_and(|(options, mechanism)| {
-        options.lacks_user(mechanism, session.client().user, ctx.shards.settings().access())
+        options.lacks_user(mechanism, session.client().user, ctx.host.settings().access())
     })
 }
 
@@ -40,7 +40,7 @@ fn is_of_deleted_user(ctx: &Context, session: &Session) -> bool {
 /// # Errors
 /// The code of the refusal.
 pub(crate) fn check_on(ctx: &Context) -> Result<(), ErrorCode> {
-    let are_on = ctx.shards.settings().access().tokens().are_on();
+    let are_on = ctx.host.settings().access().tokens().are_on();
     if are_on { Ok(()) } else { Err(ErrorCode::DELEGATION_TOKEN_AUTH_DISABLED) }
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn check_on(ctx: &Context) -> Result<(), ErrorCode> {
 pub(crate) fn find(ctx: &Context, session: &Session, hmac: &[u8]) -> Result<String, ErrorCode> {
     check_connection(ctx, session)?;
     check_on(ctx)?;
-    let id = ctx.shards.settings().access().tokens().id_of(hmac);
+    let id = ctx.host.settings().access().tokens().id_of(hmac);
     id.ok_or(ErrorCode::DELEGATION_TOKEN_NOT_FOUND)
 }
 

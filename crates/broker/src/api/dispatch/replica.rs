@@ -44,7 +44,7 @@ pub(super) fn begin<A: Api>(
     Ok(Box::pin(with_wait_timer(async move {
         match action {
             OnReplica::Current => {
-                if let Err(gone) = count_as_wait(call.ctx.shards.catalog().settled()).await {
+                if let Err(gone) = count_as_wait(call.ctx.host.settled()).await {
                     return finish::<A>(&call, Reply::Close(gone.to_string())).await;
                 }
             }

@@ -58,8 +58,7 @@ impl Query {
     ) -> Result<Vec<OffsetFetchResponseGroup>, HostGone> {
         let groups = Arc::new(groups);
         let without_repeats = || self.scan(Arc::new(merge_groups(&groups)));
-        let rows =
-            ctx.rows(ctx.shards.groups()).scan_or_distinct(self.scan(Arc::clone(&groups)), without_repeats);
+        let rows = ctx.rows().scan_or_distinct(self.scan(Arc::clone(&groups)), without_repeats);
         Ok(nest(rows.await?, is_visible))
     }
 

@@ -27,7 +27,7 @@ pub(super) async fn refusal(
     clock: &mut WorkClock,
 ) -> Result<Option<BatchRefusal>, HostGone> {
     let topic = batch.topic.clone();
-    let found = ctx.shards.catalog().read(move |shard, _| Some(shard.catalog().topic_by(&topic)?.id));
+    let found = ctx.host.read(move |shard, _| Some(shard.catalog().topic_by(&topic)?.id));
     let Some(topic) = found.await? else { return Ok(Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.into())) };
     let reads =
         Arc::new(vec![PartitionRead::new(TopicPartition { topic, partition: batch.partition }, offset, 1)]);

@@ -93,7 +93,7 @@ async fn check_all(
 ) -> Option<(Vec<CheckedBatch>, Vec<KeyedBatch>)> {
     let checks = BatchChecks::new(ctx, session, request, version);
     let mut schedule = CheckSchedule::new(ctx, &checks, &request.topic_data);
-    let (settings, rights) = (ctx.shards.settings(), ctx.rights(session));
+    let (settings, rights) = (ctx.host.settings(), ctx.rights(session));
     let (mut checked, mut batches) = (Vec::new(), Vec::<KeyedBatch>::new());
     for topic in &request.topic_data {
         let at = checks.topic_ref(topic);

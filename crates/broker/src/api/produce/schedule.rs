@@ -119,7 +119,7 @@ impl<'a> CheckSchedule<'a> {
             let why = "the other batches of the request took all its time or memory: send this batch again";
             return Err(BatchRefusal::new(ErrorCode::REQUEST_TIMED_OUT, why));
         }
-        let now = self.ctx.shards.settings().now();
+        let now = self.ctx.host.settings().now();
         let batch = self.clock.measure(|| self.checks.check(records, rule, now))?;
         if self.is_recompressed(records, rule) {
             self.recompressed_bytes += batch.payload.len();

@@ -91,7 +91,7 @@ impl Acquisition<'_> {
         for at in take_denied(&mut self.partitions, |at| rights.is_unlimited() || may_read(&mut checks, at)) {
             self.fail(at, topic_denied());
         }
-        let host = self.ctx.shards.of_group(&self.key.group_id);
+        let host = &self.ctx.host;
         let (group_id, partitions, bounds) =
             (self.key.group_id.clone(), self.partitions.clone(), self.bounds);
         let may_wait = Instant::now() < deadline;
@@ -123,7 +123,7 @@ impl Acquisition<'_> {
         self.forget_failed();
         let command = SetStartOffsets { group_id: self.key.group_id.clone(), starts, is_reset: false };
         // It is refused only if the group was deleted, which the next plan reports.
-        let _ = self.ctx.shards.of_group(&self.key.group_id).submit(command).await?;
+        let _ = self.ctx.host.submit(command).await?;
         Ok(())
     }
 
@@ -151,7 +151,7 @@ impl Acquisition<'_> {
         self.forget_failed();
         let ShareSessionKey { group_id, member_id, .. } = self.key.clone();
         let command = Acquire { group_id, member_id, limits: self.bounds.limits, partitions };
-        let acquired = self.ctx.shards.of_group(&self.key.group_id).submit(command).await?;
+        let acquired = self.ctx.host.submit(command).await?;
         if acquired.iter().all(Vec::is_empty) {
             return Ok(if contents.iter().all(|(_, batches)| batches.is_empty()) {
                 Attempt::NoBatches
