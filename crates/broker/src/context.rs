@@ -2,20 +2,23 @@
 
 mod deleted_topics;
 pub(crate) mod faults;
+mod nodes;
+mod request;
+mod status;
+mod topic_ids;
+
+pub(crate) use nodes::Role;
+pub use status::Memory;
+pub(crate) use topic_ids::{random_topic_id, to_topic_id, to_uuid};
 
 use crate::fetch::fetch_session::FetchSessions;
 use crate::fetch::reading::RecordReader;
 use crate::fetch::share_session::ShareSessions;
-use crate::host::randomness::NoRandomness;
-use crate::host::stored;
-use crate::host::{Host, HostGone};
+use crate::host::{Host, HostGone, stored};
 use crate::net::{RequestBudget, ResponseBudget};
 use crate::observe::loggers::Loggers;
-use crate::observe::telemetry::Telemetry;
 use crate::observe::trace::{Notes, Trace};
-use crate::peers::forwarding::LeaderRoute;
-use crate::peers::routing::{BrokerEndpoint, Brokers};
-use crate::quota::{Mutations, Throttling};
+use crate::quota::Mutations;
 use crate::security::audit::AuditLog;
 use crate::security::authorizer::{Authorizer, Rights};
 use crate::security::listeners::{AdvertisedAddress, Listener, ServedListener};
@@ -23,18 +26,14 @@ use crate::session::Session;
 use crate::session::connections::OpenConnections;
 use crate::work::Work;
 use crate::work::pieces::RowReader;
-use crate::{Limits, Metrics, Randomness};
+use crate::{Limits, Randomness};
 use bytes::Bytes;
 use deleted_topics::DeletedTopics;
 use faults::Faults;
-use ottla_core::Refusal;
 use ottla_core::config::Settings;
 use ottla_core::partitions::ReadPlan;
 use ottla_store::LogReader;
-use ottla_types::TopicId;
-use ottla_types::record::Node;
-use ottla_wire::{ErrorCode, Text, Uuid};
-use std::fmt::Display;
+use ottla_wire::{ErrorCode, Text};
 use std::io;
 use std::sync::Arc;
 
@@ -78,17 +77,6 @@ pub struct Context {
     pub(crate) notes: Option<Arc<Notes>>,
 }
 
-/// The part that a node plays.
-#[derive(Clone, Debug)]
-pub(crate) enum Role {
-    /// There is no cluster. The log may still name nodes, if it was restored from a bucket.
-    Single,
-    /// The node writes the log of a cluster.
-    Leader,
-    /// The node follows the log of a cluster.
-    Replica(Arc<LeaderRoute>),
-}
-
 /// What a [`Context`] is built from, besides the host and the log.
 #[derive(Clone, Debug)]
 pub struct ContextOptions {
@@ -118,19 +106,6 @@ impl ContextOptions {
             faults: Faults::default(),
         }
     }
-}
-
-/// Bytes that all connections hold together, and their limits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Memory {
-    /// Bytes of requests that were received or are being answered.
-    pub requests_held: u64,
-    /// The most bytes that such requests may hold. One large request at a time may exceed it.
-    pub requests_limit: u64,
-    /// Bytes of responses that their clients have not read yet.
-    pub answers_held: u64,
-    /// The most bytes that such responses may hold.
-    pub answers_limit: u64,
 }
 
 impl Context {
@@ -181,23 +156,6 @@ impl Context {
         &self.trace
     }
 
-    /// A copy for one request that is traced.
-    pub(crate) fn traced(&self, notes: &Arc<Notes>) -> Context {
-        Context { host: self.host.traced(Arc::clone(notes)), notes: Some(Arc::clone(notes)), ..self.clone() }
-    }
-
-    /// A copy for one request that is refused with this error, without being executed.
-    pub(crate) fn refusing_with(&self, code: ErrorCode) -> Context {
-        Context { authorizer: Authorizer::denying_all(), injected_error: Some(code), ..self.clone() }
-    }
-
-    /// Notes in the trace why the request, or a part of it, was refused. Does nothing if the request is not traced.
-    pub(crate) fn refused(&self, subject: impl Display, code: ErrorCode, refusal: &dyn Refusal) {
-        if let Some(notes) = &self.notes {
-            notes.verdict(&subject, code, refusal);
-        }
-    }
-
     /// Reads records within the memory budget of responses.
     pub(crate) fn record_reader(&self) -> RecordReader<'_> {
         RecordReader { host: &self.host, log: &self.reader, budget: &self.response_budget }
@@ -234,46 +192,6 @@ impl Context {
         self.authorizer.is_on() || protocols.any(|protocol| protocol.has_tls() || protocol.has_sasl())
     }
 
-    /// The log levels that clients can read and change.
-    pub fn loggers(&self) -> &Loggers {
-        &self.loggers
-    }
-
-    /// The open connections of this node's clients.
-    pub fn open_connections(&self) -> &OpenConnections {
-        &self.open_connections
-    }
-
-    /// The metrics that clients push.
-    pub fn telemetry(&self) -> &Telemetry {
-        self.host.settings().telemetry()
-    }
-
-    /// The numbers of operations that the authorizer has allowed and denied.
-    pub fn authorizations(&self) -> (u64, u64) {
-        self.authorizer.counts()
-    }
-
-    /// The throttling by each kind of quota, with the key of the quota.
-    pub fn throttling(&self) -> impl Iterator<Item = (&'static str, &Throttling)> {
-        self.host.settings().quotas().throttling()
-    }
-
-    /// The metrics since the start.
-    pub fn metrics(&self) -> &Metrics {
-        self.host.metrics()
-    }
-
-    /// The bytes that requests and responses hold now, and their limits.
-    pub fn memory(&self) -> Memory {
-        Memory {
-            requests_held: self.request_budget.held() as u64,
-            requests_limit: self.request_budget.total() as u64,
-            answers_held: self.response_budget.held(),
-            answers_limit: self.response_budget.total(),
-        }
-    }
-
     /// The host of the state machine and the log.
     pub fn host(&self) -> &Host {
         &self.host
@@ -282,48 +200,6 @@ impl Context {
     /// The log, for reading.
     pub fn reader(&self) -> &LogReader {
         &self.reader
-    }
-
-    /// The node id of this broker.
-    pub fn node_id(&self) -> i32 {
-        self.node_id
-    }
-
-    /// Whether another node writes the log.
-    pub fn is_replica(&self) -> bool {
-        matches!(self.role, Role::Replica(_))
-    }
-
-    /// The live nodes of the cluster, by id; none for a broker on a disk or in memory.
-    pub fn nodes(&self) -> Vec<Node> {
-        match self.role {
-            Role::Single => Vec::new(),
-            Role::Leader | Role::Replica(_) => self.host.settings().nodes().borrow().clone(),
-        }
-    }
-
-    /// Whether this broker, or a live node of its cluster, has the id.
-    pub(crate) fn has_node(&self, id: i32) -> bool {
-        id == self.node_id
-            || !matches!(self.role, Role::Single)
-                && self.host.settings().nodes().borrow().iter().any(|node| node.id == id)
-    }
-
-    /// Whether an assignment of replicas names live nodes, and each of them once.
-    pub(crate) fn is_assignment(&self, ids: &[i32]) -> bool {
-        let is_valid = |(position, id): (usize, &i32)| self.has_node(*id) && !ids[..position].contains(id);
-        !ids.is_empty() && ids.iter().enumerate().all(is_valid)
-    }
-
-    /// The brokers that the client of a session sees.
-    pub(crate) fn brokers(&self, session: &Session) -> Brokers {
-        if let Role::Single = self.role {
-            let AdvertisedAddress { host, port } = session.advertised();
-            let host = host.as_str().into();
-            let rack = self.given_settings.rack().map(Text::from);
-            return Brokers::single(BrokerEndpoint { id: self.node_id, host, port: *port, rack });
-        }
-        Brokers::of(&self.host.settings().nodes().borrow(), session.listener_name(), &session.client_id)
     }
 
     /// The cluster id, of 22 characters.
@@ -348,25 +224,4 @@ impl Context {
     pub async fn read_plan(&self, plan: &ReadPlan) -> io::Result<Vec<Bytes>> {
         Ok(stored::read_plan(&self.reader, plan).await?.chunks)
     }
-}
-
-/// A topic id as the wire has it.
-pub(crate) fn to_uuid(id: TopicId) -> Uuid {
-    Uuid(id.0)
-}
-
-/// A topic id from the wire.
-pub(crate) fn to_topic_id(id: Uuid) -> TopicId {
-    TopicId(id.0)
-}
-
-/// A random id for a new topic: a UUID whose base64 text does not begin with '-', because command lines would take it
-/// for a flag.
-///
-/// # Errors
-/// The system gives no random bytes.
-pub(crate) fn random_topic_id(randomness: &Randomness) -> Result<TopicId, NoRandomness> {
-    let mut bytes = randomness.uuid()?;
-    bytes[0] &= 0x7f;
-    Ok(TopicId(bytes))
 }

@@ -1,0 +1,65 @@
+//! The role of this node, and the nodes of its cluster.
+
+use super::Context;
+use crate::peers::forwarding::LeaderRoute;
+use crate::peers::routing::{BrokerEndpoint, Brokers};
+use crate::security::listeners::AdvertisedAddress;
+use crate::session::Session;
+use ottla_types::record::Node;
+use ottla_wire::Text;
+use std::sync::Arc;
+
+/// The part that a node plays.
+#[derive(Clone, Debug)]
+pub(crate) enum Role {
+    /// There is no cluster. The log may still name nodes, if it was restored from a bucket.
+    Single,
+    /// The node writes the log of a cluster.
+    Leader,
+    /// The node follows the log of a cluster.
+    Replica(Arc<LeaderRoute>),
+}
+
+impl Context {
+    /// The node id of this broker.
+    pub fn node_id(&self) -> i32 {
+        self.node_id
+    }
+
+    /// Whether another node writes the log.
+    pub fn is_replica(&self) -> bool {
+        matches!(self.role, Role::Replica(_))
+    }
+
+    /// The live nodes of the cluster, by id; none for a broker on a disk or in memory.
+    pub fn nodes(&self) -> Vec<Node> {
+        match self.role {
+            Role::Single => Vec::new(),
+            Role::Leader | Role::Replica(_) => self.host.settings().nodes().borrow().clone(),
+        }
+    }
+
+    /// Whether this broker, or a live node of its cluster, has the id.
+    pub(crate) fn has_node(&self, id: i32) -> bool {
+        id == self.node_id
+            || !matches!(self.role, Role::Single)
+                && self.host.settings().nodes().borrow().iter().any(|node| node.id == id)
+    }
+
+    /// Whether an assignment of replicas names live nodes, and each of them once.
+    pub(crate) fn is_assignment(&self, ids: &[i32]) -> bool {
+        let is_valid = |(position, id): (usize, &i32)| self.has_node(*id) && !ids[..position].contains(id);
+        !ids.is_empty() && ids.iter().enumerate().all(is_valid)
+    }
+
+    /// The brokers that the client of a session sees.
+    pub(crate) fn brokers(&self, session: &Session) -> Brokers {
+        if let Role::Single = self.role {
+            let AdvertisedAddress { host, port } = session.advertised();
+            let host = host.as_str().into();
+            let rack = self.given_settings.rack().map(Text::from);
+            return Brokers::single(BrokerEndpoint { id: self.node_id, host, port: *port, rack });
+        }
+        Brokers::of(&self.host.settings().nodes().borrow(), session.listener_name(), &session.client_id)
+    }
+}
