@@ -62,7 +62,7 @@ impl Machine {
         if self.shard.deadline().is_some_and(|deadline| deadline <= now) {
             let _timer = StallTimer::start("state machine: timers");
             if self.shard.forgets_producers() {
-                self.settings.warn_of_forgotten_producers();
+                self.settings.warnings.forgotten_producers();
             }
             self.step(now, Input::Tick);
         }
