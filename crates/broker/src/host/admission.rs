@@ -5,7 +5,7 @@ use super::machine::Machine;
 use super::rewrite::RewriteConditions;
 use super::space::DiskPressure;
 use super::submission::{Pending, ProduceSubmission};
-use super::tail::{Tail, brings};
+use super::tail::{Tail, tail_growth};
 use super::waiting::Waiter;
 use super::{NoRoom, reach};
 use crate::observe::trace::Stage;
@@ -22,9 +22,9 @@ const BESIDE_GROUP: u64 = 8192;
 impl Machine {
     /// Puts a Produce to the core, lets it wait for room in the tail, or refuses it.
     pub(super) fn produce(&mut self, now: Millis, submission: Box<ProduceSubmission>) {
-        let waiter = Waiter { brings: brings(&submission.produce), submission };
-        if self.waiting.is_empty() && self.has_room(waiter.brings) {
-            self.let_in(now, waiter);
+        let waiter = Waiter { growth: tail_growth(&submission.produce), submission };
+        if self.waiting.is_empty() && self.has_room(waiter.growth) {
+            self.accept(now, waiter);
         } else if self.rewriter.is_stuck() {
             self.refuse(now, waiter);
         } else {
@@ -41,9 +41,9 @@ impl Machine {
             let tail = self.rewriter.tail(&self.shard, &self.log);
             let (bound, stuck) = (self.rewriter.bound, self.rewriter.is_stuck());
             let (log, waits_for_log) = (&self.log, &mut self.waits_for_log);
-            let may_leave = |brings: Tail| {
-                let has_verdict = stuck || bound.takes(tail, in_log(brings));
-                let must_wait = has_verdict && !log.is_ready(brings.bytes);
+            let may_leave = |growth: Tail| {
+                let has_verdict = stuck || bound.takes(tail, in_log(growth));
+                let must_wait = has_verdict && !log.is_ready(growth.bytes);
                 *waits_for_log |= must_wait;
                 has_verdict && !must_wait
             };
@@ -51,8 +51,8 @@ impl Machine {
                 self.full_tail.take_if(|_| self.waiting.is_empty());
                 return;
             };
-            if bound.takes(tail, in_log(waiter.brings)) {
-                self.let_in(now, waiter);
+            if bound.takes(tail, in_log(waiter.growth)) {
+                self.accept(now, waiter);
             } else {
                 self.refuse(now, waiter);
             }
@@ -71,7 +71,7 @@ impl Machine {
                 log: &mut self.log,
                 rewriter: &mut self.rewriter,
                 housekeeping: &mut self.housekeeping,
-                is_full: self.space.rung(now) == DiskPressure::Full,
+                is_full: self.space.pressure(now) == DiskPressure::Full,
             };
             self.erasure.consider(now, context);
         }
@@ -85,19 +85,19 @@ impl Machine {
             }
         }
         let (durable, waiting) = (self.durable, !self.waiting.is_empty());
-        let seen = RewriteConditions { durable, waiting, rung: self.space.rung(now) };
-        self.rewriter.consider(now, &self.shard, &self.log, seen);
+        let conditions = RewriteConditions { durable, waiting, disk_pressure: self.space.pressure(now) };
+        self.rewriter.consider(now, &self.shard, &self.log, conditions);
         self.housekeeping.pin(self.rewriter.reads());
         self.admit(now);
     }
 
-    fn has_room(&self, brings: Tail) -> bool {
-        self.rewriter.bound.takes(self.rewriter.tail(&self.shard, &self.log), in_log(brings))
+    fn has_room(&self, growth: Tail) -> bool {
+        self.rewriter.bound.takes(self.rewriter.tail(&self.shard, &self.log), in_log(growth))
     }
 
-    fn let_in(&mut self, now: Millis, waiter: Waiter) {
-        let full = self.space.rung(now) == DiskPressure::Full;
-        if full || self.log.known_space_for(waiter.brings.bytes) == SpaceLevel::Full {
+    fn accept(&mut self, now: Millis, waiter: Waiter) {
+        let full = self.space.pressure(now) == DiskPressure::Full;
+        if full || self.log.known_space_for(waiter.growth.bytes) == SpaceLevel::Full {
             return self.refuse(now, waiter);
         }
         // The object may have been deleted (C-24).
@@ -114,9 +114,9 @@ impl Machine {
         if unproven.as_ref().is_some_and(|unproven| unproven.hold_back(&self.shard, produce)) {
             return self.refuse(now, waiter);
         }
-        let Waiter { submission, brings } = waiter;
+        let Waiter { submission, growth } = waiter;
         let level = self.rewriter.bound.level(self.rewriter.tail(&self.shard, &self.log));
-        let mute = self.throttle.mute(now, level, brings.bytes);
+        let mute = self.throttle.mute(now, level, growth.bytes);
         if mute > Millis(0) {
             self.metrics.throttled.add(1);
             stalls::report(
@@ -142,7 +142,7 @@ impl Machine {
 }
 
 /// The most that it takes of the log: a record that does not fit into the rest of a segment leaves that rest empty.
-fn in_log(brings: Tail) -> Tail {
-    let bytes = brings.bytes.saturating_mul(2).saturating_add(BESIDE_GROUP);
-    Tail { bytes, ..brings }
+fn in_log(growth: Tail) -> Tail {
+    let bytes = growth.bytes.saturating_mul(2).saturating_add(BESIDE_GROUP);
+    Tail { bytes, ..growth }
 }

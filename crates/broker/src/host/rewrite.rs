@@ -99,7 +99,7 @@ pub(super) struct RewriteConditions {
     pub(super) durable: LogPosition,
     /// A Produce waits for room in the tail.
     pub(super) waiting: bool,
-    pub(super) rung: DiskPressure,
+    pub(super) disk_pressure: DiskPressure,
 }
 
 /// Decides what is rewritten when.
@@ -245,7 +245,7 @@ impl Rewriter {
     }
 
     /// Continues the current job, or begins one that is due.
-    pub(super) fn consider(&mut self, now: Millis, shard: &Shard, log: &Log, seen: RewriteConditions) {
+    pub(super) fn consider(&mut self, now: Millis, shard: &Shard, log: &Log, conditions: RewriteConditions) {
         let tail = self.tail(shard, log);
         self.pace.set_hurried(self.bound.level(tail) > 750);
         self.metrics.tail_bytes.set(tail.bytes);
@@ -256,38 +256,38 @@ impl Rewriter {
                 if shard.plan_tail(plan, PARTITIONS_PER_TURN) {
                     self.write_tail(now, shard, log);
                 } else {
-                    self.go_on();
+                    self.request_turn();
                 }
             }
             State::Idle if self.again_at.is_some_and(|again| now < again) => {}
             State::Idle => {
                 self.again_at = None;
-                self.begin(now, shard, log, seen);
+                self.begin(now, shard, log, conditions);
             }
             State::Writing(_) | State::Installing(..) => {}
         }
     }
 
-    fn begin(&mut self, now: Millis, shard: &Shard, log: &Log, seen: RewriteConditions) {
+    fn begin(&mut self, now: Millis, shard: &Shard, log: &Log, conditions: RewriteConditions) {
         self.object_sweep.consider(now, shard, log);
         let tail = self.tail(shard, log);
-        if let Some(below) = self.due(shard, log, tail, seen) {
+        if let Some(below) = self.due(shard, log, tail, conditions) {
             self.plan_tail(below);
-            self.consider(now, shard, log, seen);
+            self.consider(now, shard, log, conditions);
         } else if !self.unknown.is_empty() {
             let unknown = std::mem::take(&mut self.unknown);
             self.start(now, LogPosition(0)..LogPosition(0), Task::Survey(unknown));
         } else if self.changed && self.look_at <= now {
             self.changed = false;
             self.look_at = now.after(CHECK_INTERVAL);
-            self.look_at_runs(now, shard, seen.rung);
-            self.look_at_adopted(now, shard, seen.rung);
+            self.look_at_runs(now, shard, conditions.disk_pressure);
+            self.look_at_adopted(now, shard, conditions.disk_pressure);
         }
         if matches!(self.state, State::Idle) && self.compact_at <= now {
-            self.begin_compaction(now, shard, seen.durable);
+            self.begin_compaction(now, shard, conditions.durable);
         }
         if matches!(self.state, State::Idle) {
-            self.continue_erasure(now, shard, log, seen);
+            self.continue_erasure(now, shard, log, conditions);
         }
     }
 
@@ -307,7 +307,7 @@ impl Rewriter {
     }
 
     /// Requests another turn of the state machine.
-    fn go_on(&self) {
+    fn request_turn(&self) {
         // A host that has ended needs no turn.
         let _ = self.commands.send(Message::Continue);
     }

@@ -10,9 +10,9 @@ use ottla_store::LogReader;
 use ottla_types::Millis;
 
 /// How long a measurement of the disk counts as current.
-const BELIEVED: Millis = Millis(1000);
+const MEASUREMENT_AGE: Millis = Millis(1000);
 /// The same when so little is free that producers could fill it in that time.
-const BELIEVED_WHEN_SMALL: Millis = Millis(5);
+const MEASUREMENT_AGE_WHEN_SMALL: Millis = Millis(5);
 /// Free bytes below which space is scarce, at most.
 const SCARCE: u64 = 4 << 30;
 /// Free bytes below which the disk counts as full, at most.
@@ -34,31 +34,32 @@ pub(super) enum DiskPressure {
 #[derive(Debug)]
 pub(super) struct Space {
     reader: LogReader,
-    rung: DiskPressure,
+    pressure: DiskPressure,
     until: Option<Millis>,
 }
 
 impl Space {
     pub(super) fn new(reader: LogReader) -> Space {
-        Space { reader, rung: DiskPressure::Plenty, until: None }
+        Space { reader, pressure: DiskPressure::Plenty, until: None }
     }
 
     /// The level now, or a moment ago.
-    pub(super) fn rung(&mut self, now: Millis) -> DiskPressure {
-        if self.until.is_none_or(|until| until <= now || until > now.after(BELIEVED)) {
-            let seen = self.reader.free_space().ok().zip(self.reader.capacity().ok().flatten());
-            let is_small = seen.is_some_and(|(free, _)| free < SCARCE);
-            self.until = Some(now.after(if is_small { BELIEVED_WHEN_SMALL } else { BELIEVED }));
-            let rung = seen.map_or(DiskPressure::Plenty, |(free, capacity)| rung(free, capacity));
-            if std::mem::replace(&mut self.rung, rung) != rung {
-                tell(rung, seen);
+    pub(super) fn pressure(&mut self, now: Millis) -> DiskPressure {
+        if self.until.is_none_or(|until| until <= now || until > now.after(MEASUREMENT_AGE)) {
+            let measured = self.reader.free_space().ok().zip(self.reader.capacity().ok().flatten());
+            let is_small = measured.is_some_and(|(free, _)| free < SCARCE);
+            self.until = Some(now.after(if is_small { MEASUREMENT_AGE_WHEN_SMALL } else { MEASUREMENT_AGE }));
+            let pressure =
+                measured.map_or(DiskPressure::Plenty, |(free, capacity)| pressure_of(free, capacity));
+            if std::mem::replace(&mut self.pressure, pressure) != pressure {
+                log_change(pressure, measured);
             }
         }
-        self.rung
+        self.pressure
     }
 }
 
-fn rung(free: u64, capacity: u64) -> DiskPressure {
+fn pressure_of(free: u64, capacity: u64) -> DiskPressure {
     if free < (capacity / 20).min(FULL) {
         DiskPressure::Full
     } else if free < (capacity / 10).min(SCARCE) {
@@ -68,9 +69,9 @@ fn rung(free: u64, capacity: u64) -> DiskPressure {
     }
 }
 
-fn tell(rung: DiskPressure, seen: Option<(u64, u64)>) {
-    let free = seen.map_or(0, |(free, _)| free);
-    match rung {
+fn log_change(pressure: DiskPressure, measured: Option<(u64, u64)>) {
+    let free = measured.map_or(0, |(free, _)| free);
+    match pressure {
         DiskPressure::Plenty => tracing::info!(free, "the disk has room again"),
         DiskPressure::Scarce => {
             tracing::warn!(free, "the disk is nearly full: runs are only rewritten to free space")
@@ -89,11 +90,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rungs_are_shares_of_a_small_disk_and_sizes_on_a_large_one() {
-        assert_eq!(rung(99, 1000), DiskPressure::Scarce);
-        assert_eq!(rung(100, 1000), DiskPressure::Plenty);
-        assert_eq!(rung(49, 1000), DiskPressure::Full);
-        assert_eq!(rung(5 << 30, 1 << 40), DiskPressure::Plenty);
-        assert_eq!(rung(2 << 30, 1 << 40), DiskPressure::Scarce);
+    fn levels_are_shares_of_a_small_disk_and_sizes_on_a_large_one() {
+        assert_eq!(pressure_of(99, 1000), DiskPressure::Scarce);
+        assert_eq!(pressure_of(100, 1000), DiskPressure::Plenty);
+        assert_eq!(pressure_of(49, 1000), DiskPressure::Full);
+        assert_eq!(pressure_of(5 << 30, 1 << 40), DiskPressure::Plenty);
+        assert_eq!(pressure_of(2 << 30, 1 << 40), DiskPressure::Scarce);
     }
 }

@@ -35,7 +35,7 @@ pub(super) struct Tail {
 }
 
 /// What a Produce adds to the tail.
-pub(super) fn brings(produce: &Produce) -> Tail {
+pub(super) fn tail_growth(produce: &Produce) -> Tail {
     let size = |batch: &ProduceBatch| u64::from(batch.summary.size) + BESIDE_BATCH;
     Tail { bytes: produce.batches.iter().map(size).sum(), batches: produce.batches.len() as u64 }
 }

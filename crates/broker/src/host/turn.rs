@@ -2,7 +2,7 @@
 
 use super::Message;
 use super::machine::Machine;
-use super::tail::brings;
+use super::tail::tail_growth;
 use ottla_core::Input;
 use ottla_store::stalls::StallTimer;
 use ottla_types::Millis;
@@ -72,7 +72,7 @@ impl Machine {
     fn handle_or_defer(&mut self, now: Millis, message: Message) -> bool {
         let bytes = match &message {
             Message::Submit(..) => 0,
-            Message::Produce(submission) => brings(&submission.produce).bytes,
+            Message::Produce(submission) => tail_growth(&submission.produce).bytes,
             _ => return self.handle(now, message),
         };
         if self.deferred.is_empty() && self.log.is_ready(bytes) {

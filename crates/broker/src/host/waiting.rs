@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 pub(super) struct Waiter {
     pub(super) submission: Box<ProduceSubmission>,
     /// What it adds to the tail.
-    pub(super) brings: Tail,
+    pub(super) growth: Tail,
 }
 
 /// The queue.
@@ -31,10 +31,10 @@ impl WaitingProduces {
     /// Lets it wait, or gives it back if too much waits already.
     pub(super) fn push(&mut self, waiter: Waiter) -> Option<Waiter> {
         self.forget_gone();
-        if !self.queue.is_empty() && self.bytes.saturating_add(waiter.brings.bytes) > self.most {
+        if !self.queue.is_empty() && self.bytes.saturating_add(waiter.growth.bytes) > self.most {
             return Some(waiter);
         }
-        self.bytes += waiter.brings.bytes;
+        self.bytes += waiter.growth.bytes;
         self.queue.push_back(waiter);
         None
     }
@@ -42,16 +42,16 @@ impl WaitingProduces {
     /// The first in the queue, if there is room for it. Requests whose callers gave up are dropped.
     pub(super) fn pop_if(&mut self, takes: impl FnOnce(Tail) -> bool) -> Option<Waiter> {
         self.forget_gone();
-        self.queue.front().filter(|first| takes(first.brings))?;
+        self.queue.front().filter(|first| takes(first.growth))?;
         let first = self.queue.pop_front()?;
-        self.bytes -= first.brings.bytes;
+        self.bytes -= first.growth.bytes;
         Some(first)
     }
 
     fn forget_gone(&mut self) {
         while self.queue.front().is_some_and(|first| first.submission.caller.is_closed()) {
             let gone = self.queue.pop_front();
-            self.bytes -= gone.map_or(0, |gone| gone.brings.bytes);
+            self.bytes -= gone.map_or(0, |gone| gone.growth.bytes);
         }
     }
 
@@ -79,7 +79,7 @@ mod tests {
             batches: Vec::new(),
         };
         let submission = Box::new(ProduceSubmission { produce, caller, unproven: None, traced: None });
-        (Waiter { submission, brings: Tail { bytes, batches: 1 } }, receiver)
+        (Waiter { submission, growth: Tail { bytes, batches: 1 } }, receiver)
     }
 
     #[test]
@@ -89,10 +89,10 @@ mod tests {
         let (second, _kept) = waiter(30);
         let (third, _kept_too) = waiter(80);
         assert!(waiting.push(first).is_none() && waiting.push(second).is_none());
-        assert!(waiting.pop_if(|brings| brings.bytes <= 40).is_none(), "the second must not overtake");
+        assert!(waiting.pop_if(|growth| growth.bytes <= 40).is_none(), "the second must not overtake");
         let third = waiting.push(third).unwrap();
         drop(gone);
-        assert_eq!(waiting.pop_if(|brings| brings.bytes <= 40).unwrap().brings.bytes, 30);
+        assert_eq!(waiting.pop_if(|growth| growth.bytes <= 40).unwrap().growth.bytes, 30);
         assert!(waiting.push(third).is_none());
     }
 }

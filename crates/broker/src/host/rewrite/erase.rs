@@ -79,18 +79,18 @@ impl Rewriter {
         now: Millis,
         shard: &Shard,
         log: &Log,
-        seen: RewriteConditions,
+        conditions: RewriteConditions,
     ) {
         self.erasure.step = match std::mem::take(&mut self.erasure.step) {
             Step::Segments(goal) if self.erasure.has_failed || has_emptied(shard, &goal) => {
                 Step::Trim(self.untrimmed(shard))
             }
             Step::Segments(mut goal) => {
-                match self.tail_to_erase(shard, log, &goal, seen.durable) {
+                match self.tail_to_erase(shard, log, &goal, conditions.durable) {
                     Some(below) => self.plan_tail(below),
                     None => self.empty_adopted(now, shard, &mut goal),
                 }
-                self.go_on();
+                self.request_turn();
                 Step::Segments(goal)
             }
             Step::Trim(partitions) if partitions.is_empty() => {

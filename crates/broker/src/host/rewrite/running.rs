@@ -73,7 +73,7 @@ impl Rewriter {
                 self.metrics.rewritten.add(bytes);
                 busy.bytes = bytes;
                 self.state = State::Installing(busy, installs.into());
-                self.go_on();
+                self.request_turn();
             }
         }
     }
@@ -101,7 +101,7 @@ impl Rewriter {
     /// What [`Rewriter::installs`] gave was taken in. Tells what was managed in which time, once a tail job is done.
     pub(in crate::host) fn installed(&mut self, now: Millis) -> Option<(u64, Millis)> {
         let State::Installing(busy, left) = &self.state else { return None };
-        self.go_on();
+        self.request_turn();
         if !left.is_empty() {
             return None;
         }

@@ -40,7 +40,7 @@ impl Rewriter {
     }
 
     /// Removes dead runs, gives dead ranges back, and begins to write runs again that are half dead or too many.
-    pub(super) fn look_at_runs(&mut self, now: Millis, shard: &Shard, rung: DiskPressure) {
+    pub(super) fn look_at_runs(&mut self, now: Millis, shard: &Shard, pressure: DiskPressure) {
         let partitions = shard.partitions();
         let dead: Vec<u64> = self.ends.keys().copied().filter(|run| partitions.run(*run).is_none()).collect();
         if !dead.is_empty() {
@@ -53,7 +53,7 @@ impl Rewriter {
         if !self.is_worth_a_plan(shard) {
             return;
         }
-        let bounds = RunBounds { scarce: rung > DiskPressure::Plenty, ..self.bounds };
+        let bounds = RunBounds { scarce: pressure > DiskPressure::Plenty, ..self.bounds };
         let RunsPlan { holes, inputs, ranges } = shard.plan_runs(&self.ends, bounds);
         for hole in holes {
             if self.punched.insert(hole) {

@@ -42,13 +42,13 @@ impl Rewriter {
         shard: &Shard,
         log: &Log,
         tail: Tail,
-        seen: RewriteConditions,
+        conditions: RewriteConditions,
     ) -> Option<LogPosition> {
-        let durable = seen.durable;
+        let durable = conditions.durable;
         if shard.partitions().object_bytes() > 0 {
             // Data objects have no position, so the whole tail is taken.
             let has_many = shard.partitions().objects().len() > MAX_OBJECTS;
-            return (self.bound.level(tail) > 500 || has_many || seen.waiting).then_some(durable);
+            return (self.bound.level(tail) > 500 || has_many || conditions.waiting).then_some(durable);
         }
         let oldest = shard.partitions().oldest_live()?;
         let size = log.segment_size();
@@ -57,7 +57,7 @@ impl Rewriter {
         if sealed.saturating_sub(start) >= self.bound.bytes / 2 {
             return Some(self.end_of_job(start, size).min(LogPosition(sealed)));
         }
-        let wanted = tail.batches > self.bound.batches / 2 || (seen.waiting && tail.batches > 0);
+        let wanted = tail.batches > self.bound.batches / 2 || (conditions.waiting && tail.batches > 0);
         wanted.then_some(durable)
     }
 
@@ -78,7 +78,7 @@ impl Rewriter {
                 max_batches: settings.adopt_max_batches,
                 segment_bytes: log.segment_size() as u32,
             }));
-            self.go_on();
+            self.request_turn();
         }
         if !plan.ranges.is_empty() {
             self.start(now, span_of(&plan.ranges), Task::Tail(plan.ranges));
