@@ -1,0 +1,38 @@
+//! Reports to a replica how far the log is durable.
+
+use super::Leader;
+use crate::peers::network::PeerStream;
+use crate::peers::requests::{self, PeerRequest};
+use std::convert::Infallible;
+use std::io;
+use std::time::Duration;
+use tokio::time::timeout;
+
+impl Leader {
+    /// Reports the durable end of the log, for as long as requests arrive within `silence`.
+    pub(super) async fn serve_fetches(
+        &self,
+        mut stream: PeerStream,
+        mut request: PeerRequest,
+        silence: Duration,
+    ) -> io::Result<Infallible> {
+        let (host, log) = (&self.context.host, &self.context.reader);
+        loop {
+            let (known, wait) = requests::fetch_arguments(&request.decode()?);
+            if wait.is_zero() {
+                // It returns only within the lease, so no other leader has acknowledged anything (C-16).
+                host.settled().await.map_err(io::Error::other)?;
+            } else {
+                let watch =
+                    host.peek(|_, _, watchers| watchers.watch_log()).await.map_err(io::Error::other)?;
+                if log.durable() <= known {
+                    let _ = timeout(wait, watch.advanced()).await;
+                }
+            }
+            request
+                .respond(&mut stream, &requests::fetch_response(log.durable(), &log.slots_from(known)))
+                .await?;
+            request = timeout(silence, PeerRequest::read(&mut stream)).await??;
+        }
+    }
+}

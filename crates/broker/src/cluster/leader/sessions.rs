@@ -1,0 +1,139 @@
+//! The sessions of replicas. A replica is live while it has one; when most fall silent, the leader is isolated.
+
+use super::Leader;
+use crate::api::LEVEL_FEATURE;
+use crate::cluster::settings;
+use crate::peers::network::PeerStream;
+use crate::peers::requests::{PEER_TIMEOUT, PeerRequest, in_time};
+use ottla_core::nodes::{DeclareSettings, FIRST_LEVEL, RegisterNode, UnregisterNode, check_settings};
+use ottla_types::record::{NodeAddress, SharedSettings};
+use ottla_wire::ErrorCode;
+use ottla_wire::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// How long the replicas of the previous leader remain live without a session.
+const REJOIN_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long after the end of a session the leader checks whether it is isolated.
+const ISOLATION_DELAY: Duration = Duration::from_secs(5);
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Leader {
+    pub(super) async fn expire_absent_replicas(self: Arc<Self>) {
+        if self.until_stop(sleep(REJOIN_TIMEOUT)).await.is_none() {
+            return;
+        }
+        let nodes = self.context.host.settings().nodes().borrow().clone();
+        let sessions = lock(&self.sessions);
+        for address in nodes.iter().filter_map(|node| node.address()).filter(|one| !sessions.contains(one)) {
+            tracing::warn!(address.host, address.port, "a node has not joined the new leader");
+            self.context.host.submit_detached(UnregisterNode(address.clone()));
+        }
+    }
+
+    /// The replica is live for as long as this runs (C-24). A leader that stops leaves it live for its successor.
+    pub(super) async fn serve_session(
+        &self,
+        mut stream: PeerStream,
+        mut request: PeerRequest,
+    ) -> io::Result<()> {
+        let message = request.decode()?;
+        let declared = settings::declared(&message);
+        let registration = registration(message);
+        let address = match self.admit(&registration, declared.as_ref()) {
+            Ok(address) => address,
+            Err(code) => {
+                let response = BrokerRegistrationResponse { error_code: code.0, ..Default::default() };
+                return request.respond(&mut stream, &response).await;
+            }
+        };
+        let host = &self.context.host;
+        if let Some(declared) = declared {
+            // Where the log has the settings, the node has checked them itself.
+            if let Err(mismatch) = check_settings(std::slice::from_ref(&self.settings), &declared)
+                && declared.version == self.settings.version
+            {
+                tracing::warn!(address.host, address.port, %mismatch, "a node has other settings than the leader");
+            }
+            host.submit_detached(DeclareSettings(address.clone(), declared));
+        }
+        let session = async {
+            let id = host.submit(registration).await.map_err(io::Error::other)?;
+            let id = id.map_err(|error| io::Error::other(error.to_string()))?;
+            tracing::info!(id, address.host, address.port, "a node has joined");
+            let broker_epoch = self.context.reader.durable().0.cast_signed();
+            request
+                .respond(&mut stream, &BrokerRegistrationResponse { broker_epoch, ..Default::default() })
+                .await?;
+            let first = in_time(PeerRequest::read(&mut stream)).await?;
+            self.serve_fetches(stream, first, PEER_TIMEOUT).await
+        };
+        let Err(error) = session.await;
+        let is_silent = error.kind() == io::ErrorKind::TimedOut;
+        tracing::info!(address.host, address.port, is_silent, "a node has left");
+        {
+            let mut sessions = lock(&self.sessions);
+            sessions.remove(&address);
+            host.submit_detached(UnregisterNode(address.clone()));
+        }
+        if is_silent {
+            lock(&self.silent).insert(address, Instant::now());
+            self.check_isolation().await;
+        }
+        Err(error)
+    }
+
+    /// A leader that reaches the bucket is never replaced by force. If most nodes have become silent at about the same
+    /// time, its own network is the likely cause, and it must hand over.
+    async fn check_isolation(&self) {
+        sleep(ISOLATION_DELAY).await;
+        // Without the bucket it cannot hand over, and the replicas may only be waiting for the bucket too.
+        if self.context.host.settled().await.is_err() {
+            return;
+        }
+        let (sessions, mut silent) = (lock(&self.sessions), lock(&self.silent));
+        silent.retain(|address, since| !sessions.contains(address) && since.elapsed() < 3 * ISOLATION_DELAY);
+        if silent.len() > sessions.len() {
+            self.is_isolated.send_replace(true);
+        }
+    }
+
+    /// Begins a session, and returns the address that identifies the node.
+    fn admit(
+        &self,
+        RegisterNode { listeners, max_level, .. }: &RegisterNode,
+        declared: Option<&SharedSettings>,
+    ) -> Result<NodeAddress, ErrorCode> {
+        if *max_level < self.context.host.settings().level() {
+            return Err(ErrorCode::UNSUPPORTED_VERSION);
+        }
+        let own: BTreeSet<&str> = self.context.listeners.iter().map(|listener| listener.name()).collect();
+        let has_same_names = own == listeners.iter().map(|(name, _)| name.as_str()).collect();
+        let is_changing = declared.is_some_and(|declared| declared.version != self.settings.version);
+        let (_, address) = listeners
+            .first()
+            .filter(|_| has_same_names || is_changing)
+            .ok_or(ErrorCode::INVALID_REGISTRATION)?;
+        let is_new = lock(&self.sessions).insert(address.clone());
+        is_new.then(|| address.clone()).ok_or(ErrorCode::DUPLICATE_BROKER_REGISTRATION)
+    }
+}
+
+fn registration(request: BrokerRegistrationRequest) -> RegisterNode {
+    let listeners = request.listeners.iter();
+    let listeners = listeners
+        .map(|one| (one.name.to_string(), NodeAddress { host: one.host.to_string(), port: one.port }));
+    let level = request.features.iter().find(|feature| &*feature.name == LEVEL_FEATURE);
+    RegisterNode {
+        max_level: level.map_or(FIRST_LEVEL, |level| level.max_supported_version),
+        zone: request.rack.as_ref().map(String::from),
+        listeners: listeners.collect(),
+        internal: None,
+    }
+}
