@@ -1,0 +1,74 @@
+//! A listener that is bound, and the reloading of its keys and users.
+
+use super::{AdvertisedAddress, Listener};
+use crate::observe::metrics::ListenerMetrics;
+use crate::security::protocol::SecurityProtocol;
+use crate::security::tls::{Tls, TlsError};
+use ottla_core::config::Settings;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// What a listener accepts connections with.
+#[derive(Clone, Debug)]
+pub struct ServedListener {
+    pub(crate) listener: Arc<Listener>,
+    pub(crate) tls: Option<Arc<Tls>>,
+}
+
+impl ServedListener {
+    /// The name of the listener.
+    pub fn name(&self) -> &str {
+        &self.listener.name
+    }
+
+    /// The address that clients connect to.
+    pub fn advertised(&self) -> &AdvertisedAddress {
+        &self.listener.advertised
+    }
+
+    /// How clients connect.
+    pub fn protocol(&self) -> SecurityProtocol {
+        self.listener.protocol
+    }
+
+    /// The metrics of its connections and logins.
+    pub fn metrics(&self) -> &ListenerMetrics {
+        &self.listener.metrics
+    }
+
+    /// When the first of its certificates expires, in seconds since the Unix epoch; none without TLS.
+    pub fn certificate_expiry(&self) -> Option<i64> {
+        self.tls.as_ref()?.expiry()
+    }
+
+    /// Whether [`ServedListener::reload`] has anything to read.
+    pub(crate) fn has_files(&self) -> bool {
+        self.tls.is_some() || self.listener.login.as_ref().is_some_and(|login| login.plain_users.has_file())
+    }
+
+    /// Reads the users of PLAIN again (S-123), and the certificates if a file has changed or in any case (S-42).
+    pub(crate) fn reload(&self, in_any_case: bool) {
+        if let Some(tls) = &self.tls {
+            tls.reload(in_any_case);
+        }
+        if let Some(login) = &self.listener.login {
+            login.plain_users.reload(self.name());
+        }
+    }
+
+    /// Loads the keystore and truststore that clients configured before the broker restarted (S-40). `dynamic` is the
+    /// broker's dynamic configuration.
+    ///
+    /// # Errors
+    /// The stores cannot be loaded. The broker must not start: the stores of `given` may trust more clients.
+    pub fn restore_stores(
+        &self,
+        given: &Settings,
+        dynamic: &BTreeMap<String, String>,
+    ) -> Result<(), TlsError> {
+        if let Some(tls) = self.tls.as_ref().filter(|tls| dynamic.keys().any(|key| tls.has_store_key(key))) {
+            tls.install(tls.prepare(given, dynamic)?);
+        }
+        Ok(())
+    }
+}
