@@ -3,19 +3,13 @@
 
 mod logins;
 mod settings;
-#[cfg(feature = "tls")]
 mod tls;
 mod user;
-#[cfg(not(feature = "tls"))]
-mod without_tls;
 
 pub use logins::{Channel, ConsoleLogin, ConsoleLogins, Credentials};
 pub use settings::ConsoleSettings;
-#[cfg(feature = "tls")]
 pub use tls::ConsoleTls;
 pub use user::LocalUser;
-#[cfg(not(feature = "tls"))]
-pub use without_tls::ConsoleTls;
 
 use crate::context::{Context, random_topic_id};
 use crate::fetch::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError};

@@ -40,12 +40,12 @@ pub use observe::trace::{
     TracedFrame, Verdict,
 };
 pub use ottla_store::HistogramView;
-pub use peers::network::{ClusterKey, DuplexStream, PeerDialer, PeerListener, PeerStream};
+pub use peers::network::{ClusterKey, PeerDialer, PeerListener, PeerStream};
 pub use quota::Throttling;
 pub use security::authorizer::Resource;
+pub use security::crypto::{DuplexStream, TlsError};
 pub use security::listeners::{AdvertisedAddress, ListenerConfig, ListenerError, ServedListener};
 pub use security::protocol::SecurityProtocol;
-pub use security::tls::TlsError;
 pub use server::readiness::probe_request_path;
 pub use server::{Server, StreamServer};
 pub use session::connections::{OpenConnection, OpenConnections};

@@ -2,11 +2,9 @@
 //! It must not know Kafka's messages: a [`RequestHandler`] answers them.
 
 mod connection;
-#[cfg(feature = "tls")]
 mod handshake;
 mod listener;
 mod protocol_errors;
-#[cfg(feature = "tls")]
 mod read_ahead;
 mod request_budget;
 mod request_reader;
@@ -28,8 +26,6 @@ pub(crate) use response_writer::ResponseWriter;
 use crate::limits::FrameBounds;
 use crate::observe::trace::{Arrival, Recording};
 use crate::quota::{Admission, OpenCounts};
-#[cfg(not(feature = "tls"))]
-use crate::security::without_tls::handshake;
 use bytes::Bytes;
 use std::net::IpAddr;
 use std::pin::Pin;
@@ -79,7 +75,6 @@ pub(crate) enum ConnectionEvent {
     /// A connection was closed because of the limits of connections.
     Rejected,
     /// The TLS handshake of an accepted connection failed.
-    #[cfg(feature = "tls")]
     HandshakeFailed,
 }
 

@@ -3,20 +3,32 @@
 pub(crate) mod audit;
 pub(crate) mod authorizer;
 pub(crate) mod caller;
+pub(crate) mod crypto;
 pub(crate) mod listeners;
 pub(crate) mod login;
+pub(crate) mod protocol;
+mod text_file;
+
+#[cfg(feature = "tls")]
+mod aws_lc;
 #[cfg(feature = "tls")]
 mod oauth;
 #[cfg(feature = "tls")]
-pub(crate) mod password_encoder;
+mod password_encoder;
 #[cfg(feature = "tls")]
-pub(crate) mod peer_tls;
-pub(crate) mod protocol;
-mod text_file;
+mod peer_tls;
 #[cfg(feature = "tls")]
-pub(crate) mod tls;
-#[cfg(not(feature = "tls"))]
-pub(crate) mod without_tls;
+mod tls;
 
-#[cfg(not(feature = "tls"))]
-pub(crate) use without_tls::{oauth, password_encoder, peer_tls, tls};
+use crypto::{Crypto, MissingFeature};
+
+/// The cryptography of this build. No other file of the crate depends on the feature.
+///
+/// # Errors
+/// The build lacks the feature `tls`.
+pub(crate) fn crypto() -> Result<&'static dyn Crypto, MissingFeature> {
+    #[cfg(feature = "tls")]
+    return Ok(&aws_lc::AwsLc);
+    #[cfg(not(feature = "tls"))]
+    Err(MissingFeature)
+}

@@ -372,7 +372,6 @@ impl RequestHandler for Dispatch {
                 metrics.closed.add(1);
                 self.listener.metrics.closed.add(1);
             }
-            #[cfg(feature = "tls")]
             ConnectionEvent::HandshakeFailed => self.listener.metrics.failed_handshakes.add(1),
             ConnectionEvent::Rejected => metrics.turned_away.add(1),
         }

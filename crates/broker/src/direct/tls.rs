@@ -4,10 +4,9 @@ use super::settings::ConsoleSettings;
 use crate::context::Context;
 use crate::net::HandshakeThread;
 use crate::peers::network::PeerStream;
-use crate::security::listeners::ServedListener;
-use crate::security::tls::{Tls, TlsError};
+use crate::security::crypto::{ListenerTls, TlsError};
+use crate::security::listeners::{ServedListener, load_tls};
 use ottla_core::config::Settings;
-use rustls::ServerConfig;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -19,11 +18,11 @@ use tokio::sync::{Mutex, OnceCell};
 pub struct ConsoleTls {
     ctx: Arc<Context>,
     lender: ServedListener,
-    tls: Arc<Tls>,
+    tls: Arc<dyn ListenerTls>,
     /// The listener requires a certificate, and users of other listeners have a password or a token instead.
     needs_optional_certificate: bool,
-    /// The copy of `tls` that only requests a certificate, with the configuration that it was made from.
-    copy: Mutex<Option<(Arc<ServerConfig>, Arc<Tls>)>>,
+    /// The copy of `tls` that only requests a certificate, with the generation that it was made from.
+    copy: Mutex<Option<(u64, Arc<dyn ListenerTls>)>>,
     thread: OnceCell<HandshakeThread>,
 }
 
@@ -51,17 +50,18 @@ impl ConsoleTls {
     /// The handshake fails or takes too long.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<(PeerStream, Option<String>)> {
         let thread = self.thread.get_or_try_init(async || HandshakeThread::start()).await?;
-        let (stream, name) = thread.handshakes(self.current().await?).accept_stream(stream).await?;
-        Ok((Box::new(stream), name))
+        let connection =
+            thread.handshakes(self.current().await?).accept(stream).await.map_err(io::Error::other)?;
+        Ok((connection.stream, connection.client_name))
     }
 
-    async fn current(&self) -> io::Result<Arc<Tls>> {
+    async fn current(&self) -> io::Result<Arc<dyn ListenerTls>> {
         if !self.needs_optional_certificate {
             return Ok(Arc::clone(&self.tls));
         }
         let mut copy = self.copy.lock().await;
-        let config = self.tls.config();
-        if let Some((_, tls)) = copy.as_ref().filter(|(source, _)| Arc::ptr_eq(source, &config)) {
+        let generation = self.tls.generation();
+        if let Some((_, tls)) = copy.as_ref().filter(|(source, _)| *source == generation) {
             return Ok(Arc::clone(tls));
         }
         let dynamic = self.ctx.host.peek(|shard, _, _| shard.catalog().broker_configs().in_force());
@@ -73,7 +73,7 @@ impl ConsoleTls {
             tracing::error!("{error}; the console requires a client certificate until the next reload");
             Arc::clone(&self.tls)
         });
-        *copy = Some((config, Arc::clone(&tls)));
+        *copy = Some((generation, Arc::clone(&tls)));
         Ok(tls)
     }
 }
@@ -82,10 +82,10 @@ fn load_copy(
     lender: &ServedListener,
     given: &Settings,
     dynamic: &BTreeMap<String, String>,
-) -> Result<Arc<Tls>, TlsError> {
+) -> Result<Arc<dyn ListenerTls>, TlsError> {
     let key = format!("listener.name.{}.ssl.client.auth", lender.name().to_lowercase());
     let settings = given.overlaid(&[(key, "requested".to_owned())].into());
-    let tls = Arc::new(Tls::load(&settings, lender.name(), lender.protocol())?);
+    let tls = load_tls(&settings, lender.name(), lender.protocol())?;
     ServedListener { tls: Some(Arc::clone(&tls)), ..lender.clone() }.restore_stores(&settings, dynamic)?;
     Ok(tls)
 }

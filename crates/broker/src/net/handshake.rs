@@ -6,18 +6,15 @@
 
 use super::read_ahead::{BUFFERS, ReadAheadSocket};
 use super::request_reader::HANDSHAKE_RECORD;
-use crate::security::tls::Tls;
+use crate::security::crypto::{ListenerTls, TlsConnection};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use thiserror::Error;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
-use tokio_rustls::TlsAcceptor;
-use tokio_rustls::server::TlsStream;
 
 /// Time from the start of a connection to the end of its handshake.
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -30,7 +27,7 @@ const SLOT_WAIT: Duration = Duration::from_secs(3);
 
 /// Why a connection has no TLS session.
 #[derive(Debug, Error)]
-pub(super) enum HandshakeError {
+pub(crate) enum HandshakeError {
     /// Health checks of load balancers do this.
     #[error("the client closed the connection before its first byte")]
     HungUp,
@@ -40,7 +37,7 @@ pub(super) enum HandshakeError {
     Timeout,
     #[error("the TLS handshake was ended because {SLOTS} handshakes are in progress")]
     Overload,
-    #[error("the TLS handshake failed: {}", ottla_tls::explain(.0))]
+    #[error("the TLS handshake failed: {0}")]
     Io(#[from] io::Error),
 }
 
@@ -70,7 +67,7 @@ impl HandshakeThread {
     }
 
     /// Runs the handshakes of one listener on this thread.
-    pub(crate) fn handshakes(&self, tls: Arc<Tls>) -> TlsHandshakes {
+    pub(crate) fn handshakes(&self, tls: Arc<dyn ListenerTls>) -> TlsHandshakes {
         TlsHandshakes {
             tls,
             thread: self.handle.clone(),
@@ -89,17 +86,10 @@ impl Drop for HandshakeThread {
     }
 }
 
-/// A connection after its handshake.
-pub(super) struct TlsConnection {
-    pub(super) stream: TlsStream<ReadAheadSocket>,
-    /// The name of the client by its certificate.
-    pub(super) client_name: Option<String>,
-}
-
 /// How new connections of a listener with TLS are accepted.
 #[derive(Clone, Debug)]
 pub(crate) struct TlsHandshakes {
-    tls: Arc<Tls>,
+    tls: Arc<dyn ListenerTls>,
     thread: Handle,
     slots: Arc<Semaphore>,
     read_buffers: Arc<Semaphore>,
@@ -107,7 +97,7 @@ pub(crate) struct TlsHandshakes {
 
 impl TlsHandshakes {
     /// Makes the handshake. If TLS refuses the client, the client has received the alert that says why (S-29).
-    pub(super) async fn accept(&self, stream: TcpStream) -> Result<Box<TlsConnection>, HandshakeError> {
+    pub(crate) async fn accept(&self, stream: TcpStream) -> Result<TlsConnection, HandshakeError> {
         let deadline = Instant::now() + DEADLINE;
         let mut first = [0];
         let peeked =
@@ -122,32 +112,15 @@ impl TlsHandshakes {
         }
     }
 
-    /// The same for a connection of another protocol. Returns its stream, and the name in its certificate.
-    pub(crate) async fn accept_stream(
-        &self,
-        stream: TcpStream,
-    ) -> io::Result<(impl AsyncRead + AsyncWrite + use<>, Option<String>)> {
-        let connection = self.accept(stream).await.map_err(io::Error::other)?;
-        Ok((connection.stream, connection.client_name))
-    }
-
-    async fn negotiate(
-        self,
-        stream: TcpStream,
-        deadline: Instant,
-    ) -> Result<Box<TlsConnection>, HandshakeError> {
+    async fn negotiate(self, stream: TcpStream, deadline: Instant) -> Result<TlsConnection, HandshakeError> {
         let stream = ReadAheadSocket::new(stream, Arc::clone(&self.read_buffers));
-        let accepting = timeout_at(deadline, TlsAcceptor::from(self.tls.config()).accept(stream));
-        let stream = tokio::select! {
+        tokio::select! {
             biased;
-            accepted = accepting => accepted.map_err(|_| HandshakeError::Timeout)??,
-            () = self.contended() => return Err(HandshakeError::Overload),
-        };
-        let client_name = match stream.get_ref().1.peer_certificates() {
-            Some([certificate, ..]) => self.tls.client_name(certificate).map_err(io::Error::other)?,
-            _ => None,
-        };
-        Ok(Box::new(TlsConnection { stream, client_name }))
+            accepted = timeout_at(deadline, self.tls.accept(Box::new(stream))) => {
+                Ok(accepted.map_err(|_| HandshakeError::Timeout)??)
+            }
+            () = self.contended() => Err(HandshakeError::Overload),
+        }
     }
 
     /// Waits until a handshake has to release its slot for another one.

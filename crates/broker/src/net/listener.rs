@@ -1,9 +1,7 @@
 //! Accepts the connections of one TCP listener, counts them, and ends them when the broker stops.
 
 use super::connection::CloseReason;
-#[cfg(feature = "tls")]
-use super::handshake::HandshakeError;
-use super::handshake::TlsHandshakes;
+use super::handshake::{HandshakeError, TlsHandshakes};
 use super::protocol_errors::ProtocolErrors;
 use super::{
     Connection, ConnectionEvent, ConnectionInfo, RequestBudget, RequestHandler, RequestReader, ResponseWriter,
@@ -176,9 +174,6 @@ impl<H: RequestHandler> Acceptor<H> {
                     let (source, sink) = stream.into_split();
                     Box::pin(acceptance.serve(info, source, sink)).await
                 }
-                #[cfg(not(feature = "tls"))]
-                Some(tls) => match *tls {},
-                #[cfg(feature = "tls")]
                 Some(tls) => Box::pin(acceptance.serve_encrypted(&tls, info, stream)).await,
             };
             if reason.is_ordinary() {
@@ -211,7 +206,6 @@ impl<H: RequestHandler> Acceptance<H> {
     }
 
     /// The same after the TLS handshake, which says who the client is if it presents a certificate.
-    #[cfg(feature = "tls")]
     async fn serve_encrypted(
         self,
         tls: &TlsHandshakes,

@@ -1,18 +1,13 @@
 //! The network between the nodes of a cluster: TCP with TLS, or streams in memory that a simulation provides.
 
-use crate::security::peer_tls::TlsKey;
+use crate::security;
+use crate::security::crypto::{DuplexStream, NodeKey};
 use ottla_types::record::NodeAddress;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::UnboundedReceiver;
-
-/// Bytes in both directions.
-pub trait DuplexStream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> DuplexStream for S {}
 
 /// An authenticated connection to another node.
 pub type PeerStream = Box<dyn DuplexStream>;
@@ -32,7 +27,7 @@ pub struct ClusterKey(Transport);
 
 #[derive(Clone, Debug)]
 enum Transport {
-    Tls(TlsKey),
+    Tls(Arc<dyn NodeKey>),
     InMemory(Arc<dyn PeerDialer>),
 }
 
@@ -42,7 +37,9 @@ impl ClusterKey {
     /// # Errors
     /// The build lacks the feature `tls`.
     pub fn new(secret: &[u8; 32]) -> io::Result<ClusterKey> {
-        TlsKey::new(secret).map(|key| ClusterKey(Transport::Tls(key)))
+        let crypto =
+            security::crypto().map_err(|_| io::Error::other("a cluster needs the cargo feature `tls`"))?;
+        crypto.node_key(secret).map(|key| ClusterKey(Transport::Tls(key)))
     }
 
     /// For a simulation. Such a node opens no socket and accepts none.
@@ -63,7 +60,7 @@ impl ClusterKey {
             Transport::Tls(key) => {
                 let socket = TcpStream::connect((address.host.as_str(), address.port)).await?;
                 socket.set_nodelay(true)?;
-                Ok(Box::new(key.connect(socket).await?))
+                key.connect(socket).await
             }
             Transport::InMemory(dialer) => dialer.dial(address),
         }
@@ -73,7 +70,7 @@ impl ClusterKey {
         match (&self.0, socket) {
             (Transport::Tls(key), PeerSocket::Tcp(socket)) => {
                 socket.set_nodelay(true)?;
-                Ok(Box::new(key.accept(socket).await?))
+                key.accept(socket).await
             }
             (Transport::InMemory(_), PeerSocket::InMemory(stream)) => Ok(stream),
             _ => Err(io::Error::other("the key and the listener are for different networks")),

@@ -10,9 +10,9 @@ pub use error::ListenerError;
 pub use served::ServedListener;
 
 use super::authorizer::Authorizer;
+use super::crypto::{ListenerTls, TlsError};
 use super::login::{LoginOptions, SaslMechanism};
 use super::protocol::SecurityProtocol;
-use super::tls::Tls;
 use crate::observe::metrics::ListenerMetrics;
 use ottla_core::config::Settings;
 use ottla_wire::Text;
@@ -98,7 +98,7 @@ impl ListenerConfig {
         let login =
             self.protocol.has_sasl().then(|| self.login_options(settings, is_loopback)).transpose()?;
         let tls =
-            self.protocol.has_tls().then(|| Tls::load(settings, &self.name, self.protocol)).transpose()?;
+            self.protocol.has_tls().then(|| load_tls(settings, &self.name, self.protocol)).transpose()?;
         if !is_loopback {
             self.check_exposure(settings, login.as_ref())?;
         }
@@ -109,7 +109,7 @@ impl ListenerConfig {
             login: login.map(Arc::new),
             metrics: Arc::default(),
         };
-        Ok(ServedListener { listener: Arc::new(listener), tls: tls.map(Arc::new) })
+        Ok(ServedListener { listener: Arc::new(listener), tls })
     }
 
     /// Checks a listener that other machines can reach (S-16, S-123).
@@ -161,4 +161,18 @@ impl ListenerConfig {
         };
         AdvertisedAddress { host, port: bound.port() }
     }
+}
+
+/// Reads the keys and certificates of a listener.
+///
+/// # Errors
+/// The build has no TLS, the settings contradict each other, or a file cannot be read or used.
+pub(crate) fn load_tls(
+    settings: &Settings,
+    listener: &str,
+    protocol: SecurityProtocol,
+) -> Result<Arc<dyn ListenerTls>, TlsError> {
+    let crypto = super::crypto()
+        .map_err(|missing| TlsError { listener: listener.to_owned(), why: missing.to_string() })?;
+    crypto.listener_tls(settings, listener, protocol)
 }

@@ -4,25 +4,21 @@
 mod endpoint;
 mod key_source;
 
+use super::crypto::{TokenClaims, TokenVerifier};
 use key_source::KeySource;
 use ottla_auth::jwt::{self, Accepted, JwtError, TokenRules};
 use ottla_core::config::Settings;
 
 /// How tokens are judged.
 #[derive(Debug)]
-pub(crate) struct TokenJudge {
+pub(super) struct TokenJudge {
     rules: TokenRules,
     /// None where tokens without a signature are accepted.
     keys: Option<KeySource>,
 }
 
 impl TokenJudge {
-    /// Reads the settings of a listener, and its keys. `is_loopback` tells whether only this machine reaches the
-    /// listener.
-    ///
-    /// # Errors
-    /// The settings are not legal, or the file of the keys cannot be used.
-    pub(crate) fn of(settings: &Settings, listener: &str, is_loopback: bool) -> Result<TokenJudge, String> {
+    pub(super) fn of(settings: &Settings, listener: &str, is_loopback: bool) -> Result<TokenJudge, String> {
         let value = |key: &str| {
             let value = settings.value_for(listener, Some("oauthbearer"), key).unwrap_or_default();
             value.trim().to_owned()
@@ -58,19 +54,20 @@ impl TokenJudge {
         let keys = KeySource::start(&url, &value)?;
         Ok(TokenJudge { rules, keys: Some(keys) })
     }
+}
 
-    /// Judges a token at this time, in seconds since the Unix epoch. A key that is not known is looked for, so that a
-    /// later attempt may succeed (S-159).
-    ///
-    /// # Errors
-    /// Why the token is refused, for the log.
-    pub(crate) fn judge(&self, token: &str, now: f64) -> Result<Accepted, JwtError> {
-        let Some(keys) = &self.keys else { return jwt::verify_unsecured(token, &self.rules, now) };
-        let judged = jwt::verify(token, &keys.current(), &self.rules, now);
-        if let Err(JwtError::UnknownKey(_)) = judged {
+impl TokenVerifier for TokenJudge {
+    fn verify(&self, token: &str, now: f64) -> Result<TokenClaims, String> {
+        let verified = match &self.keys {
+            Some(keys) => jwt::verify(token, &keys.current(), &self.rules, now),
+            None => jwt::verify_unsecured(token, &self.rules, now),
+        };
+        // An unknown key starts a refresh, so that a later attempt may succeed (S-159).
+        if let (Some(keys), Err(JwtError::UnknownKey(_))) = (&self.keys, &verified) {
             keys.look_for_newer();
         }
-        judged
+        let Accepted { subject, expires } = verified.map_err(|error| error.to_string())?;
+        Ok(TokenClaims { subject, expires })
     }
 }
 

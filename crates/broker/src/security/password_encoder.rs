@@ -17,13 +17,13 @@ const SALT_BYTES: usize = 16;
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).unwrap();
 
 /// The value as it is stored: encrypted if the key is a password. The error is a text for the operator.
-pub(crate) fn encode(given: &Settings, name: &str, value: &str) -> Result<String, String> {
+pub(super) fn encode(given: &Settings, name: &str, value: &str) -> Result<String, String> {
     let Some(secret) = secret_for(given, name, value)? else { return Ok(value.to_owned()) };
     encrypt(secret, name, value).ok_or_else(|| format!("'{name}' cannot be encrypted: no random bytes"))
 }
 
 /// The inverse of [`encode`].
-pub(crate) fn decode(given: &Settings, name: &str, stored: &str) -> Result<String, String> {
+pub(super) fn decode(given: &Settings, name: &str, stored: &str) -> Result<String, String> {
     let Some(secret) = secret_for(given, name, stored)? else { return Ok(stored.to_owned()) };
     decrypt(secret, name, stored).ok_or_else(|| format!("'{name}' was stored with another {SECRET_KEY}"))
 }

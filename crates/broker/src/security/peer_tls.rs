@@ -1,6 +1,7 @@
 //! TLS between the nodes of a cluster. All nodes derive one Ed25519 key from the secret in the bucket, and both ends
 //! of a connection present it as a raw public key (RFC 7250). So a node can connect exactly if it can read the bucket.
 
+use super::crypto::{DuplexStream, Handshake, NodeKey};
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -15,7 +16,6 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, ServerConfig,
     SignatureScheme,
 };
-use std::io;
 use std::sync::Arc;
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
@@ -24,11 +24,10 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 const PKCS8_PREFIX: [u8; 16] = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
 
 /// The key with which the nodes of a cluster authenticate each other.
-#[derive(Clone)]
-pub(crate) struct TlsKey {
+pub(super) struct TlsKey {
     connector: TlsConnector,
     acceptor: TlsAcceptor,
-    digest_key: Arc<hmac::Key>,
+    digest_key: hmac::Key,
 }
 
 impl std::fmt::Debug for TlsKey {
@@ -39,14 +38,7 @@ impl std::fmt::Debug for TlsKey {
 
 impl TlsKey {
     /// Derives the key from the cluster's secret.
-    ///
-    /// # Errors
-    /// The build lacks the feature `tls`.
-    pub(crate) fn new(secret: &[u8; 32]) -> io::Result<TlsKey> {
-        TlsKey::configure(secret).map_err(io::Error::other)
-    }
-
-    fn configure(secret: &[u8; 32]) -> Result<TlsKey, Error> {
+    pub(super) fn new(secret: &[u8; 32]) -> Result<TlsKey, Error> {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let private = PrivatePkcs8KeyDer::from([&PKCS8_PREFIX[..], secret].concat());
         let signer = provider.key_provider.load_private_key(private.into())?;
@@ -64,25 +56,31 @@ impl TlsKey {
             .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(key)));
         server.send_tls13_tickets = 0;
         let derived = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), b"digests of settings");
-        let digest_key = Arc::new(hmac::Key::new(hmac::HMAC_SHA256, derived.as_ref()));
+        let digest_key = hmac::Key::new(hmac::HMAC_SHA256, derived.as_ref());
         Ok(TlsKey { connector: Arc::new(client).into(), acceptor: Arc::new(server).into(), digest_key })
     }
+}
 
-    /// An id of this key, a colon, and the keyed digest of a text. The log holds it in place of a secret, so that a
-    /// copy of the log does not help to guess that secret.
-    pub(crate) fn digest(&self, text: &str) -> String {
+impl NodeKey for TlsKey {
+    fn digest(&self, text: &str) -> String {
         let sign = |text: &str| URL_SAFE_NO_PAD.encode(hmac::sign(&self.digest_key, text.as_bytes()));
         format!("{}:{}", &sign("")[..8], sign(text))
     }
 
-    pub(crate) async fn connect(&self, socket: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        let name = ServerName::from(socket.peer_addr()?.ip());
-        Ok(self.connector.connect(name, socket).await?.into())
+    fn connect(&self, socket: TcpStream) -> Handshake<'_, Box<dyn DuplexStream>> {
+        Box::pin(async move {
+            let name = ServerName::from(socket.peer_addr()?.ip());
+            Ok(boxed(self.connector.connect(name, socket).await?.into()))
+        })
     }
 
-    pub(crate) async fn accept(&self, socket: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        Ok(self.acceptor.accept(socket).await?.into())
+    fn accept(&self, socket: TcpStream) -> Handshake<'_, Box<dyn DuplexStream>> {
+        Box::pin(async move { Ok(boxed(self.acceptor.accept(socket).await?.into())) })
     }
+}
+
+fn boxed(stream: TlsStream<TcpStream>) -> Box<dyn DuplexStream> {
+    Box::new(stream)
 }
 
 /// Accepts only a peer that has this node's own key.

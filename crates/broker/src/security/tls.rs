@@ -7,6 +7,7 @@ mod certificates;
 mod files;
 mod verifier;
 
+use super::crypto::{DuplexStream, Handshake, InstallStores, ListenerTls, TlsConnection, TlsError};
 use super::password_encoder;
 use super::protocol::SecurityProtocol;
 use crate::observe::loggers::AUDIT_TARGET;
@@ -19,23 +20,17 @@ use rustls::pki_types::UnixTime;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ServerConfig, SupportedProtocolVersion};
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use tokio_rustls::TlsAcceptor;
 use verifier::{ClientVerifier, Required};
 
 /// Operators set log levels by this name, so it does not follow the path of the module.
 const LOGGER: &str = "ottla_broker::tls";
 
-/// Why the keys and certificates of a listener cannot be used.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("listener {listener}: {why}")]
-pub struct TlsError {
-    listener: String,
-    why: String,
-}
-
 /// The TLS of one listener.
 #[derive(Debug)]
-pub(crate) struct Tls {
+pub(super) struct Tls {
     policy: TlsPolicy,
     stores: RwLock<TlsStores>,
 }
@@ -52,19 +47,17 @@ struct TlsPolicy {
 
 /// A keystore and a truststore that were loaded.
 #[derive(Debug)]
-pub(crate) struct TlsStores {
+struct TlsStores {
     files: TlsFiles,
     stamp: FileStamp,
     chain: ChainSummary,
     config: Arc<ServerConfig>,
+    /// How many stores were in force before these.
+    generation: u64,
 }
 
 impl Tls {
-    /// Reads the keys and certificates of a listener.
-    ///
-    /// # Errors
-    /// The settings contradict each other, or a file cannot be read or used.
-    pub(crate) fn load(
+    pub(super) fn load(
         settings: &Settings,
         listener: &str,
         protocol: SecurityProtocol,
@@ -78,53 +71,69 @@ impl Tls {
         Ok(Tls { policy, stores: RwLock::new(stores) })
     }
 
-    /// What new connections are accepted with.
-    pub(crate) fn config(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.read().config)
+    async fn negotiate(&self, socket: Box<dyn DuplexStream>) -> io::Result<TlsConnection> {
+        let config = Arc::clone(&self.read().config);
+        let stream = TlsAcceptor::from(config).accept(socket).await?;
+        let client_name = match (stream.get_ref().1.peer_certificates(), &self.policy.mapping_rules) {
+            (Some([certificate, ..]), Some(rules)) => {
+                Some(verifier::client_name(rules, certificate).map_err(io::Error::other)?)
+            }
+            _ => None,
+        };
+        Ok(TlsConnection { stream: Box::new(stream), client_name })
     }
 
-    /// When the first certificate of the chain expires, in seconds since the Unix epoch.
-    pub(crate) fn expiry(&self) -> Option<i64> {
+    fn replace(&self, current: &mut TlsStores, new: TlsStores) {
+        self.policy.warn_of(&new.chain, Some(&current.chain));
+        tracing::info!(target: AUDIT_TARGET, listener = self.policy.listener, files = ?new.files, "certificates loaded");
+        *current = TlsStores { generation: current.generation + 1, ..new };
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, TlsStores> {
+        self.stores.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, TlsStores> {
+        self.stores.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ListenerTls for Tls {
+    fn accept(&self, socket: Box<dyn DuplexStream>) -> Handshake<'_, TlsConnection> {
+        let explain = |error| io::Error::other(ottla_tls::explain(&error));
+        Box::pin(async move { self.negotiate(socket).await.map_err(explain) })
+    }
+
+    fn expiry(&self) -> Option<i64> {
         self.read().chain.expiry
     }
 
-    /// The name of the client with this certificate; none if certificates do not name the clients of this listener.
-    pub(crate) fn client_name(&self, certificate: &[u8]) -> Result<Option<String>, String> {
-        self.policy.mapping_rules.as_ref().map(|rules| verifier::client_name(rules, certificate)).transpose()
+    fn generation(&self) -> u64 {
+        self.read().generation
     }
 
-    /// Whether a configuration key belongs to the keystore or truststore of this listener.
-    pub(crate) fn has_store_key(&self, key: &str) -> bool {
+    fn has_store_key(&self, key: &str) -> bool {
         listener_of_store_key(key).is_some_and(|name| name == self.policy.listener.to_lowercase())
     }
 
-    /// Loads the stores that the settings of the start and a dynamic configuration describe, without using them (S-40).
-    ///
-    /// # Errors
-    /// As for [`Tls::load`], or a password cannot be decrypted.
-    pub(crate) fn prepare(
-        &self,
+    fn prepare(
+        self: Arc<Self>,
         given: &Settings,
         dynamic: &BTreeMap<String, String>,
-    ) -> Result<TlsStores, TlsError> {
+    ) -> Result<InstallStores, TlsError> {
         let mut own = BTreeMap::new();
         for (key, stored) in dynamic.iter().filter(|(key, _)| self.has_store_key(key)) {
             let value = password_encoder::decode(given, key, stored).map_err(|why| self.policy.error(why))?;
             own.insert(key.clone(), value);
         }
-        self.policy.load(self.policy.files(&given.overlaid(&own))?)
+        let stores = self.policy.load(self.policy.files(&given.overlaid(&own))?)?;
+        Ok(Box::new(move || self.replace(&mut self.write(), stores)))
     }
 
-    /// Uses these stores for new connections.
-    pub(crate) fn install(&self, stores: TlsStores) {
-        self.replace(&mut self.write(), stores);
-    }
-
-    /// Reads the files again if one has changed, or in any case (S-42). Files that cannot be used are logged.
-    pub(crate) fn reload(&self, in_any_case: bool) {
+    fn reload(&self, in_any_case: bool) {
         let (files, previous) = {
             let stores = self.read();
-            (stores.files.clone(), Arc::clone(&stores.config))
+            (stores.files.clone(), stores.generation)
         };
         let stamp = files.stamp();
         if stamp == self.read().stamp && !in_any_case {
@@ -134,27 +143,13 @@ impl Tls {
         let mut current = self.write();
         match loaded {
             // A client has installed other stores while the files were read.
-            _ if !Arc::ptr_eq(&current.config, &previous) => {}
+            _ if current.generation != previous => {}
             Ok(stores) => self.replace(&mut current, stores),
             Err(error) => {
                 current.stamp = stamp;
                 tracing::error!(target: LOGGER, "{error}; the previous keys and certificates stay in force");
             }
         }
-    }
-
-    fn replace(&self, current: &mut TlsStores, new: TlsStores) {
-        self.policy.warn_of(&new.chain, Some(&current.chain));
-        tracing::info!(target: AUDIT_TARGET, listener = self.policy.listener, files = ?new.files, "certificates loaded");
-        *current = new;
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, TlsStores> {
-        self.stores.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, TlsStores> {
-        self.stores.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -206,7 +201,7 @@ impl TlsPolicy {
         }
         let chain = ChainSummary::of(identity.chain());
         let config = server_config(self, &files, &identity).map_err(|why| self.error(why))?;
-        Ok(TlsStores { files, stamp, chain, config: Arc::new(config) })
+        Ok(TlsStores { files, stamp, chain, config: Arc::new(config), generation: 0 })
     }
 
     fn warn_of(&self, chain: &ChainSummary, previous: Option<&ChainSummary>) {

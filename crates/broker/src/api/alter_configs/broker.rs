@@ -5,8 +5,8 @@ use super::{Rejection, invalid_request, rejection};
 use crate::api::common::config_rows::BROKER;
 use crate::context::Context;
 use crate::host::HostGone;
-use crate::security::password_encoder;
-use crate::security::tls::{Tls, TlsStores};
+use crate::security;
+use crate::security::crypto::{InstallStores, ListenerTls};
 use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp, ConfigTarget};
 use ottla_core::config::{Settings, listener_of_store_key};
 use std::collections::BTreeMap;
@@ -34,11 +34,12 @@ pub(super) async fn alter(
 }
 
 /// The listeners with TLS whose stores the change names, or may reset.
-fn affected_listeners(ctx: &Context, change: &ConfigChange) -> Result<Vec<Arc<Tls>>, Rejection> {
+fn affected_listeners(ctx: &Context, change: &ConfigChange) -> Result<Vec<Arc<dyn ListenerTls>>, Rejection> {
     if change.target == ConfigTarget::ClusterDefault {
         return Ok(Vec::new());
     }
-    let mut listeners: Vec<Arc<Tls>> = ctx.listeners.iter().filter_map(|served| served.tls.clone()).collect();
+    let mut listeners: Vec<Arc<dyn ListenerTls>> =
+        ctx.listeners.iter().filter_map(|served| served.tls.clone()).collect();
     // The keys of a listener that no longer exists can still be deleted.
     for (key, _) in change.ops.iter().filter(|(_, op)| *op != ConfigOp::Delete) {
         if let Some(name) = listener_of_store_key(key)
@@ -55,7 +56,7 @@ fn affected_listeners(ctx: &Context, change: &ConfigChange) -> Result<Vec<Arc<Tl
 
 async fn alter_stores(
     ctx: Context,
-    listeners: Vec<Arc<Tls>>,
+    listeners: Vec<Arc<dyn ListenerTls>>,
     mut change: ConfigChange,
     validate_only: bool,
 ) -> Result<Result<(), Rejection>, HostGone> {
@@ -76,30 +77,30 @@ async fn alter_stores(
     };
     let result = submit(&ctx, change, validate_only).await?;
     if result.is_ok() && !validate_only {
-        loaded.into_iter().for_each(|(tls, stores)| tls.install(stores));
+        loaded.into_iter().for_each(|install| install());
     }
     Ok(result)
 }
 
 fn encrypt_passwords(ctx: &Context, change: &mut ConfigChange) -> Result<(), String> {
+    let crypto = security::crypto().map_err(|missing| missing.to_string())?;
     for (key, op) in &mut change.ops {
         if let ConfigOp::Set(value) = op
             && listener_of_store_key(key).is_some()
         {
-            *value = password_encoder::encode(&ctx.given_settings, key, value)?;
+            *value = crypto.encode_password(&ctx.given_settings, key, value)?;
         }
     }
     Ok(())
 }
 
 fn load(
-    listeners: Vec<Arc<Tls>>,
+    listeners: Vec<Arc<dyn ListenerTls>>,
     given: &Settings,
     dynamic: &BTreeMap<String, String>,
-) -> Result<Vec<(Arc<Tls>, TlsStores)>, Rejection> {
-    let load = |tls: Arc<Tls>| {
-        let stores = tls.prepare(given, dynamic).map_err(|error| invalid_request(error.to_string()))?;
-        Ok((tls, stores))
+) -> Result<Vec<InstallStores>, Rejection> {
+    let load = |tls: Arc<dyn ListenerTls>| {
+        tls.prepare(given, dynamic).map_err(|error| invalid_request(error.to_string()))
     };
     listeners.into_iter().map(load).collect()
 }

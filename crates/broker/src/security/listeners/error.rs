@@ -1,6 +1,6 @@
 //! The errors in the configuration of listeners.
 
-use crate::security::tls::TlsError;
+use crate::security::crypto::TlsError;
 use ottla_auth::jaas::JaasError;
 use thiserror::Error;
 

@@ -1,9 +1,10 @@
-//! Reads the SASL settings of a listener: its mechanisms, its users of PLAIN, and its judge of tokens.
+//! Reads the SASL settings of a listener: its mechanisms, its users of PLAIN, and its verifier of tokens.
 
 use super::error::ListenerError;
 use super::{LOGGER, ListenerConfig};
+use crate::security;
+use crate::security::crypto::TokenVerifier;
 use crate::security::login::{LivePlainUsers, LoginOptions, SaslMechanism, USER_FILE_KEY};
-use crate::security::oauth::TokenJudge;
 use ottla_auth::jaas::{JaasConfig, LoginModule};
 use ottla_auth::plain::PlainUsers;
 use ottla_core::config::Settings;
@@ -42,7 +43,7 @@ impl ListenerConfig {
         let number = |key: &str| value(key).trim().parse::<u64>().unwrap_or(0);
         Ok(LoginOptions {
             plain_users: Arc::new(self.plain_users(settings, &mechanisms)?),
-            tokens: self.token_judge(settings, &mechanisms, is_loopback)?,
+            tokens: self.token_verifier(settings, &mechanisms, is_loopback)?,
             mechanisms,
             max_receive: usize::try_from(number("sasl.server.max.receive.size")).unwrap_or(usize::MAX),
             failure_delay: Duration::from_millis(number("connection.failed.authentication.delay.ms")),
@@ -50,18 +51,18 @@ impl ListenerConfig {
         })
     }
 
-    fn token_judge(
+    fn token_verifier(
         &self,
         settings: &Settings,
         mechanisms: &BTreeMap<SaslMechanism, Option<Duration>>,
         is_loopback: bool,
-    ) -> Result<Option<Arc<TokenJudge>>, ListenerError> {
+    ) -> Result<Option<Arc<dyn TokenVerifier>>, ListenerError> {
         if !mechanisms.contains_key(&SaslMechanism::OauthBearer) {
             return Ok(None);
         }
-        let judge = TokenJudge::of(settings, &self.name, is_loopback);
-        let judge = judge.map_err(|why| ListenerError::Mechanisms { listener: self.name.clone(), why })?;
-        Ok(Some(Arc::new(judge)))
+        let refused = |why: String| ListenerError::Mechanisms { listener: self.name.clone(), why };
+        let crypto = security::crypto().map_err(|missing| refused(missing.to_string()))?;
+        crypto.token_verifier(settings, &self.name, is_loopback).map(Some).map_err(refused)
     }
 
     fn plain_users(

@@ -2,8 +2,8 @@
 
 use super::{AdvertisedAddress, Listener};
 use crate::observe::metrics::ListenerMetrics;
+use crate::security::crypto::{ListenerTls, TlsError};
 use crate::security::protocol::SecurityProtocol;
-use crate::security::tls::{Tls, TlsError};
 use ottla_core::config::Settings;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub struct ServedListener {
     pub(crate) listener: Arc<Listener>,
-    pub(crate) tls: Option<Arc<Tls>>,
+    pub(crate) tls: Option<Arc<dyn ListenerTls>>,
 }
 
 impl ServedListener {
@@ -67,7 +67,8 @@ impl ServedListener {
         dynamic: &BTreeMap<String, String>,
     ) -> Result<(), TlsError> {
         if let Some(tls) = self.tls.as_ref().filter(|tls| dynamic.keys().any(|key| tls.has_store_key(key))) {
-            tls.install(tls.prepare(given, dynamic)?);
+            let install = Arc::clone(tls).prepare(given, dynamic)?;
+            install();
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use super::plain_users::LivePlainUsers;
 use crate::host::LiveAccess;
-use crate::security::oauth::TokenJudge;
+use crate::security::crypto::TokenVerifier;
 use bytes::Bytes;
 use ottla_auth::oauthbearer::{self, ClientMessage, MessageError};
 use ottla_auth::plain::PlainUsers;
@@ -56,7 +56,7 @@ pub(crate) struct LoginOptions {
     /// The users of PLAIN.
     pub(crate) plain_users: Arc<LivePlainUsers>,
     /// Judges the tokens of OAUTHBEARER, if it is enabled.
-    pub(crate) tokens: Option<Arc<TokenJudge>>,
+    pub(crate) tokens: Option<Arc<dyn TokenVerifier>>,
     /// `sasl.server.max.receive.size`, in bytes.
     pub(crate) max_receive: usize,
     /// `connection.failed.authentication.delay.ms`.
@@ -284,8 +284,8 @@ fn bearer(
         MessageError::Scheme => LoginFailure::public("", error),
         MessageError::Malformed(why) => LoginFailure::private("", why),
     })?;
-    let judge = options.tokens.as_ref().ok_or_else(|| LoginFailure::private("", "there are no keys"))?;
-    let accepted = match judge.judge(&message.token, context.wall_seconds) {
+    let verifier = options.tokens.as_ref().ok_or_else(|| LoginFailure::private("", "there are no keys"))?;
+    let accepted = match verifier.verify(&message.token, context.wall_seconds) {
         Ok(accepted) => accepted,
         Err(error) => return Ok(Progress::RefusedBearer(LoginFailure::private("", error))),
     };

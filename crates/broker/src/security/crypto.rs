@@ -1,0 +1,138 @@
+//! Everything that needs the cargo feature `tls`, as traits.
+//!
+//! The rest of the broker knows only these traits, so it is the same code with and without the feature. Without it
+//! [`super::crypto()`] fails, and a listener or a cluster that needs it is refused at start.
+
+use super::protocol::SecurityProtocol;
+use ottla_core::config::Settings;
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+
+/// Bytes in both directions.
+pub trait DuplexStream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> DuplexStream for S {}
+
+/// A handshake in progress.
+pub(crate) type Handshake<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
+
+/// Puts a keystore and a truststore that were loaded in force for new connections.
+pub(crate) type InstallStores = Box<dyn FnOnce() + Send>;
+
+/// The build lacks the feature.
+#[derive(Debug, thiserror::Error)]
+#[error("TLS and OAUTHBEARER need the cargo feature `tls`")]
+pub(crate) struct MissingFeature;
+
+/// Why the keys and certificates of a listener cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("listener {listener}: {why}")]
+pub struct TlsError {
+    pub(super) listener: String,
+    pub(super) why: String,
+}
+
+/// Makes the objects that need cryptography.
+pub(crate) trait Crypto: Sync {
+    /// Reads the keys and certificates of a listener.
+    ///
+    /// # Errors
+    /// The settings contradict each other, or a file cannot be read or used.
+    fn listener_tls(
+        &self,
+        settings: &Settings,
+        listener: &str,
+        protocol: SecurityProtocol,
+    ) -> Result<Arc<dyn ListenerTls>, TlsError>;
+
+    /// Reads the OAUTHBEARER settings of a listener, and its keys. `is_loopback` tells whether only this machine
+    /// reaches the listener.
+    ///
+    /// # Errors
+    /// The settings are not legal, or the file of the keys cannot be used.
+    fn token_verifier(
+        &self,
+        settings: &Settings,
+        listener: &str,
+        is_loopback: bool,
+    ) -> Result<Arc<dyn TokenVerifier>, String>;
+
+    /// Derives the key of the nodes from the cluster's secret.
+    fn node_key(&self, secret: &[u8; 32]) -> io::Result<Arc<dyn NodeKey>>;
+
+    /// A value of the dynamic configuration as it is stored: encrypted if the key is a password.
+    ///
+    /// # Errors
+    /// A text for the operator.
+    fn encode_password(&self, given: &Settings, key: &str, value: &str) -> Result<String, String>;
+}
+
+/// The TLS of one listener.
+pub(crate) trait ListenerTls: Debug + Send + Sync {
+    /// Makes the handshake with a client. The text of an error says what the client must change.
+    fn accept(&self, socket: Box<dyn DuplexStream>) -> Handshake<'_, TlsConnection>;
+
+    /// When the first certificate of the chain expires, in seconds since the Unix epoch.
+    fn expiry(&self) -> Option<i64>;
+
+    /// How often the stores were replaced.
+    fn generation(&self) -> u64;
+
+    /// Whether a configuration key belongs to the keystore or truststore of this listener.
+    fn has_store_key(&self, key: &str) -> bool;
+
+    /// Loads the stores that the settings of the start and a dynamic configuration describe, without using them (S-40).
+    ///
+    /// # Errors
+    /// As for [`Crypto::listener_tls`], or a password cannot be decrypted.
+    fn prepare(
+        self: Arc<Self>,
+        given: &Settings,
+        dynamic: &BTreeMap<String, String>,
+    ) -> Result<InstallStores, TlsError>;
+
+    /// Reads the files again if one has changed, or in any case (S-42). Files that cannot be used are logged.
+    fn reload(&self, in_any_case: bool);
+}
+
+/// A connection after its handshake.
+pub(crate) struct TlsConnection {
+    pub(crate) stream: Box<dyn DuplexStream>,
+    /// The name of the client by its certificate.
+    pub(crate) client_name: Option<String>,
+}
+
+/// Verifies the tokens of OAUTHBEARER.
+pub(crate) trait TokenVerifier: Debug + Send + Sync {
+    /// Verifies a token at this time, in seconds since the Unix epoch.
+    ///
+    /// # Errors
+    /// Why the token is refused, for the log.
+    fn verify(&self, token: &str, now: f64) -> Result<TokenClaims, String>;
+}
+
+/// What a valid token says.
+pub(crate) struct TokenClaims {
+    /// The name of the user.
+    pub(crate) subject: String,
+    /// When the token ends, in seconds since the Unix epoch.
+    pub(crate) expires: f64,
+}
+
+/// The key with which the nodes of a cluster authenticate each other.
+pub(crate) trait NodeKey: Debug + Send + Sync {
+    /// An id of this key, a colon, and the keyed digest of a text. The log holds it in place of a secret, so that a
+    /// copy of the log does not help to guess that secret.
+    fn digest(&self, text: &str) -> String;
+
+    /// Makes the handshake with a node that this one has connected to.
+    fn connect(&self, socket: TcpStream) -> Handshake<'_, Box<dyn DuplexStream>>;
+
+    /// Makes the handshake with a node that has connected to this one.
+    fn accept(&self, socket: TcpStream) -> Handshake<'_, Box<dyn DuplexStream>>;
+}
