@@ -15,12 +15,12 @@ use limits::{Bucket, LimitTable};
 use meter::{Rate, TokenBucket, Windows};
 use ottla_core::config::Settings;
 use ottla_core::quotas::Quotas;
+use ottla_sync::{Mutex, MutexGuard, RwLock};
 use ottla_types::record::QuotaRecord;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -151,7 +151,7 @@ impl ClientQuotas {
 
     /// Takes note of a record that was applied.
     pub(crate) fn applied(&self, record: &QuotaRecord) {
-        if self.limits.write().unwrap_or_else(PoisonError::into_inner).apply(record) {
+        if self.limits.write().apply(record) {
             self.raises.fetch_add(1, Ordering::Relaxed);
         }
         self.note_kinds();
@@ -169,7 +169,7 @@ impl ClientQuotas {
             return Duration::ZERO;
         }
         let address = address.to_canonical();
-        let limit = self.limits.read().unwrap_or_else(PoisonError::into_inner).of_address(address);
+        let limit = self.limits.read().of_address(address);
         let Some(limit) = limit else { return Duration::ZERO };
         let now = self.now();
         let mut meters = self.meters();
@@ -219,7 +219,7 @@ impl ClientQuotas {
         if !self.limits_any(kind) {
             return None;
         }
-        self.limits.read().unwrap_or_else(PoisonError::into_inner).find(kind, client)
+        self.limits.read().find(kind, client)
     }
 
     /// The throttling by each kind of quota, with the key of the quota.
@@ -242,7 +242,7 @@ impl ClientQuotas {
     }
 
     fn note_kinds(&self) {
-        let limits = self.limits.read().unwrap_or_else(PoisonError::into_inner);
+        let limits = self.limits.read();
         let bits = QuotaKind::ALL.into_iter().filter(|kind| limits.has(*kind)).map(QuotaKind::bit);
         self.limited.store(bits.fold(0, |all, bit| all | bit), Ordering::Relaxed);
     }
@@ -252,7 +252,7 @@ impl ClientQuotas {
     }
 
     fn meters(&self) -> MutexGuard<'_, Meters> {
-        self.meters.lock().unwrap_or_else(PoisonError::into_inner)
+        self.meters.lock()
     }
 }
 

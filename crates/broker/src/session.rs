@@ -13,10 +13,11 @@ use crate::quota::Client;
 use crate::security::caller::Caller;
 use crate::security::listeners::{AdvertisedAddress, Listener};
 use crate::security::login::{Login, SaslMechanism};
+use ottla_sync::Mutex;
 use ottla_wire::{Text, Uuid};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -105,7 +106,7 @@ impl Session {
 
     /// Notes a commit of offsets from outside a group. Returns whether it follows a recent one for the same group.
     pub(crate) fn continues_commits(&self, group_id: &str) -> bool {
-        let mut last = self.last_commit.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_commit.lock();
         // The length is limited, because an idle connection keeps the text.
         let group_id = &group_id[..group_id.floor_char_boundary(256)];
         let previous = last.replace((group_id.to_owned(), Instant::now()));

@@ -1,8 +1,9 @@
 //! Faults that a test injects into chosen requests. Only the program that embeds a broker can add one.
 
+use ottla_sync::Mutex;
 use ottla_wire::{ApiKey, ErrorCode};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// What happens to a request.
@@ -94,7 +95,7 @@ impl Faults {
     }
 
     fn change<T>(&self, change: impl FnOnce(&mut Vec<Fault>) -> T) -> T {
-        let mut list = self.list.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut list = self.list.lock();
         let result = change(&mut list);
         list.retain(|fault| fault.times > 0);
         self.pending.store(list.len(), Relaxed);

@@ -7,13 +7,14 @@
 
 use super::reading::{PartitionRead, TopicKey};
 use crate::Randomness;
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::Offset;
 use ottla_wire::messages::FetchRequest;
 use ottla_wire::messages::fetch_request::FetchPartition;
 use ottla_wire::messages::fetch_response::PartitionData;
 use ottla_wire::{Text, Uuid};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Sessions at once (Kafka's default of `max.incremental.fetch.session.cache.slots`).
@@ -148,7 +149,7 @@ impl FetchSessions {
     }
 
     fn lock(&self) -> MutexGuard<'_, Table> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 }
 

@@ -4,9 +4,10 @@
 use crate::host::Host;
 use ottla_core::config::Settings;
 use ottla_core::groups::share::Acknowledge;
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::TopicPartition;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 /// The epoch of the request that opens a session.
 pub(crate) const INITIAL_EPOCH: i32 = 0;
@@ -178,7 +179,7 @@ impl ShareSessions {
     }
 
     fn lock(&self) -> MutexGuard<'_, SessionTable> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 }
 

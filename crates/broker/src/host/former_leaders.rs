@@ -4,9 +4,9 @@
 //! The log has no time of a takeover. So each node notes the changes that it sees, and keeps them when it takes over.
 
 use ottla_core::nodes::Nodes;
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::record::Node;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -38,6 +38,6 @@ impl FormerLeaders {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, (Node, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

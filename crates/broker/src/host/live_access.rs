@@ -5,12 +5,13 @@ use super::live_tokens::LiveTokens;
 use ottla_core::Shard;
 use ottla_core::acls::{Access, AclIndex, Decision};
 use ottla_core::users::Users;
+use ottla_sync::RwLock;
 use ottla_types::TopicId;
 use ottla_types::acl::Acl;
 use ottla_types::record::{AclRecord, CatalogRecord, LogRecord, ScramCredential, ScramMechanism};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 /// ACLs, users, and the names of topics.
 #[derive(Debug)]
@@ -47,18 +48,18 @@ impl LiveAccess {
     pub(super) fn applied(&self, record: &LogRecord) {
         match record {
             LogRecord::Acls(AclRecord::AclsChanged(changed)) => {
-                write(&self.acls).apply(changed);
+                self.acls.write().apply(changed);
                 self.acl_changes.fetch_add(1, Ordering::Release);
             }
-            LogRecord::Users(record) => write(&self.users).apply(record),
+            LogRecord::Users(record) => self.users.write().apply(record),
             LogRecord::Catalog(CatalogRecord::TopicCreated(created)) => {
-                write(&self.topic_ids).insert(created.name.clone(), created.id);
-                write(&self.topic_names).insert(created.id, Arc::from(created.name.as_str()));
+                self.topic_ids.write().insert(created.name.clone(), created.id);
+                self.topic_names.write().insert(created.id, Arc::from(created.name.as_str()));
                 self.topic_changes.fetch_add(1, Ordering::Release);
             }
             LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => {
-                let name = write(&self.topic_names).remove(&deleted.id);
-                name.and_then(|name| write(&self.topic_ids).remove(&*name));
+                let name = self.topic_names.write().remove(&deleted.id);
+                name.and_then(|name| self.topic_ids.write().remove(&*name));
                 self.topic_changes.fetch_add(1, Ordering::Release);
             }
             LogRecord::DelegationTokens(record) => self.tokens.applied(record),
@@ -75,17 +76,17 @@ impl LiveAccess {
 
     /// What the ACLs decide about one access.
     pub(crate) fn decide(&self, access: &Access<'_>) -> Decision {
-        read(&self.acls).decide(access)
+        self.acls.read().decide(access)
     }
 
     /// The ACL that decides about one access, if any applies.
     pub(crate) fn deciding_acl(&self, access: &Access<'_>) -> Option<Acl> {
-        read(&self.acls).deciding_acl(access)
+        self.acls.read().deciding_acl(access)
     }
 
     /// Whether the ACLs allow the operation on some resource of the type (S-209).
     pub(crate) fn allows_any(&self, access: &Access<'_>) -> bool {
-        read(&self.acls).allows_any(access)
+        self.acls.read().allows_any(access)
     }
 
     /// How often the ACLs have changed since the start.
@@ -95,17 +96,17 @@ impl LiveAccess {
 
     /// The SCRAM credential of a user.
     pub(crate) fn scram_credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
-        read(&self.users).credential(user, mechanism).cloned()
+        self.users.read().credential(user, mechanism).cloned()
     }
 
     /// Whether a credential has neither been deleted nor replaced.
     pub(crate) fn is_current(&self, credential: &ScramCredential) -> bool {
-        read(&self.users).credential(&credential.user, credential.mechanism) == Some(credential)
+        self.users.read().credential(&credential.user, credential.mechanism) == Some(credential)
     }
 
     /// The SCRAM iterations that most users have.
     pub(crate) fn usual_iterations(&self, mechanism: ScramMechanism) -> Option<i32> {
-        read(&self.users).usual_iterations(mechanism)
+        self.users.read().usual_iterations(mechanism)
     }
 
     /// The delegation tokens.
@@ -120,7 +121,7 @@ impl LiveAccess {
 
     /// The id of the topic with this name.
     pub(crate) fn topic_id(&self, name: &str) -> Option<TopicId> {
-        read(&self.topic_ids).get(name).copied()
+        self.topic_ids.read().get(name).copied()
     }
 
     /// A number that increases whenever a client may see other topics than before.
@@ -130,19 +131,11 @@ impl LiveAccess {
 
     /// The names of all topics.
     pub(crate) fn topic_names(&self) -> Vec<Arc<str>> {
-        read(&self.topic_names).values().cloned().collect()
+        self.topic_names.read().values().cloned().collect()
     }
 
     /// The name of the topic with this id.
     pub(crate) fn topic_name(&self, id: TopicId) -> Option<Arc<str>> {
-        read(&self.topic_names).get(&id).cloned()
+        self.topic_names.read().get(&id).cloned()
     }
-}
-
-fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
-    lock.read().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn write<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
-    lock.write().unwrap_or_else(PoisonError::into_inner)
 }

@@ -176,7 +176,7 @@ mod tests {
         let given = given.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
         let mut shard = Shard::new(Settings::from_configs(&given).unwrap());
         let live = LiveSettings::new(&shard);
-        let named = || live.warnings.logged_keys.lock().unwrap().iter().copied().collect::<Vec<_>>();
+        let named = || live.warnings.logged_keys.lock().iter().copied().collect::<Vec<_>>();
         assert_eq!(named(), ["log.preallocate", "num.io.threads"]);
         let configs = vec![
             ("background.threads".to_owned(), "7".to_owned()),

@@ -7,9 +7,9 @@ use ottla_auth::delegation_token;
 use ottla_auth::scram::{Credential, Mechanism};
 use ottla_auth::secret::Secret;
 use ottla_core::Shard;
+use ottla_sync::{Mutex, RwLock};
 use ottla_types::record::{DelegationToken, DelegationTokenRecord};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, PoisonError, RwLock};
 
 /// The delegation tokens.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ impl LiveTokens {
 
     /// Takes note of a record that was applied.
     pub(super) fn applied(&self, record: &DelegationTokenRecord) {
-        let mut tokens = self.tokens.write().unwrap_or_else(PoisonError::into_inner);
+        let mut tokens = self.tokens.write();
         match record {
             DelegationTokenRecord::Stored(token) => {
                 if let Some(hmac) = self.hmac(&token.id) {
@@ -55,7 +55,7 @@ impl LiveTokens {
                     by_id.remove(id);
                 }
                 by_hmac.retain(|_, id| by_id.contains_key(id));
-                let mut credentials = self.credentials.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut credentials = self.credentials.lock();
                 credentials.retain(|(id, _), _| by_id.contains_key(id));
             }
         }
@@ -73,28 +73,28 @@ impl LiveTokens {
 
     /// The id of the token that these bytes prove.
     pub(crate) fn id_of(&self, hmac: &[u8]) -> Option<String> {
-        self.tokens.read().unwrap_or_else(PoisonError::into_inner).by_hmac.get(hmac).cloned()
+        self.tokens.read().by_hmac.get(hmac).cloned()
     }
 
     /// Whether the token of this id has not been removed.
     pub(crate) fn exists(&self, id: &str) -> bool {
-        self.tokens.read().unwrap_or_else(PoisonError::into_inner).by_id.contains_key(id)
+        self.tokens.read().by_id.contains_key(id)
     }
 
     /// All tokens, by id.
     pub(crate) fn all(&self) -> Vec<DelegationToken> {
-        self.tokens.read().unwrap_or_else(PoisonError::into_inner).by_id.values().cloned().collect()
+        self.tokens.read().by_id.values().cloned().collect()
     }
 
     /// The token of this id, and the keys of its logins (S-170).
     pub(crate) fn login(&self, id: &str, mechanism: Mechanism) -> Option<(DelegationToken, Credential)> {
         let secret = self.secret.as_ref()?;
-        let token = self.tokens.read().unwrap_or_else(PoisonError::into_inner).by_id.get(id).cloned()?;
+        let token = self.tokens.read().by_id.get(id).cloned()?;
         let key = (id.to_owned(), mechanism);
-        let known = self.credentials.lock().unwrap_or_else(PoisonError::into_inner).get(&key).cloned();
+        let known = self.credentials.lock().get(&key).cloned();
         let credential = known.unwrap_or_else(|| {
             let derived = delegation_token::credential(secret, id, mechanism);
-            let mut credentials = self.credentials.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut credentials = self.credentials.lock();
             credentials.insert(key, derived.clone());
             derived
         });

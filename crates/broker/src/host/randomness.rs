@@ -1,6 +1,7 @@
 //! The source of the random parts of ids: the operating system, or a seed in runs that must be repeatable.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use ottla_sync::Mutex;
+use std::sync::Arc;
 
 /// The operating system gives no random bytes.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +33,7 @@ impl Randomness {
         let Source::Seeded(generator) = &self.0 else {
             return getrandom::fill(bytes).map_err(NoRandomness);
         };
-        generator.lock().unwrap_or_else(PoisonError::into_inner).fill(bytes);
+        generator.lock().fill(bytes);
         Ok(())
     }
 

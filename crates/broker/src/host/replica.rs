@@ -15,17 +15,18 @@ use super::{HostGone, Message, ReadShard};
 use crate::Metrics;
 use ottla_core::{Effect, Effects, Input, RecordPosition, Shard};
 use ottla_store::{EntryRange, ReplayItem};
+use ottla_sync::{Condvar, Mutex, MutexGuard};
 use ottla_types::LogPosition;
 use ottla_types::record::{CatalogRecord, LogRecord};
 use std::collections::VecDeque;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
 /// What connections, the follower thread and the session with the leader share.
 pub(crate) struct Replica {
     /// None after the end.
-    state: Mutex<Option<State>>,
+    state: std::sync::Mutex<Option<State>>,
     clock: Clock,
     pub(super) settings: Arc<LiveSettings>,
     pub(super) metrics: Arc<Metrics>,
@@ -79,7 +80,7 @@ impl Replica {
         let state =
             State { shard, watchers: Watchers::default(), unindexed: VecDeque::new(), indexed: Vec::new() };
         let replica = Replica {
-            state: Mutex::new(Some(state)),
+            state: std::sync::Mutex::new(Some(state)),
             clock,
             settings,
             metrics: Arc::new(Metrics::new()),
@@ -184,7 +185,7 @@ impl Replica {
 
     /// Replaces the slots that the leader has named, and returns the earlier ones.
     pub(crate) fn replace_next_slots(&self, slots: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
-        std::mem::replace(&mut self.next_slots.lock().unwrap_or_else(PoisonError::into_inner), slots)
+        std::mem::replace(&mut self.next_slots.lock(), slots)
     }
 
     /// The session with the leader has ended: the follower polls the bucket from now on.
@@ -214,17 +215,17 @@ impl Replica {
     }
 
     fn change_news(&self, change: impl FnOnce(&mut LeaderNews)) {
-        change(&mut self.news.lock().unwrap_or_else(PoisonError::into_inner));
+        change(&mut self.news.lock());
         self.has_news.notify_one();
     }
 
     pub(super) fn news(&self) -> LeaderNews {
-        *self.news.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.news.lock()
     }
 
     /// Blocks until the news differ from `known`, or for `limit`.
     pub(super) fn wait_for_news(&self, known: LeaderNews, limit: Duration) {
-        let news = self.news.lock().unwrap_or_else(PoisonError::into_inner);
+        let news = self.news.lock();
         drop(self.has_news.wait_timeout_while(news, limit, |news| *news == known));
     }
 }

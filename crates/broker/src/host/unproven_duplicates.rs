@@ -8,8 +8,8 @@
 use ottla_core::Shard;
 use ottla_core::catalog::TopicRef;
 use ottla_core::partitions::{Produce, ProduceBatch, ProduceReply};
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::{ProducerEpoch, ProducerId, TopicPartition};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The most that a connection has. Beyond that, the oldest are forgotten.
 const MOST: usize = 256;
@@ -46,7 +46,7 @@ pub(crate) struct UnprovenDuplicates(Mutex<Vec<SequencePlace>>);
 
 impl UnprovenDuplicates {
     fn places(&self) -> MutexGuard<'_, Vec<SequencePlace>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(crate) fn is_empty(&self) -> bool {

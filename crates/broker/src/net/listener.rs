@@ -8,12 +8,13 @@ use super::{
 };
 use crate::Limits;
 use crate::quota::{Admission, OpenCounts};
+use ottla_sync::Mutex;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -266,7 +267,7 @@ impl OpenConnections {
         address: IpAddr,
         judge: impl FnOnce(OpenCounts) -> Admission,
     ) -> Admission {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock();
         let admission = judge(OpenCounts {
             all: open.all,
             of_listener: open.by_listener.get(&listener).copied().unwrap_or(0),
@@ -282,7 +283,7 @@ impl OpenConnections {
 
     /// Counts one connection less.
     fn remove(&self, listener: SocketAddr, address: IpAddr) {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock();
         open.all = open.all.saturating_sub(1);
         if let Some(count) = open.by_listener.get_mut(&listener) {
             *count = count.saturating_sub(1);

@@ -12,8 +12,9 @@
 
 use crate::Limits;
 use ottla_store::{LogReader, MemoryReservation};
+use ottla_sync::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 
 /// A large request may hold one part in this many of what it leaves free.
@@ -53,7 +54,7 @@ struct Waiter {
 
 impl Common {
     fn queue(&self) -> MutexGuard<'_, Vec<Waiter>> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock()
     }
 
     /// Takes the bytes if they are available and `reserve` bytes remain free afterwards.

@@ -1,7 +1,7 @@
 //! Limits the log lines that clients can cause. A client that is refused usually retries at once, so one line for each
 //! refusal could fill the disk.
 
-use std::sync::{Mutex, PoisonError};
+use ottla_sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// Lines of one kind that are written in each [`WINDOW`].
@@ -25,7 +25,7 @@ struct State {
 impl LogLimit {
     /// Whether a line may be written now; if so, how many were suppressed since the last one that was written.
     pub(crate) fn admit(&self, now: Instant) -> Option<u64> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if state.window_start.is_none_or(|start| now.saturating_duration_since(start) >= WINDOW) {
             state.window_start = Some(now);
             state.written_in_window = 0;

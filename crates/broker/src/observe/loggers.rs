@@ -3,9 +3,9 @@
 //! A logger is a `tracing` target. The program that owns the `tracing` subscriber attaches a function that applies the
 //! levels. Levels are not persisted.
 
+use ottla_sync::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use tracing::level_filters::LevelFilter;
 
 /// The target of the audit log. It has the name of Kafka's logger (S-400).
@@ -90,6 +90,6 @@ impl Loggers {
     }
 
     fn lock(&self) -> MutexGuard<'_, (LogLevels, Option<ApplyLevels>)> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

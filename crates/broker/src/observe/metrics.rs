@@ -2,13 +2,14 @@
 //! It must not know how metrics are named or exported.
 
 use ottla_store::{DURATIONS, Histogram, HistogramView};
+use ottla_sync::{Mutex, MutexGuard, RwLock};
 use ottla_types::TopicId;
 use ottla_types::record::{BatchReferenced, CatalogRecord, LogRecord, PartitionRecord, TransactionRecord};
 use ottla_wire::{ApiKey, ErrorCode};
 use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 tokio::task_local! {
@@ -203,7 +204,7 @@ impl Metrics {
 
     /// The topics that had traffic since the start and were not deleted.
     pub fn topics(&self) -> Vec<(TopicId, Arc<TopicMetrics>)> {
-        let topics = self.topics.read().unwrap_or_else(PoisonError::into_inner);
+        let topics = self.topics.read();
         topics.iter().map(|(id, topic)| (*id, Arc::clone(topic))).collect()
     }
 
@@ -225,7 +226,7 @@ impl Metrics {
                 self.producers_forgotten.add(expired.producers.len() as u64);
             }
             LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => {
-                self.topics.write().unwrap_or_else(PoisonError::into_inner).remove(&deleted.id);
+                self.topics.write().remove(&deleted.id);
             }
             LogRecord::Partitions(_) | LogRecord::Transactions(_) | LogRecord::Catalog(_) => {}
             LogRecord::Groups(_) | LogRecord::Offsets(_) | LogRecord::SnapshotReached(_) => {}
@@ -243,10 +244,10 @@ impl Metrics {
     }
 
     fn of_topic(&self, id: TopicId, count: impl FnOnce(&TopicMetrics)) {
-        if let Some(topic) = self.topics.read().unwrap_or_else(PoisonError::into_inner).get(&id) {
+        if let Some(topic) = self.topics.read().get(&id) {
             return count(topic);
         }
-        count(self.topics.write().unwrap_or_else(PoisonError::into_inner).entry(id).or_default());
+        count(self.topics.write().entry(id).or_default());
     }
 }
 
@@ -294,6 +295,6 @@ impl ApiMetrics {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<i16, u64>> {
-        self.errors.lock().unwrap_or_else(PoisonError::into_inner)
+        self.errors.lock()
     }
 }

@@ -17,9 +17,10 @@ use super::metrics::Counter;
 use instances::{Instance, Instances};
 use otlp::Payload;
 use ottla_core::catalog::Catalog;
+use ottla_sync::Mutex;
 use ottla_wire::codec::{self, CodecError, Compression};
 use reports::ClientReports;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use subscriptions::Subscriptions;
 use tokio::time::Instant;
 
@@ -68,17 +69,17 @@ impl Telemetry {
 
     /// Takes the subscriptions again after one has changed.
     pub(crate) fn configure(&self, catalog: &Catalog) {
-        *lock(&self.subscriptions) = Arc::new(Subscriptions::of(catalog.client_metrics()));
+        *self.subscriptions.lock() = Arc::new(Subscriptions::of(catalog.client_metrics()));
     }
 
     /// Whether a subscription exists. Only then are the telemetry APIs advertised.
     pub fn has_subscriptions(&self) -> bool {
-        !lock(&self.subscriptions).is_empty()
+        !self.subscriptions.lock().is_empty()
     }
 
     /// The latest metrics of each client that has pushed recently, by instance id.
     pub fn reports(&self) -> Vec<Arc<ClientReport>> {
-        lock(&self.reports).all(Instant::now())
+        self.reports.lock().all(Instant::now())
     }
 
     /// The subscription of a client. None if the client asks again before its interval is over.
@@ -88,7 +89,7 @@ impl Telemetry {
         connection: &ConnectionRef,
     ) -> Option<ClientSubscription> {
         let (subscription, now) = (self.subscription_of(client), Instant::now());
-        let mut instances = lock(&self.instances);
+        let mut instances = self.instances.lock();
         let instance = instances.touch(client.instance_id, &subscription, connection, now);
         instance.try_subscribe(now).then_some(subscription)
     }
@@ -103,24 +104,24 @@ impl Telemetry {
         let (subscription, now) = (self.subscription_of(client), Instant::now());
         let id = client.instance_id;
         let codec =
-            admit(lock(&self.instances).touch(id, &subscription, connection, now), push, &subscription, now)?;
+            admit(self.instances.lock().touch(id, &subscription, connection, now), push, &subscription, now)?;
         let Payload { mut points, dropped } = self.decode(codec, push.payload)?;
         // only an accepted push terminates an instance.
         if push.is_terminating {
-            lock(&self.instances).touch(id, &subscription, connection, now).terminate();
+            self.instances.lock().touch(id, &subscription, connection, now).terminate();
         }
         let unsubscribed = points.extract_if(.., |point| !subscription.includes(&point.key.name)).count();
         self.dropped_points.add(dropped + unsubscribed as u64);
         if !points.is_empty() {
             let retention = instances::retention(subscription.interval);
-            self.dropped_points.add(lock(&self.reports).store(client, points, now, retention));
+            self.dropped_points.add(self.reports.lock().store(client, points, now, retention));
         }
         Ok(())
     }
 
     fn subscription_of(&self, client: &ClientIdentity) -> ClientSubscription {
         // Patterns are matched without the lock, which the state machine takes too.
-        let subscriptions = Arc::clone(&lock(&self.subscriptions));
+        let subscriptions = Arc::clone(&self.subscriptions.lock());
         subscriptions.of_client(client)
     }
 
@@ -158,8 +159,4 @@ fn admit(
         Err(PushError::StaleSubscription)
     };
     codec.inspect_err(|_| instance.require_resubscription())
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -26,12 +26,13 @@ pub(crate) use recording::{Notes, Recording, Stage};
 
 use bytes::Bytes;
 use exchange::RequestHead;
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_wire::Uuid;
 use rings::Rings;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 /// Bytes that are kept of a frame, at most.
@@ -136,12 +137,12 @@ impl Trace {
 
     /// The filter that exchanges must pass to be recorded.
     pub fn filter(&self) -> TraceFilter {
-        TraceFilter::clone(&lock(&self.shared.filter))
+        TraceFilter::clone(&self.shared.filter.lock())
     }
 
     /// Sets the filter for exchanges that finish from now on. Exchanges that are kept stay.
     pub fn set_filter(&self, filter: TraceFilter) {
-        *lock(&self.shared.filter) = Arc::new(filter);
+        *self.shared.filter.lock() = Arc::new(filter);
     }
 
     /// The finished exchanges that pass this filter, newest last.
@@ -182,7 +183,7 @@ impl Trace {
     /// Begins to record a request, if it may pass the filter and there is memory. `frame` starts behind the length
     /// prefix.
     pub(crate) fn record(&self, arrival: Arrival, frame: &Bytes) -> Option<Box<Recording>> {
-        let filter = Arc::clone(&lock(&self.shared.filter));
+        let filter = Arc::clone(&self.shared.filter.lock());
         let head = RequestHead::read(frame);
         if !filter.may_pass(arrival.connection, &head) {
             return None;
@@ -197,13 +198,13 @@ impl Trace {
 
     /// The ids whose topic names are not in the cache.
     pub(crate) fn unknown_topics(&self, ids: &[Uuid]) -> Vec<Uuid> {
-        let names = lock(&self.shared.topic_names);
+        let names = self.shared.topic_names.lock();
         ids.iter().filter(|id| !names.contains_key(id)).copied().collect()
     }
 
     /// Adds topic names to the cache.
     pub(crate) fn add_topic_names(&self, found: impl ExactSizeIterator<Item = (Uuid, String)>) {
-        let mut names = lock(&self.shared.topic_names);
+        let mut names = self.shared.topic_names.lock();
         if names.len() + found.len() > MOST_NAMES {
             names.clear();
         }
@@ -212,7 +213,7 @@ impl Trace {
 
     /// The names of topics; the id as text where the cache has no name.
     fn topic_names(&self, ids: &[Uuid]) -> Vec<String> {
-        let names = lock(&self.shared.topic_names);
+        let names = self.shared.topic_names.lock();
         ids.iter().map(|id| names.get(id).cloned().unwrap_or_else(|| id.to_string())).collect()
     }
 
@@ -232,10 +233,6 @@ impl Trace {
     }
 
     fn rings(&self) -> MutexGuard<'_, Rings> {
-        lock(&self.shared.rings)
+        self.shared.rings.lock()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -18,6 +18,7 @@ use crate::net::{LEADER_LOST, Reply, ResponseBudget};
 use crate::observe::log_limit::LogLimit;
 use crate::security::login::SaslMechanism;
 use bytes::Bytes;
+use ottla_sync::Mutex;
 use ottla_types::record::NodeAddress;
 use ottla_wire::messages::{DefaultPrincipalData, EnvelopeRequest};
 use ottla_wire::{Message, Reader, Text};
@@ -26,7 +27,7 @@ use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
@@ -162,10 +163,6 @@ type PendingReply = (oneshot::Sender<Reply>, Option<Arc<ObjectInUse>>);
 /// Oldest first.
 type PendingReplies = Mutex<VecDeque<PendingReply>>;
 
-fn lock(pending: &PendingReplies) -> MutexGuard<'_, VecDeque<PendingReply>> {
-    pending.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 async fn run(
     route: &LeaderRoute,
     client: &ForwardedClient,
@@ -182,7 +179,7 @@ async fn run(
             Err(error) = relay_responses(source, &pending, budget) => error,
             error = requests::leader_change(route.nodes.clone(), &leader) => error,
         };
-        if !lock(&pending).is_empty() {
+        if !pending.lock().is_empty() {
             return Err(error);
         }
     }
@@ -241,10 +238,10 @@ async fn relay_requests(
     while let Some(QueuedRequest { mut frame, replacement, has_response, reply }) = next {
         // It is pending during the upload too: if it is dropped then, no later request may follow it.
         let mut reply = Some(reply);
-        lock(pending).extend(reply.take_if(|_| has_response).map(|reply| (reply, None)));
+        pending.lock().extend(reply.take_if(|_| has_response).map(|reply| (reply, None)));
         if let Some(replacement) = replacement
             && let Some((addresses, object)) = replacement.await.filter(|(_, object)| object.is_open())
-            && let Some((_, held)) = lock(pending).back_mut()
+            && let Some((_, held)) = pending.lock().back_mut()
         {
             (frame, *held) = (addresses, Some(object));
         }
@@ -267,7 +264,7 @@ async fn relay_responses(
         let len = source.read_u32().await?;
         let charge = if len > MAX_UNCHARGED_BYTES { Some(budget.charge(len.into()).await) } else { None };
         let response = requests::read_frame_of(&mut source, len).await?;
-        let (reply, _object) = lock(pending).pop_front().ok_or(io::ErrorKind::InvalidData)?;
+        let (reply, _object) = pending.lock().pop_front().ok_or(io::ErrorKind::InvalidData)?;
         // A client that has left needs no response.
         let _ = reply.send(Reply::Send(vec![response], charge));
     }

@@ -12,10 +12,11 @@ use crate::host::Host;
 use bytes::Bytes;
 use ottla_core::config::Settings;
 use ottla_store::{DataObjects, OBJECT_CAPACITY};
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::{ObjectAddress, TopicPartition};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -112,7 +113,7 @@ impl Uploads {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Replaces the numbers. All earlier ones count as closed.

@@ -3,10 +3,11 @@
 
 use super::meter::{Rate, Windows};
 use ottla_core::config::{Settings, connections_of_addresses};
+use ottla_sync::{Mutex, RwLock};
 use rustix::process::{Resource, getrlimit};
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -57,7 +58,7 @@ impl ConnectionLimits {
 
     /// Takes new settings.
     pub(crate) fn configure(&self, settings: &Settings) {
-        *self.configured.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(Configured::of(settings));
+        *self.configured.write() = Arc::new(Configured::of(settings));
     }
 
     /// Judges a new connection by how many are open: in all, on its listener, and from its address.
@@ -93,7 +94,7 @@ impl ConnectionLimits {
     pub(crate) fn accept_pause(&self, listener: &str) -> Duration {
         let configured = self.configured();
         let now = self.begun.elapsed().as_secs_f64();
-        let mut rates = self.rates.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut rates = self.rates.lock();
         let mut pause = Duration::ZERO;
         for of in [None, Some(listener)] {
             let limit = configured.number(of, "max.connection.creation.rate");
@@ -108,7 +109,7 @@ impl ConnectionLimits {
     }
 
     fn configured(&self) -> Arc<Configured> {
-        Arc::clone(&self.configured.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.configured.read())
     }
 }
 

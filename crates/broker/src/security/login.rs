@@ -16,9 +16,10 @@ use crate::host::LiveAccess;
 use crate::limits::FrameBounds;
 use mechanisms::{Exchange, LoginSuccess, Progress, StoredCredential};
 use ottla_auth::oauthbearer;
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_wire::{ApiKey, Text};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -238,7 +239,7 @@ impl Login {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -15,13 +15,14 @@ use certificates::ChainSummary;
 use files::{FileStamp, TlsFiles};
 use ottla_auth::mapping_rules::MappingRules;
 use ottla_core::config::{Settings, listener_of_store_key};
+use ottla_sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use ottla_tls::Identity;
 use rustls::pki_types::UnixTime;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ServerConfig, SupportedProtocolVersion};
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 use tokio_rustls::TlsAcceptor;
 use verifier::{ClientVerifier, Required};
 
@@ -90,11 +91,11 @@ impl Tls {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, TlsStores> {
-        self.stores.read().unwrap_or_else(PoisonError::into_inner)
+        self.stores.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, TlsStores> {
-        self.stores.write().unwrap_or_else(PoisonError::into_inner)
+        self.stores.write()
     }
 }
 

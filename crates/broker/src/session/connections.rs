@@ -1,10 +1,11 @@
 //! The open connections of this node's clients, for the console. Connections between nodes are not among them.
 
 use super::Session;
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_wire::Uuid;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -65,7 +66,7 @@ impl OpenConnections {
     }
 
     fn lock(&self) -> MutexGuard<'_, SessionTable> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -11,7 +11,7 @@ use ottla_wire::ErrorCode;
 use ottla_wire::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -20,17 +20,13 @@ const REJOIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long after the end of a session the leader checks whether it is isolated.
 const ISOLATION_DELAY: Duration = Duration::from_secs(5);
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Leader {
     pub(super) async fn expire_absent_replicas(self: Arc<Self>) {
         if self.until_stop(sleep(REJOIN_TIMEOUT)).await.is_none() {
             return;
         }
         let nodes = self.context.host.settings().nodes().borrow().clone();
-        let sessions = lock(&self.sessions);
+        let sessions = self.sessions.lock();
         for address in nodes.iter().filter_map(|node| node.address()).filter(|one| !sessions.contains(one)) {
             tracing::warn!(address.host, address.port, "a node has not joined the new leader");
             self.context.host.submit_detached(UnregisterNode(address.clone()));
@@ -78,12 +74,12 @@ impl Leader {
         let is_silent = error.kind() == io::ErrorKind::TimedOut;
         tracing::info!(address.host, address.port, is_silent, "a node has left");
         {
-            let mut sessions = lock(&self.sessions);
+            let mut sessions = self.sessions.lock();
             sessions.remove(&address);
             host.submit_detached(UnregisterNode(address.clone()));
         }
         if is_silent {
-            lock(&self.silent).insert(address, Instant::now());
+            self.silent.lock().insert(address, Instant::now());
             self.check_isolation().await;
         }
         Err(error)
@@ -97,7 +93,7 @@ impl Leader {
         if self.context.host.settled().await.is_err() {
             return;
         }
-        let (sessions, mut silent) = (lock(&self.sessions), lock(&self.silent));
+        let (sessions, mut silent) = (self.sessions.lock(), self.silent.lock());
         silent.retain(|address, since| !sessions.contains(address) && since.elapsed() < 3 * ISOLATION_DELAY);
         if silent.len() > sessions.len() {
             self.is_isolated.send_replace(true);
@@ -120,7 +116,7 @@ impl Leader {
             .first()
             .filter(|_| has_same_names || is_changing)
             .ok_or(ErrorCode::INVALID_REGISTRATION)?;
-        let is_new = lock(&self.sessions).insert(address.clone());
+        let is_new = self.sessions.lock().insert(address.clone());
         is_new.then(|| address.clone()).ok_or(ErrorCode::DUPLICATE_BROKER_REGISTRATION)
     }
 }

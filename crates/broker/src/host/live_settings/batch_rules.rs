@@ -3,11 +3,11 @@
 use ottla_core::Shard;
 use ottla_core::catalog::TopicRef;
 use ottla_core::config::{TopicCompression, TopicSettings};
+use ottla_sync::RwLock;
 use ottla_types::record::CatalogRecord;
 use ottla_types::{Millis, TimestampType, TopicId};
 use ottla_wire::codec::{Compression, Level};
 use std::collections::BTreeMap;
-use std::sync::{PoisonError, RwLock};
 
 /// The requirements of a topic on the bytes of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ impl BatchRules {
 
     /// Takes note of a record that was applied.
     pub(super) fn applied(&self, shard: &Shard, record: &CatalogRecord) {
-        let rules = || self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let rules = || self.0.write();
         match record {
             CatalogRecord::TopicCreated(created) => rules().put(shard, created.id),
             CatalogRecord::TopicConfigured(configured) => rules().put(shard, configured.id),
@@ -70,7 +70,7 @@ impl BatchRules {
     }
 
     pub(super) fn of_topic(&self, topic: &TopicRef) -> BatchRule {
-        let rules = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let rules = self.0.read();
         if rules.by_name.is_empty() {
             return rules.default;
         }

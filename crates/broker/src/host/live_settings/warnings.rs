@@ -1,9 +1,9 @@
 //! Warnings about the configuration. Each is logged once.
 
 use ottla_core::config::key_without_effect;
+use ottla_sync::Mutex;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 /// The warnings that were logged.
 #[derive(Debug, Default)]
@@ -29,7 +29,7 @@ impl Warnings {
         if keys.peek().is_none() {
             return;
         }
-        let mut logged = self.logged_keys.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = self.logged_keys.lock();
         let keys =
             Vec::from_iter(keys.filter(|(_, key)| logged.insert(key)).map(|(name, _)| name)).join(", ");
         if !keys.is_empty() {

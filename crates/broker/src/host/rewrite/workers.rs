@@ -16,9 +16,9 @@ use super::task::Task;
 use ottla_core::config::Settings;
 use ottla_core::partitions::TailRange;
 use ottla_store::LogReader;
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::LogPosition;
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -49,7 +49,7 @@ impl Workers {
     }
 
     fn idle(&self) -> MutexGuard<'_, VecDeque<oneshot::Sender<Delegation>>> {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.idle.lock();
         idle.retain(|worker| !worker.is_closed());
         idle
     }

@@ -2,14 +2,15 @@
 
 use super::exchange::{Ending, Exchange, RequestHead, Stages, TracedFrame, Verdict, joined};
 use super::subjects::Subjects;
-use super::{Arrival, FRAME_CAP, PENDING_OVERHEAD, Trace, TraceFilter, lock, secrets};
+use super::{Arrival, FRAME_CAP, PENDING_OVERHEAD, Trace, TraceFilter, secrets};
 use bytes::Bytes;
 use ottla_core::Refusal;
+use ottla_sync::Mutex;
 use ottla_wire::tables::Direction;
 use ottla_wire::{ApiKey, ErrorCode, Response};
 use std::fmt::Display;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
 use std::time::{Instant, SystemTime};
 
 /// Verdicts that are kept of one exchange, at most.
@@ -66,7 +67,7 @@ impl Notes {
 
     /// Notes why the broker refused something with this code.
     pub(crate) fn verdict(&self, subject: &dyn Display, code: ErrorCode, refusal: &dyn Refusal) {
-        let mut gathered = lock(&self.gathered);
+        let mut gathered = self.gathered.lock();
         if gathered.verdicts.len() >= MOST_VERDICTS {
             gathered.more_verdicts += 1;
             return;
@@ -77,7 +78,7 @@ impl Notes {
 
     /// Notes the error codes of a response.
     pub(crate) fn errors<T: Response>(&self, response: &T) {
-        let mut gathered = lock(&self.gathered);
+        let mut gathered = self.gathered.lock();
         response.error_codes(&mut |code| {
             if code != ErrorCode::NONE && !gathered.errors.contains(&code) {
                 gathered.errors.push(code);
@@ -88,7 +89,7 @@ impl Notes {
     /// Finds the names in the request. A request in a fetch session names only the partitions that change, so the names
     /// of a Fetch without topics are those of its response.
     pub(crate) fn find_subjects(&self, response: Option<&[Bytes]>) -> Subjects {
-        let body = lock(&self.gathered).body.take();
+        let body = self.gathered.lock().body.take();
         let mut subjects = match &body {
             Some(body) => Subjects::of(self.api, self.version, body),
             None => Subjects::default(),
@@ -107,7 +108,7 @@ impl Notes {
     pub(crate) fn set_subjects(&self, trace: &Trace, mut subjects: Subjects) {
         let ids = std::mem::take(&mut subjects.topic_ids);
         subjects.topics.extend(trace.topic_names(&ids));
-        lock(&self.gathered).subjects = subjects;
+        self.gathered.lock().subjects = subjects;
     }
 
     fn stages(&self, written: Option<Instant>) -> Stages {
@@ -241,7 +242,7 @@ impl Recording {
 
 impl Drop for Recording {
     fn drop(&mut self) {
-        let gathered = std::mem::take(&mut *lock(&self.notes.gathered));
+        let gathered = std::mem::take(&mut *self.notes.gathered.lock());
         let Subjects { topics, transactional_ids, groups, .. } = gathered.subjects;
         let exchange = Exchange {
             seq: 0,

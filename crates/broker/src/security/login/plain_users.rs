@@ -4,9 +4,10 @@
 use crate::observe::loggers::AUDIT_TARGET;
 use crate::security::text_file;
 use ottla_auth::plain::PlainUsers;
+use ottla_sync::{Mutex, RwLock};
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 
 /// Operators set log levels by this name, so it does not follow the path of the module.
 const LOGGER: &str = "ottla_broker::login::plain_users";
@@ -49,7 +50,7 @@ impl LivePlainUsers {
     }
 
     pub(super) fn current(&self) -> Arc<PlainUsers> {
-        Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.current.read())
     }
 
     /// The digest of a user's password. It differs after the password has changed.
@@ -64,7 +65,7 @@ impl LivePlainUsers {
     /// Reads the file again. A file that cannot be used is logged once, and the previous users stay in force.
     pub(crate) fn reload(&self, listener: &str) {
         let Some(file) = &self.file else { return };
-        let mut last_read = file.last_read.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last_read = file.last_read.lock();
         let text = text_file::read(&file.path);
         if text == *last_read {
             return;
@@ -72,7 +73,7 @@ impl LivePlainUsers {
         last_read.clone_from(&text);
         match file.users(text) {
             Ok(users) => {
-                *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(users);
+                *self.current.write() = Arc::new(users);
                 tracing::info!(target: AUDIT_TARGET, listener, ?file, "users of PLAIN loaded");
             }
             Err(why) => tracing::error!(target: LOGGER, listener, "{why}; the previous users stay in force"),

@@ -4,9 +4,10 @@
 
 use super::endpoint::Endpoint;
 use ottla_auth::jwt::{KeySet, KeySetError};
+use ottla_sync::{Condvar, Mutex, MutexGuard, RwLock};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -77,7 +78,7 @@ impl KeySource {
 
     /// The keys as they were read last.
     pub(super) fn current(&self) -> Arc<KeySet> {
-        Arc::clone(&self.shared.keys.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.shared.keys.read())
     }
 
     /// Has the keys read again soon, unless that was asked for a short time ago.
@@ -100,7 +101,7 @@ impl Drop for KeySource {
 
 impl KeyState {
     fn wanted(&self) -> MutexGuard<'_, Requests> {
-        self.wanted.lock().unwrap_or_else(PoisonError::into_inner)
+        self.wanted.lock()
     }
 
     fn keep_up_to_date(&self, mut is_read: bool, mut stamp: Stamp) {
@@ -130,7 +131,7 @@ impl KeyState {
     fn wait(&self, pause: Duration) -> Option<bool> {
         let idle = |wanted: &mut Requests| !wanted.stop && !wanted.refresh;
         let waited = self.woken.wait_timeout_while(self.wanted(), pause, idle);
-        let (mut wanted, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        let (mut wanted, _) = waited;
         if wanted.stop { None } else { Some(std::mem::take(&mut wanted.refresh)) }
     }
 
@@ -140,7 +141,7 @@ impl KeyState {
         let parsed = self.endpoint.read().map(|text| KeySet::parse(&text));
         let mut consequence = "the previous keys stay in force";
         if let Ok(Err(KeySetError::NoKey(_))) = parsed {
-            *self.keys.write().unwrap_or_else(PoisonError::into_inner) = Arc::default();
+            *self.keys.write() = Arc::default();
             consequence = "all tokens are refused";
         }
         match parsed.and_then(|keys| keys.map_err(|error| error.to_string())) {
@@ -151,7 +152,7 @@ impl KeyState {
                     keys = keys.len(),
                     "the keys that sign tokens are read"
                 );
-                *self.keys.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(keys);
+                *self.keys.write() = Arc::new(keys);
                 Ok(())
             }
             Err(why) => {
