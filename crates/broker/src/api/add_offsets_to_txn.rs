@@ -12,7 +12,7 @@ use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
-/// S-330: WRITE on the transactional id, READ on the group.
+/// Needs WRITE on the transactional id, READ on the group (S-330).
 pub(crate) fn authorize(
     request: &mut AddOffsetsToTxnRequest,
     rights: &Rights<'_>,

@@ -25,8 +25,8 @@ use ottla_wire::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::collections::BTreeSet;
 
-/// S-328, S-329: WRITE on the transactional id and on each topic; if one topic is denied, the others are not attempted.
-/// Versions 4 and 5 are for brokers and need CLUSTER_ACTION on the cluster.
+/// Needs WRITE on the transactional id and on each topic; if one topic is denied, the others are not attempted (S-328,
+/// S-329). Versions 4 and 5 are for brokers and need CLUSTER_ACTION on the cluster.
 pub(crate) fn authorize(
     request: &mut AddPartitionsToTxnRequest,
     rights: &Rights<'_>,

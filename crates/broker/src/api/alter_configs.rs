@@ -92,7 +92,7 @@ impl From<ResourceResult> for incremental_alter_configs_response::AlterConfigsRe
     }
 }
 
-/// S-337: ALTER_CONFIGS on each topic or group, and on the cluster for the broker's configuration.
+/// Needs ALTER_CONFIGS on each topic or group, and on the cluster for the broker's configuration (S-337).
 pub(crate) fn authorize(
     request: &mut AlterConfigsRequest,
     rights: &Rights<'_>,

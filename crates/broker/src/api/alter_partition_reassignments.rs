@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 /// The most replicas that an error message repeats.
 const SHOWN_REPLICAS: usize = 16;
 
-/// S-345: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-345).
 pub(crate) fn authorize(
     request: &mut AlterPartitionReassignmentsRequest,
     rights: &Rights<'_>,
@@ -78,7 +78,7 @@ pub(crate) async fn answer(
     })
 }
 
-/// what is wrong with the assignment of one partition.
+/// What is wrong with the assignment of one partition.
 fn judge(ctx: &Context, asked: &ReassignablePartition, is_known: bool) -> (ErrorCode, String) {
     if !is_known {
         return (ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "there is no such partition".to_owned());

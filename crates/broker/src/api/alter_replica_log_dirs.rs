@@ -17,7 +17,7 @@ use ottla_wire::{ErrorCode, Text};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// S-338: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-338).
 pub(crate) fn authorize(
     request: &mut AlterReplicaLogDirsRequest,
     rights: &Rights<'_>,

@@ -18,7 +18,7 @@ use ottla_wire::messages::alter_share_group_offsets_response::{
 };
 use ottla_wire::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
 
-/// S-369: READ on the group, READ on each topic.
+/// Needs READ on the group, READ on each topic (S-369).
 pub(crate) fn authorize(
     request: &mut AlterShareGroupOffsetsRequest,
     rights: &Rights<'_>,

@@ -27,7 +27,7 @@ const ITERATIONS: std::ops::RangeInclusive<i32> = 4096..=16_384;
 /// The shortest salt, in bytes (S-143).
 const SHORTEST_SALT: usize = 8;
 
-/// S-140: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-140).
 pub(crate) fn authorize(
     request: &mut AlterUserScramCredentialsRequest,
     rights: &Rights<'_>,
@@ -52,7 +52,7 @@ pub(crate) async fn answer(
     let mut results = Vec::with_capacity(counts.len());
     let (mut names, mut changes) = (Vec::new(), Vec::new());
     for (name, judged) in deletions.chain(upsertions) {
-        // S-141: the unit is the user.
+        // The unit is the user (S-141).
         if counts.get(&name).is_some_and(|count| *count > 1) {
             continue;
         }

@@ -20,7 +20,7 @@ use ottla_wire::{ErrorCode, Text};
 const CLASSIC_MEMBER: i8 = 0;
 const CONSUMER_MEMBER: i8 = 1;
 
-/// S-359: DESCRIBE on each group, and on its topics.
+/// Needs DESCRIBE on each group, and on its topics (S-359).
 pub(crate) fn authorize(
     request: &mut ConsumerGroupDescribeRequest,
     rights: &Rights<'_>,

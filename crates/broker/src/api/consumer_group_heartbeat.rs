@@ -21,7 +21,7 @@ use ottla_wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeat
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::collections::BTreeMap;
 
-/// S-358: READ on the group, and DESCRIBE on every topic that the request names.
+/// Needs READ on the group, and DESCRIBE on every topic that the request names (S-358).
 pub(crate) fn authorize(
     request: &mut ConsumerGroupHeartbeatRequest,
     rights: &Rights<'_>,

@@ -14,7 +14,7 @@ use ottla_wire::messages::create_acls_response::AclCreationResult;
 use ottla_wire::messages::{CreateAclsRequest, CreateAclsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-335: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-335).
 pub(crate) fn authorize(
     request: &mut CreateAclsRequest,
     rights: &Rights<'_>,

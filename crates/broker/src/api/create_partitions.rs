@@ -19,7 +19,7 @@ use ottla_wire::{ErrorCode, Text};
 /// From this version on a topic is refused when the client's quota is used up (KIP-599).
 const STRICT_FROM: i16 = 3;
 
-/// S-341: ALTER on each topic. A topic that is named twice is refused for that.
+/// Needs ALTER on each topic (S-341). A topic that is named twice is refused for that.
 pub(crate) fn authorize(
     request: &mut CreatePartitionsRequest,
     rights: &Rights<'_>,

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 /// From this version on a topic is refused when the client's quota is used up (KIP-599).
 const STRICT_FROM: i16 = 6;
 
-/// S-320, S-321: CREATE on the cluster or on each topic.
+/// Needs CREATE on the cluster or on each topic (S-320, S-321).
 pub(crate) fn authorize(
     request: &mut CreateTopicsRequest,
     rights: &Rights<'_>,
@@ -47,7 +47,8 @@ pub(crate) fn authorize(
     })
 }
 
-/// S-321: a client that may not see the configuration of a topic gets neither that nor the numbers that follow from it.
+/// A client that may not see the configuration of a topic gets neither that nor the numbers that follow from it
+/// (S-321).
 fn hide_configs(topic: &mut CreatableTopicResult) {
     topic.topic_config_error_code = TOPIC_DENIED;
     topic.num_partitions = -1;

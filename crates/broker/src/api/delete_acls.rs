@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// for the first filter that selects it.
 const MAX_REPEATED_BYTES: usize = 1 << 20;
 
-/// S-335: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-335).
 pub(crate) fn authorize(
     request: &mut DeleteAclsRequest,
     rights: &Rights<'_>,

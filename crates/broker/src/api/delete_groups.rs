@@ -13,7 +13,7 @@ use ottla_wire::messages::delete_groups_response::DeletableGroupResult;
 use ottla_wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-343: DELETE on each group.
+/// Needs DELETE on each group (S-343).
 pub(crate) fn authorize(
     request: &mut DeleteGroupsRequest,
     rights: &Rights<'_>,

@@ -14,7 +14,7 @@ use ottla_wire::messages::delete_records_response::{DeleteRecordsPartitionResult
 use ottla_wire::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-324: DELETE on each topic.
+/// Needs DELETE on each topic (S-324).
 pub(crate) fn authorize(
     request: &mut DeleteRecordsRequest,
     rights: &Rights<'_>,

@@ -15,7 +15,7 @@ use ottla_wire::messages::delete_share_group_offsets_response::DeleteShareGroupO
 use ottla_wire::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-369: DELETE on the group, READ on each topic.
+/// Needs DELETE on the group, READ on each topic (S-369).
 pub(crate) fn authorize(
     request: &mut DeleteShareGroupOffsetsRequest,
     rights: &Rights<'_>,

@@ -21,8 +21,8 @@ use std::collections::BTreeMap;
 /// From this version on a topic is refused when the client's quota is used up (KIP-599).
 const STRICT_FROM: i16 = 5;
 
-/// S-322, S-323: DELETE on the cluster, or DESCRIBE and DELETE on each topic. The name of a topic that the request
-/// names by its id is shown to a client that may describe it.
+/// Needs DELETE on the cluster, or DESCRIBE and DELETE on each topic (S-322, S-323). The name of a topic that the
+/// request names by its id is shown to a client that may describe it.
 pub(crate) fn authorize(
     request: &mut DeleteTopicsRequest,
     rights: &Rights<'_>,

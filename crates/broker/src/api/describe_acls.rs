@@ -11,7 +11,7 @@ use ottla_wire::messages::describe_acls_response::{AclDescription, DescribeAclsR
 use ottla_wire::messages::{DescribeAclsRequest, DescribeAclsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-334: DESCRIBE on the cluster.
+/// Needs DESCRIBE on the cluster (S-334).
 pub(crate) fn authorize(
     _request: &mut DescribeAclsRequest,
     rights: &Rights<'_>,

@@ -59,7 +59,7 @@ fn cluster(ctx: &Context, session: &Session, request: &DescribeClusterRequest) -
     response
 }
 
-/// S-354: the operations that the client may do on the cluster; none if it may not describe it.
+/// The operations that the client may do on the cluster; none if it may not describe it (S-354).
 pub(super) fn visible_operations(ctx: &Context, session: &Session) -> i32 {
     let rights = ctx.rights(session);
     if !rights.probes(Operation::Describe, Resource::Cluster) {

@@ -39,7 +39,7 @@ struct Detail {
     documentation: bool,
 }
 
-/// S-336: DESCRIBE_CONFIGS on each topic or group, and on the cluster for the broker's configuration.
+/// Needs DESCRIBE_CONFIGS on each topic or group, and on the cluster for the broker's configuration (S-336).
 pub(crate) fn authorize(
     request: &mut DescribeConfigsRequest,
     rights: &Rights<'_>,
@@ -213,7 +213,7 @@ fn config(row: Row, detail: Detail) -> DescribeConfigsResourceResult {
         };
     }
     let synonyms = row.synonyms.into_iter().filter(|_| detail.synonyms);
-    // passwords are never shown.
+    // Passwords are never shown.
     let is_sensitive = row.kind == Kind::Password;
     let shown = |value: String| (!is_sensitive).then(|| Text::from(value));
     DescribeConfigsResourceResult {

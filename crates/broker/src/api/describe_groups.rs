@@ -13,7 +13,7 @@ use ottla_wire::messages::describe_groups_response::{DescribedGroup, DescribedGr
 use ottla_wire::messages::{DescribeGroupsRequest, DescribeGroupsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-318: DESCRIBE on each group.
+/// Needs DESCRIBE on each group (S-318).
 pub(crate) fn authorize(
     request: &mut DescribeGroupsRequest,
     rights: &Rights<'_>,

@@ -24,7 +24,7 @@ struct PartitionSize {
     bytes: u64,
 }
 
-/// S-339: DESCRIBE on the cluster. Versions before 3 have no field for the error.
+/// Needs DESCRIBE on the cluster (S-339). Versions before 3 have no field for the error.
 pub(crate) fn authorize(
     _request: &mut DescribeLogDirsRequest,
     rights: &Rights<'_>,

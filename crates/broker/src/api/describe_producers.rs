@@ -15,7 +15,7 @@ use ottla_wire::messages::describe_producers_response::{PartitionResponse, Produ
 use ottla_wire::messages::{DescribeProducersRequest, DescribeProducersResponse};
 use ottla_wire::{ErrorCode, Numbers, Text};
 
-/// S-355: READ on each topic. A name that is not legal is refused for that.
+/// Needs READ on each topic (S-355). A name that is not legal is refused for that.
 pub(crate) fn authorize(
     request: &mut DescribeProducersRequest,
     rights: &Rights<'_>,

@@ -16,7 +16,7 @@ use ottla_wire::{ErrorCode, Text};
 /// The topic that represents the quorum. Its only partition is 0.
 const QUORUM: &str = "__cluster_metadata";
 
-/// S-352: DESCRIBE on the cluster.
+/// Needs DESCRIBE on the cluster (S-352).
 pub(crate) fn authorize(
     _request: &mut DescribeQuorumRequest,
     rights: &Rights<'_>,

@@ -23,7 +23,7 @@ use std::ops::Bound;
 /// The most partitions that a request may name. A row takes twenty times the memory of its number.
 const MAX_PARTITIONS: usize = 200_000;
 
-/// S-368: DESCRIBE on each group and on each topic.
+/// Needs DESCRIBE on each group and on each topic (S-368).
 pub(crate) async fn answer(
     ctx: &Context,
     session: &Session,

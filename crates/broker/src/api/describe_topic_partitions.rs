@@ -50,8 +50,8 @@ struct Page {
     next: Option<(String, i32)>,
 }
 
-/// S-362: DESCRIBE on each topic that the request names. Of all topics the answer shows those that the client may
-/// describe.
+/// Needs DESCRIBE on each topic that the request names (S-362). Of all topics the answer shows those that the client
+/// may describe.
 pub(crate) fn authorize(
     request: &mut DescribeTopicPartitionsRequest,
     rights: &Rights<'_>,

@@ -14,7 +14,7 @@ use ottla_wire::messages::{DescribeTransactionsRequest, DescribeTransactionsResp
 use ottla_wire::{ErrorCode, Text};
 use std::collections::BTreeMap;
 
-/// S-356: DESCRIBE on each transactional id. Topics that the client may not describe are not shown.
+/// Needs DESCRIBE on each transactional id (S-356). Topics that the client may not describe are not shown.
 pub(crate) fn authorize(
     request: &mut DescribeTransactionsRequest,
     rights: &Rights<'_>,

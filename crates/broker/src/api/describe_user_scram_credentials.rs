@@ -17,7 +17,7 @@ use ottla_wire::messages::{DescribeUserScramCredentialsRequest, DescribeUserScra
 use ottla_wire::{ErrorCode, Text};
 use std::collections::BTreeMap;
 
-/// S-144, S-145: DESCRIBE on the cluster.
+/// Needs DESCRIBE on the cluster (S-144, S-145).
 pub(crate) fn authorize(
     request: &mut DescribeUserScramCredentialsRequest,
     rights: &Rights<'_>,

@@ -12,7 +12,7 @@ use ottla_wire::messages::elect_leaders_response::{PartitionResult, ReplicaElect
 use ottla_wire::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-344: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-344).
 pub(crate) fn authorize(
     request: &mut ElectLeadersRequest,
     rights: &Rights<'_>,
@@ -39,7 +39,7 @@ pub(crate) async fn answer(
         return Ok(all(&request, ErrorCode::INVALID_REQUEST, &why));
     }
     let Some(topics) = &request.topic_partitions else {
-        // every topic, without partitions, as in Kafka.
+        // Every topic, without partitions, as in Kafka.
         let names = ctx.rows().topics(|topic| Text::from(topic.name.as_str()));
         let result = |topic| ReplicaElectionResult { topic, ..Default::default() };
         let replica_election_results = names.await?.into_iter().map(result).collect();

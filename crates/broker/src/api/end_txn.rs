@@ -12,7 +12,7 @@ use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{EndTxnRequest, EndTxnResponse};
 
-/// S-331: WRITE on the transactional id.
+/// Needs WRITE on the transactional id (S-331).
 pub(crate) fn authorize(
     request: &mut EndTxnRequest,
     rights: &Rights<'_>,

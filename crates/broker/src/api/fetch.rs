@@ -120,7 +120,7 @@ fn row_bytes(row: &PartitionData) -> usize {
     FIXED + OF_ABORTED * aborted + row.records.as_ref().map_or(0, Records::len)
 }
 
-/// S-305: whether a follower fetches, not a consumer.
+/// Whether a follower fetches, not a consumer (S-305).
 fn is_follower(request: &FetchRequest, version: i16) -> bool {
     let replica = if version < 15 { request.replica_id } else { request.replica_state.replica_id };
     replica >= 0
@@ -137,7 +137,7 @@ struct FetchAccess<'a> {
 impl FetchAccess<'_> {
     /// Reads the partitions that the client may read. A row for each partition, in order.
     ///
-    /// S-303 to S-305: a follower needs CLUSTER_ACTION on the cluster, a consumer READ on each topic. A fetch session
+    /// A follower needs CLUSTER_ACTION on the cluster, a consumer READ on each topic (S-303 to S-305). A fetch session
     /// holds its topics, so they are checked with each request of the session, and again after a wait during which ACLs
     /// have changed (S-02).
     async fn read(
@@ -228,7 +228,7 @@ fn filled(ctx: &Context, records: PartitionRecords, isolation: Isolation) -> Par
         high_watermark: plan.high_watermark.0,
         last_stable_offset: plan.last_stable.0,
         log_start_offset: plan.log_start.0,
-        // T-204: null unless the client reads committed records only.
+        // Null unless the client reads committed records only (T-204).
         aborted_transactions: (isolation == Isolation::Committed)
             .then(|| plan.aborted.iter().map(entry).collect()),
         records: Some(Records::from(chunks)),

@@ -17,7 +17,7 @@ pub(super) const SHARE: i8 = 2;
 /// The error message where there is no error.
 const NONE: Text = Text::from_static("NONE");
 
-/// S-314 to S-316: DESCRIBE on each group or transactional id; for share groups CLUSTER_ACTION on the cluster.
+/// Needs DESCRIBE on each group or transactional id; for share groups CLUSTER_ACTION on the cluster (S-314 to S-316).
 pub(crate) fn authorize(
     request: &mut FindCoordinatorRequest,
     rights: &Rights<'_>,

@@ -13,7 +13,7 @@ use ottla_types::acl::Operation;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{HeartbeatRequest, HeartbeatResponse};
 
-/// S-317: READ on the group.
+/// Needs READ on the group (S-317).
 pub(crate) fn authorize(
     request: &mut HeartbeatRequest,
     rights: &Rights<'_>,

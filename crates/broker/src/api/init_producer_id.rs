@@ -15,7 +15,8 @@ use ottla_types::{Millis, ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
-/// S-325, S-326: WRITE on the transactional id; without one IDEMPOTENT_WRITE on the cluster, or WRITE on any topic.
+/// Needs WRITE on the transactional id; without one IDEMPOTENT_WRITE on the cluster, or WRITE on any topic (S-325,
+/// S-326).
 pub(crate) fn authorize(
     request: &mut InitProducerIdRequest,
     rights: &Rights<'_>,
@@ -75,7 +76,7 @@ pub(crate) async fn answer(
     })
 }
 
-/// T-37: a response with an error has no id and no epoch.
+/// A response with an error has no id and no epoch (T-37).
 fn refused(code: ErrorCode) -> InitProducerIdResponse {
     InitProducerIdResponse { error_code: code.0, producer_id: -1, producer_epoch: -1, ..Default::default() }
 }
@@ -84,7 +85,7 @@ fn code(error: InitError, version: i16) -> ErrorCode {
     match error {
         InitError::NoId => ErrorCode::INVALID_REQUEST,
         InitError::BadTimeout => ErrorCode::INVALID_TRANSACTION_TIMEOUT,
-        // T-38
+        // Versions before 4 do not know PRODUCER_FENCED (T-38).
         InitError::Fenced if version <= 3 => ErrorCode::INVALID_PRODUCER_EPOCH,
         InitError::Fenced => ErrorCode::PRODUCER_FENCED,
         InitError::NoMemory => ErrorCode::POLICY_VIOLATION,

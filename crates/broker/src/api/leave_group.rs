@@ -16,7 +16,7 @@ use ottla_wire::messages::leave_group_response::MemberResponse;
 use ottla_wire::messages::{LeaveGroupRequest, LeaveGroupResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-317: READ on the group.
+/// Needs READ on the group (S-317).
 pub(crate) fn authorize(
     request: &mut LeaveGroupRequest,
     rights: &Rights<'_>,

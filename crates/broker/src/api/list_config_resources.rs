@@ -20,7 +20,7 @@ use std::ops::Bound;
 /// The types that have configurations.
 const TYPES: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
-/// S-361: DESCRIBE_CONFIGS on the cluster.
+/// Needs DESCRIBE_CONFIGS on the cluster (S-361).
 pub(crate) fn authorize(
     _request: &mut ListConfigResourcesRequest,
     rights: &Rights<'_>,

@@ -33,7 +33,7 @@ pub(crate) async fn answer(
         next.map(|group| group.group_id.to_owned())
     };
     let mut groups = ctx.rows().scan(scan).await?;
-    // S-319: a client that may not describe the cluster sees the groups that it may describe.
+    // A client that may not describe the cluster sees the groups that it may describe (S-319).
     let rights = ctx.rights(session);
     if !rights.probes(Operation::Describe, Resource::Cluster) {
         groups.retain(|group| rights.probes(Operation::Describe, Resource::Group(&group.group_id)));

@@ -39,7 +39,7 @@ const INLINE_BYTES: usize = 256 << 10;
 /// The most batches that a network thread searches for one request.
 const INLINE_SEARCHES: usize = 8;
 
-/// S-306: DESCRIBE on each topic.
+/// Needs DESCRIBE on each topic (S-306).
 pub(crate) fn authorize(
     request: &mut ListOffsetsRequest,
     rights: &Rights<'_>,

@@ -11,7 +11,7 @@ use ottla_wire::messages::list_partition_reassignments_response::{
 use ottla_wire::messages::{ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-346: DESCRIBE on the cluster. The partitions of the request are repeated without replicas.
+/// Needs DESCRIBE on the cluster (S-346). The partitions of the request are repeated without replicas.
 pub(crate) fn authorize(
     request: &mut ListPartitionReassignmentsRequest,
     rights: &Rights<'_>,

@@ -59,7 +59,7 @@ pub(crate) async fn answer(
         None => None,
     };
     let mut transaction_states = ctx.rows().scan(scan).await?;
-    // S-357: ids that the client may not describe are not shown.
+    // Ids that the client may not describe are not shown (S-357).
     let rights = ctx.rights(session);
     transaction_states.retain(|state| {
         rights.probes(Operation::Describe, Resource::TransactionalId(&state.transactional_id))

@@ -52,7 +52,7 @@ impl From<&Topic> for TopicView {
     }
 }
 
-/// S-307, S-308: DESCRIBE on each topic. The name of a denied topic is shown only if the request named it.
+/// Needs DESCRIBE on each topic (S-307, S-308). The name of a denied topic is shown only if the request named it.
 pub(crate) fn authorize(
     request: &mut MetadataRequest,
     rights: &Rights<'_>,
@@ -224,7 +224,7 @@ async fn by_name(
     Ok(names.into_iter().map(topic).collect())
 }
 
-/// S-310: the topics that the client may create, by a right on the cluster or on the topic. The others are put into
+/// The topics that the client may create, by a right on the cluster or on the topic (S-310). The others are put into
 /// `denied`.
 fn may_be_created(
     ctx: &Context,

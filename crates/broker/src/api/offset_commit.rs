@@ -21,7 +21,7 @@ use ottla_wire::messages::offset_commit_response::{
 };
 use ottla_wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
-/// S-311: READ on the group and on each topic.
+/// Needs READ on the group and on each topic (S-311).
 pub(crate) fn authorize(
     request: &mut OffsetCommitRequest,
     rights: &Rights<'_>,

@@ -17,7 +17,7 @@ use ottla_wire::messages::offset_delete_response::{
 };
 use ottla_wire::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
-/// S-347: DELETE on the group, READ on each topic.
+/// Needs DELETE on the group, READ on each topic (S-347).
 pub(crate) fn authorize(
     request: &mut OffsetDeleteRequest,
     rights: &Rights<'_>,

@@ -21,8 +21,8 @@ use ottla_wire::{ErrorCode, Text};
 use query::{Query, without};
 use std::collections::BTreeMap;
 
-/// S-312, S-313: DESCRIBE on each group, and on each topic that the request names. Of all topics the answer shows those
-/// that the client may describe.
+/// Needs DESCRIBE on each group, and on each topic that the request names (S-312, S-313). Of all topics the answer
+/// shows those that the client may describe.
 pub(crate) fn authorize(
     request: &mut OffsetFetchRequest,
     rights: &Rights<'_>,
@@ -110,7 +110,7 @@ pub(crate) async fn answer(
     let groups = if version < 8 { vec![the_only(request)] } else { request.groups };
     let query = Query { require_stable, by_id: version >= 10 };
     let rights = ctx.rights(session);
-    // S-312: of all topics, the client sees those that it may describe.
+    // Of all topics, the client sees those that it may describe (S-312).
     let is_visible = |topic: &str| rights.probes(Operation::Describe, Resource::Topic(topic));
     let groups = query.read(ctx, groups, is_visible).await?;
     if version >= 8 {

@@ -13,7 +13,7 @@ use ottla_wire::messages::offset_for_leader_epoch_response::{EpochEndOffset, Off
 use ottla_wire::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-327: CLUSTER_ACTION on the cluster, or DESCRIBE on each topic.
+/// Needs CLUSTER_ACTION on the cluster, or DESCRIBE on each topic (S-327).
 pub(crate) fn authorize(
     request: &mut OffsetForLeaderEpochRequest,
     rights: &Rights<'_>,

@@ -41,8 +41,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// S-301, S-302: WRITE on the transactional id of transactional batches, also if the request has no id, and WRITE on
-/// each topic.
+/// Needs WRITE on the transactional id of transactional batches, also if the request has no id, and WRITE on each topic
+/// (S-301, S-302).
 pub(crate) fn authorize(
     request: &mut ProduceRequest,
     rights: &Rights<'_>,

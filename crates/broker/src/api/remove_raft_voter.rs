@@ -10,7 +10,7 @@ use ottla_types::acl::Operation;
 use ottla_wire::messages::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-353: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-353).
 pub(crate) fn authorize(
     _request: &mut RemoveRaftVoterRequest,
     rights: &Rights<'_>,

@@ -26,7 +26,7 @@ pub(crate) async fn answer(
             Outcome::Send(SaslAuthenticateResponse { session_lifetime_ms: lifetime, ..accepted(token) })
         }
         TokenOutcome::Failed(why, delay) => {
-            // S-107: neither the answer nor the end of the connection comes at once.
+            // Neither the answer nor the end of the connection comes at once (S-107).
             sleep(delay).await;
             let refused = refused(ErrorCode::SASL_AUTHENTICATION_FAILED, &why);
             Outcome::SendAndClose(refused, format!("authentication failed: {why:?}"))

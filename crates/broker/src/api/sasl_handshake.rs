@@ -15,7 +15,7 @@ pub(crate) async fn answer(
     version: i16,
 ) -> Outcome<SaslHandshakeResponse> {
     let outcome = match session.login() {
-        // S-100: this listener has no SASL.
+        // This listener has no SASL (S-100).
         None => Handshake::Illegal,
         Some(login) => login.handshake(&request.mechanism, version == 0, Instant::now()),
     };

@@ -15,7 +15,7 @@ use ottla_wire::messages::share_acknowledge_response::{PartitionData, ShareAckno
 use ottla_wire::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use ottla_wire::{ApiKey, ErrorCode};
 
-/// S-364: READ on the group. The topics are checked with their acknowledgements.
+/// Needs READ on the group (S-364). The topics are checked with their acknowledgements.
 pub(crate) fn authorize(
     request: &mut ShareAcknowledgeRequest,
     rights: &Rights<'_>,

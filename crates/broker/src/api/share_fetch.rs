@@ -32,7 +32,7 @@ use tokio::time::{Instant, sleep_until};
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
 
-/// S-364: READ on the group. The session holds the topics, so they are checked before each acquisition.
+/// Needs READ on the group (S-364). The session holds the topics, so they are checked before each acquisition.
 pub(crate) fn authorize(
     request: &mut ShareFetchRequest,
     rights: &Rights<'_>,

@@ -15,7 +15,7 @@ use ottla_wire::messages::share_group_describe_response::{
 use ottla_wire::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-365: DESCRIBE on each group, and on its topics.
+/// Needs DESCRIBE on each group, and on its topics (S-365).
 pub(crate) fn authorize(
     request: &mut ShareGroupDescribeRequest,
     rights: &Rights<'_>,

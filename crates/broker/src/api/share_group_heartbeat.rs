@@ -14,7 +14,7 @@ use ottla_wire::messages::share_group_heartbeat_response::{Assignment, TopicPart
 use ottla_wire::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-363: READ on the group, and DESCRIBE on every topic that the request names.
+/// Needs READ on the group, and DESCRIBE on every topic that the request names (S-363).
 pub(crate) fn authorize(
     request: &mut ShareGroupHeartbeatRequest,
     rights: &Rights<'_>,

@@ -21,7 +21,7 @@ use ottla_wire::{ErrorCode, Text};
 /// The TopologyDescriptionStatus of a group without a description.
 const NOT_STORED: i8 = 1;
 
-/// S-365: DESCRIBE on each group, and on its topics.
+/// Needs DESCRIBE on each group, and on its topics (S-365).
 pub(crate) fn authorize(
     request: &mut StreamsGroupDescribeRequest,
     rights: &Rights<'_>,

@@ -29,7 +29,7 @@ const ACCEPTABLE_RECOVERY_LAG: i64 = 10_000;
 const NAMED_FAILURES: usize = 3;
 const FAILURE_CHARS: usize = 1000;
 
-/// S-366: READ on the group, and DESCRIBE on every topic of the topology.
+/// Needs READ on the group, and DESCRIBE on every topic of the topology (S-366).
 pub(crate) fn authorize(
     request: &mut StreamsGroupHeartbeatRequest,
     rights: &Rights<'_>,

@@ -11,7 +11,7 @@ use ottla_wire::messages::{
     StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
 };
 
-/// S-367: READ on the group.
+/// Needs READ on the group (S-367).
 pub(crate) fn authorize(
     request: &mut StreamsGroupTopologyDescriptionUpdateRequest,
     rights: &Rights<'_>,

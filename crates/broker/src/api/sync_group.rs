@@ -14,7 +14,7 @@ use ottla_types::acl::Operation;
 use ottla_wire::messages::{SyncGroupRequest, SyncGroupResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-317: READ on the group. A request of version 5 or later without its protocol is refused for that first.
+/// Needs READ on the group (S-317). A request of version 5 or later without its protocol is refused for that first.
 pub(crate) fn authorize(
     request: &mut SyncGroupRequest,
     rights: &Rights<'_>,

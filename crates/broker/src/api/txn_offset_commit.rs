@@ -26,7 +26,7 @@ use ottla_wire::messages::txn_offset_commit_response::{
 };
 use ottla_wire::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
-/// S-333: WRITE on the transactional id, READ on the group and on each topic.
+/// Needs WRITE on the transactional id, READ on the group and on each topic (S-333).
 pub(crate) fn authorize(
     request: &mut TxnOffsetCommitRequest,
     rights: &Rights<'_>,
@@ -117,7 +117,7 @@ fn row((partition_index, code): (i32, ErrorCode)) -> TxnOffsetCommitResponsePart
 /// A fenced producer always gets INVALID_PRODUCER_EPOCH here (T-163, T-220).
 fn code(error: OffsetError, version: i16) -> ErrorCode {
     match offset_code(error, version >= 6) {
-        // G-82: version 6 has the codes of KIP-848.
+        // Version 6 has the codes of KIP-848 (G-82).
         Ok(ErrorCode::STALE_MEMBER_EPOCH) if version < 6 => ErrorCode::ILLEGAL_GENERATION,
         Ok(_) if version >= 6 && error == OffsetError::Fenced(CommitFencing::UnknownGroup) => {
             ErrorCode::GROUP_ID_NOT_FOUND

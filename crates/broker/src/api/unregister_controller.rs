@@ -8,7 +8,7 @@ use ottla_types::acl::Operation;
 use ottla_wire::messages::{UnregisterControllerRequest, UnregisterControllerResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-353: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-353).
 pub(crate) fn authorize(
     _request: &mut UnregisterControllerRequest,
     rights: &Rights<'_>,

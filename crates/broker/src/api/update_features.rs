@@ -19,7 +19,7 @@ use ottla_wire::{ErrorCode, Text};
 const UPGRADE_TYPES: std::ops::RangeInclusive<i8> = 1..=3;
 const UPGRADE: i8 = 1;
 
-/// S-353: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-353).
 pub(crate) fn authorize(
     _request: &mut UpdateFeaturesRequest,
     rights: &Rights<'_>,

@@ -21,7 +21,7 @@ use ottla_wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// S-332: ALTER or CLUSTER_ACTION on the cluster.
+/// Needs ALTER or CLUSTER_ACTION on the cluster (S-332).
 pub(crate) fn authorize(
     request: &mut WriteTxnMarkersRequest,
     rights: &Rights<'_>,

@@ -106,7 +106,7 @@ impl Telemetry {
         let codec =
             admit(self.instances.lock().touch(id, &subscription, connection, now), push, &subscription, now)?;
         let Payload { mut points, dropped } = self.decode(codec, push.payload)?;
-        // only an accepted push terminates an instance.
+        // Only an accepted push terminates an instance.
         if push.is_terminating {
             self.instances.lock().touch(id, &subscription, connection, now).terminate();
         }

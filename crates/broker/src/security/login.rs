@@ -164,7 +164,7 @@ impl Login {
             Phase::Open if state.expires.is_some() && pause_over => {}
             Phase::Open | Phase::Tokens { .. } | Phase::Failed => return Handshake::Illegal,
         }
-        // S-118: a connection keeps its mechanism.
+        // A connection keeps its mechanism (S-118).
         let previous = state.mechanism;
         let enabled = self
             .options
@@ -226,7 +226,7 @@ impl Login {
         success: LoginSuccess,
         now: Instant,
     ) -> TokenOutcome {
-        // S-115: a login lasts no longer than its credential.
+        // A login lasts no longer than its credential (S-115).
         let most = self.options.mechanisms.get(&mechanism).copied().flatten();
         let lifetime = most.into_iter().chain(success.lifetime).min();
         state.principal = Some(Text::from(success.principal));
@@ -244,7 +244,7 @@ impl Login {
 }
 
 impl State {
-    /// S-118.
+    /// Refuses a reauthentication as another principal (S-118).
     fn check_same_principal(&self, progress: Progress) -> Result<Progress, LoginFailure> {
         match (&self.principal, &progress) {
             (Some(before), Progress::Success(LoginSuccess { principal, .. })) if **before != **principal => {

@@ -167,7 +167,7 @@ impl TlsPolicy {
             "requested" => Required::IfSent,
             _ => Required::No,
         };
-        // S-27.
+        // With SASL the general key has no effect, as in Kafka (S-27).
         if protocol.has_sasl()
             && required != Required::No
             && settings.given_for(listener, "ssl.client.auth").is_none()

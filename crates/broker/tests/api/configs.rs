@@ -114,7 +114,7 @@ async fn all_keys_of_a_topic_and_of_the_broker_are_shown() {
             assert_eq!(config.config_type != 0, version >= 3, "{}", config.name);
             let documented = config.documentation.as_ref().is_some_and(|text| !text.is_empty());
             assert_eq!(documented, version >= 3, "{}", config.name);
-            // passwords are sensitive, and their values are never shown.
+            // Passwords are sensitive, and their values are never shown.
             assert_eq!(
                 config.is_sensitive,
                 config.name.ends_with("password") || SECRET.contains(&&*config.name)

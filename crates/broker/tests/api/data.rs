@@ -135,7 +135,7 @@ async fn what_is_produced_is_fetched_in_every_version_and_codec() {
             batch.check_crc().unwrap();
             assert_eq!(batch.records(1 << 20).unwrap().iter().count(), 3);
         }
-        // B-70: a fetch from an offset inside a batch returns the whole batch.
+        // A fetch from an offset inside a batch returns the whole batch (B-70).
         let inside = only(peer.call(&fetch_request(id, version, 4), version).await);
         assert_eq!(batches(&inside)[0].header().base_offset, 3);
     }

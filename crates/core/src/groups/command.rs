@@ -395,7 +395,7 @@ words! { CommitFencing:
     CommitFencing::RebalanceInProgress => "the member's generation has no assignment yet",
 }
 
-/// Why a group does not take offsets, by the table of T-165.
+/// Why a group does not take offsets (T-165).
 pub(super) fn refuse_commit(error: CommitFencing, facts: Facts) -> Rejection<CommitFencing> {
     Rejection::by("T-165", error, facts)
 }

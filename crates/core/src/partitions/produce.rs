@@ -92,7 +92,7 @@ impl Partitions {
         }
     }
 
-    /// T-62, T-63: a transaction that is open at the partition needs no further question.
+    /// A transaction that is open at the partition needs no further question (T-62, T-63).
     fn known_to_partition(&self, at: TopicPartition, batch: &BatchSummary) -> ProducerStanding {
         let partition = self.get(at);
         let Some(known) = partition.and_then(|partition| partition.producer(batch.producer_id)) else {

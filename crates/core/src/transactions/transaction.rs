@@ -303,7 +303,7 @@ impl Transaction {
         }
     }
 
-    /// EndTxn with the producer's last epoch, the one before the current: the columns "E = cur-1" of T-102.
+    /// EndTxn with the producer's last epoch, the one before the current (T-102, columns "E = cur-1").
     fn judge_end_again(&self, end: &EndTxn) -> Result<Option<EndDecision>, Rejection<EndError>> {
         let fenced = |rule| Err(Rejection::by(rule, EndError::Fenced, self.epochs(end.producer_epoch)));
         match (self.state.status, end.commit) {
@@ -341,7 +341,7 @@ impl Transaction {
     }
 
     fn completed(&self, commit: bool, now: Millis) -> TransactionState {
-        // T-108: an abort of nothing starts and ends now.
+        // An abort of nothing starts and ends now (T-108).
         let started = if self.is_ongoing() { self.state.started } else { now };
         let status = match commit {
             true => TransactionStatus::CompleteCommit,

@@ -270,20 +270,20 @@ impl Play<'_> {
         let unchanged = now.as_ref().map(|state| (state.epoch, state.status, state.last_epoch))
             == before.map(|state| (state.epoch, state.status, state.last_epoch));
         match (self.event, self.cell) {
-            // T-30: a client without a pair takes over from the previous one, even from itself.
+            // A client without a pair takes over from the previous one, even from itself (T-30).
             (Event::Ask(ask, Who::None), _) if ask.is_init() => {
                 let state = before.unwrap();
                 let rotates = state.epoch.0 == 32766;
                 let epoch = if rotates { ProducerEpoch(0) } else { state.epoch.bumped() };
                 assert_eq!(again.pair().map(|pair| pair.1), Some(epoch), "{}", self.name);
             }
-            // T-39: the pair that was fenced is the last one now; its owner gets the epoch after the abort.
+            // The pair that was fenced is the last one now; its owner gets the epoch after the abort (T-39).
             (Event::Ask(_, Who::Current), "again+>A*") => {
                 let state = before.unwrap();
                 assert_eq!(again.pair(), Some((state.producer_id, state.epoch)), "{}", self.name);
             }
-            // T-28, T-31: the pair of an id that has expired is worth a new one once; so is one that aborts what is
-            // open.
+            // The pair of an id that has expired is worth a new one once; so is one that aborts what is open (T-28,
+            // T-31).
             (Event::Ask(_, _), "new>E" | "again+>A*") => {
                 assert_eq!((again.word(), unchanged), ("fenced", true), "{}: {again:?}", self.name);
             }

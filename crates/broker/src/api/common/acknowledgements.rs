@@ -105,7 +105,7 @@ impl Acknowledgements {
         }
     }
 
-    /// Applies them at the first poll, and returns when they are durable. S-364: READ on each topic.
+    /// Applies them at the first poll, and returns when they are durable. Needs READ on each topic (S-364).
     pub(crate) async fn submit(
         mut self,
         ctx: &Context,

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 /// The most partitions that a heartbeat may list. They are copied and sorted outside the memory budget of requests.
 pub(crate) const MAX_OWNED_PARTITIONS: usize = 1 << 20;
 
-/// G-06: READ on the group, and DESCRIBE on each of the topics.
+/// Needs READ on the group, and DESCRIBE on each of the topics (G-06).
 pub(crate) fn authorize<'a, R>(
     rights: &Rights<'_>,
     group_id: &str,

@@ -189,7 +189,7 @@ impl Display for BatchRefusal {
 
 impl ottla_core::Refusal for BatchRefusal {
     fn rule(&self) -> Option<&'static str> {
-        // The bytes of a batch are checked in the order of T-40.
+        // A refusal without a reason of its own comes from the checks of the bytes of a batch (T-40).
         self.reason.as_ref().map_or(Some("T-40"), |reason| reason.rule())
     }
 }

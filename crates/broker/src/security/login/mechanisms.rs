@@ -263,7 +263,7 @@ fn scram_final(
 ) -> Result<Progress, LoginFailure> {
     let user = exchange.first().user.clone();
     let last_token = exchange.finish(token).map_err(|error| LoginFailure::of_scram(&user, &error))?;
-    // S-01: a client can wait between its two messages.
+    // A client can wait between its two messages (S-01).
     if credential.as_ref().is_none_or(|credential| credential.is_revoked(context.access)) {
         return Err(LoginFailure::private(&user, "the credential was revoked during the login"));
     }

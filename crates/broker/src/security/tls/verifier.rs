@@ -78,7 +78,7 @@ impl ClientCertVerifier for ClientVerifier {
             return Err(self.refuse(&refusal.to_string(), refusal.kind()));
         }
         if let Some(Err(reason)) = self.mapping_rules.as_ref().map(|rules| client_name(rules, certificate)) {
-            // S-54: rustls sends the alert access_denied for this error.
+            // rustls sends the alert access_denied for this error (S-54).
             return Err(self.refuse(&reason, CertificateError::ApplicationVerificationFailure));
         }
         Ok(ClientCertVerified::assertion())

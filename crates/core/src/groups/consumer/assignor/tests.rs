@@ -14,7 +14,8 @@ fn subscribes(mask: u16, topic: TopicId) -> bool {
     mask >> topic.0[0] & 1 == 1
 }
 
-/// Assigns topics of these sizes to members whose subscriptions are bit masks, and checks G-60 and G-64.
+/// Assigns topics of these sizes to members whose subscriptions are bit masks. Checks that the same input gives
+/// the same target (G-60), and that each partition goes to exactly one of its subscribers (G-64).
 fn assign(assignor: &str, sizes: &[i32], masks: &[u16], previous: &[Vec<TopicPartition>]) -> Targets {
     let topics = |mask| {
         (0..)
