@@ -72,8 +72,9 @@ impl Membership {
         let listeners =
             listeners.iter().map(|one| (one.name().to_owned(), node_address(one.advertised()))).collect();
         let registration = RegisterNode { zone, listeners, internal: None, max_level };
-        let (mut tasks, stop, is_isolated) =
-            (JoinSet::new(), watch::Sender::new(false), watch::Sender::new(false));
+        let mut tasks = JoinSet::new();
+        let stop = watch::Sender::new(false);
+        let is_isolated = watch::Sender::new(false);
         if host.replica().is_none() {
             let registration = RegisterNode { internal: Some(node_address(&internal)), ..registration };
             if let Some((_, address)) = registration.listeners.first() {

@@ -81,7 +81,8 @@ impl Worker {
             // A simulated leader has no thread that could wait for a replica, so it does all jobs itself.
             return std::future::pending().await;
         }
-        let (mut stream, mut outcome) = (requests::connect(key, leader).await?, None);
+        let mut stream = requests::connect(key, leader).await?;
+        let mut outcome = None;
         loop {
             let report = JobReport { is_running: false, outcome: outcome.take() };
             let JobResponse { assignment } = requests::call_private(&mut stream, PURPOSE, &report).await?;

@@ -68,7 +68,8 @@ pub(super) async fn accept_nodes(
         refusals: LogLimit::default(),
         stop: stop.clone(),
     });
-    let (mut connections, mut handshakes) = (JoinSet::new(), VecDeque::<oneshot::Sender<()>>::new());
+    let mut connections = JoinSet::new();
+    let mut handshakes = VecDeque::<oneshot::Sender<()>>::new();
     connections.spawn(Arc::clone(&leader).expire_absent_replicas());
     for number in FIRST_CONNECTION_NUMBER.. {
         let accepted = tokio::select! {
@@ -123,7 +124,8 @@ impl Leader {
         let Some(Ok(request)) = self.until_stop(in_time(PeerRequest::read(&mut stream))).await else {
             return;
         };
-        let (host, purpose) = (&self.context.host, request.header.client_id.clone());
+        let host = &self.context.host;
+        let purpose = request.header.client_id.clone();
         let error = match request.header.api_key {
             ApiKey::ENVELOPE if purpose.as_deref() == Some(objects::PURPOSE) => {
                 self.until_stop(objects::serve(host, stream, request)).await.and_then(Result::err)

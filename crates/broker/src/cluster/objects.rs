@@ -52,7 +52,8 @@ pub(super) async fn serve(
 ) -> io::Result<Infallible> {
     let mut block = OpenBlock { host, end: 0 };
     loop {
-        let (remaining, mut reserved) = (request.decode_private::<ObjectNumbers>()?.start..block.end, 0..0);
+        let remaining = request.decode_private::<ObjectNumbers>()?.start..block.end;
+        let mut reserved = 0..0;
         host.submit_detached(CloseObjects { remaining: remaining.clone() });
         if remaining.is_empty() {
             reserved = host.submit(ReserveObjects).await.map_err(io::Error::other)?.unwrap_or(0..0);
@@ -74,7 +75,8 @@ impl Drop for BlockInUse<'_> {
 
 /// The replica's side.
 pub(super) async fn keep_numbers(route: &LeaderRoute, leader: &NodeAddress) -> io::Result<Infallible> {
-    let (mut stream, block) = (requests::connect(&route.key, leader).await?, BlockInUse(&route.uploads));
+    let mut stream = requests::connect(&route.key, leader).await?;
+    let block = BlockInUse(&route.uploads);
     loop {
         let remaining = ObjectNumbers::from(block.0.remaining_numbers());
         let ObjectNumbers { start, end } = requests::call_private(&mut stream, PURPOSE, &remaining).await?;

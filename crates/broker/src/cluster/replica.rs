@@ -69,7 +69,8 @@ pub(super) async fn keep_session(
     loop {
         let Err(error) = session.attempt().await;
         replica.lose_leader();
-        let (has_joined, isolation) = (session.joined.borrow().is_some(), session.last_contact.elapsed());
+        let has_joined = session.joined.borrow().is_some();
+        let isolation = session.last_contact.elapsed();
         if has_joined && isolation > MAX_ISOLATION {
             tracing::warn!(%error, "the leader cannot be reached; this node stops serving clients");
             return host.stop();
@@ -96,7 +97,10 @@ impl Session<'_> {
     }
 
     async fn run(&mut self, leader: &NodeAddress) -> io::Result<Infallible> {
-        let (replica, route, worker, key) = (self.replica, self.route, self.worker, &self.route.key);
+        let replica = self.replica;
+        let route = self.route;
+        let worker = self.worker;
+        let key = &self.route.key;
         let (mut news, indexes) =
             tokio::try_join!(requests::connect(key, leader), requests::connect(key, leader))?;
         let registered_at = self.register(&mut news).await?;

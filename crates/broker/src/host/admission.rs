@@ -39,8 +39,10 @@ impl Machine {
     pub(super) fn admit(&mut self, now: Millis) {
         while !self.failed {
             let tail = self.rewriter.tail(&self.shard, &self.log);
-            let (bound, stuck) = (self.rewriter.bound, self.rewriter.is_stuck());
-            let (log, waits_for_log) = (&self.log, &mut self.waits_for_log);
+            let bound = self.rewriter.bound;
+            let stuck = self.rewriter.is_stuck();
+            let log = &self.log;
+            let waits_for_log = &mut self.waits_for_log;
             let may_leave = |growth: Tail| {
                 let has_verdict = stuck || bound.takes(tail, in_log(growth));
                 let must_wait = has_verdict && !log.is_ready(growth.bytes);
@@ -84,7 +86,8 @@ impl Machine {
                 self.throttle.managed(bytes, took);
             }
         }
-        let (durable, waiting) = (self.durable, !self.waiting.is_empty());
+        let durable = self.durable;
+        let waiting = !self.waiting.is_empty();
         let conditions = RewriteConditions { durable, waiting, disk_pressure: self.space.pressure(now) };
         self.rewriter.consider(now, &self.shard, &self.log, conditions);
         self.housekeeping.pin(self.rewriter.reads());

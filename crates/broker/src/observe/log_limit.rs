@@ -45,7 +45,8 @@ mod tests {
 
     #[test]
     fn a_flood_is_ten_lines_and_a_number() {
-        let (limit, start) = (LogLimit::default(), Instant::now());
+        let limit = LogLimit::default();
+        let start = Instant::now();
         let written = (0..1000).filter(|_| limit.admit(start) == Some(0)).count();
         assert_eq!(written, 10);
         assert_eq!(limit.admit(start + WINDOW), Some(990));

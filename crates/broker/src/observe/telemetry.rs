@@ -88,7 +88,8 @@ impl Telemetry {
         client: &ClientIdentity,
         connection: &ConnectionRef,
     ) -> Option<ClientSubscription> {
-        let (subscription, now) = (self.subscription_of(client), Instant::now());
+        let subscription = self.subscription_of(client);
+        let now = Instant::now();
         let mut instances = self.instances.lock();
         let instance = instances.touch(client.instance_id, &subscription, connection, now);
         instance.try_subscribe(now).then_some(subscription)
@@ -101,7 +102,8 @@ impl Telemetry {
         connection: &ConnectionRef,
         push: &Push<'_>,
     ) -> Result<(), PushError> {
-        let (subscription, now) = (self.subscription_of(client), Instant::now());
+        let subscription = self.subscription_of(client);
+        let now = Instant::now();
         let id = client.instance_id;
         let codec =
             admit(self.instances.lock().touch(id, &subscription, connection, now), push, &subscription, now)?;

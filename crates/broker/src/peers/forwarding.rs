@@ -171,7 +171,8 @@ async fn run(
 ) -> io::Result<()> {
     while let Some(first) = queue.recv().await {
         let (leader, stream) = connect(route, client).await?;
-        let ((source, sink), pending) = (tokio::io::split(stream), PendingReplies::default());
+        let (source, sink) = tokio::io::split(stream);
+        let pending = PendingReplies::default();
         // The requests are polled first, so `first` is pending before the connection can count as idle.
         let error = tokio::select! {
             biased;

@@ -132,7 +132,8 @@ impl Uploads {
 
     /// Whether a request with this many bytes of batches should go to an object. If not, it counts as sent inline.
     pub(crate) fn wants(&self, bytes: usize) -> bool {
-        let (mut state, now) = (self.state(), Instant::now());
+        let mut state = self.state();
+        let now = Instant::now();
         if state.block.is_empty()
             || state.paused_until.is_some_and(|end| now < end)
             || bytes > OBJECT_CAPACITY
@@ -154,8 +155,8 @@ impl Uploads {
 
     /// Adds the batches of a request to the open object. The receiver fails if the request must be sent inline.
     pub(crate) fn add(self: &Arc<Self>, batches: Vec<KeyedBatch>) -> oneshot::Receiver<Placement> {
-        let (bytes, (sender, receiver)) =
-            (batches.iter().map(|(_, batch)| batch.len()).sum::<usize>(), oneshot::channel());
+        let bytes = batches.iter().map(|(_, batch)| batch.len()).sum::<usize>();
+        let (sender, receiver) = oneshot::channel();
         let mut state = self.state();
         let full = (state.open.bytes + bytes > OBJECT_CAPACITY).then(|| self.cut(&mut state)).flatten();
         if state.open.requests.is_empty() {

@@ -21,7 +21,8 @@ impl Leader {
         mut request: PeerRequest,
         number: u64,
     ) -> io::Result<()> {
-        let (client, context) = (ForwardedClient::decode(&mut request)?, &self.context);
+        let client = ForwardedClient::decode(&mut request)?;
+        let context = &self.context;
         let served = context.listeners.iter().find(|listener| listener.name() == &*client.listener);
         let served =
             served.ok_or_else(|| io::Error::other(format!("no listener is named {}", client.listener)))?;

@@ -16,7 +16,8 @@ impl Leader {
         mut request: PeerRequest,
         silence: Duration,
     ) -> io::Result<Infallible> {
-        let (host, log) = (&self.context.host, &self.context.reader);
+        let host = &self.context.host;
+        let log = &self.context.reader;
         loop {
             let (known, wait) = requests::fetch_arguments(&request.decode()?);
             if wait.is_zero() {

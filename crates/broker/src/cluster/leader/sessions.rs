@@ -93,7 +93,8 @@ impl Leader {
         if self.context.host.settled().await.is_err() {
             return;
         }
-        let (sessions, mut silent) = (self.sessions.lock(), self.silent.lock());
+        let sessions = self.sessions.lock();
+        let mut silent = self.silent.lock();
         silent.retain(|address, since| !sessions.contains(address) && since.elapsed() < 3 * ISOLATION_DELAY);
         if silent.len() > sessions.len() {
             self.is_isolated.send_replace(true);

@@ -146,7 +146,8 @@ mod tests {
         let interval = Duration::from_secs(100);
         let subscription = ClientSubscription { id: 1, prefixes: BTreeSet::new(), interval };
         let open: Arc<dyn Send + Sync> = Arc::new(());
-        let (connection, now) = (Arc::downgrade(&open), Instant::now());
+        let connection = Arc::downgrade(&open);
+        let now = Instant::now();
         let id = |number: u128| Uuid(number.to_be_bytes());
         let mut instances = Instances::default();
         for number in 0..20_000 {

@@ -49,7 +49,9 @@ impl ClientReports {
         self.expire(now);
         let previous = self.remove(client.instance_id);
         let room = MAX_REPORT_BYTES.min(MAX_BYTES - self.bytes);
-        let (mut series, mut bytes, mut dropped) = (BTreeMap::new(), REPORT_OVERHEAD_BYTES, 0);
+        let mut series = BTreeMap::new();
+        let mut bytes = REPORT_OVERHEAD_BYTES;
+        let mut dropped = 0;
         for DataPoint { key, value, is_delta } in points {
             let cost = series_bytes(client, &key);
             if bytes + cost > room {
@@ -121,7 +123,9 @@ mod tests {
         let key = |number: usize| SeriesKey { name: number.to_string(), attributes: Vec::new() };
         let points: Vec<_> =
             (0..2000).map(|n| DataPoint { key: key(n), value: 1.0, is_delta: false }).collect();
-        let (mut reports, now, minute) = (ClientReports::default(), Instant::now(), Duration::from_secs(60));
+        let mut reports = ClientReports::default();
+        let now = Instant::now();
+        let minute = Duration::from_secs(60);
         let dropped: u64 = (0..20).map(|n| reports.store(&client(n), points.clone(), now, minute)).sum();
         let kept: Vec<usize> = reports.all(now).iter().map(|report| report.series.len()).collect();
         assert!(kept.len() >= 8 && kept.iter().sum::<usize>() * 1000 < MAX_BYTES, "{kept:?}");

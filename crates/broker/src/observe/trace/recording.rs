@@ -72,7 +72,8 @@ impl Notes {
             gathered.more_verdicts += 1;
             return;
         }
-        let (rule, words) = (refusal.rule(), refusal.to_string());
+        let rule = refusal.rule();
+        let words = refusal.to_string();
         gathered.verdicts.push(Verdict { subject: subject.to_string(), code, rule, words });
     }
 

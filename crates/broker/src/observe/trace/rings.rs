@@ -32,14 +32,16 @@ impl Rings {
     pub(super) fn push(&mut self, mut exchange: Exchange) {
         self.last_seq += 1;
         exchange.seq = self.last_seq;
-        let (cost, connection) = (exchange.cost(), exchange.connection);
+        let cost = exchange.cost();
+        let connection = exchange.connection;
         self.bytes += cost;
         self.all.insert(self.last_seq, Entry { exchange: Arc::new(exchange), cost });
         self.rings.entry(connection).or_default().push_back(self.last_seq);
         self.cut_ring(connection);
         while self.bytes > self.limit {
             let Some((seq, entry)) = self.all.first_key_value() else { break };
-            let (seq, connection) = (*seq, entry.exchange.connection);
+            let seq = *seq;
+            let connection = entry.exchange.connection;
             self.drop_one(seq, connection);
         }
     }
