@@ -5,6 +5,7 @@ mod budgets;
 mod dependencies;
 mod imports;
 mod links;
+mod module_tables;
 mod modules;
 mod named;
 mod pending;
@@ -16,6 +17,7 @@ mod type_names;
 mod width;
 mod words;
 
+use module_tables::ModuleTables;
 use pending::Pending;
 use serde::Deserialize;
 use source::Source;
@@ -31,6 +33,9 @@ pub(crate) struct Options {
     /// Fail also when a folder on a pending list passes its check
     #[arg(long)]
     strict: bool,
+    /// First write the tables of modules in ARCHITECTURE.md again
+    #[arg(long)]
+    write: bool,
 }
 
 /// The content of xtask/tidy.toml.
@@ -86,7 +91,12 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         print!("{}", modules::describe(package, &sources));
         return Ok(());
     }
+    let tables = ModuleTables { packages: &packages, sources: &sources, layers: &lists.layers };
+    if options.write {
+        tables.write(&root)?;
+    }
     let mut findings = dependencies::check(&root, &packages, &sources, &lists);
+    findings.extend(tables.check(&root)?);
     let (mut code, sizes) = budgets::check(&sources, &lists);
     findings.append(&mut code);
     findings.append(&mut text::check(&root, &files)?);
