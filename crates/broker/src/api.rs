@@ -1,4 +1,4 @@
-//! The dispatch table: a row for each API that is served.
+//! One file for each Kafka API, what they share in `common`, and the dispatch table with a row for each.
 //!
 //! Each API has a file whose `answer(ctx, session, request, version)` returns the response, an [`Outcome`], or a
 //! `Result` whose error closes the connection. To serve another API, write its file and add its row. [`dispatch`]

@@ -1,5 +1,7 @@
-//! The membership of a node in a cluster. The log names the live nodes and the leader's internal address. A replica
-//! keeps a session with the leader, and the leader appends a record when a session begins or ends.
+//! The membership of a node in a cluster, and what the leader serves to its replicas.
+//!
+//! The log names the live nodes and the leader's internal address. A replica keeps a session with the leader, and the
+//! leader appends a record when a session begins or ends.
 //! [`crate::peers::requests`] lists the requests, and docs/internals/bucket.md explains the whole.
 
 mod jobs;

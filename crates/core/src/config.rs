@@ -1,4 +1,4 @@
-//! Configuration under Kafka's own names: what keys exist, what values they take, and what they come to.
+//! Configuration under Kafka's own names: what keys exist, what values they take, and which values are in force.
 
 mod broker;
 mod check;

@@ -207,7 +207,8 @@ impl DeadLetters {
     }
 }
 
-/// The partition of the dead-letter queue, or why the topic cannot be used (G-145). None if the topic should be created.
+/// The partition of the dead-letter queue, or why the topic cannot be used (G-145).
+/// None if the topic should be created.
 fn find_queue(
     catalog: &Catalog,
     name: &str,
