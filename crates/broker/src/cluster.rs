@@ -1,6 +1,8 @@
-//! The membership of a node in a cluster. The log names the live nodes and the leader's internal address. A replica
-//! keeps a session with the leader, and the leader appends a record when a session begins or ends.
-//! [`crate::peer`] lists the requests, and docs/internals/bucket.md explains the whole.
+//! The membership of a node in a cluster, and what the leader serves to its replicas.
+//!
+//! The log names the live nodes and the leader's internal address. A replica keeps a session with the leader, and the
+//! leader appends a record when a session begins or ends.
+//! [`crate::peers::requests`] lists the requests, and docs/internals/bucket.md explains the whole.
 
 mod jobs;
 mod leader;
@@ -11,14 +13,13 @@ mod settings;
 pub use settings::shared_settings;
 
 use crate::context::{Context, Role};
-use crate::forwarding::LeaderRoute;
 use crate::host::{Host, HostGone};
-use crate::listeners::ServedListener;
-use crate::log_limit::LogLimit;
-use crate::peer::LiveNodes;
-use crate::peer_network::{ClusterKey, PeerListener};
-use crate::session::AdvertisedAddress;
-use crate::uploads::Uploads;
+use crate::observe::log_limit::LogLimit;
+use crate::peers::forwarding::LeaderRoute;
+use crate::peers::network::{ClusterKey, PeerListener};
+use crate::peers::requests::LiveNodes;
+use crate::peers::uploads::Uploads;
+use crate::security::listeners::{AdvertisedAddress, ServedListener};
 use leader::NodeAcceptor;
 use ottla_core::config::Settings;
 use ottla_core::nodes::{DeclareSettings, RegisterNode};
@@ -73,8 +74,9 @@ impl Membership {
         let listeners =
             listeners.iter().map(|one| (one.name().to_owned(), node_address(one.advertised()))).collect();
         let registration = RegisterNode { zone, listeners, internal: None, max_level };
-        let (mut tasks, stop, is_isolated) =
-            (JoinSet::new(), watch::Sender::new(false), watch::Sender::new(false));
+        let mut tasks = JoinSet::new();
+        let stop = watch::Sender::new(false);
+        let is_isolated = watch::Sender::new(false);
         if host.replica().is_none() {
             let registration = RegisterNode { internal: Some(node_address(&internal)), ..registration };
             if let Some((_, address)) = registration.listeners.first() {

@@ -3,23 +3,17 @@
 
 mod logins;
 mod settings;
-#[cfg(feature = "tls")]
 mod tls;
 mod user;
-#[cfg(not(feature = "tls"))]
-mod without_tls;
 
 pub use logins::{Channel, ConsoleLogin, ConsoleLogins, Credentials};
 pub use settings::ConsoleSettings;
-#[cfg(feature = "tls")]
 pub use tls::ConsoleTls;
 pub use user::LocalUser;
-#[cfg(not(feature = "tls"))]
-pub use without_tls::ConsoleTls;
 
 use crate::context::{Context, random_topic_id};
+use crate::fetch::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError};
 use crate::host::HostGone;
-use crate::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError};
 use ottla_core::catalog::{CreateTopics, NewTopic, TopicError};
 use ottla_core::partitions::Isolation;
 use ottla_types::{Offset, TopicPartition};
@@ -90,8 +84,7 @@ impl Context {
             assignments: Vec::new(),
             configs,
         };
-        let results =
-            self.shards.catalog().submit(CreateTopics { topics: vec![topic], validate_only: false }).await?;
+        let results = self.host.submit(CreateTopics { topics: vec![topic], validate_only: false }).await?;
         results.into_iter().try_for_each(|result| result.map(drop)).map_err(DirectError::Topic)
     }
 
@@ -102,7 +95,7 @@ impl Context {
     pub async fn records(&self, topic: &str, isolation: Isolation) -> Result<Vec<Record>, DirectError> {
         let name = topic.to_owned();
         // The ends of all partitions are taken at one moment, so that a later transaction is not seen in part.
-        let ends = self.shards.partitions().read(move |shard, _| {
+        let ends = self.host.read(move |shard, _| {
             let topic = shard.catalog().topic_named(&name).ok_or(TopicError::UnknownName(name))?;
             let partitions =
                 (0..topic.partitions).map(|partition| TopicPartition { topic: topic.id, partition });

@@ -1,4 +1,4 @@
-//! The host of a shard: runs the core and the log, one thread at a time, and sends no reply before it is durable.
+//! Runs the state machine and the log, one thread at a time, and sends no reply before it is durable.
 //!
 //! Every answer is stamped with the end of the log when it was computed, and leaves when all before that is durable. So
 //! neither a write nor a read shows what a crash could take back, and no API has to wait itself.
@@ -19,12 +19,14 @@ mod live_tokens;
 mod lock;
 mod machine;
 mod mailbox;
+pub(crate) mod randomness;
 mod refused_batches;
 mod replica;
 mod restore;
 mod rewrite;
 mod snapshots;
 mod space;
+pub(crate) mod stored;
 mod submission;
 mod tail;
 mod turn;
@@ -55,7 +57,7 @@ pub use snapshots::Snapshots;
 pub use watch::{Watch, Watchers};
 
 use crate::Metrics;
-use crate::trace::{Notes, Stage};
+use crate::observe::trace::{Notes, Stage};
 use leader::Leader;
 use ottla_core::partitions::{Produce, ProduceReply};
 use ottla_core::{Command, Shard};
@@ -134,7 +136,7 @@ enum Backend {
     Replica(Arc<Replica>),
 }
 
-/// A handle to the host of a shard. Commands take effect in the order of their first poll.
+/// A handle to the host. Commands take effect in the order of their first poll.
 #[derive(Clone, Debug)]
 pub struct Host {
     backend: Backend,

@@ -1,5 +1,6 @@
 //! Composes a broker: the [`Context`], the dispatch of its APIs, and the connections they answer.
 
+pub(crate) mod readiness;
 mod stream;
 
 pub use stream::StreamServer;
@@ -8,8 +9,8 @@ use crate::api::Dispatch;
 use crate::background;
 use crate::cluster::Membership;
 use crate::context::Context;
-use crate::listeners::ServedListener;
 use crate::net::{HandshakeThread, ListenerTask, SharedByListeners};
+use crate::security::listeners::ServedListener;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -126,9 +127,7 @@ impl Server {
             let _ = background.await;
         }
         // Readers that wait for records are answered now; a host that is gone has none.
-        for host in self.context.shards.all() {
-            let _ = host.peek(|_, _, watchers| watchers.close()).await;
-        }
+        let _ = self.context.host.peek(|_, _, watchers| watchers.close()).await;
         let mut stops =
             Vec::from_iter(self.membership.take().map(|membership| tokio::spawn(membership.leave())));
         stops.extend(self.listeners.drain(..).map(|listener| tokio::spawn(listener.stop())));

@@ -1,10 +1,10 @@
 //! AddOffsetsToTxn 0-4: adds the offsets of a group to a transaction (T-150 to T-153).
 
 use super::add_partitions_to_txn::code;
-use super::authorization::{GROUP_DENIED, TRANSACTIONAL_ID_DENIED, Verdict};
-use super::subject::TransactionalId;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, TRANSACTIONAL_ID_DENIED, Verdict};
+use super::common::subject::TransactionalId;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::transactions::AddOffsetsToTxn;
 use ottla_core::transactions::{TransactionCheck, TransactionClaim};
@@ -12,7 +12,7 @@ use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
-/// S-330: WRITE on the transactional id, READ on the group.
+/// Needs WRITE on the transactional id, READ on the group (S-330).
 pub(crate) fn authorize(
     request: &mut AddOffsetsToTxnRequest,
     rights: &Rights<'_>,
@@ -41,11 +41,7 @@ pub(crate) async fn answer(
         check: TransactionCheck::Add,
     };
     let group_id = String::from(&request.group_id);
-    let result = ctx
-        .shards
-        .of_transactional_id(&request.transactional_id)
-        .submit(AddOffsetsToTxn { claim, group_id })
-        .await?;
+    let result = ctx.host.submit(AddOffsetsToTxn { claim, group_id }).await?;
     let Err(refusal) = result else { return Ok(AddOffsetsToTxnResponse::default()) };
     let code = code(refusal.error, version);
     ctx.refused(TransactionalId(&request.transactional_id), code, &refusal);

@@ -1,11 +1,13 @@
 //! AddPartitionsToTxn 0-5: adds partitions to a transaction (T-80 to T-87). Versions 4 and 5 are for brokers: several
 //! transactions, and verification without adding.
 
-use super::authorization::{CLUSTER_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict};
-use super::partition_lookup;
-use super::subject::{self, Partition, Reason, TransactionalId};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{
+    CLUSTER_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict,
+};
+use super::common::partition_lookup;
+use super::common::subject::{self, Partition, Reason, TransactionalId};
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Rejection;
 use ottla_core::catalog::is_internal;
@@ -23,8 +25,8 @@ use ottla_wire::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::collections::BTreeSet;
 
-/// S-328, S-329: WRITE on the transactional id and on each topic; if one topic is denied, the others are not attempted.
-/// Versions 4 and 5 are for brokers and need CLUSTER_ACTION on the cluster.
+/// Needs WRITE on the transactional id and on each topic; if one topic is denied, the others are not attempted (S-328,
+/// S-329). Versions 4 and 5 are for brokers and need CLUSTER_ACTION on the cluster.
 pub(crate) fn authorize(
     request: &mut AddPartitionsToTxnRequest,
     rights: &Rights<'_>,
@@ -158,11 +160,7 @@ async fn add(
         producer_epoch: ProducerEpoch(transaction.producer_epoch),
         check,
     };
-    let results = ctx
-        .shards
-        .of_transactional_id(&transaction.transactional_id)
-        .submit(AddPartitionsToTxn { claim, partitions })
-        .await?;
+    let results = ctx.host.submit(AddPartitionsToTxn { claim, partitions }).await?;
     let judge = |(result, (topic, partition)): (Result<(), Rejection<TransactionError>>, &(Text, i32))| {
         let Err(refusal) = result else { return ErrorCode::NONE };
         let code = code(refusal.error, version);

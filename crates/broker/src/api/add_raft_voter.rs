@@ -1,16 +1,16 @@
 //! AddRaftVoter 0-1: there is no metadata quorum whose voters could change (kraft.version is 0), so a legal
 //! request is UNSUPPORTED_VERSION.
 
-use super::authorization::Verdict;
-use super::raft_voter;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
+use super::common::raft_voter;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::{AddRaftVoterRequest, AddRaftVoterResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-353: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-353).
 pub(crate) fn authorize(
     _request: &mut AddRaftVoterRequest,
     rights: &Rights<'_>,

@@ -1,11 +1,11 @@
 //! AlterClientQuotas 0-1: sets and removes the limits of users, client ids and addresses (KIP-546).
 
 use super::AnswerError;
-use super::authorization::{CLUSTER_DENIED, Verdict};
-use super::quota_entity;
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{CLUSTER_DENIED, Verdict};
+use super::common::quota_entity;
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::quotas::{AlterQuotas, QuotaChange, QuotaEntity};
 use ottla_types::acl::Operation;
@@ -54,7 +54,7 @@ pub(crate) async fn answer(
         changes.extend(result.ok());
     }
     if !request.validate_only && !changes.is_empty() {
-        if let Err(refusal) = ctx.shards.catalog().submit(AlterQuotas { changes: changes.clone() }).await? {
+        if let Err(refusal) = ctx.host.submit(AlterQuotas { changes: changes.clone() }).await? {
             for entry in entries.iter_mut().filter(|entry| entry.error_code == ErrorCode::NONE.0) {
                 entry.error_code = ErrorCode::POLICY_VIOLATION.0;
                 entry.error_message = Some(refusal.to_string().into());
@@ -62,7 +62,7 @@ pub(crate) async fn answer(
             changes.clear();
         }
         for change in &changes {
-            audit::change(session, "client quotas changed", format_args!("{}", describe(change)));
+            audit::change(session.caller(), "client quotas changed", format_args!("{}", describe(change)));
         }
     }
     Ok(AlterClientQuotasResponse { entries, ..Default::default() })

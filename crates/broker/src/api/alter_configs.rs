@@ -6,14 +6,15 @@ mod broker;
 mod dead_letters;
 mod loggers;
 
-use super::authorization::{Verdict, denied_text};
-use super::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
-use super::{AnswerError, named_once, topic_error};
-use crate::audit;
-use crate::authorizer::Rights;
+use super::common::authorization::{Verdict, denied_text};
+use super::common::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
+use super::common::topic_error;
+use super::{AnswerError, named_once};
 use crate::context::{Context, Role};
+use crate::observe::telemetry::ClientSelector;
+use crate::security::audit;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
-use crate::telemetry::ClientSelector;
 use crate::work::{self, Pool};
 use ottla_core::catalog::{ANY_BROKER, AlterConfigs, ConfigChange, ConfigOp, ConfigTarget, TopicError};
 use ottla_core::config::{ConfigError, listener_of_store_key};
@@ -91,7 +92,7 @@ impl From<ResourceResult> for incremental_alter_configs_response::AlterConfigsRe
     }
 }
 
-/// S-337: ALTER_CONFIGS on each topic or group, and on the cluster for the broker's configuration.
+/// Needs ALTER_CONFIGS on each topic or group, and on the cluster for the broker's configuration (S-337).
 pub(crate) fn authorize(
     request: &mut AlterConfigsRequest,
     rights: &Rights<'_>,
@@ -222,7 +223,7 @@ async fn alter(
             Err(rejection) => Err(rejection),
         };
         if result.is_ok() && !validate_only {
-            audit::change(session, "broker configuration changed", format_args!("{keys:?}"));
+            audit::change(session.caller(), "broker configuration changed", format_args!("{keys:?}"));
         }
         results.push(ResourceResult::new(resource, result));
     }
@@ -230,7 +231,7 @@ async fn alter(
     if changes.is_empty() {
         return Ok(results);
     }
-    let judged = ctx.shards.catalog().submit(AlterConfigs { changes, validate_only }).await?;
+    let judged = ctx.host.submit(AlterConfigs { changes, validate_only }).await?;
     for ((resource, keys), result) in resources.into_iter().zip(judged) {
         if result.is_ok() && !validate_only {
             log_change(session, &resource, &keys);
@@ -247,7 +248,7 @@ fn log_change(session: &Session, (resource_type, name): &(i8, Text), keys: &[Tex
         GROUP => "group configuration changed",
         _ => "client metrics configuration changed",
     };
-    audit::change(session, what, format_args!("{}: {keys:?}", audit::truncate(name)));
+    audit::change(session.caller(), what, format_args!("{}: {keys:?}", audit::truncate(name)));
 }
 
 /// Kafka's choice between INVALID_CONFIG and INVALID_REQUEST depends on the type of the resource.

@@ -1,11 +1,12 @@
 //! AlterPartitionReassignments 0-1: every broker has every partition already, so nothing moves (KIP-455). The number of
 //! replicas becomes the replication factor of the topic.
 
-use super::authorization::Verdict;
-use super::declared_replicas::declare_replicas;
-use super::{AnswerError, partition_lookup};
-use crate::authorizer::{Resource, Rights};
+use super::AnswerError;
+use super::common::authorization::Verdict;
+use super::common::declared_replicas::declare_replicas;
+use super::common::partition_lookup;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::alter_partition_reassignments_request::ReassignablePartition;
@@ -19,7 +20,7 @@ use std::collections::BTreeMap;
 /// The most replicas that an error message repeats.
 const SHOWN_REPLICAS: usize = 16;
 
-/// S-345: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-345).
 pub(crate) fn authorize(
     request: &mut AlterPartitionReassignmentsRequest,
     rights: &Rights<'_>,
@@ -77,7 +78,7 @@ pub(crate) async fn answer(
     })
 }
 
-/// what is wrong with the assignment of one partition.
+/// What is wrong with the assignment of one partition.
 fn judge(ctx: &Context, asked: &ReassignablePartition, is_known: bool) -> (ErrorCode, String) {
     if !is_known {
         return (ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "there is no such partition".to_owned());

@@ -1,11 +1,11 @@
 //! AlterShareGroupOffsets 0: sets where a share group without members starts, and creates a missing group (G-141).
 
-use super::acknowledgements::{ShareFailure, error_fields, invalid, topic_denied};
-use super::authorization::{GROUP_DENIED, Verdict, denied_text, take_denied};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::acknowledgements::{ShareFailure, error_fields, invalid, topic_denied};
+use super::common::authorization::{GROUP_DENIED, Verdict, denied_text, take_denied};
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::catalog::Catalog;
 use ottla_core::groups::share::{SetStartOffsets, ShareOffsetsError};
@@ -18,7 +18,7 @@ use ottla_wire::messages::alter_share_group_offsets_response::{
 };
 use ottla_wire::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
 
-/// S-369: READ on the group, READ on each topic.
+/// Needs READ on the group, READ on each topic (S-369).
 pub(crate) fn authorize(
     request: &mut AlterShareGroupOffsetsRequest,
     rights: &Rights<'_>,
@@ -50,7 +50,7 @@ pub(crate) async fn answer(
     request: AlterShareGroupOffsetsRequest,
     _version: i16,
 ) -> Result<AlterShareGroupOffsetsResponse, HostGone> {
-    let look = ctx.shards.catalog().peek(|shard, _, _| {
+    let look = ctx.host.peek(|shard, _, _| {
         let mut starts = Vec::new();
         let rows =
             request.topics.into_iter().map(|topic| check(shard.catalog(), topic, &mut starts)).collect();
@@ -59,7 +59,7 @@ pub(crate) async fn answer(
     let (responses, starts): (Vec<TopicRow>, _) = look.await?;
     let group_id = String::from(&request.group_id);
     let command = SetStartOffsets { group_id, starts: starts.clone(), is_reset: true };
-    Ok(match ctx.shards.of_group(&request.group_id).submit(command).await? {
+    Ok(match ctx.host.submit(command).await? {
         Ok(()) => {
             log(session, &request.group_id, &responses, starts);
             AlterShareGroupOffsetsResponse { responses, ..Default::default() }
@@ -73,7 +73,13 @@ fn log(session: &Session, group_id: &str, topics: &[TopicRow], starts: Vec<(Topi
     let mut starts = starts.into_iter().map(|(place, start)| (place.partition, format!("to {}", start.0)));
     for topic in topics {
         let set = starts.by_ref().take(topic.partitions.iter().filter(|one| one.error_code == 0).count());
-        audit::partition_changes(session, "share group offsets set", group_id, &topic.topic_name, set);
+        audit::partition_changes(
+            session.caller(),
+            "share group offsets set",
+            group_id,
+            &topic.topic_name,
+            set,
+        );
     }
 }
 

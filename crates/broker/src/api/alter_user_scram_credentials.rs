@@ -2,10 +2,10 @@
 //! salted password, of which the keys are kept.
 
 use super::AnswerError;
-use super::authorization::{CLUSTER_DENIED, Verdict};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{CLUSTER_DENIED, Verdict};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use bytes::Bytes;
 use ottla_auth::scram::{Credential, Mechanism};
@@ -27,7 +27,7 @@ const ITERATIONS: std::ops::RangeInclusive<i32> = 4096..=16_384;
 /// The shortest salt, in bytes (S-143).
 const SHORTEST_SALT: usize = 8;
 
-/// S-140: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-140).
 pub(crate) fn authorize(
     request: &mut AlterUserScramCredentialsRequest,
     rights: &Rights<'_>,
@@ -52,7 +52,7 @@ pub(crate) async fn answer(
     let mut results = Vec::with_capacity(counts.len());
     let (mut names, mut changes) = (Vec::new(), Vec::new());
     for (name, judged) in deletions.chain(upsertions) {
-        // S-141: the unit is the user.
+        // The unit is the user (S-141).
         if counts.get(&name).is_some_and(|count| *count > 1) {
             continue;
         }
@@ -68,10 +68,10 @@ pub(crate) async fn answer(
     results.extend(twice.map(|(name, _)| {
         row(name, ErrorCode::DUPLICATE_RESOURCE, "a user cannot be altered twice in one request")
     }));
-    let judged = ctx.shards.catalog().submit(AlterScram { changes }).await?;
+    let judged = ctx.host.submit(AlterScram { changes }).await?;
     results.extend(names.into_iter().zip(judged).map(|(name, result)| match result {
         Ok(()) => {
-            audit::change(session, "SCRAM credentials changed", &name);
+            audit::change(session.caller(), "SCRAM credentials changed", &name);
             AlterUserScramCredentialsResult { user: name, error_message: None, ..Default::default() }
         }
         Err(ScramError::NoMemory) => row(name, ErrorCode::POLICY_VIOLATION, &NoMemory.to_string()),

@@ -1,10 +1,10 @@
 //! ConsumerGroupDescribe 0-1: consumer groups (KIP-848) with their epochs, members, and current and target assignments.
 
-use super::authorization::Verdict;
-use super::group_description::{self, GroupDescription, list_bytes, text_bytes};
-use crate::authorizer::Rights;
+use super::common::authorization::Verdict;
+use super::common::group_description::{self, GroupDescription, list_bytes, text_bytes};
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_core::catalog::Catalog;
@@ -20,7 +20,7 @@ use ottla_wire::{ErrorCode, Text};
 const CLASSIC_MEMBER: i8 = 0;
 const CONSUMER_MEMBER: i8 = 1;
 
-/// S-359: DESCRIBE on each group, and on its topics.
+/// Needs DESCRIBE on each group, and on its topics (S-359).
 pub(crate) fn authorize(
     request: &mut ConsumerGroupDescribeRequest,
     rights: &Rights<'_>,

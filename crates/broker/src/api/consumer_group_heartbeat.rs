@@ -2,13 +2,15 @@
 //! Left out: assignors other than uniform and range; Unicode classes in regular expressions.
 
 use super::AnswerError;
-use super::authorization::Verdict;
-use super::group_heartbeat::{self, MAX_OWNED_PARTITIONS, code, is_blank, rebalance_timeout, sorted_names};
-use super::subject::Member;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
+use super::common::group_heartbeat::{
+    self, MAX_OWNED_PARTITIONS, code, is_blank, rebalance_timeout, sorted_names,
+};
+use super::common::subject::Member;
 use crate::context::{Context, to_topic_id, to_uuid};
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
-use crate::whole_match::{self, PatternError};
+use crate::work::whole_match::{self, PatternError};
 use crate::work::{self, Pool};
 use ottla_core::groups::{ConsumerHeartbeat, HeartbeatOutcome, MemberStatus, member_epoch};
 use ottla_types::acl::Operation;
@@ -19,7 +21,7 @@ use ottla_wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeat
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::collections::BTreeMap;
 
-/// S-358: READ on the group, and DESCRIBE on every topic that the request names.
+/// Needs READ on the group, and DESCRIBE on every topic that the request names (S-358).
 pub(crate) fn authorize(
     request: &mut ConsumerGroupHeartbeatRequest,
     rights: &Rights<'_>,
@@ -46,11 +48,11 @@ pub(crate) async fn answer(
         request.member_id = Uuid(ctx.randomness.uuid()?).to_string().into();
     }
     // Read before the topics are, so that a change in between causes another resolution.
-    let topics_version = ctx.shards.settings().access().topics_version();
+    let topics_version = ctx.host.settings().access().topics_version();
     let mut resolution = None;
     loop {
         let command = ConsumerHeartbeat { topics_version, resolution, ..command(&request, session) };
-        match ctx.shards.of_group(&request.group_id).submit(command).await? {
+        match ctx.host.submit(command).await? {
             Ok(HeartbeatOutcome::Accepted(status)) => return Ok(accepted(request.member_id, status)),
             Ok(HeartbeatOutcome::ResolveRegex(regex)) => match matching_topics(ctx, session, &regex).await {
                 Ok(topics) => resolution = Some((regex, topics)),

@@ -1,11 +1,11 @@
 //! CreateAcls 1-3: creates ACLs, each judged by itself. Without an authorizer SECURITY_DISABLED.
 
 use super::AnswerError;
-use super::acl_rows::{NO_AUTHORIZER, number};
-use super::authorization::Verdict;
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::acl_rows::{NO_AUTHORIZER, number};
+use super::common::authorization::Verdict;
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::acls::{AclError, CreateAcls};
 use ottla_types::acl::{Acl, Operation, PatternType, Permission, ResourceType};
@@ -14,7 +14,7 @@ use ottla_wire::messages::create_acls_response::AclCreationResult;
 use ottla_wire::messages::{CreateAclsRequest, CreateAclsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-335: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-335).
 pub(crate) fn authorize(
     request: &mut CreateAclsRequest,
     rights: &Rights<'_>,
@@ -36,12 +36,12 @@ pub(crate) async fn answer(
     }
     let read: Vec<Result<Acl, String>> = request.creations.into_iter().map(acl).collect();
     let acls: Vec<Acl> = read.iter().filter_map(|acl| acl.as_ref().ok().cloned()).collect();
-    let mut judged = ctx.shards.catalog().submit(CreateAcls { acls }).await?.into_iter();
+    let mut judged = ctx.host.submit(CreateAcls { acls }).await?.into_iter();
     let results = read.into_iter().map(|acl| match acl {
         Err(why) => row(ErrorCode::INVALID_REQUEST, &why),
         Ok(acl) => match judged.next() {
             Some(Ok(())) => {
-                audit::change(session, "ACL created", &acl);
+                audit::change(session.caller(), "ACL created", &acl);
                 row(ErrorCode::NONE, "")
             }
             Some(Err(error @ AclError::NoMemory)) => row(ErrorCode::POLICY_VIOLATION, &error.to_string()),

@@ -1,12 +1,13 @@
 //! CreatePartitions 0-3: raises the number of partitions of topics, or only validates it.
 //! Left out: the time limit.
 
-use super::authorization::{TOPIC_DENIED, Verdict, repeated, take_denied};
-use super::{AnswerError, named_once, take_over_quota, topic_error};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TOPIC_DENIED, Verdict, repeated, take_denied};
+use super::common::topic_error;
+use super::{AnswerError, named_once, take_over_quota};
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::catalog::{CreatePartitions, TopicError};
 use ottla_types::acl::Operation;
@@ -18,7 +19,7 @@ use ottla_wire::{ErrorCode, Text};
 /// From this version on a topic is refused when the client's quota is used up (KIP-599).
 const STRICT_FROM: i16 = 3;
 
-/// S-341: ALTER on each topic. A topic that is named twice is refused for that.
+/// Needs ALTER on each topic (S-341). A topic that is named twice is refused for that.
 pub(crate) fn authorize(
     request: &mut CreatePartitionsRequest,
     rights: &Rights<'_>,
@@ -65,9 +66,9 @@ pub(crate) async fn answer(
         results.extend(over_quota.into_iter().map(|name| refused(name, topic_error::over_quota())));
     }
     let validate_only = request.validate_only;
-    let judged = ctx.shards.catalog().submit(CreatePartitions { topics, validate_only }).await?;
+    let judged = ctx.host.submit(CreatePartitions { topics, validate_only }).await?;
     for (name, _) in names.iter().zip(&judged).filter(|(_, result)| result.is_ok() && !validate_only) {
-        audit::change(session, "partition count raised", name);
+        audit::change(session.caller(), "partition count raised", name);
     }
     results.extend(names.into_iter().zip(judged).map(|(name, result)| row(name, result.map(drop))));
     let throttle_time_ms = mutations.throttle_millis();
@@ -76,7 +77,7 @@ pub(crate) async fn answer(
 
 /// How many partitions each topic would get; none for a topic that is unknown or does not grow.
 async fn added_partitions(ctx: &Context, topics: Vec<(String, i32)>) -> Result<Vec<i64>, HostGone> {
-    let look = ctx.shards.catalog().read(move |shard, _| {
+    let look = ctx.host.read(move |shard, _| {
         let added = |(name, count): (String, i32)| {
             let now =
                 shard.catalog().topic_named(&name).map_or(i64::MAX, |topic| i64::from(topic.partitions));
@@ -94,10 +95,8 @@ async fn check_assignments(
 ) -> Result<Result<(), TopicError>, HostGone> {
     let Some(assignments) = &topic.assignments else { return Ok(Ok(())) };
     let name = String::from(&topic.name);
-    let look = ctx
-        .shards
-        .catalog()
-        .read(move |shard, _| shard.catalog().topic_named(&name).map(|topic| topic.partitions));
+    let look =
+        ctx.host.read(move |shard, _| shard.catalog().topic_named(&name).map(|topic| topic.partitions));
     let added = match look.await? {
         Some(now) if topic.count > now => i64::from(topic.count) - i64::from(now),
         // The topic is unknown, or does not grow: the catalog refuses the command.

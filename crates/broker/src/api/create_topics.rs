@@ -1,15 +1,16 @@
 //! CreateTopics 2-7: creates topics, or only validates them.
 //! Left out: policies, and the time limit. A topic exists when the response is sent.
 
-use super::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, take_denied};
-use super::config_rows::{Layers, Row};
-use super::declared_replicas::declare_replicas;
-use super::packed_rows::RowPacker;
-use super::subject::{Reason, Topic};
-use super::{AnswerError, Outcome, named_once, take_over_quota, topic_error};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, take_denied};
+use super::common::config_rows::{Layers, Row};
+use super::common::declared_replicas::declare_replicas;
+use super::common::packed_rows::RowPacker;
+use super::common::subject::{Reason, Topic};
+use super::common::topic_error;
+use super::{AnswerError, Outcome, named_once, take_over_quota};
 use crate::context::{Context, Role, random_topic_id, to_uuid};
-use crate::routing::Brokers;
+use crate::peers::routing::Brokers;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::catalog::{CreateTopics, NewTopic, TopicError, TopicResult};
 use ottla_types::acl::Operation;
@@ -22,7 +23,7 @@ use std::collections::BTreeMap;
 /// From this version on a topic is refused when the client's quota is used up (KIP-599).
 const STRICT_FROM: i16 = 6;
 
-/// S-320, S-321: CREATE on the cluster or on each topic.
+/// Needs CREATE on the cluster or on each topic (S-320, S-321).
 pub(crate) fn authorize(
     request: &mut CreateTopicsRequest,
     rights: &Rights<'_>,
@@ -46,7 +47,8 @@ pub(crate) fn authorize(
     })
 }
 
-/// S-321: a client that may not see the configuration of a topic gets neither that nor the numbers that follow from it.
+/// A client that may not see the configuration of a topic gets neither that nor the numbers that follow from it
+/// (S-321).
 fn hide_configs(topic: &mut CreatableTopicResult) {
     topic.topic_config_error_code = TOPIC_DENIED;
     topic.num_partitions = -1;
@@ -69,22 +71,18 @@ pub(crate) async fn answer(
     let mut over_quota = Vec::new();
     if mutations.are_limited() {
         let judged = CreateTopics { topics: topics.clone(), validate_only: true };
-        let judged = ctx.shards.catalog().submit(judged).await?;
+        let judged = ctx.host.submit(judged).await?;
         let costs = judged.iter().map(|result| result.as_ref().map_or(0, |one| i64::from(one.partitions)));
         over_quota = take_over_quota(&mutations, costs, &mut asked, &mut topics);
     }
     let validate_only = request.validate_only;
-    let results = ctx.shards.catalog().submit(CreateTopics { topics, validate_only }).await?;
+    let results = ctx.host.submit(CreateTopics { topics, validate_only }).await?;
     let assigned = asked.iter().zip(&results).filter(|(_, result)| result.is_ok() && !validate_only);
     let assigned = assigned.filter_map(|(topic, _)| Some((&topic.name, assigned_replicas(topic)?)));
     declare_replicas(ctx, assigned.filter(|(_, count)| *count > 1).collect()).await?;
     let brokers = ctx.brokers(session);
     // Versions before 5 have no field for the configuration.
-    let layers = if version >= 5 {
-        Some(ctx.shards.catalog().read(|shard, _| Layers::of(shard)).await?)
-    } else {
-        None
-    };
+    let layers = if version >= 5 { Some(ctx.host.read(|shard, _| Layers::of(shard)).await?) } else { None };
     let rights = ctx.rights(session).for_request(ApiKey::CREATE_TOPICS, version);
     let mut rows =
         RowPacker::new(ctx, version, |topics| CreateTopicsResponse { topics, ..Default::default() });

@@ -3,11 +3,11 @@
 //! The filters are applied to a copy of the ACLs, outside the lock. The command then names each selected ACL.
 
 use super::AnswerError;
-use super::acl_rows::{self, NO_AUTHORIZER};
-use super::authorization::Verdict;
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::acl_rows::{self, NO_AUTHORIZER};
+use super::common::authorization::Verdict;
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::{self, Pool};
 use ottla_core::acls::{AclFilter, DeleteAcls, PatternFilter};
@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// for the first filter that selects it.
 const MAX_REPEATED_BYTES: usize = 1 << 20;
 
-/// S-335: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-335).
 pub(crate) fn authorize(
     request: &mut DeleteAclsRequest,
     rights: &Rights<'_>,
@@ -60,11 +60,11 @@ pub(crate) async fn answer(
     }
     let selected = acls.iter().enumerate().filter(|(position, _)| !selector.remaining.contains(position));
     let filters = selected.map(|(_, acl)| acl.clone().into()).collect();
-    let deleted = ctx.shards.catalog().submit(DeleteAcls { filters }).await?;
+    let deleted = ctx.host.submit(DeleteAcls { filters }).await?;
     // Another request may have deleted some of them meanwhile.
     let deleted: BTreeSet<Acl> = deleted.into_iter().flatten().collect();
     for acl in &deleted {
-        audit::change(session, "ACL deleted", acl);
+        audit::change(session.caller(), "ACL deleted", acl);
     }
     let result = |positions: Vec<usize>| {
         let selected = positions.into_iter().map(|position| &acls[position]);

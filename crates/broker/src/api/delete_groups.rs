@@ -2,10 +2,10 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::{GROUP_DENIED, Verdict, take_denied};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, Verdict, take_denied};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::{DeleteGroupError, DeleteGroups};
 use ottla_types::acl::Operation;
@@ -13,7 +13,7 @@ use ottla_wire::messages::delete_groups_response::DeletableGroupResult;
 use ottla_wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-343: DELETE on each group.
+/// Needs DELETE on each group (S-343).
 pub(crate) fn authorize(
     request: &mut DeleteGroupsRequest,
     rights: &Rights<'_>,
@@ -36,10 +36,10 @@ pub(crate) async fn answer(
     version: i16,
 ) -> Result<DeleteGroupsResponse, AnswerError> {
     let groups = request.groups_names.iter().map(String::from).collect();
-    let results = ctx.shards.groups().submit(DeleteGroups { groups }).await?;
+    let results = ctx.host.submit(DeleteGroups { groups }).await?;
     let results = request.groups_names.into_iter().zip(results).map(|(group_id, result)| {
         let Err(error) = result else {
-            audit::change(session, "group deleted", audit::truncate(&group_id));
+            audit::change(session.caller(), "group deleted", audit::truncate(&group_id));
             return DeletableGroupResult { group_id, ..Default::default() };
         };
         let (code, why) = explain(error);

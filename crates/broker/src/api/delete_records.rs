@@ -1,10 +1,10 @@
 //! DeleteRecords 0-2: moves the log start offset of partitions.
 
-use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use super::partition_lookup;
-use crate::audit;
-use crate::authorizer::Rights;
+use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::common::partition_lookup;
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::partitions::{DeleteRecords, DeleteRecordsError};
 use ottla_types::Offset;
@@ -14,7 +14,7 @@ use ottla_wire::messages::delete_records_response::{DeleteRecordsPartitionResult
 use ottla_wire::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-324: DELETE on each topic.
+/// Needs DELETE on each topic (S-324).
 pub(crate) fn authorize(
     request: &mut DeleteRecordsRequest,
     rights: &Rights<'_>,
@@ -54,7 +54,7 @@ pub(crate) async fn answer(
     let found = partition_lookup::find(ctx, names).await?;
     let partitions = found.iter().zip(offsets).filter_map(|(found, offset)| Some(((*found)?, offset)));
     let partitions = partitions.collect();
-    let results = ctx.shards.partitions().submit(DeleteRecords { partitions }).await?;
+    let results = ctx.host.submit(DeleteRecords { partitions }).await?;
     let mut deleted = results.into_iter();
     let mut found = found.into_iter();
     let mut next = || match found.next().flatten() {
@@ -67,7 +67,7 @@ pub(crate) async fn answer(
         let partitions: Vec<_> = partitions.collect();
         let deleted = partitions.iter().filter(|one| one.error_code == 0);
         let starts = deleted.map(|one| (one.partition_index, format!("before {}", one.low_watermark)));
-        audit::partition_changes(session, "records deleted", &topic.name, &topic.name, starts);
+        audit::partition_changes(session.caller(), "records deleted", &topic.name, &topic.name, starts);
         topics.push(DeleteRecordsTopicResult { name: topic.name, partitions, ..Default::default() });
     }
     Ok(DeleteRecordsResponse { topics, ..Default::default() })

@@ -1,12 +1,12 @@
 //! DeleteShareGroupOffsets 0: a share group without members forgets topics, so that its reset policy applies (G-142).
 
-use super::acknowledgements::{ShareFailure, error_fields, topic_denied};
 use super::alter_share_group_offsets::code;
-use super::authorization::{GROUP_DENIED, Verdict, denied_text, take_denied};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::acknowledgements::{ShareFailure, error_fields, topic_denied};
+use super::common::authorization::{GROUP_DENIED, Verdict, denied_text, take_denied};
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::share::DeleteShareOffsets;
 use ottla_types::TopicId;
@@ -15,7 +15,7 @@ use ottla_wire::messages::delete_share_group_offsets_response::DeleteShareGroupO
 use ottla_wire::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-369: DELETE on the group, READ on each topic.
+/// Needs DELETE on the group, READ on each topic (S-369).
 pub(crate) fn authorize(
     request: &mut DeleteShareGroupOffsetsRequest,
     rights: &Rights<'_>,
@@ -49,13 +49,13 @@ pub(crate) async fn answer(
 ) -> Result<DeleteShareGroupOffsetsResponse, HostGone> {
     let topics = request.topics.iter().map(|topic| String::from(&topic.topic_name)).collect();
     let command = DeleteShareOffsets { group_id: String::from(&request.group_id), topics };
-    let ids = match ctx.shards.of_group(&request.group_id).submit(command).await? {
+    let ids = match ctx.host.submit(command).await? {
         Ok(ids) => ids,
         Err(rejection) => return Ok(refused(code(rejection.error), &rejection.to_string())),
     };
     for (topic, _) in request.topics.iter().zip(&ids).filter(|(_, id)| id.is_some()) {
         let subject = format_args!("{}: {}", audit::truncate(&request.group_id), topic.topic_name);
-        audit::change(session, "share group offsets deleted", subject);
+        audit::change(session.caller(), "share group offsets deleted", subject);
     }
     let no_state =
         || (ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "the group has no offsets of this topic".to_owned());

@@ -1,12 +1,13 @@
 //! DeleteTopics 1-6: deletes topics by name, or by id from version 6 on.
 //! Left out: the time limit. A topic is deleted when the response is sent.
 
-use super::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, topic_name};
-use super::{AnswerError, named_once, take_over_quota, topic_error};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, topic_name};
+use super::common::topic_error;
+use super::{AnswerError, named_once, take_over_quota};
 use crate::context::{Context, to_topic_id, to_uuid};
 use crate::host::HostGone;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_core::catalog::{DeleteTopics, TopicError, TopicRef};
@@ -20,8 +21,8 @@ use std::collections::BTreeMap;
 /// From this version on a topic is refused when the client's quota is used up (KIP-599).
 const STRICT_FROM: i16 = 5;
 
-/// S-322, S-323: DELETE on the cluster, or DESCRIBE and DELETE on each topic. The name of a topic that the request
-/// names by its id is shown to a client that may describe it.
+/// Needs DELETE on the cluster, or DESCRIBE and DELETE on each topic (S-322, S-323). The name of a topic that the
+/// request names by its id is shown to a client that may describe it.
 pub(crate) fn authorize(
     request: &mut DeleteTopicsRequest,
     rights: &Rights<'_>,
@@ -116,10 +117,10 @@ pub(crate) async fn answer(
         let over_quota = take_over_quota(&mutations, costs.into_iter(), &mut asked_for, &mut topics);
         responses.extend(over_quota.iter().map(|topic| refused(topic, topic_error::over_quota())));
     }
-    let results = ctx.shards.catalog().submit(DeleteTopics { topics }).await?;
+    let results = ctx.host.submit(DeleteTopics { topics }).await?;
     responses.extend(asked_for.iter().zip(results).map(|(topic, result)| match result {
         Ok(deleted) => {
-            audit::change(session, "topic deleted", &deleted.name);
+            audit::change(session.caller(), "topic deleted", &deleted.name);
             ctx.deleted_topics.insert(&deleted.name);
             DeletableTopicResult {
                 name: Some(deleted.name.into()),
@@ -135,7 +136,7 @@ pub(crate) async fn answer(
 
 /// How many partitions each topic has; none if it is unknown.
 async fn partitions(ctx: &Context, topics: Vec<TopicRef>) -> Result<Vec<i64>, HostGone> {
-    let look = ctx.shards.catalog().read(move |shard, _| {
+    let look = ctx.host.read(move |shard, _| {
         let count = |topic: &TopicRef| {
             let found = match topic {
                 TopicRef::Name(name) => shard.catalog().topic_named(name),
@@ -161,11 +162,8 @@ async fn separate(
         return Ok((asked, topics, Vec::new()));
     }
     let name = |shard: &Shard, id| Some((id, shard.catalog().topic(to_topic_id(id))?.name.clone()));
-    let named: BTreeMap<_, _> = ctx
-        .shards
-        .catalog()
-        .peek(move |shard, _, _| ids.into_iter().filter_map(|id| name(shard, id)).collect())
-        .await?;
+    let named: BTreeMap<_, _> =
+        ctx.host.peek(move |shard, _, _| ids.into_iter().filter_map(|id| name(shard, id)).collect()).await?;
     let name_of = |topic: &DeleteTopicState| {
         topic.name.as_ref().map(String::from).or_else(|| named.get(&topic.topic_id).cloned())
     };

@@ -1,12 +1,12 @@
 //! DescribeClientQuotas 0-1: the limits of the entities that a filter matches (KIP-546).
 
-use super::authorization::{CLUSTER_DENIED, Verdict};
-use super::quota_entity::{IP, TYPES};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{CLUSTER_DENIED, Verdict};
+use super::common::quota_entity::{IP, TYPES};
 use crate::context::Context;
 use crate::host::HostGone;
-use crate::pieces::Piece;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::Piece;
 use ottla_core::Shard;
 use ottla_core::quotas::QuotaEntity;
 use ottla_types::Millis;
@@ -51,7 +51,7 @@ pub(crate) async fn answer(
         next.map(|(entity, _)| entity.clone())
     };
     Ok(DescribeClientQuotasResponse {
-        entries: Some(ctx.rows(ctx.shards.catalog()).scan(scan).await?),
+        entries: Some(ctx.rows().scan(scan).await?),
         error_message: Some(Text::default()),
         ..Default::default()
     })

@@ -1,9 +1,9 @@
 //! DescribeCluster 0-2: the live brokers. The leader of the log is the controller. A request for controllers
 //! (KIP-919) is MISMATCHED_ENDPOINT_TYPE. A former leader that Metadata still names is a fenced broker.
 
-use crate::authorizer::Resource;
 use crate::context::Context;
-use crate::routing::{BrokerEndpoint, FORMER_LEADER_TIME};
+use crate::peers::routing::{BrokerEndpoint, FORMER_LEADER_TIME};
+use crate::security::authorizer::Resource;
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::ErrorCode;
@@ -42,7 +42,7 @@ fn cluster(ctx: &Context, session: &Session, request: &DescribeClusterRequest) -
         rack,
         ..Default::default()
     };
-    let former_leaders = ctx.shards.settings().former_leaders.within(FORMER_LEADER_TIME);
+    let former_leaders = ctx.host.settings().former_leaders.within(FORMER_LEADER_TIME);
     let absent = brokers.absent(&former_leaders, session.listener_name()).into_iter();
     let fenced = absent
         .filter(|_| request.include_fenced_brokers)
@@ -59,7 +59,7 @@ fn cluster(ctx: &Context, session: &Session, request: &DescribeClusterRequest) -
     response
 }
 
-/// S-354: the operations that the client may do on the cluster; none if it may not describe it.
+/// The operations that the client may do on the cluster; none if it may not describe it (S-354).
 pub(super) fn visible_operations(ctx: &Context, session: &Session) -> i32 {
     let rights = ctx.rights(session);
     if !rights.probes(Operation::Describe, Resource::Cluster) {

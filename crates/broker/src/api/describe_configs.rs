@@ -2,14 +2,17 @@
 //! subscriptions to client metrics (16) and of groups (32). The empty name of a broker stands for the cluster's
 //! default.
 
-use super::authorization::{Verdict, denied_text};
-use super::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Layers, Row, Source, TOPIC};
-use super::packed_rows::RowPacker;
-use super::{AnswerError, Outcome, topic_error};
-use crate::authorizer::Rights;
+use super::common::authorization::{Verdict, denied_text};
+use super::common::config_rows::{
+    self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Layers, Row, Source, TOPIC,
+};
+use super::common::packed_rows::RowPacker;
+use super::common::topic_error;
+use super::{AnswerError, Outcome};
 use crate::context::Context;
-use crate::pieces::by_keys;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
+use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::config::Kind;
 use ottla_types::acl::Operation;
@@ -36,7 +39,7 @@ struct Detail {
     documentation: bool,
 }
 
-/// S-336: DESCRIBE_CONFIGS on each topic or group, and on the cluster for the broker's configuration.
+/// Needs DESCRIBE_CONFIGS on each topic or group, and on the cluster for the broker's configuration (S-336).
 pub(crate) fn authorize(
     request: &mut DescribeConfigsRequest,
     rights: &Rights<'_>,
@@ -70,8 +73,8 @@ pub(crate) async fn answer(
     }
     let names: Vec<(i8, Text)> =
         resources.iter().map(|one| (one.resource_type, one.resource_name.clone())).collect();
-    let owns = ctx.rows(ctx.shards.catalog()).scan(by_keys(names, own, own_bytes)).await?;
-    let layers = ctx.shards.catalog().read(|shard, _| Layers::of(shard)).await?;
+    let owns = ctx.rows().scan(by_keys(names, own, own_bytes)).await?;
+    let layers = ctx.host.read(|shard, _| Layers::of(shard)).await?;
     let detail = Detail { synonyms: request.include_synonyms, documentation: request.include_documentation };
     let mut results =
         RowPacker::new(ctx, version, |results| DescribeConfigsResponse { results, ..Default::default() });
@@ -210,7 +213,7 @@ fn config(row: Row, detail: Detail) -> DescribeConfigsResourceResult {
         };
     }
     let synonyms = row.synonyms.into_iter().filter(|_| detail.synonyms);
-    // passwords are never shown.
+    // Passwords are never shown.
     let is_sensitive = row.kind == Kind::Password;
     let shown = |value: String| (!is_sensitive).then(|| Text::from(value));
     DescribeConfigsResourceResult {

@@ -1,10 +1,10 @@
 //! DescribeGroups 0-6: classic groups with their members. Any other group is Dead, and from version 6 on an error
 //! too. Left out: nothing.
 
-use super::authorization::{GROUP_DENIED, Verdict, take_denied};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, Verdict, take_denied};
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_core::groups::{GroupView, MemberView};
@@ -13,7 +13,7 @@ use ottla_wire::messages::describe_groups_response::{DescribedGroup, DescribedGr
 use ottla_wire::messages::{DescribeGroupsRequest, DescribeGroupsResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-318: DESCRIBE on each group.
+/// Needs DESCRIBE on each group (S-318).
 pub(crate) fn authorize(
     request: &mut DescribeGroupsRequest,
     rights: &Rights<'_>,
@@ -34,7 +34,7 @@ pub(crate) async fn answer(
     version: i16,
 ) -> Result<DescribeGroupsResponse, HostGone> {
     let find = |shard: &Shard, group_id: &Text| (group_id.clone(), shard.groups().describe(group_id));
-    let views = ctx.rows(ctx.shards.groups()).describe(request.groups, find, heap_bytes).await?;
+    let views = ctx.rows().describe(request.groups, find, heap_bytes).await?;
     let shows_operations = request.include_authorized_operations;
     let operations = |group_id: &Text| ctx.rights(session).operations(Resource::Group(group_id));
     let groups = views.into_iter().map(|(group_id, found)| match found {

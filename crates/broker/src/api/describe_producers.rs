@@ -1,11 +1,11 @@
 //! DescribeProducers 0: the state of the producers of partitions (T-230).
 
-use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use super::partition_lists;
-use crate::authorizer::Rights;
+use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::common::partition_lists;
 use crate::context::Context;
-use crate::pieces::by_keys;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
+use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::catalog::check_name;
 use ottla_types::acl::Operation;
@@ -15,7 +15,7 @@ use ottla_wire::messages::describe_producers_response::{PartitionResponse, Produ
 use ottla_wire::messages::{DescribeProducersRequest, DescribeProducersResponse};
 use ottla_wire::{ErrorCode, Numbers, Text};
 
-/// S-355: READ on each topic. A name that is not legal is refused for that.
+/// Needs READ on each topic (S-355). A name that is not legal is refused for that.
 pub(crate) fn authorize(
     request: &mut DescribeProducersRequest,
     rights: &Rights<'_>,
@@ -52,7 +52,7 @@ pub(crate) async fn answer(
     let as_named = scan(lists().map(|(name, partitions)| (name, partitions.clone())).collect());
     let without_repeats = || scan(partition_lists::merge(lists()));
     let mut topics: Vec<TopicResponse> = Vec::new();
-    for row in ctx.rows(ctx.shards.partitions()).scan_or_distinct(as_named, without_repeats).await? {
+    for row in ctx.rows().scan_or_distinct(as_named, without_repeats).await? {
         match (row, topics.last_mut()) {
             (Row::Topic(name), _) => topics.push(TopicResponse { name, ..Default::default() }),
             (Row::Partition(partition), Some(topic)) => topic.partitions.push(partition),

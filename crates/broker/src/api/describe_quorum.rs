@@ -1,10 +1,10 @@
 //! DescribeQuorum 0-2: tools check the health of the cluster with it. There is no metadata quorum: the broker is shown
 //! as its only voter and leader, with offsets of 0.
 
-use super::authorization::{CLUSTER_DENIED, Verdict};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{CLUSTER_DENIED, Verdict};
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::describe_quorum_response::{
@@ -16,7 +16,7 @@ use ottla_wire::{ErrorCode, Text};
 /// The topic that represents the quorum. Its only partition is 0.
 const QUORUM: &str = "__cluster_metadata";
 
-/// S-352: DESCRIBE on the cluster.
+/// Needs DESCRIBE on the cluster (S-352).
 pub(crate) fn authorize(
     _request: &mut DescribeQuorumRequest,
     rights: &Rights<'_>,
@@ -35,7 +35,7 @@ pub(crate) async fn answer(
     request: DescribeQuorumRequest,
     version: i16,
 ) -> Result<DescribeQuorumResponse, HostGone> {
-    let now = ctx.shards.catalog().read(|_, now| now.0).await?;
+    let now = ctx.host.read(|_, now| now.0).await?;
     let mut nodes = Vec::new();
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {

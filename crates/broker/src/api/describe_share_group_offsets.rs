@@ -1,11 +1,11 @@
 //! DescribeShareGroupOffsets 0-1: the start offset and the lag of the partitions of share groups (G-140).
 
-use super::authorization::{GROUP_DENIED, TOPIC_DENIED, denied_text};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, TOPIC_DENIED, denied_text};
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
-use crate::pieces::{Piece, by_keys};
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::{Piece, by_keys};
 use ottla_core::Shard;
 use ottla_core::groups::share::SharePartition;
 use ottla_types::acl::Operation;
@@ -23,7 +23,7 @@ use std::ops::Bound;
 /// The most partitions that a request may name. A row takes twenty times the memory of its number.
 const MAX_PARTITIONS: usize = 200_000;
 
-/// S-368: DESCRIBE on each group and on each topic.
+/// Needs DESCRIBE on each group and on each topic (S-368).
 pub(crate) async fn answer(
     ctx: &Context,
     session: &Session,
@@ -49,7 +49,7 @@ pub(crate) async fn answer(
         }
         groups.push(row);
     }
-    ctx.shards.groups().settled().await?;
+    ctx.host.settled().await?;
     Ok(DescribeShareGroupOffsetsResponse { groups, ..Default::default() })
 }
 
@@ -81,7 +81,7 @@ enum Row {
 }
 
 async fn topics(ctx: &Context, query: GroupQuery) -> Result<Vec<TopicRow>, HostGone> {
-    let reader = ctx.rows(ctx.shards.of_group(&query.group_id)).unsettled();
+    let reader = ctx.rows().unsettled();
     let group_id = query.group_id;
     let lists_all = query.topics.is_none();
     let rows = match query.topics {

@@ -1,12 +1,13 @@
 //! DescribeTopicPartitions 0 (KIP-966): topics by name with their partitions, in pages.
 
-use super::authorization::{Verdict, take_denied};
-use super::{AnswerError, topic_error};
-use crate::authorizer::{Resource, Rights};
+use super::AnswerError;
+use super::common::authorization::{Verdict, take_denied};
+use super::common::topic_error;
 use crate::context::{Context, to_uuid};
-use crate::pieces::by_keys;
-use crate::routing::Brokers;
+use crate::peers::routing::Brokers;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::catalog::{Topic, TopicError};
@@ -49,8 +50,8 @@ struct Page {
     next: Option<(String, i32)>,
 }
 
-/// S-362: DESCRIBE on each topic that the request names. Of all topics the answer shows those that the client may
-/// describe.
+/// Needs DESCRIBE on each topic that the request names (S-362). Of all topics the answer shows those that the client
+/// may describe.
 pub(crate) fn authorize(
     request: &mut DescribeTopicPartitionsRequest,
     rights: &Rights<'_>,
@@ -90,7 +91,7 @@ pub(crate) async fn answer(
     }
     let limit = request.response_partition_limit.clamp(1, MAX_PARTITIONS);
     let (first, skip) = from.unwrap_or_default();
-    let rows = ctx.rows(ctx.shards.catalog());
+    let rows = ctx.rows();
     let mut topics = if names.is_empty() {
         rows.topics(|topic| (topic.name.clone(), Some(TopicFacts::of(topic)))).await?
     } else {

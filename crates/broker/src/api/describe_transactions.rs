@@ -1,9 +1,9 @@
 //! DescribeTransactions 0: the state of transactional ids (T-231).
 
-use super::authorization::{TRANSACTIONAL_ID_DENIED, Verdict, take_denied};
-use super::partition_lookup::OFFSETS_TOPIC;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TRANSACTIONAL_ID_DENIED, Verdict, take_denied};
+use super::common::partition_lookup::OFFSETS_TOPIC;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_core::transactions::Transaction;
@@ -14,7 +14,7 @@ use ottla_wire::messages::{DescribeTransactionsRequest, DescribeTransactionsResp
 use ottla_wire::{ErrorCode, Text};
 use std::collections::BTreeMap;
 
-/// S-356: DESCRIBE on each transactional id. Topics that the client may not describe are not shown.
+/// Needs DESCRIBE on each transactional id (S-356). Topics that the client may not describe are not shown.
 pub(crate) fn authorize(
     request: &mut DescribeTransactionsRequest,
     rights: &Rights<'_>,
@@ -39,7 +39,7 @@ pub(crate) async fn answer(
     request: DescribeTransactionsRequest,
     _version: i16,
 ) -> Result<DescribeTransactionsResponse, super::AnswerError> {
-    let rows = ctx.rows(ctx.shards.transactions());
+    let rows = ctx.rows();
     let mut transaction_states = rows.describe(request.transactional_ids, describe, heap_bytes).await?;
     let rights = ctx.rights(session);
     for state in &mut transaction_states {

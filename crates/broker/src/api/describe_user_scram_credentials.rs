@@ -1,11 +1,11 @@
 //! DescribeUserScramCredentials 0: the mechanisms and iterations of users, never their keys (KIP-554).
 
-use super::authorization::Verdict;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
 use crate::context::Context;
 use crate::host::HostGone;
-use crate::pieces::Piece;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::Piece;
 use ottla_core::Shard;
 use ottla_types::Millis;
 use ottla_types::acl::Operation;
@@ -17,7 +17,7 @@ use ottla_wire::messages::{DescribeUserScramCredentialsRequest, DescribeUserScra
 use ottla_wire::{ErrorCode, Text};
 use std::collections::BTreeMap;
 
-/// S-144, S-145: DESCRIBE on the cluster.
+/// Needs DESCRIBE on the cluster (S-144, S-145).
 pub(crate) fn authorize(
     request: &mut DescribeUserScramCredentialsRequest,
     rights: &Rights<'_>,
@@ -45,7 +45,7 @@ pub(crate) async fn answer(
     request: DescribeUserScramCredentialsRequest,
     _version: i16,
 ) -> Result<DescribeUserScramCredentialsResponse, HostGone> {
-    let known: BTreeMap<_, _> = ctx.rows(ctx.shards.catalog()).scan(users).await?.into_iter().collect();
+    let known: BTreeMap<_, _> = ctx.rows().scan(users).await?.into_iter().collect();
     let wanted: Vec<Text> = match request.users.filter(|users| !users.is_empty()) {
         Some(users) => users.into_iter().map(|user| user.name).collect(),
         None => known.keys().map(|name| Text::from(name.as_str())).collect(),

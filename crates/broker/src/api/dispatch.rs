@@ -10,17 +10,18 @@ mod throttle;
 
 pub use local::{LocalRequestError, answer_locally};
 
-use super::{APIS, Api, Order, Repeat, api_versions, illegal_sasl_state, sasl_authenticate};
-use crate::connections::ListedSession;
+use super::common::illegal_sasl_state;
+use super::{APIS, Api, Order, Repeat, api_versions, sasl_authenticate};
 use crate::context::Context;
-use crate::forwarding::ForwardedClient;
-use crate::login::Inadmissible;
-use crate::net::{
-    BeginError, ConnectionEvent, ConnectionInfo, FrameBounds, Reply, ReplyFuture, RequestHandler,
-};
+use crate::limits::FrameBounds;
+use crate::net::{BeginError, ConnectionEvent, ConnectionInfo, Reply, ReplyFuture, RequestHandler};
+use crate::observe::trace::{Arrival, Recording};
+use crate::peers::forwarding::ForwardedClient;
 use crate::quota::{Admission, OpenCounts};
-use crate::session::{Listener, Session};
-use crate::trace::{Arrival, Recording};
+use crate::security::listeners::Listener;
+use crate::security::login::Inadmissible;
+use crate::session::Session;
+use crate::session::connections::ListedSession;
 use crate::work::AnswerCharge;
 use bytes::Bytes;
 use charge::RepeatableRequest;
@@ -198,14 +199,13 @@ impl RequestHandler for Dispatch {
                 metrics.closed.add(1);
                 self.listener.metrics.closed.add(1);
             }
-            #[cfg(feature = "tls")]
             ConnectionEvent::HandshakeFailed => self.listener.metrics.failed_handshakes.add(1),
             ConnectionEvent::Rejected => metrics.turned_away.add(1),
         }
     }
 
     fn admit(&self, address: IpAddr, open: OpenCounts) -> Admission {
-        let settings = self.context.shards.settings();
+        let settings = self.context.host.settings();
         match settings.connections().admit(&self.listener.name, address, open) {
             Admission::Served => match settings.quotas().connect(address) {
                 Duration::ZERO => Admission::Served,
@@ -216,11 +216,11 @@ impl RequestHandler for Dispatch {
     }
 
     fn accept_pause(&self) -> Duration {
-        self.context.shards.settings().connections().accept_pause(&self.listener.name)
+        self.context.host.settings().connections().accept_pause(&self.listener.name)
     }
 
     fn unmutes(&self) -> u64 {
-        self.context.shards.settings().quotas().raises()
+        self.context.host.settings().quotas().raises()
     }
 
     fn is_recording(&self) -> bool {
@@ -264,7 +264,7 @@ impl Dispatch {
         Session::set_client_id(session, client_id.as_ref());
         if let Some(login) = session.login()
             && let Err(why) =
-                login.admit(key, self.context.shards.settings().access(), tokio::time::Instant::now())
+                login.admit(key, self.context.host.settings().access(), tokio::time::Instant::now())
         {
             if why == Inadmissible::Expired {
                 self.listener.metrics.expired_connections.add(1);

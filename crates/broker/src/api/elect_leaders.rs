@@ -1,17 +1,18 @@
 //! ElectLeaders 0-2: one node leads every partition already, so each known partition is ELECTION_NOT_NEEDED.
 //! Left out: unclean elections, for which there is no other replica.
 
-use super::authorization::Verdict;
-use super::{AnswerError, partition_lookup};
-use crate::authorizer::{Resource, Rights};
+use super::AnswerError;
+use super::common::authorization::Verdict;
+use super::common::partition_lookup;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use ottla_wire::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-344: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-344).
 pub(crate) fn authorize(
     request: &mut ElectLeadersRequest,
     rights: &Rights<'_>,
@@ -38,8 +39,8 @@ pub(crate) async fn answer(
         return Ok(all(&request, ErrorCode::INVALID_REQUEST, &why));
     }
     let Some(topics) = &request.topic_partitions else {
-        // every topic, without partitions, as in Kafka.
-        let names = ctx.rows(ctx.shards.catalog()).topics(|topic| Text::from(topic.name.as_str()));
+        // Every topic, without partitions, as in Kafka.
+        let names = ctx.rows().topics(|topic| Text::from(topic.name.as_str()));
         let result = |topic| ReplicaElectionResult { topic, ..Default::default() };
         let replica_election_results = names.await?.into_iter().map(result).collect();
         return Ok(ElectLeadersResponse { replica_election_results, ..Default::default() });

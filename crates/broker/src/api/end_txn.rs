@@ -1,9 +1,9 @@
 //! EndTxn 0-5: commits or aborts a transaction (T-100 to T-109). Version 5 raises the epoch (transaction version 2).
 
-use super::authorization::{TRANSACTIONAL_ID_DENIED, Verdict};
-use super::subject::TransactionalId;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TRANSACTIONAL_ID_DENIED, Verdict};
+use super::common::subject::TransactionalId;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::transactions::EndError;
 use ottla_core::transactions::EndTxn;
@@ -12,7 +12,7 @@ use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{EndTxnRequest, EndTxnResponse};
 
-/// S-331: WRITE on the transactional id.
+/// Needs WRITE on the transactional id (S-331).
 pub(crate) fn authorize(
     request: &mut EndTxnRequest,
     rights: &Rights<'_>,
@@ -38,7 +38,7 @@ pub(crate) async fn answer(
         commit: request.committed,
         bump: version >= 5,
     };
-    Ok(match ctx.shards.of_transactional_id(&request.transactional_id).submit(end).await? {
+    Ok(match ctx.host.submit(end).await? {
         Ok((producer_id, epoch)) if version >= 5 => {
             EndTxnResponse { producer_id: producer_id.0, producer_epoch: epoch.0, ..Default::default() }
         }

@@ -1,9 +1,9 @@
 //! ExpireDelegationToken 1-2: ends a delegation token, now or after a time (KIP-48).
 
-use super::token_caller;
-use crate::audit;
+use super::common::token_caller;
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::audit;
 use crate::session::Session;
 use ottla_core::delegation_tokens::ExpireToken;
 use ottla_types::Millis;
@@ -31,9 +31,9 @@ async fn expire(
     };
     let caller = session.principal().to_owned();
     let period = Millis(request.expiry_time_period_ms);
-    let result = ctx.shards.catalog().submit(ExpireToken { id: id.clone(), caller, period }).await?;
+    let result = ctx.host.submit(ExpireToken { id: id.clone(), caller, period }).await?;
     if result.is_ok() {
-        audit::change(session, "delegation token expired", &id);
+        audit::change(session.caller(), "delegation token expired", &id);
     }
     Ok(result.map_err(token_caller::code))
 }

@@ -1,17 +1,17 @@
 //! Fetch 4-18: whole batches from partitions, now or when there are enough of them.
 //! Left out: followers (there are none), tiered storage, and diverging epochs: the one leader epoch never ends.
 //!
-//! [`crate::reading`] plans and reads; this file applies the fetch session and encodes the rows.
+//! [`crate::fetch::reading`] plans and reads; this file applies the fetch session and encodes the rows.
 
-use super::authorization::TopicChecks;
-use super::subject::Reason;
+use super::common::authorization::TopicChecks;
+use super::common::subject::Reason;
 use super::{AnswerError, Outcome};
-use crate::authorizer::Resource;
 use crate::context::Context;
-use crate::fetch_session::{FetchTargets, SessionError};
+use crate::fetch::fetch_session::{FetchTargets, SessionError};
+use crate::fetch::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError, ReadResult, TopicKey};
 use crate::net::ResponseCharge;
 use crate::quota::{self, QuotaKind};
-use crate::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError, ReadResult, TopicKey};
+use crate::security::authorizer::Resource;
 use crate::session::Session;
 use ottla_core::partitions::Isolation;
 use ottla_types::acl::Operation;
@@ -92,7 +92,7 @@ struct FetchMeter<'a> {
 impl FetchMeter<'_> {
     /// The most bytes of one response: with a quota no more than it gives in all its windows.
     fn most_at_once(&self, max_bytes: i32) -> i32 {
-        let quotas = self.ctx.shards.settings().quotas();
+        let quotas = self.ctx.host.settings().quotas();
         match quotas.most_at_once(QuotaKind::Fetch, self.client.client()) {
             Some(most) if !self.is_exempt => max_bytes.min(most as i32),
             _ => max_bytes,
@@ -102,7 +102,7 @@ impl FetchMeter<'_> {
     /// Counts the bytes of a response with these rows. If the client has to wait, it gets an empty response, nothing is
     /// counted, and this is for how long, in milliseconds.
     fn throttle(&self, rows: &[PartitionData]) -> i32 {
-        let quotas = self.ctx.shards.settings().quotas();
+        let quotas = self.ctx.host.settings().quotas();
         if self.is_exempt || !quotas.limits_any(QuotaKind::Fetch) {
             return 0;
         }
@@ -120,7 +120,7 @@ fn row_bytes(row: &PartitionData) -> usize {
     FIXED + OF_ABORTED * aborted + row.records.as_ref().map_or(0, Records::len)
 }
 
-/// S-305: whether a follower fetches, not a consumer.
+/// Whether a follower fetches, not a consumer (S-305).
 fn is_follower(request: &FetchRequest, version: i16) -> bool {
     let replica = if version < 15 { request.replica_id } else { request.replica_state.replica_id };
     replica >= 0
@@ -137,7 +137,7 @@ struct FetchAccess<'a> {
 impl FetchAccess<'_> {
     /// Reads the partitions that the client may read. A row for each partition, in order.
     ///
-    /// S-303 to S-305: a follower needs CLUSTER_ACTION on the cluster, a consumer READ on each topic. A fetch session
+    /// A follower needs CLUSTER_ACTION on the cluster, a consumer READ on each topic (S-303 to S-305). A fetch session
     /// holds its topics, so they are checked with each request of the session, and again after a wait during which ACLs
     /// have changed (S-02).
     async fn read(
@@ -147,12 +147,12 @@ impl FetchAccess<'_> {
         deadline: Instant,
     ) -> Result<(Vec<PartitionData>, ResponseCharge), AnswerError> {
         let ctx = self.ctx;
-        let mut acl_changes = ctx.shards.settings().access().acl_changes();
+        let mut acl_changes = ctx.host.settings().access().acl_changes();
         let mut may_read = self.may_read(reads);
         if ctx.is_replica() && may_read.contains(&false) {
             // The ACL that allows it may not be replayed yet (C-19).
-            ctx.shards.catalog().settled().await?;
-            acl_changes = ctx.shards.settings().access().acl_changes();
+            ctx.host.settled().await?;
+            acl_changes = ctx.host.settings().access().acl_changes();
             may_read = self.may_read(reads);
         }
         let allowed = if may_read.iter().all(|may| *may) {
@@ -164,7 +164,7 @@ impl FetchAccess<'_> {
         let deadline = if allowed.is_empty() && !reads.is_empty() { Instant::now() } else { deadline };
         let (results, charge) = ctx.record_reader().read(&allowed, bounds, deadline).await?;
         // A replica may have learned the name of a topic id only during the read.
-        let unchanged = !ctx.is_replica() && acl_changes == ctx.shards.settings().access().acl_changes();
+        let unchanged = !ctx.is_replica() && acl_changes == ctx.host.settings().access().acl_changes();
         let still = if unchanged { None } else { Some(self.may_read(reads)) };
         let mut results = results.into_iter();
         let rows = reads.iter().enumerate().map(|(at, read)| {
@@ -228,7 +228,7 @@ fn filled(ctx: &Context, records: PartitionRecords, isolation: Isolation) -> Par
         high_watermark: plan.high_watermark.0,
         last_stable_offset: plan.last_stable.0,
         log_start_offset: plan.log_start.0,
-        // T-204: null unless the client reads committed records only.
+        // Null unless the client reads committed records only (T-204).
         aborted_transactions: (isolation == Isolation::Committed)
             .then(|| plan.aborted.iter().map(entry).collect()),
         records: Some(Records::from(chunks)),

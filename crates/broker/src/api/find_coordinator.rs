@@ -1,9 +1,9 @@
 //! FindCoordinator 0-6: the leader of the log coordinates every group, transactional id and share partition.
 
-use super::authorization::{Verdict, take_denied};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{Verdict, take_denied};
 use crate::context::Context;
-use crate::routing::BrokerEndpoint;
+use crate::peers::routing::BrokerEndpoint;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::find_coordinator_response::Coordinator;
@@ -17,7 +17,7 @@ pub(super) const SHARE: i8 = 2;
 /// The error message where there is no error.
 const NONE: Text = Text::from_static("NONE");
 
-/// S-314 to S-316: DESCRIBE on each group or transactional id; for share groups CLUSTER_ACTION on the cluster.
+/// Needs DESCRIBE on each group or transactional id; for share groups CLUSTER_ACTION on the cluster (S-314 to S-316).
 pub(crate) fn authorize(
     request: &mut FindCoordinatorRequest,
     rights: &Rights<'_>,

@@ -2,18 +2,18 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::{GROUP_DENIED, Verdict};
-use super::group_member::member_ref;
-use super::subject::Member;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, Verdict};
+use super::common::group_member::member_ref;
+use super::common::subject::Member;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::{Heartbeat, HeartbeatError};
 use ottla_types::acl::Operation;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{HeartbeatRequest, HeartbeatResponse};
 
-/// S-317: READ on the group.
+/// Needs READ on the group (S-317).
 pub(crate) fn authorize(
     request: &mut HeartbeatRequest,
     rights: &Rights<'_>,
@@ -31,7 +31,7 @@ pub(crate) async fn answer(
 ) -> Result<HeartbeatResponse, AnswerError> {
     let instance_id = request.group_instance_id.as_ref();
     let member = member_ref(&request.group_id, request.generation_id, &request.member_id, instance_id);
-    let result = ctx.shards.of_group(&member.group_id).submit(Heartbeat { member }).await?;
+    let result = ctx.host.submit(Heartbeat { member }).await?;
     let Err(refusal) = result else { return Ok(HeartbeatResponse::default()) };
     let code = code(refusal.error);
     ctx.refused(Member(&request.group_id, &request.member_id), code, &refusal);

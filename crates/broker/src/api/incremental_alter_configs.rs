@@ -2,7 +2,9 @@
 //! Left out: the same as in AlterConfigs, whose file implements both.
 
 pub(crate) use super::alter_configs::{answer_incremental as answer, authorize_incremental as authorize};
-use super::{OnReplica, config_rows};
+
+use super::OnReplica;
+use super::common::config_rows;
 use ottla_wire::messages::IncrementalAlterConfigsRequest;
 
 /// Log levels belong to the node that receives the request. All other configuration is in the log.

@@ -1,11 +1,11 @@
 //! InitProducerId 0-5: gives a producer its id and epoch (T-20 to T-39).
 //! Left out: two-phase commit (version 6 is not stable in Kafka either).
 
-use super::authorization::Verdict;
-use super::subject::{Reason, TransactionalId};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
+use super::common::subject::{Reason, TransactionalId};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Facts;
 use ottla_core::transactions::InitError;
@@ -15,7 +15,8 @@ use ottla_types::{Millis, ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
-/// S-325, S-326: WRITE on the transactional id; without one IDEMPOTENT_WRITE on the cluster, or WRITE on any topic.
+/// Needs WRITE on the transactional id; without one IDEMPOTENT_WRITE on the cluster, or WRITE on any topic (S-325,
+/// S-326).
 pub(crate) fn authorize(
     request: &mut InitProducerIdRequest,
     rights: &Rights<'_>,
@@ -53,7 +54,7 @@ pub(crate) async fn answer(
     };
     let transactional_id = request.transactional_id.as_ref().map(String::from);
     let timeout = Millis(request.transaction_timeout_ms.into());
-    Ok(match ctx.shards.transactions().submit(InitProducerId { transactional_id, timeout, given }).await? {
+    Ok(match ctx.host.submit(InitProducerId { transactional_id, timeout, given }).await? {
         Ok((producer_id, epoch)) => InitProducerIdResponse {
             producer_id: producer_id.0,
             producer_epoch: epoch.0,
@@ -64,7 +65,7 @@ pub(crate) async fn answer(
             let transactional_id = request.transactional_id.unwrap_or_default();
             if let Facts::Aborted { .. } = refusal.facts {
                 audit::change(
-                    session,
+                    session.caller(),
                     "open transaction aborted by fencing",
                     audit::truncate(&transactional_id),
                 );
@@ -75,7 +76,7 @@ pub(crate) async fn answer(
     })
 }
 
-/// T-37: a response with an error has no id and no epoch.
+/// A response with an error has no id and no epoch (T-37).
 fn refused(code: ErrorCode) -> InitProducerIdResponse {
     InitProducerIdResponse { error_code: code.0, producer_id: -1, producer_epoch: -1, ..Default::default() }
 }
@@ -84,7 +85,7 @@ fn code(error: InitError, version: i16) -> ErrorCode {
     match error {
         InitError::NoId => ErrorCode::INVALID_REQUEST,
         InitError::BadTimeout => ErrorCode::INVALID_TRANSACTION_TIMEOUT,
-        // T-38
+        // Versions before 4 do not know PRODUCER_FENCED (T-38).
         InitError::Fenced if version <= 3 => ErrorCode::INVALID_PRODUCER_EPOCH,
         InitError::Fenced => ErrorCode::PRODUCER_FENCED,
         InitError::NoMemory => ErrorCode::POLICY_VIOLATION,

@@ -2,12 +2,12 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::{GROUP_DENIED, Verdict};
-use super::group_member::{kept, new_member_id};
-use super::subject::Member;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{GROUP_DENIED, Verdict};
+use super::common::group_member::{kept, new_member_id};
+use super::common::subject::Member;
 use crate::context::Context;
-use crate::metrics::count_as_wait;
+use crate::observe::metrics::count_as_wait;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::{JoinError, JoinGroup, JoinRefusal, Membership};
 use ottla_types::Millis;
@@ -16,7 +16,7 @@ use ottla_wire::messages::join_group_response::JoinGroupResponseMember;
 use ottla_wire::messages::{JoinGroupRequest, JoinGroupResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-317: READ on the group.
+/// Needs READ on the group (S-317).
 pub(crate) fn authorize(
     request: &mut JoinGroupRequest,
     rights: &Rights<'_>,
@@ -58,7 +58,7 @@ pub(crate) async fn answer(
         protocol_type: request.protocol_type.into(),
         protocols: protocols.map(|p| (String::from(&p.name), kept(&p.metadata))).collect(),
     };
-    match count_as_wait(ctx.shards.of_group(&join.group_id).submit(join)).await? {
+    match count_as_wait(ctx.host.submit(join)).await? {
         Ok(joined) => Ok(joined_response(joined, version)),
         Err(refusal) => {
             ctx.refused(Member(&group_id, &member_id), code(refusal.error.error), &refusal.error);

@@ -2,12 +2,12 @@
 //! instance id. Left out: the reason (version 5) is not kept.
 
 use super::AnswerError;
-use super::authorization::Verdict;
-use super::group_member::member_code;
-use super::subject::{Member, Reason};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
+use super::common::group_member::member_code;
+use super::common::subject::{Member, Reason};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::{LeaveError, LeaveGroup, LeavingMember, MemberError};
 use ottla_types::acl::Operation;
@@ -16,7 +16,7 @@ use ottla_wire::messages::leave_group_response::MemberResponse;
 use ottla_wire::messages::{LeaveGroupRequest, LeaveGroupResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-317: READ on the group.
+/// Needs READ on the group (S-317).
 pub(crate) fn authorize(
     request: &mut LeaveGroupRequest,
     rights: &Rights<'_>,
@@ -44,7 +44,7 @@ pub(crate) async fn answer(
     let leaving = leaving.collect();
     let group = request.group_id.clone();
     let group_id = request.group_id.into();
-    let results = match ctx.shards.of_group(&group).submit(LeaveGroup { group_id, members: leaving }).await? {
+    let results = match ctx.host.submit(LeaveGroup { group_id, members: leaving }).await? {
         Ok(results) => results,
         // As in Kafka, the error is on the members, not on the group.
         Err(LeaveError::UnknownGroup) => vec![Err(MemberError::Unknown); members.len()],
@@ -74,7 +74,11 @@ fn log_removal(session: &Session, group_id: &str, member: &MemberIdentity) {
         || member.reason.as_ref().is_some_and(|reason| reason.contains("by an admin"))
     {
         let name = audit::truncate(member.group_instance_id.as_ref().unwrap_or(&member.member_id));
-        audit::change(session, "member removed", format_args!("{}: {name}", audit::truncate(group_id)));
+        audit::change(
+            session.caller(),
+            "member removed",
+            format_args!("{}: {name}", audit::truncate(group_id)),
+        );
     }
 }
 

@@ -1,13 +1,13 @@
 //! ListConfigResources 0-1: what has a configuration (KIP-1142). Version 0 lists subscriptions of client metrics only.
 
-use super::authorization::CLUSTER_DENIED;
-use super::authorization::Verdict;
-use super::config_rows::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::CLUSTER_DENIED;
+use super::common::authorization::Verdict;
+use super::common::config_rows::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use crate::context::Context;
 use crate::host::HostGone;
-use crate::pieces::Piece;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::Piece;
 use ottla_core::Shard;
 use ottla_core::catalog::{Catalog, NamedConfigs};
 use ottla_types::Millis;
@@ -20,7 +20,7 @@ use std::ops::Bound;
 /// The types that have configurations.
 const TYPES: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
-/// S-361: DESCRIBE_CONFIGS on the cluster.
+/// Needs DESCRIBE_CONFIGS on the cluster (S-361).
 pub(crate) fn authorize(
     _request: &mut ListConfigResourcesRequest,
     rights: &Rights<'_>,
@@ -48,7 +48,7 @@ pub(crate) async fn answer(
         return Ok(refused(ErrorCode::UNSUPPORTED_VERSION));
     }
     types.sort_unstable();
-    let rows = ctx.rows(ctx.shards.catalog());
+    let rows = ctx.rows();
     let mut config_resources = Vec::new();
     for resource_type in types {
         let names = match resource_type {
@@ -70,7 +70,7 @@ async fn names(ctx: &Context, table: fn(&Catalog) -> &NamedConfigs) -> Result<Ve
             table(shard.catalog()).range((Bound::Included(first), Bound::Unbounded)).map(|(name, _)| name);
         piece.fill(names, |piece, name| piece.push(name.as_str().into(), name.len())).cloned()
     };
-    ctx.rows(ctx.shards.catalog()).scan(scan).await
+    ctx.rows().scan(scan).await
 }
 
 fn refused(code: ErrorCode) -> ListConfigResourcesResponse {

@@ -1,10 +1,10 @@
 //! ListGroups 0-5: all groups, or those in certain states and of certain types.
 
-use crate::authorizer::Resource;
 use crate::context::Context;
 use crate::host::HostGone;
-use crate::pieces::Piece;
+use crate::security::authorizer::Resource;
 use crate::session::Session;
+use crate::work::pieces::Piece;
 use ottla_core::Shard;
 use ottla_core::groups::GroupListing;
 use ottla_types::Millis;
@@ -32,8 +32,8 @@ pub(crate) async fn answer(
         });
         next.map(|group| group.group_id.to_owned())
     };
-    let mut groups = ctx.rows(ctx.shards.groups()).scan(scan).await?;
-    // S-319: a client that may not describe the cluster sees the groups that it may describe.
+    let mut groups = ctx.rows().scan(scan).await?;
+    // A client that may not describe the cluster sees the groups that it may describe (S-319).
     let rights = ctx.rights(session);
     if !rights.probes(Operation::Describe, Resource::Cluster) {
         groups.retain(|group| rights.probes(Operation::Describe, Resource::Group(&group.group_id)));

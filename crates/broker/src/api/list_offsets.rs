@@ -1,14 +1,14 @@
 //! ListOffsets 1-11: the ends of a partition, and the first record from a timestamp on.
 //! Left out: tiered storage, so -4 (earliest local) is the earliest offset, and -5 and -6 (tiered) find nothing.
 
-use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use super::leader_epoch::check_epoch;
-use super::subject::{Partition, Reason};
-use crate::authorizer::Rights;
+use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::common::leader_epoch::check_epoch;
+use super::common::subject::{Partition, Reason};
 use crate::context::Context;
-use crate::pieces::by_keys;
+use crate::host::stored;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
-use crate::stored;
+use crate::work::pieces::by_keys;
 use crate::work::{self, Pool, WorkClock};
 use bytes::Bytes;
 use ottla_core::Shard;
@@ -39,7 +39,7 @@ const INLINE_BYTES: usize = 256 << 10;
 /// The most batches that a network thread searches for one request.
 const INLINE_SEARCHES: usize = 8;
 
-/// S-306: DESCRIBE on each topic.
+/// Needs DESCRIBE on each topic (S-306).
 pub(crate) fn authorize(
     request: &mut ListOffsetsRequest,
     rights: &Rights<'_>,
@@ -74,7 +74,7 @@ pub(crate) async fn answer(
     let queries = Arc::new(queries);
     let scan =
         by_keys(Arc::clone(&queries), |shard, query: &PartitionQuery| query.look(shard, Offset(0)), |_| 0);
-    let lookups = ctx.rows(ctx.shards.partitions()).scan(scan).await?;
+    let lookups = ctx.rows().scan(scan).await?;
     // Searches may take long, and other answers must not wait for them. The rows are smaller than the request.
     work::release_charge();
     let mut searcher = Searcher::new(ctx);
@@ -108,7 +108,7 @@ pub(super) async fn offset_of(
     let query = PartitionQuery { topic, asked, kind: Some(kind), isolation: Isolation::Uncommitted };
     let queries = [query.clone(), PartitionQuery { kind: Some(OffsetKind::Latest), ..query.clone() }];
     let [wanted, latest] =
-        ctx.shards.partitions().peek(|shard, _, _| queries.map(|query| query.look(shard, Offset(0)))).await?;
+        ctx.host.peek(|shard, _, _| queries.map(|query| query.look(shard, Offset(0)))).await?;
     let mut searcher = Searcher::new(ctx);
     let mut row = query.settle(&mut searcher, wanted).await?;
     if row.error_code == 0 && row.offset < 0 {
@@ -200,7 +200,7 @@ impl PartitionQuery {
                 Err(SearchError::Refused(code)) => return Ok(self.refused(ctx, code)),
             }
             let again = self.clone();
-            lookup = ctx.shards.partitions().read(move |shard, _| again.look(shard, from)).await?;
+            lookup = ctx.host.read(move |shard, _| again.look(shard, from)).await?;
         }
     }
 }

@@ -1,13 +1,13 @@
 //! ListTransactions 0-2: the transactional ids that pass filters (T-232, T-233).
 
+use super::common::subject::Reason;
 use super::describe_transactions::status_name;
-use super::subject::Reason;
-use crate::authorizer::Resource;
 use crate::context::Context;
-use crate::pieces::Piece;
+use crate::security::authorizer::Resource;
 use crate::session::Session;
-use crate::whole_match;
 use crate::work;
+use crate::work::pieces::Piece;
+use crate::work::whole_match;
 use ottla_core::Shard;
 use ottla_core::transactions::{Transaction, TransactionFilter};
 use ottla_types::acl::Operation;
@@ -58,8 +58,8 @@ pub(crate) async fn answer(
         }
         None => None,
     };
-    let mut transaction_states = ctx.rows(ctx.shards.transactions()).scan(scan).await?;
-    // S-357: ids that the client may not describe are not shown.
+    let mut transaction_states = ctx.rows().scan(scan).await?;
+    // Ids that the client may not describe are not shown (S-357).
     let rights = ctx.rights(session);
     transaction_states.retain(|state| {
         rights.probes(Operation::Describe, Resource::TransactionalId(&state.transactional_id))

@@ -2,15 +2,16 @@
 //! configured. The leader of a partition is the broker that this client should use for it. Its replicas are as
 //! many live brokers as were declared.
 
-use super::authorization::{TopicChecks, Verdict, take_denied};
+use super::AnswerError;
+use super::common::authorization::{TopicChecks, Verdict, take_denied};
+use super::common::topic_error;
 use super::describe_cluster::visible_operations;
-use super::{AnswerError, topic_error};
-use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, random_topic_id, to_topic_id, to_uuid};
 use crate::host::HostGone;
-use crate::pieces::by_keys;
-use crate::routing::{BrokerEndpoint, Brokers, FORMER_LEADER_TIME, FORMER_LEADER_TIME_WITHOUT_TOPICS};
+use crate::peers::routing::{BrokerEndpoint, Brokers, FORMER_LEADER_TIME, FORMER_LEADER_TIME_WITHOUT_TOPICS};
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::catalog::{
@@ -51,7 +52,7 @@ impl From<&Topic> for TopicView {
     }
 }
 
-/// S-307, S-308: DESCRIBE on each topic. The name of a denied topic is shown only if the request named it.
+/// Needs DESCRIBE on each topic (S-307, S-308). The name of a denied topic is shown only if the request named it.
 pub(crate) fn authorize(
     request: &mut MetadataRequest,
     rights: &Rights<'_>,
@@ -128,7 +129,7 @@ fn named_brokers(
 ) -> Vec<MetadataResponseBroker> {
     let names_topics = request.topics.as_ref().is_some_and(|topics| !topics.is_empty());
     let time = if names_topics { FORMER_LEADER_TIME } else { FORMER_LEADER_TIME_WITHOUT_TOPICS };
-    let absent = brokers.absent(&ctx.shards.settings().former_leaders.within(time), session.listener_name());
+    let absent = brokers.absent(&ctx.host.settings().former_leaders.within(time), session.listener_name());
     // Some clients send their next request to the first broker.
     brokers.all.iter().cloned().chain(absent).map(broker).collect()
 }
@@ -195,7 +196,7 @@ async fn by_name(
     let (mut found, creates) = look_up(ctx, names.clone()).await?;
     if names.iter().any(|name| name == OFFSETS_TOPIC) && !found.contains_key(OFFSETS_TOPIC) {
         // The topic is a copy, which costs nothing until a client asks for it.
-        ctx.shards.catalog().submit(CreateOffsetsTopic(random_topic_id(&ctx.randomness)?)).await?;
+        ctx.host.submit(CreateOffsetsTopic(random_topic_id(&ctx.randomness)?)).await?;
         found.append(&mut look_up(ctx, vec![OFFSETS_TOPIC.to_owned()]).await?.0);
     }
     let missing = names.iter().filter(|name| !found.contains_key(*name) && !is_internal(name));
@@ -223,7 +224,7 @@ async fn by_name(
     Ok(names.into_iter().map(topic).collect())
 }
 
-/// S-310: the topics that the client may create, by a right on the cluster or on the topic. The others are put into
+/// The topics that the client may create, by a right on the cluster or on the topic (S-310). The others are put into
 /// `denied`.
 fn may_be_created(
     ctx: &Context,
@@ -276,7 +277,7 @@ async fn create(
             configs: BTreeMap::new(),
         });
     }
-    let results = ctx.shards.catalog().submit(CreateTopics { topics, validate_only: false }).await?;
+    let results = ctx.host.submit(CreateTopics { topics, validate_only: false }).await?;
     let created: i64 = results.iter().flatten().map(|topic| i64::from(topic.partitions)).sum();
     ctx.mutations(session, false).admit(created);
     Ok(names.into_iter().zip(results).filter_map(|(name, result)| Some((name, result.err()?))).collect())

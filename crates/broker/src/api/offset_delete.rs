@@ -2,10 +2,10 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::catalog::TopicRef;
 use ottla_core::offsets::{DeleteOffsets, DeleteOffsetsError, OffsetDeleteError};
@@ -17,7 +17,7 @@ use ottla_wire::messages::offset_delete_response::{
 };
 use ottla_wire::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
-/// S-347: DELETE on the group, READ on each topic.
+/// Needs DELETE on the group, READ on each topic (S-347).
 pub(crate) fn authorize(
     request: &mut OffsetDeleteRequest,
     rights: &Rights<'_>,
@@ -61,8 +61,7 @@ pub(crate) async fn answer(
     });
     let topics = topics.collect();
     let group_id = String::from(&request.group_id);
-    let host = ctx.shards.of_group(&group_id);
-    let results = match host.submit(DeleteOffsets { group_id, topics }).await? {
+    let results = match ctx.host.submit(DeleteOffsets { group_id, topics }).await? {
         Ok(results) => results,
         Err(error) => return Ok(top_level(whole_code(error))),
     };
@@ -71,7 +70,13 @@ pub(crate) async fn answer(
     for topic in &topics {
         let deleted = topic.partitions.iter().filter(|one| one.error_code == 0);
         let deleted = deleted.map(|one| (one.partition_index, String::new()));
-        audit::partition_changes(session, "offsets deleted", &request.group_id, &topic.name, deleted);
+        audit::partition_changes(
+            session.caller(),
+            "offsets deleted",
+            &request.group_id,
+            &topic.name,
+            deleted,
+        );
     }
     Ok(OffsetDeleteResponse { topics, ..Default::default() })
 }

@@ -1,11 +1,11 @@
 //! OffsetForLeaderEpoch 2-4: where a leader epoch ends. There is one epoch, and it has not ended.
 
-use super::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use super::leader_epoch::check_epoch;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::common::leader_epoch::check_epoch;
 use crate::context::Context;
-use crate::pieces::by_keys;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
@@ -13,7 +13,7 @@ use ottla_wire::messages::offset_for_leader_epoch_response::{EpochEndOffset, Off
 use ottla_wire::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-327: CLUSTER_ACTION on the cluster, or DESCRIBE on each topic.
+/// Needs CLUSTER_ACTION on the cluster, or DESCRIBE on each topic (S-327).
 pub(crate) fn authorize(
     request: &mut OffsetForLeaderEpochRequest,
     rights: &Rights<'_>,
@@ -50,7 +50,7 @@ pub(crate) async fn answer(
         asked.extend(topic.partitions.iter().map(|partition| (topic.topic.clone(), partition.clone())));
     }
     let scan = by_keys(asked, |shard, (topic, partition)| end(shard, topic, partition), |_| 0);
-    let mut ends = ctx.rows(ctx.shards.partitions()).scan(scan).await?.into_iter();
+    let mut ends = ctx.rows().scan(scan).await?.into_iter();
     let topic = |topic: OffsetForLeaderTopic| OffsetForLeaderTopicResult {
         partitions: ends.by_ref().take(topic.partitions.len()).collect(),
         topic: topic.topic,

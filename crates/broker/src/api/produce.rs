@@ -11,13 +11,15 @@ mod schedule;
 
 pub(crate) use reference::upload;
 
-use super::authorization::{TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied};
-use super::subject::{Partition, Reason};
+use super::common::authorization::{
+    TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied,
+};
+use super::common::subject::{Partition, Reason};
 use crate::api::{AnswerError, OnReplica, Outcome};
-use crate::authorizer::{Resource, Rights};
 use crate::context::{Context, to_topic_id};
 use crate::host::{BatchRule, NoRoom, ProduceOutcome, SequencePlace};
 use crate::quota::{self, QuotaKind};
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work;
 use check::{BatchRefusal, CheckedBatch, RecordSummary, SuspectRecords, TopicViolation};
@@ -39,8 +41,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// S-301, S-302: WRITE on the transactional id of transactional batches, also if the request has no id, and WRITE on
-/// each topic.
+/// Needs WRITE on the transactional id of transactional batches, also if the request has no id, and WRITE on each topic
+/// (S-301, S-302).
 pub(crate) fn authorize(
     request: &mut ProduceRequest,
     rights: &Rights<'_>,
@@ -125,7 +127,7 @@ pub(crate) async fn answer(
         Err(broken) => return Outcome::Close(broken.to_string()),
         Ok(response) => response,
     };
-    let throttle = ctx.shards.settings().quotas().record(QuotaKind::Produce, session.client(), bytes);
+    let throttle = ctx.host.settings().quotas().record(QuotaKind::Produce, session.client(), bytes);
     response.throttle_time_ms = response.throttle_time_ms.max(quota::millis(throttle));
     // A client that asked for no response is muted too.
     let mute = u64::try_from(response.throttle_time_ms).unwrap_or(0);
@@ -146,7 +148,7 @@ pub(crate) async fn answer(
 
 /// Bytes of records in a request, as its client's quota counts them. 0 if no client has such a quota.
 fn record_bytes(ctx: &Context, request: &ProduceRequest, is_by_reference: bool) -> f64 {
-    if !ctx.shards.settings().quotas().limits_any(QuotaKind::Produce) {
+    if !ctx.host.settings().quotas().limits_any(QuotaKind::Produce) {
         return 0.0;
     }
     let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
@@ -273,7 +275,7 @@ impl BatchChecks {
         session: &Session,
         request: &ProduceRequest,
     ) -> Result<(Vec<Slot>, Vec<ProduceBatch>), AnswerError> {
-        let settings = ctx.shards.settings();
+        let settings = ctx.host.settings();
         let mut schedule = CheckSchedule::new(ctx, self, &request.topic_data);
         let (mut slots, mut batches) = (Vec::new(), Vec::new());
         let now = settings.now();
@@ -353,7 +355,7 @@ impl BatchChecks {
         let may_be_late = transactional_id.is_some() && check == TransactionCheck::Verify;
         let unproven = may_be_late.then(|| Arc::clone(session.unproven_duplicates()));
         let produce = Produce { is_internal: false, transactional_id, check, batches };
-        let outcome = ctx.shards.partitions().produce_behind(produce, unproven).await?;
+        let outcome = ctx.host.produce_behind(produce, unproven).await?;
         let Ok(ProduceOutcome { results, mute }) = outcome else {
             let why = match self.is_by_reference {
                 true => "the leader takes no more data, or no longer takes the data object of the batch"

@@ -1,9 +1,9 @@
 //! RenewDelegationToken 1-2: moves the end of a delegation token (KIP-48).
 
-use super::token_caller;
-use crate::audit;
+use super::common::token_caller;
 use crate::context::Context;
 use crate::host::HostGone;
+use crate::security::audit;
 use crate::session::Session;
 use ottla_core::delegation_tokens::RenewToken;
 use ottla_types::Millis;
@@ -31,9 +31,9 @@ async fn renew(
     };
     let caller = session.principal().to_owned();
     let period = Millis(request.renew_period_ms);
-    let result = ctx.shards.catalog().submit(RenewToken { id: id.clone(), caller, period }).await?;
+    let result = ctx.host.submit(RenewToken { id: id.clone(), caller, period }).await?;
     if result.is_ok() {
-        audit::change(session, "delegation token renewed", &id);
+        audit::change(session.caller(), "delegation token renewed", &id);
     }
     Ok(result.map_err(token_caller::code))
 }

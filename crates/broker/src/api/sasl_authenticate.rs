@@ -2,8 +2,8 @@
 
 use super::Outcome;
 use crate::context::Context;
-use crate::login::{TokenContext, TokenOutcome};
 use crate::net::Reply;
+use crate::security::login::{TokenContext, TokenOutcome};
 use crate::session::Session;
 use bytes::{BufMut, Bytes, BytesMut};
 use ottla_wire::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse};
@@ -26,7 +26,7 @@ pub(crate) async fn answer(
             Outcome::Send(SaslAuthenticateResponse { session_lifetime_ms: lifetime, ..accepted(token) })
         }
         TokenOutcome::Failed(why, delay) => {
-            // S-107: neither the answer nor the end of the connection comes at once.
+            // Neither the answer nor the end of the connection comes at once (S-107).
             sleep(delay).await;
             let refused = refused(ErrorCode::SASL_AUTHENTICATION_FAILED, &why);
             Outcome::SendAndClose(refused, format!("authentication failed: {why:?}"))
@@ -67,7 +67,7 @@ fn judge(ctx: &Context, session: &Session, token: &[u8]) -> TokenOutcome {
     });
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let context = TokenContext {
-        access: ctx.shards.settings().access(),
+        access: ctx.host.settings().access(),
         nonce: &nonce,
         decoy_secret: &[&ctx.reader.log_id().to_le_bytes(), ctx.cluster_id.as_bytes()].concat(),
         wall_seconds: wall.as_secs_f64(),
@@ -79,7 +79,7 @@ fn judge(ctx: &Context, session: &Session, token: &[u8]) -> TokenOutcome {
     };
     let outcome = login.token(token, &context, Instant::now(), |mechanism, failure| {
         failures.add(1);
-        ctx.login_audit.login_failure(session, mechanism.name(), &failure.user, &failure.reason);
+        ctx.login_audit.login_failure(session.caller(), mechanism.name(), &failure.user, &failure.reason);
     });
     if let TokenOutcome::Done(..) = outcome {
         successes.add(1);

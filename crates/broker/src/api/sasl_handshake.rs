@@ -2,7 +2,7 @@
 
 use super::Outcome;
 use crate::context::Context;
-use crate::login::Handshake;
+use crate::security::login::Handshake;
 use crate::session::Session;
 use ottla_wire::messages::{SaslHandshakeRequest, SaslHandshakeResponse};
 use ottla_wire::{ErrorCode, Text};
@@ -15,7 +15,7 @@ pub(crate) async fn answer(
     version: i16,
 ) -> Outcome<SaslHandshakeResponse> {
     let outcome = match session.login() {
-        // S-100: this listener has no SASL.
+        // This listener has no SASL (S-100).
         None => Handshake::Illegal,
         Some(login) => login.handshake(&request.mechanism, version == 0, Instant::now()),
     };

@@ -5,18 +5,19 @@
 mod acquisition;
 mod plan;
 
-use super::acknowledgements::{
+use super::Outcome;
+use super::common::acknowledgements::{
     AcknowledgeResults, Acknowledgements, ShareFailure, by_topic, error_fields, invalid, session_failure,
     session_key,
 };
-use super::authorization::Verdict;
-use super::subject::Reason;
-use super::{Outcome, group_heartbeat};
-use crate::authorizer::Rights;
+use super::common::authorization::Verdict;
+use super::common::group_heartbeat;
+use super::common::subject::Reason;
 use crate::context::{Context, to_topic_id};
+use crate::fetch::share_session::{INITIAL_EPOCH, ShareSessionKey};
 use crate::quota::{self, QuotaKind};
+use crate::security::authorizer::Rights;
 use crate::session::Session;
-use crate::share_session::{INITIAL_EPOCH, ShareSessionKey};
 use acquisition::{Acquisition, Rows};
 use ottla_core::groups::share::AcquireLimits;
 use ottla_types::TopicPartition;
@@ -31,7 +32,7 @@ use tokio::time::{Instant, sleep_until};
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
 
-/// S-364: READ on the group. The session holds the topics, so they are checked before each acquisition.
+/// Needs READ on the group (S-364). The session holds the topics, so they are checked before each acquisition.
 pub(crate) fn authorize(
     request: &mut ShareFetchRequest,
     rights: &Rights<'_>,
@@ -79,7 +80,7 @@ pub(crate) async fn answer(
         }
     }
     let bytes: usize = rows.values().map(|row| row.records.len()).sum();
-    let throttle = ctx.shards.settings().quotas().record(QuotaKind::Fetch, session.client(), bytes as f64);
+    let throttle = ctx.host.settings().quotas().record(QuotaKind::Fetch, session.client(), bytes as f64);
     let response =
         ShareFetchResponse { throttle_time_ms: quota::millis(throttle), ..response(rows, results) };
     match charge {

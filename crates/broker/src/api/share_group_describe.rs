@@ -1,10 +1,10 @@
 //! ShareGroupDescribe 1: share groups (KIP-932) with their epochs, members and assignments.
 
-use super::authorization::Verdict;
-use super::group_description::{self, GroupDescription, list_bytes, text_bytes};
-use crate::authorizer::Rights;
+use super::common::authorization::Verdict;
+use super::common::group_description::{self, GroupDescription, list_bytes, text_bytes};
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_core::catalog::Catalog;
@@ -15,7 +15,7 @@ use ottla_wire::messages::share_group_describe_response::{
 use ottla_wire::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-365: DESCRIBE on each group, and on its topics.
+/// Needs DESCRIBE on each group, and on its topics (S-365).
 pub(crate) fn authorize(
     request: &mut ShareGroupDescribeRequest,
     rights: &Rights<'_>,

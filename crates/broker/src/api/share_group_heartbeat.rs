@@ -1,11 +1,11 @@
 //! ShareGroupHeartbeat 1: a member joins a share group, receives the partitions to fetch from, and leaves (KIP-932).
 
-use super::authorization::Verdict;
-use super::group_heartbeat::{self, code, is_blank, is_share_member_id, sorted_names};
-use super::subject::Member;
-use crate::authorizer::Rights;
+use super::common::authorization::Verdict;
+use super::common::group_heartbeat::{self, code, is_blank, is_share_member_id, sorted_names};
+use super::common::subject::Member;
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::groups::share::ShareHeartbeat;
 use ottla_core::groups::{MemberStatus, member_epoch};
@@ -14,7 +14,7 @@ use ottla_wire::messages::share_group_heartbeat_response::{Assignment, TopicPart
 use ottla_wire::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-363: READ on the group, and DESCRIBE on every topic that the request names.
+/// Needs READ on the group, and DESCRIBE on every topic that the request names (S-363).
 pub(crate) fn authorize(
     request: &mut ShareGroupHeartbeatRequest,
     rights: &Rights<'_>,
@@ -46,7 +46,7 @@ pub(crate) async fn answer(
         client_host: format!("/{}", session.peer.ip()),
         topics: request.subscribed_topic_names.as_deref().map(sorted_names),
     };
-    Ok(match ctx.shards.of_group(&request.group_id).submit(command).await? {
+    Ok(match ctx.host.submit(command).await? {
         Ok(status) => accepted(request.member_id, status),
         Err(rejection) => {
             ctx.refused(Member(&request.group_id, &request.member_id), code(rejection.error), &rejection);

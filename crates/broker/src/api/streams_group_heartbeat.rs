@@ -3,12 +3,13 @@
 
 mod request;
 
-use super::authorization::Verdict;
-use super::group_heartbeat::{self, code};
-use super::subject::Member;
-use super::{AnswerError, topic_error};
-use crate::authorizer::{Resource, Rights};
+use super::AnswerError;
+use super::common::authorization::Verdict;
+use super::common::group_heartbeat::{self, code};
+use super::common::subject::Member;
+use super::common::topic_error;
 use crate::context::{Context, random_topic_id};
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::catalog::{CreateTopics, NewTopic, TopicError};
 use ottla_core::groups::{EndpointPartitions, NamedPartitions, StatusCode, StreamsResponse};
@@ -28,7 +29,7 @@ const ACCEPTABLE_RECOVERY_LAG: i64 = 10_000;
 const NAMED_FAILURES: usize = 3;
 const FAILURE_CHARS: usize = 1000;
 
-/// S-366: READ on the group, and DESCRIBE on every topic of the topology.
+/// Needs READ on the group, and DESCRIBE on every topic of the topology (S-366).
 pub(crate) fn authorize(
     request: &mut StreamsGroupHeartbeatRequest,
     rights: &Rights<'_>,
@@ -47,7 +48,7 @@ pub(crate) async fn answer(
         Ok(command) => command,
         Err((code, why)) => return Ok(refused(code, why)),
     };
-    let mut reply = match ctx.shards.of_group(&request.group_id).submit(command).await? {
+    let mut reply = match ctx.host.submit(command).await? {
         Ok(reply) => reply,
         Err(rejection) => {
             ctx.refused(Member(&request.group_id, &request.member_id), code(rejection.error), &rejection);
@@ -91,7 +92,7 @@ async fn create_topics(
             configs: topic.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect(),
         });
     }
-    let results = ctx.shards.catalog().submit(CreateTopics { topics, validate_only: false }).await?;
+    let results = ctx.host.submit(CreateTopics { topics, validate_only: false }).await?;
     ctx.mutations(session, false)
         .admit(results.iter().flatten().map(|topic| i64::from(topic.partitions)).sum());
     for (topic, result) in allowed.into_iter().zip(results) {

@@ -1,17 +1,17 @@
 //! StreamsGroupTopologyDescriptionUpdate 0: always UNSUPPORTED_VERSION, as in Kafka without a plug-in (G-162).
 //! Left out: storing descriptions of processors. No heartbeat asks a client for one.
 
-use super::authorization::Verdict;
-use super::group_heartbeat;
-use crate::authorizer::Rights;
+use super::common::authorization::Verdict;
+use super::common::group_heartbeat;
 use crate::context::Context;
+use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{
     StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
 };
 
-/// S-367: READ on the group.
+/// Needs READ on the group (S-367).
 pub(crate) fn authorize(
     request: &mut StreamsGroupTopologyDescriptionUpdateRequest,
     rights: &Rights<'_>,

@@ -2,19 +2,19 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::Verdict;
-use super::group_member::{kept, member_ref};
-use super::subject::{Member, Reason};
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
+use super::common::group_member::{kept, member_ref};
+use super::common::subject::{Member, Reason};
 use crate::context::Context;
-use crate::metrics::count_as_wait;
+use crate::observe::metrics::count_as_wait;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::{SyncError, SyncGroup};
 use ottla_types::acl::Operation;
 use ottla_wire::messages::{SyncGroupRequest, SyncGroupResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-317: READ on the group. A request of version 5 or later without its protocol is refused for that first.
+/// Needs READ on the group (S-317). A request of version 5 or later without its protocol is refused for that first.
 pub(crate) fn authorize(
     request: &mut SyncGroupRequest,
     rights: &Rights<'_>,
@@ -53,7 +53,7 @@ pub(crate) async fn answer(
         protocol: request.protocol_name.map(String::from),
         assignments: assignments.map(|a| (String::from(&a.member_id), kept(&a.assignment))).collect(),
     };
-    match count_as_wait(ctx.shards.of_group(&sync.member.group_id).submit(sync)).await? {
+    match count_as_wait(ctx.host.submit(sync)).await? {
         Ok(synced) => Ok(SyncGroupResponse {
             protocol_type: synced.protocol_type.map(Text::from),
             protocol_name: synced.protocol.map(Text::from),

@@ -2,15 +2,15 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::authorization::{
+use super::common::authorization::{
     GROUP_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied,
 };
-use super::committed_rows::{OtherOffsetError, TopicResults, new_offset, offset_code};
-use super::group_member::member_ref;
-use super::offset_topics::topic_ref;
-use super::subject::TransactionalId;
-use crate::authorizer::{Resource, Rights};
+use super::common::committed_rows::{OtherOffsetError, TopicResults, new_offset, offset_code};
+use super::common::group_member::member_ref;
+use super::common::offset_topics::topic_ref;
+use super::common::subject::TransactionalId;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::CommitFencing;
 use ottla_core::offsets::{OffsetError, StageOffsets, TopicOffsets};
@@ -26,7 +26,7 @@ use ottla_wire::messages::txn_offset_commit_response::{
 };
 use ottla_wire::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
-/// S-333: WRITE on the transactional id, READ on the group and on each topic.
+/// Needs WRITE on the transactional id, READ on the group and on each topic (S-333).
 pub(crate) fn authorize(
     request: &mut TxnOffsetCommitRequest,
     rights: &Rights<'_>,
@@ -94,7 +94,7 @@ pub(crate) async fn answer(
         member,
         topics,
     };
-    let results = ctx.shards.of_transactional_id(&request.transactional_id).submit(stage).await?;
+    let results = ctx.host.submit(stage).await?;
     let owner = TransactionalId(&request.transactional_id);
     let topics = request.topics.iter().zip(results).map(|(topic, results)| {
         let results = TopicResults { name: &topic.name, id: topic.topic_id, results };
@@ -117,7 +117,7 @@ fn row((partition_index, code): (i32, ErrorCode)) -> TxnOffsetCommitResponsePart
 /// A fenced producer always gets INVALID_PRODUCER_EPOCH here (T-163, T-220).
 fn code(error: OffsetError, version: i16) -> ErrorCode {
     match offset_code(error, version >= 6) {
-        // G-82: version 6 has the codes of KIP-848.
+        // Version 6 has the codes of KIP-848 (G-82).
         Ok(ErrorCode::STALE_MEMBER_EPOCH) if version < 6 => ErrorCode::ILLEGAL_GENERATION,
         Ok(_) if version >= 6 && error == OffsetError::Fenced(CommitFencing::UnknownGroup) => {
             ErrorCode::GROUP_ID_NOT_FOUND

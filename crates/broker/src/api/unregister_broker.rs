@@ -1,14 +1,14 @@
 //! UnregisterBroker 0: a broker cannot be unregistered while it runs, and unregisters itself when it stops.
 
-use super::authorization::Verdict;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-353: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-353).
 pub(crate) fn authorize(
     _request: &mut UnregisterBrokerRequest,
     rights: &Rights<'_>,

@@ -1,14 +1,14 @@
 //! UnregisterController 0: the one controller cannot be unregistered while it runs, and there is no other.
 
-use super::authorization::Verdict;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
 use crate::context::Context;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
 use ottla_wire::messages::{UnregisterControllerRequest, UnregisterControllerResponse};
 use ottla_wire::{ErrorCode, Text};
 
-/// S-353: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-353).
 pub(crate) fn authorize(
     _request: &mut UnregisterControllerRequest,
     rights: &Rights<'_>,

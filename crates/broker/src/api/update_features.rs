@@ -3,10 +3,10 @@
 
 use super::AnswerError;
 use super::api_versions::{LEVEL_FEATURE, finalized_level, supported_levels};
-use super::authorization::Verdict;
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::Verdict;
 use crate::context::{Context, Role};
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::nodes::RaiseLevel;
 use ottla_types::acl::Operation;
@@ -19,7 +19,7 @@ use ottla_wire::{ErrorCode, Text};
 const UPGRADE_TYPES: std::ops::RangeInclusive<i8> = 1..=3;
 const UPGRADE: i8 = 1;
 
-/// S-353: ALTER on the cluster.
+/// Needs ALTER on the cluster (S-353).
 pub(crate) fn authorize(
     _request: &mut UpdateFeaturesRequest,
     rights: &Rights<'_>,
@@ -43,11 +43,11 @@ pub(crate) async fn answer(
     }
     if let Some(update) = request.feature_updates.iter().rfind(is_level) {
         let command = RaiseLevel { level: update.max_version_level, validate_only: request.validate_only };
-        if let Err(error) = ctx.shards.catalog().submit(command).await? {
+        if let Err(error) = ctx.host.submit(command).await? {
             return Ok(refused(ErrorCode::INVALID_UPDATE_VERSION, &error.to_string()));
         }
         if !request.validate_only {
-            audit::change(session, "cluster level set", update.max_version_level);
+            audit::change(session.caller(), "cluster level set", update.max_version_level);
         }
     }
     let result = |update: FeatureUpdateKey| UpdatableFeatureResult {

@@ -2,12 +2,12 @@
 //! markers for the offsets topic. Its partitions do not exist as partitions, and a transaction and its offsets end in
 //! one record, so none can hang there.
 
-use super::authorization::{CLUSTER_DENIED, Verdict};
-use super::partition_lookup;
-use super::subject::{Partition, Reason};
-use crate::audit;
-use crate::authorizer::{Resource, Rights};
+use super::common::authorization::{CLUSTER_DENIED, Verdict};
+use super::common::partition_lookup;
+use super::common::subject::{Partition, Reason};
 use crate::context::Context;
+use crate::security::audit;
+use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::partitions::{MarkerError, TxnMarker, WriteTxnMarkers};
 use ottla_core::{Facts, Rejection};
@@ -21,7 +21,7 @@ use ottla_wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// S-332: ALTER or CLUSTER_ACTION on the cluster.
+/// Needs ALTER or CLUSTER_ACTION on the cluster (S-332).
 pub(crate) fn authorize(
     request: &mut WriteTxnMarkersRequest,
     rights: &Rights<'_>,
@@ -58,7 +58,7 @@ pub(crate) async fn answer(
     }
     let mut rest = found.iter();
     let markers: Vec<TxnMarker> = request.markers.iter().map(|marker| to_core(marker, &mut rest)).collect();
-    let results = ctx.shards.partitions().submit(WriteTxnMarkers { markers }).await?;
+    let results = ctx.host.submit(WriteTxnMarkers { markers }).await?;
     let mut written = results.into_iter().flatten();
     let places = found.iter().zip(&without_producer);
     let mut codes = places.zip(&asked).map(|((found, without_producer), (topic, partition))| {
@@ -94,7 +94,7 @@ fn log(session: &Session, marker: &WritableTxnMarker, topics: &[WritableTxnMarke
     for topic in topics {
         let written = topic.partitions.iter().filter(|one| one.error_code == 0);
         let written = written.map(|one| (one.partition_index, String::new()));
-        audit::partition_changes(session, what, &producer, &topic.name, written);
+        audit::partition_changes(session.caller(), what, &producer, &topic.name, written);
     }
 }
 

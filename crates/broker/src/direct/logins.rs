@@ -4,9 +4,9 @@
 use super::settings::ConsoleSettings;
 use super::user::LocalUser;
 use crate::context::Context;
-use crate::listeners::ServedListener;
-use crate::login::{Login, LoginOptions, SaslMechanism, TokenContext, TokenOutcome};
-use crate::net::FrameBounds;
+use crate::limits::FrameBounds;
+use crate::security::listeners::ServedListener;
+use crate::security::login::{Login, LoginOptions, SaslMechanism, TokenContext, TokenOutcome};
 use ottla_auth::scram::ClientExchange;
 use ottla_auth::secret::Secret;
 use ottla_auth::{oauthbearer, plain};
@@ -81,7 +81,7 @@ impl ConsoleLogin {
             .as_ref()
             .is_none_or(|(user, digest)| self.options.plain_users.digest_of(user) == *digest);
         has_same_password
-            && self.login.admit(ApiKey::METADATA, ctx.shards.settings().access(), Instant::now()).is_ok()
+            && self.login.admit(ApiKey::METADATA, ctx.host.settings().access(), Instant::now()).is_ok()
     }
 }
 
@@ -204,7 +204,7 @@ fn try_all(methods: &[LoginMethod], client: &LocalUser, credentials: &Credential
     }
     let kind = if credentials.user.is_some() { "password" } else { "token" };
     let user = credentials.user.as_deref().unwrap_or_default();
-    client.ctx.login_audit.login_failure(&client.session, kind, user, &reasons.join("; "));
+    client.ctx.login_audit.login_failure(client.session.caller(), kind, user, &reasons.join("; "));
     None
 }
 
@@ -238,7 +238,7 @@ impl LoginMethod {
 fn send(ctx: &Context, login: &Login, message: Vec<u8>) -> Result<Vec<u8>, String> {
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let context = TokenContext {
-        access: ctx.shards.settings().access(),
+        access: ctx.host.settings().access(),
         nonce: NONCE,
         // No client sees the salt of an unknown user.
         decoy_secret: NONCE.as_bytes(),

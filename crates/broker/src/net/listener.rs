@@ -1,21 +1,20 @@
 //! Accepts the connections of one TCP listener, counts them, and ends them when the broker stops.
 
 use super::connection::CloseReason;
-#[cfg(feature = "tls")]
-use super::handshake::HandshakeError;
-use super::handshake::TlsHandshakes;
+use super::handshake::{HandshakeError, TlsHandshakes};
 use super::protocol_errors::ProtocolErrors;
 use super::{
     Connection, ConnectionEvent, ConnectionInfo, RequestBudget, RequestHandler, RequestReader, ResponseWriter,
 };
 use crate::Limits;
 use crate::quota::{Admission, OpenCounts};
+use ottla_sync::Mutex;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -176,9 +175,6 @@ impl<H: RequestHandler> Acceptor<H> {
                     let (source, sink) = stream.into_split();
                     Box::pin(acceptance.serve(info, source, sink)).await
                 }
-                #[cfg(not(feature = "tls"))]
-                Some(tls) => match *tls {},
-                #[cfg(feature = "tls")]
                 Some(tls) => Box::pin(acceptance.serve_encrypted(&tls, info, stream)).await,
             };
             if reason.is_ordinary() {
@@ -211,7 +207,6 @@ impl<H: RequestHandler> Acceptance<H> {
     }
 
     /// The same after the TLS handshake, which says who the client is if it presents a certificate.
-    #[cfg(feature = "tls")]
     async fn serve_encrypted(
         self,
         tls: &TlsHandshakes,
@@ -272,7 +267,7 @@ impl OpenConnections {
         address: IpAddr,
         judge: impl FnOnce(OpenCounts) -> Admission,
     ) -> Admission {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock();
         let admission = judge(OpenCounts {
             all: open.all,
             of_listener: open.by_listener.get(&listener).copied().unwrap_or(0),
@@ -288,7 +283,7 @@ impl OpenConnections {
 
     /// Counts one connection less.
     fn remove(&self, listener: SocketAddr, address: IpAddr) {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock();
         open.all = open.all.saturating_sub(1);
         if let Some(count) = open.by_listener.get_mut(&listener) {
             *count = count.saturating_sub(1);

@@ -1,7 +1,7 @@
 //! Requests and responses of any API as trait objects. All that dispatch does with them is compiled once, and not once
 //! for each API.
 
-use crate::api::authorization::{self, Authorization, Verdict};
+use crate::api::common::authorization::{self, Authorization, Verdict};
 use crate::api::{Api, OnReplica, Outcome};
 use crate::context::Context;
 use crate::session::Session;

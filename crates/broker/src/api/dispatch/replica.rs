@@ -5,8 +5,8 @@ use super::any_api::AnyRequest;
 use super::serve::{finish, reply, serve};
 use crate::api::{OnReplica, Outcome, produce};
 use crate::context::Role;
-use crate::metrics::{count_as_wait, with_wait_timer};
 use crate::net::{Reply, ReplyFuture};
+use crate::observe::metrics::{count_as_wait, with_wait_timer};
 use bytes::Bytes;
 use ottla_wire::ErrorCode;
 use std::any::Any;
@@ -41,7 +41,7 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) 
     Box::pin(with_wait_timer(async move {
         match action {
             OnReplica::Current => {
-                if let Err(gone) = count_as_wait(call.ctx.shards.catalog().settled()).await {
+                if let Err(gone) = count_as_wait(call.ctx.host.settled()).await {
                     return finish(&call, Reply::Close(gone.to_string())).await;
                 }
             }

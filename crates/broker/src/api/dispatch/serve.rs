@@ -3,12 +3,13 @@
 use super::any_api::{AnyOutcome, AnyRequest};
 use super::throttle::with_busy_time;
 use super::{Call, log_line};
-use crate::api::{Order, Outcome, injection, partition_lists};
+use crate::api::common::{injection, partition_lists};
+use crate::api::{Order, Outcome};
 use crate::context::Context;
-use crate::metrics::with_wait_timer;
 use crate::net::{Reply, ReplyFuture};
+use crate::observe::metrics::with_wait_timer;
+use crate::observe::trace::Stage;
 use crate::quota::QuotaKind;
-use crate::trace::Stage;
 use crate::work::{self, Pool};
 use ottla_types::TopicId;
 use ottla_wire::{ErrorCode, Uuid};
@@ -35,7 +36,7 @@ pub(super) async fn serve(request: Box<dyn AnyRequest>, call: Call) -> Reply {
     if call.is_large && call.row.order == Order::InOrder {
         work::move_to(Pool::Answers).await;
     }
-    let quotas = call.ctx.shards.settings().quotas();
+    let quotas = call.ctx.host.settings().quotas();
     let answered = judge_and_answer(request, &call);
     let outcome = if quotas.limits_any(QuotaKind::RequestTime) {
         let (outcome, busy) = with_busy_time(answered).await;
@@ -112,7 +113,7 @@ async fn note_reply(ctx: &Context, reply: &Reply) {
     let subjects = notes.find_subjects(response);
     let unknown = ctx.trace.unknown_topics(&subjects.topic_ids);
     if !unknown.is_empty() {
-        let look = ctx.shards.catalog().peek(move |shard, _, _| {
+        let look = ctx.host.peek(move |shard, _, _| {
             let name = |id: &Uuid| Some((*id, shard.catalog().topic(TopicId(id.0))?.name.clone()));
             unknown.iter().filter_map(name).collect::<Vec<_>>()
         });

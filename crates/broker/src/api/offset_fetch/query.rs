@@ -1,12 +1,12 @@
 //! Reads the offsets that an OffsetFetch asks for. The nested lists of the request become one list of steps, so that
 //! the read can pause anywhere.
 
-use crate::api::group_member::fencing_code;
-use crate::api::offset_topics::topic_ref;
-use crate::api::partition_lists;
+use crate::api::common::group_member::fencing_code;
+use crate::api::common::offset_topics::topic_ref;
+use crate::api::common::partition_lists;
 use crate::context::{Context, to_uuid};
 use crate::host::HostGone;
-use crate::pieces::{Piece, Scan};
+use crate::work::pieces::{Piece, Scan};
 use ottla_core::Shard;
 use ottla_core::offsets::OffsetLookup;
 use ottla_types::{Millis, TopicId, TopicPartition};
@@ -58,8 +58,7 @@ impl Query {
     ) -> Result<Vec<OffsetFetchResponseGroup>, HostGone> {
         let groups = Arc::new(groups);
         let without_repeats = || self.scan(Arc::new(merge_groups(&groups)));
-        let rows =
-            ctx.rows(ctx.shards.groups()).scan_or_distinct(self.scan(Arc::clone(&groups)), without_repeats);
+        let rows = ctx.rows().scan_or_distinct(self.scan(Arc::clone(&groups)), without_repeats);
         Ok(nest(rows.await?, is_visible))
     }
 

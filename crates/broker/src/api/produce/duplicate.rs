@@ -5,11 +5,11 @@
 //! Timestamps and the codec do not count, because some clients encode a retry again with the current time.
 
 use super::check::{BatchRefusal, MOST_RECORDS};
-use crate::api::subject::Reason;
+use crate::api::common::subject::Reason;
 use crate::context::Context;
+use crate::fetch::reading::{PartitionRead, ReadBounds, ReadError};
 use crate::host::HostGone;
-use crate::reading::{PartitionRead, ReadBounds, ReadError};
-use crate::stored;
+use crate::host::stored;
 use crate::work::{self, Pool, WorkClock};
 use ottla_core::partitions::{Isolation, ProduceBatch, ProduceError, Source};
 use ottla_types::record::{BatchPlace, StoredBatch};
@@ -27,7 +27,7 @@ pub(super) async fn refusal(
     clock: &mut WorkClock,
 ) -> Result<Option<BatchRefusal>, HostGone> {
     let topic = batch.topic.clone();
-    let found = ctx.shards.catalog().read(move |shard, _| Some(shard.catalog().topic_by(&topic)?.id));
+    let found = ctx.host.read(move |shard, _| Some(shard.catalog().topic_by(&topic)?.id));
     let Some(topic) = found.await? else { return Ok(Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.into())) };
     let reads =
         Arc::new(vec![PartitionRead::new(TopicPartition { topic, partition: batch.partition }, offset, 1)]);
