@@ -7,6 +7,7 @@ use super::common::partition_lookup;
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use crate::work::{self, Pool};
 use ottla_types::acl::Operation;
 use ottla_wire::messages::alter_replica_log_dirs_request::AlterReplicaLogDir;
 use ottla_wire::messages::alter_replica_log_dirs_response::{
@@ -36,6 +37,10 @@ pub(crate) async fn answer(
 ) -> Result<AlterReplicaLogDirsResponse, AnswerError> {
     let named: Vec<(Text, i32)> = request.dirs.iter().flat_map(partitions).collect();
     let mut found = partition_lookup::find(ctx, named).await?.into_iter();
+    if request.dirs.iter().any(|dir| *dir.path != *ctx.data_folder) {
+        // Other paths are resolved by the file system, which may be slow.
+        work::move_to(Pool::Answers).await;
+    }
     let mut judged = Vec::new();
     for dir in &request.dirs {
         let is_ours = is_data_folder(ctx, &dir.path);
