@@ -67,6 +67,14 @@ impl Tls {
         let mapping_rules = MappingRules::parse(&settings.value_for(listener, None, key).unwrap_or_default())
             .map_err(|error| TlsError { listener: listener.to_owned(), why: format!("{key}: {error}") })?;
         let policy = TlsPolicy::of(settings, listener, protocol, mapping_rules);
+        for pattern in policy.mapping_rules.iter().flat_map(|rules| rules.patterns_matching_twice()) {
+            tracing::warn!(
+                target: LOGGER,
+                listener,
+                "{key}: the pattern {pattern:?} also matches the empty end of a name, so its replacement is \
+                 written twice. Begin it with ^ to match once"
+            );
+        }
         let stores = policy.load(policy.files(settings)?)?;
         policy.warn_of(&stores.chain, None);
         Ok(Tls { policy, stores: RwLock::new(stores) })
