@@ -7,6 +7,7 @@ mod batch;
 mod ids;
 mod object;
 pub mod record;
+mod split_mix;
 
 pub use batch::{BatchSummary, TimestampType};
 pub use ids::{
@@ -14,3 +15,4 @@ pub use ids::{
     sequence_after,
 };
 pub use object::{NeededObjects, ObjectAddress};
+pub use split_mix::SplitMix64;
