@@ -1,8 +1,8 @@
 //! Hedged requests: a request that is slower than most is sent again, and the first success counts.
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use ottla_sync::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
@@ -31,13 +31,13 @@ impl Hedging {
 
     /// The 95th percentile.
     fn delay(&self) -> Duration {
-        let mut sorted = Vec::from(self.0.lock().unwrap_or_else(PoisonError::into_inner).clone());
+        let mut sorted = Vec::from(self.0.lock().clone());
         sorted.sort_unstable();
         sorted.get(sorted.len() * 95 / 100).map_or(MIN_DELAY, |slow| MIN_DELAY.max(*slow))
     }
 
     fn record(&self, duration: Duration) {
-        let mut samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = self.0.lock();
         samples.push_front(duration);
         samples.truncate(SAMPLES);
     }

@@ -5,11 +5,12 @@ use crate::bucket::{Bucket, Creation, Object, Properties, Upload};
 use crate::client::Client;
 use crate::clock::Clock;
 use bytes::Bytes;
+use ottla_sync::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 /// One process's connection to a bucket in memory. Clones share the connection.
@@ -129,7 +130,7 @@ impl MemoryBucket {
     }
 
     fn store(&self) -> MutexGuard<'_, Store> {
-        self.store.lock().unwrap_or_else(PoisonError::into_inner)
+        self.store.lock()
     }
 
     fn request<T>(
@@ -246,13 +247,12 @@ struct MemoryUpload {
 impl Upload for MemoryUpload {
     fn put_part(&self, number: usize, bytes: &Bytes) -> io::Result<()> {
         self.bucket.request("put", &self.key, |_| {
-            self.parts.lock().unwrap_or_else(PoisonError::into_inner).insert(number, bytes.clone());
+            self.parts.lock().insert(number, bytes.clone());
         })
     }
 
     fn complete(&self) -> io::Result<()> {
-        let parts: Vec<_> =
-            self.parts.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
+        let parts: Vec<_> = self.parts.lock().values().cloned().collect();
         self.bucket.request("put", &self.key, |store| {
             drop(store.objects.insert(self.key.clone(), parts.concat().into()))
         })

@@ -16,12 +16,13 @@ use object_store::multipart::{MultipartStore, PartId};
 use object_store::path::Path;
 use object_store::{Error, GetOptions, ObjectStore, PutMode};
 use observer::Observer;
+use ottla_sync::Mutex;
 use settings::invalid;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
 
@@ -217,14 +218,13 @@ impl Upload for S3Upload {
         let part = self.executor.run(|store| async move {
             with_timeout(bytes.len() as u64, store.put_part(&path, &id, number, bytes.into())).await
         })?;
-        self.parts.lock().unwrap_or_else(PoisonError::into_inner).insert(number, part);
+        self.parts.lock().insert(number, part);
         Ok(())
     }
 
     fn complete(&self) -> io::Result<()> {
         let (path, id) = self.target.clone();
-        let parts: Vec<_> =
-            self.parts.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
+        let parts: Vec<_> = self.parts.lock().values().cloned().collect();
         // Some stores copy the parts now.
         let size = parts.len() as u64 * (2 << 20);
         self.executor.run(|store| async move {

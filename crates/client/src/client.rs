@@ -4,12 +4,13 @@ use crate::cluster::{Coordinator, Node, View};
 use crate::connection::Connection;
 use crate::error::{ClientError, check_with};
 use crate::security::Security;
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_wire::messages::FindCoordinatorRequest;
 use ottla_wire::{ErrorCode, Request, Versions};
 use std::collections::HashMap;
 use std::future::Future;
 use std::net::Ipv6Addr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -233,7 +234,7 @@ impl Client {
     }
 
     pub(crate) fn view(&self) -> MutexGuard<'_, View> {
-        self.0.view.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.view.lock()
     }
 
     async fn connection(&self, node: Node) -> Result<Arc<Connection>, ClientError> {
@@ -305,7 +306,7 @@ impl Client {
 
     async fn connection_to(&self, address: &str) -> Result<Arc<Connection>, ClientError> {
         let slot = {
-            let mut slots = self.0.slots.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut slots = self.0.slots.lock();
             slots.entry(address.to_owned()).or_default().clone()
         };
         let mut slot = slot.lock().await;

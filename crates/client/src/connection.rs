@@ -8,13 +8,14 @@ use crate::versions::{BrokerVersions, offered, ours};
 use bytes::{Bytes, BytesMut};
 use ottla_auth::oauthbearer;
 use ottla_auth::scram::ScramError;
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_wire::frame::{self, Frame};
 use ottla_wire::messages::{ApiVersionsRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
 use ottla_wire::{DecodeError, ErrorCode, Message, Request, Text, Versions};
 use std::collections::HashMap;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -249,7 +250,7 @@ impl Drop for Connection {
 
 impl PendingCalls {
     fn list(&self) -> MutexGuard<'_, CallTable> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn add(&self, id: i32, answer: oneshot::Sender<Bytes>, peer: &str) -> Result<(), ClientError> {

@@ -6,8 +6,9 @@
 
 use memmap2::MmapMut;
 use ottla_layout::{BLOCK, align_up};
+use ottla_sync::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const ALIGN: usize = BLOCK as usize;
 /// The smallest capacity of a buffer, in bytes.
@@ -125,7 +126,7 @@ impl Pool {
     }
 
     fn spare(&self) -> MutexGuard<'_, Vec<Memory>> {
-        self.spare.lock().unwrap_or_else(PoisonError::into_inner)
+        self.spare.lock()
     }
 
     fn reuse(&self, capacity: usize) -> Option<Memory> {
@@ -261,7 +262,7 @@ mod tests {
         first.write(&[0xff; 5000]);
         drop(first);
         let mut second = pool.take(1);
-        assert!(pool.spare.lock().unwrap().is_empty());
+        assert!(pool.spare.lock().is_empty());
         second.write(&[1]);
         second.pad();
         assert_eq!(second.as_ref()[1..], [0; 4095]);
@@ -278,7 +279,7 @@ mod tests {
         let pool = Pool::new(100 << 10);
         let buffers = [pool.take(1), pool.take(1), pool.take(1)];
         drop(buffers);
-        assert_eq!(pool.spare.lock().unwrap().len(), 1);
+        assert_eq!(pool.spare.lock().len(), 1);
     }
 
     #[test]

@@ -12,10 +12,11 @@ use crate::snapshot::Snapshotter;
 use crate::stalls::StallTimer;
 use ottla_layout::GROUP_HEADER;
 use ottla_layout::record::{encode, patch_batch};
+use ottla_sync::MutexGuard;
 use ottla_types::record::{LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, NeededObjects};
 use std::io;
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 
 /// Bytes that may wait for the writer. Beyond this, the log is not [ready](Log::is_ready) for more.

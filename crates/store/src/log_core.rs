@@ -29,10 +29,11 @@ use crate::runs::{RunFiles, Runs};
 use crate::stats::LogStats;
 use in_flight::InFlight;
 use ottla_layout::Identity;
+use ottla_sync::{Condvar, Mutex, MutexGuard};
 use ottla_types::LogPosition;
 use state::PendingFree;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 /// The stores of a log.
 pub(crate) struct Storage {
@@ -122,7 +123,7 @@ impl LogCore {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(crate) fn durable(&self) -> u64 {
@@ -183,7 +184,7 @@ impl LogCore {
     /// Waits for progress; may wake spuriously.
     pub(crate) fn wait_for_progress<'a>(&'a self, mut state: MutexGuard<'a, State>) -> MutexGuard<'a, State> {
         state.waiters += 1;
-        let mut state = self.progress.wait(state).unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.progress.wait(state);
         state.waiters -= 1;
         state
     }

@@ -14,9 +14,10 @@ use crate::medium::ReadMode;
 use crate::stats::Histogram;
 use bytes::Bytes;
 use ottla_layout::{BLOCK, align_up};
+use ottla_sync::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Bytes by which a buffer is shifted off its alignment, so that a read into it goes through the page cache. Copies out
@@ -121,7 +122,7 @@ impl ReadAhead {
     }
 
     fn table(&self) -> MutexGuard<'_, FetchTable> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 
     /// The bytes of a range, if they were read ahead. A range that is being read is waited for if `waits`.
@@ -136,7 +137,7 @@ impl ReadAhead {
             if !waits {
                 return None;
             }
-            table = self.read.wait(table).unwrap_or_else(PoisonError::into_inner);
+            table = self.read.wait(table);
         }
     }
 
@@ -220,7 +221,7 @@ impl ReadAhead {
         loop {
             let mut table = self.table();
             while table.jobs.is_empty() && !table.stop {
-                table = self.work.wait(table).unwrap_or_else(PoisonError::into_inner);
+                table = self.work.wait(table);
             }
             if table.stop {
                 return;

@@ -5,9 +5,10 @@
 
 use crate::buffer::Buffer;
 use bytes::Bytes;
+use ottla_sync::RwLock;
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, PoisonError, RwLock};
 
 /// Approximate memory of a small group in addition to its bytes.
 const GROUP_OVERHEAD: usize = 128;
@@ -78,7 +79,7 @@ impl RecentGroups {
         // A small group in a large buffer is copied, so that the buffer can be used again.
         let copies = group.capacity() >= 4 * group.len();
         let cost = if copies { group.len() + GROUP_OVERHEAD } else { group.capacity() };
-        let mut recent = self.recent.write().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.recent.write();
         if !self.make_space(&mut recent, cost) {
             return;
         }
@@ -103,14 +104,14 @@ impl RecentGroups {
     pub(crate) fn reserve(&self, bytes: usize) -> MemoryReservation {
         self.reserved.fetch_add(bytes, Relaxed);
         let reservation = MemoryReservation { reserved: Arc::clone(&self.reserved), bytes };
-        let mut recent = self.recent.write().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.recent.write();
         self.make_space(&mut recent, 0);
         reservation
     }
 
     /// The bytes from `position` on, if the group that holds all of them is kept.
     pub(crate) fn get(&self, position: u64, len: usize) -> Option<Bytes> {
-        let recent = self.recent.read().unwrap_or_else(PoisonError::into_inner);
+        let recent = self.recent.read();
         let after = recent.partition_point(|group| group.position <= position);
         let group = recent.get(after.checked_sub(1)?)?;
         let start = usize::try_from(position - group.position).ok()?;

@@ -36,11 +36,12 @@ use crate::options::{Durability, Options};
 use crate::stalls::StallTimer;
 use crate::stats::LogStats;
 use ottla_layout::{GROUP_CAP, Geometry, align_up};
+use ottla_sync::{Condvar, Mutex, MutexGuard};
 use remnants::Remnants;
 use reserve::{Preparation, Reserver};
 use std::io;
 use std::ops::Range;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 /// The groups of a log in segment files.
@@ -96,15 +97,15 @@ impl SegmentStore {
     }
 
     fn extent(&self) -> MutexGuard<'_, Extent> {
-        self.extent.lock().unwrap_or_else(PoisonError::into_inner)
+        self.extent.lock()
     }
 
     fn preparation(&self) -> MutexGuard<'_, Preparation> {
-        self.preparation.lock().unwrap_or_else(PoisonError::into_inner)
+        self.preparation.lock()
     }
 
     fn remnants(&self) -> MutexGuard<'_, Remnants> {
-        self.remnants.lock().unwrap_or_else(PoisonError::into_inner)
+        self.remnants.lock()
     }
 
     fn syncs_each_group(&self) -> bool {
@@ -148,7 +149,7 @@ impl SegmentStore {
             .as_ref()
             .is_some_and(|zeroing| zeroing.start < range.end && range.start < zeroing.end)
         {
-            preparation = self.released.wait(preparation).unwrap_or_else(PoisonError::into_inner);
+            preparation = self.released.wait(preparation);
         }
         preparation.begun = range.end;
     }
@@ -337,7 +338,7 @@ impl GroupStore for SegmentStore {
     }
 
     fn maintain(&self, log: &dyn LogProgress) -> Result<MaintenanceStep, LogFailure> {
-        let mut reserver = self.reserver.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reserver = self.reserver.lock();
         match reserver.step(self, log)? {
             MaintenanceStep::Done => Ok(MaintenanceStep::Done),
             _ if remnants::step(self)? => Ok(MaintenanceStep::Done),

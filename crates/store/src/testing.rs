@@ -7,10 +7,11 @@ pub use fault_points::NameEvent;
 
 use crate::medium::{Medium, MediumFile, not_found};
 use fault_points::FaultPoint;
+use ottla_sync::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Bytes that a disk writes whole or not at all.
 const SECTOR: usize = 512;
@@ -80,7 +81,7 @@ impl FaultMedium {
     }
 
     fn state(&self) -> MutexGuard<'_, MediumState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Number of calls so far.

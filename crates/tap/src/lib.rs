@@ -21,12 +21,13 @@ pub use tls::{TlsOptions, listener_config, listener_config_with_password};
 
 use bytes::Bytes;
 use frames::{Budget, Reservation};
+use ottla_sync::Mutex;
 use ports::{BrokerAddress, BrokerPorts};
 use relay::Relay;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
@@ -190,7 +191,7 @@ impl Tap {
 
 impl Drop for Tap {
     fn drop(&mut self) {
-        self.shared.tasks.lock().unwrap_or_else(PoisonError::into_inner).abort_all();
+        self.shared.tasks.lock().abort_all();
     }
 }
 
@@ -208,7 +209,7 @@ struct TapState {
 
 impl TapState {
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tasks = self.tasks.lock();
         while tasks.try_join_next().is_some() {}
         tasks.spawn(task);
     }

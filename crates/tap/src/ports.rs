@@ -1,10 +1,10 @@
 //! The local ports: each stands for one broker, and is opened when a response first names that broker.
 
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_wire::Text;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Mutex, PoisonError};
 use tokio::net::TcpListener;
 
 /// Brokers that get a port: more than any cluster has, so that a broken response cannot open ports without limit.
@@ -39,7 +39,7 @@ impl BrokerPorts {
     /// The address that a client connected to `tap_host` uses for a broker. Inner `None`: the broker has no port; outer
     /// `None`: it is new.
     pub(crate) fn get(&self, host: &str, port: u16, tap_host: &str) -> Option<Option<(Text, u16)>> {
-        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.lock();
         let local = *known.get(&(host.to_owned(), port))?;
         Some(local.map(|port| (Text::from(tap_host), port)))
     }
@@ -93,8 +93,8 @@ impl BrokerPorts {
         addresses.iter().any(|address| self.first_broker.contains(address) || is_tap(address))
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<BrokerAddress, Option<u16>>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<BrokerAddress, Option<u16>>> {
+        self.known.lock()
     }
 }
 

@@ -7,12 +7,12 @@ use crate::shard::topics;
 use jiff::Timestamp;
 use ottla_broker::host::HostGone;
 use ottla_broker::{Context, HistogramView, Metrics};
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::TopicId;
 use ottla_wire::ApiKey;
 use series::SeriesTable;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The time between two samples.
@@ -108,7 +108,7 @@ impl History {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

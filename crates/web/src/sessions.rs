@@ -1,7 +1,8 @@
 //! The logins that the server remembers. Their number and their lifetime are bounded.
 
+use ottla_sync::{Mutex, MutexGuard};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// A further session replaces the least recently used one.
@@ -63,7 +64,7 @@ impl<T> Sessions<T> {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<u128, Session<T>>> {
-        self.by_id.lock().unwrap_or_else(PoisonError::into_inner)
+        self.by_id.lock()
     }
 }
 

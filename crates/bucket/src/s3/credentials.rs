@@ -6,7 +6,8 @@
 use super::settings::Variables;
 use object_store::CredentialProvider;
 use object_store::aws::{AwsCredential, AwsCredentialProvider};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use ottla_sync::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -87,7 +88,7 @@ impl BackgroundRenewal {
     }
 
     fn last(&self) -> MutexGuard<'_, Option<Token>> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+        self.last.lock()
     }
 
     fn usable(&self) -> Option<Arc<AwsCredential>> {
@@ -176,11 +177,11 @@ mod tests {
             }
             key
         };
-        *service.0.lock().unwrap() = None;
+        *service.0.lock() = None;
         assert_eq!(key_after(200).await, "first");
-        *service.0.lock().unwrap() = Some("second");
+        *service.0.lock() = Some("second");
         assert_eq!(key_after(20).await, "second");
-        *service.0.lock().unwrap() = None;
+        *service.0.lock() = None;
         sleep(USE_FOR).await;
         assert!(renewal.get_credential().await.is_err(), "a token that may have expired is not used");
     }

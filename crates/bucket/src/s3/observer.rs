@@ -7,16 +7,17 @@ use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpRequest, HttpResponse, HttpService, ReqwestConnector,
 };
+use ottla_sync::{Mutex, MutexGuard};
 use reqwest::StatusCode;
 use reqwest::header::{HeaderValue, IF_NONE_MATCH};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Observer(Arc<Mutex<Properties>>);
 
 impl Observer {
     pub(super) fn properties(&self) -> MutexGuard<'_, Properties> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn count(&self, request: &HttpRequest) {

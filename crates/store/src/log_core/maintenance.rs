@@ -6,7 +6,6 @@ use crate::free::FreeTarget;
 use crate::group_store::{MaintenanceStep, Reservation};
 use crate::names::run_name;
 use std::io;
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -46,15 +45,15 @@ impl LogCore {
         let mut state = self.lock();
         let is_postponed = last == Maintenance::Postponed && !self.maintenance_is_due(&state);
         if (last == Maintenance::OutOfSpace || is_postponed) && !state.stop {
-            let waited = self.maintenance.wait_timeout(state, RETRY);
-            return !waited.unwrap_or_else(PoisonError::into_inner).0.stop;
+            let (state, _) = self.maintenance.wait_timeout(state, RETRY);
+            return !state.stop;
         }
         while last == Maintenance::Idle && !state.stop && !self.maintenance_is_due(&state) {
             if self.store.holds_extra_space() {
-                let waited = self.maintenance.wait_timeout(state, SPACE_CHECK);
-                return !waited.unwrap_or_else(PoisonError::into_inner).0.stop;
+                let (state, _) = self.maintenance.wait_timeout(state, SPACE_CHECK);
+                return !state.stop;
             }
-            state = self.maintenance.wait(state).unwrap_or_else(PoisonError::into_inner);
+            state = self.maintenance.wait(state);
         }
         !state.stop
     }

@@ -8,8 +8,9 @@ use crate::error::LogFailure;
 use crate::group_store::{GroupObserver, SealedGroup};
 use crate::remote::SlotStore;
 use ottla_layout::{GROUP_HEADER, GroupHeader, seal_group};
+use ottla_sync::{Condvar, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The end of the chain of sealed groups.
@@ -71,8 +72,8 @@ impl LogCore {
             }
             state.writer_waits = true;
             state = match delay.or_else(|| state.callers.watch()) {
-                Some(delay) => self.work.wait_timeout(state, delay).unwrap_or_else(PoisonError::into_inner).0,
-                None => self.work.wait(state).unwrap_or_else(PoisonError::into_inner),
+                Some(delay) => self.work.wait_timeout(state, delay).0,
+                None => self.work.wait(state),
             };
             state.writer_waits = false;
         }
@@ -157,11 +158,11 @@ impl LogCore {
     }
 
     pub(crate) fn chain(&self) -> MutexGuard<'_, GroupChain> {
-        self.chain.lock().unwrap_or_else(PoisonError::into_inner)
+        self.chain.lock()
     }
 
     fn in_flight(&self) -> MutexGuard<'_, InFlight> {
-        self.in_flight.lock().unwrap_or_else(PoisonError::into_inner)
+        self.in_flight.lock()
     }
 }
 
@@ -174,17 +175,17 @@ struct Outcome {
 
 impl Outcome {
     fn set(&self, outcome: Result<SealedGroup, LogFailure>) {
-        *self.group.lock().unwrap_or_else(PoisonError::into_inner) = Some(outcome);
+        *self.group.lock() = Some(outcome);
         self.known.notify_all();
     }
 
     fn wait(&self) -> Result<SealedGroup, LogFailure> {
-        let mut group = self.group.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut group = self.group.lock();
         loop {
             if let Some(outcome) = group.take() {
                 return outcome;
             }
-            group = self.known.wait(group).unwrap_or_else(PoisonError::into_inner);
+            group = self.known.wait(group);
         }
     }
 }

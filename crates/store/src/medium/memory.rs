@@ -2,10 +2,11 @@
 //! for that).
 
 use super::{Medium, MediumFile, not_found};
+use ottla_sync::{Mutex, RwLock};
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 const CHUNK: usize = 64 << 10;
 
@@ -31,7 +32,7 @@ impl MemoryMedium {
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<String, Arc<MemoryFile>>) -> T) -> T {
-        act(&mut self.files.lock().unwrap_or_else(PoisonError::into_inner))
+        act(&mut self.files.lock())
     }
 }
 
@@ -103,7 +104,7 @@ struct MemoryFile {
 
 impl Drop for MemoryFile {
     fn drop(&mut self) {
-        let content = self.content.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let content = self.content.get_mut();
         self.used.fetch_sub((content.chunks.iter().flatten().count() * CHUNK) as u64, Ordering::Relaxed);
     }
 }
@@ -132,7 +133,7 @@ impl Content {
 
 impl MediumFile for MemoryFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        let content = self.content.read().unwrap_or_else(PoisonError::into_inner);
+        let content = self.content.read();
         let len = (content.size.saturating_sub(offset)).min(buf.len() as u64) as usize;
         for (chunk, within, range) in Content::pieces(offset, len) {
             let target = &mut buf[range];
@@ -149,7 +150,7 @@ impl MediumFile for MemoryFile {
     }
 
     fn write_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
-        let mut content = self.content.write().unwrap_or_else(PoisonError::into_inner);
+        let mut content = self.content.write();
         for (chunk, within, range) in Content::pieces(offset, buf.len()) {
             let source = &buf[range];
             if content.chunks.len() <= chunk {
@@ -174,7 +175,7 @@ impl MediumFile for MemoryFile {
     }
 
     fn size(&self) -> io::Result<u64> {
-        Ok(self.content.read().unwrap_or_else(PoisonError::into_inner).size)
+        Ok(self.content.read().size)
     }
 
     fn allocate(&self, _len: u64) -> io::Result<()> {
@@ -182,7 +183,7 @@ impl MediumFile for MemoryFile {
     }
 
     fn punch(&self, offset: u64, len: u64) -> io::Result<()> {
-        let mut content = self.content.write().unwrap_or_else(PoisonError::into_inner);
+        let mut content = self.content.write();
         let len = content.size.saturating_sub(offset).min(len) as usize;
         for (chunk, within, range) in Content::pieces(offset, len) {
             let Some(place) = content.chunks.get_mut(chunk) else {
@@ -229,7 +230,7 @@ mod tests {
             back.iter().enumerate().all(|(at, byte)| *byte == 0 || !(100..100 + 3 * CHUNK).contains(&at))
         );
         assert_eq!(back.iter().filter(|byte| **byte == 7).count(), CHUNK);
-        let files = medium.files.lock().unwrap();
+        let files = medium.files.lock();
         let content = files["a"].content.read().unwrap();
         assert_eq!(content.chunks.iter().filter(|chunk| chunk.is_some()).count(), 2);
     }

@@ -1,16 +1,17 @@
 //! Copies the durable groups of a disk to slots, many in one object. The bucket then holds a log like any other, which
 //! is a little shorter than the one on the disk.
 
-use super::epoch::{Epoch, WriteError, lock};
+use super::epoch::{Epoch, WriteError};
 use crate::group_store::GroupStore;
 use crate::medium::ReadMode;
 use bytes::Bytes;
 use ottla_layout::recover::Chain;
 use ottla_layout::slots::{MAX_IN_FLIGHT, Slot};
 use ottla_layout::{BLOCK, open_group, peek_group};
+use ottla_sync::Mutex;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
 
 /// Unless a single group is larger.
 const MAX_OBJECT_BYTES: u64 = 4 << 20;
@@ -34,7 +35,7 @@ impl Archive {
     /// `chain` ends with the last group in the bucket.
     pub(crate) fn new(epoch: Arc<Epoch>, chain: Chain, disk: Arc<dyn GroupStore>) -> Archive {
         let cursor = Cursor { chain, next_slot: epoch.first.position, pending: Vec::new() };
-        Archive { end: epoch.first.position.into(), epoch, disk, cursor: cursor.into() }
+        Archive { end: epoch.first.position.into(), epoch, disk, cursor: Mutex::new(cursor) }
     }
 
     /// Everything before this position is in the bucket.
@@ -47,7 +48,7 @@ impl Archive {
         // After a power failure, the disk must not have less than the bucket.
         self.disk.sync(durable)?;
         while self.end() < durable {
-            let mut cursor = lock(&self.cursor);
+            let mut cursor = self.cursor.lock();
             while cursor.pending.len() < MAX_IN_FLIGHT && cursor.next_slot < durable {
                 let object =
                     (self.epoch.slot(cursor.next_slot), self.next_object(&mut cursor.chain, durable)?);

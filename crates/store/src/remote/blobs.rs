@@ -1,17 +1,18 @@
 //! Snapshots and runs as objects. Their keys contain the epoch, so no two nodes write the same key. An object is
 //! visible as soon as it is sealed, and always whole.
 
-use super::epoch::{Epoch, lock};
+use super::epoch::Epoch;
 use crate::blob::{Blob, BlobStore, BlobWriter, Existing};
 use crate::medium::not_found;
 use crate::names::{run_name, run_number, snapshot_name, snapshot_position};
 use bytes::Bytes;
 use ottla_bucket::{Client, Creation, Object, Upload};
 use ottla_layout::slots::{Claim, SNAPSHOT_FOLDER};
+use ottla_sync::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 const RUN_FOLDER: &str = "run/";
 const PART_BYTES: usize = 8 << 20;
@@ -48,7 +49,7 @@ impl BucketBlobs {
 
     /// The claim whose leader wrote a snapshot.
     pub(crate) fn claim_of_snapshot(&self, position: u64) -> Option<Claim> {
-        Some(Claim::parse_snapshot_key(&lock(&self.objects).get(&snapshot_name(position))?.key)?.0)
+        Some(Claim::parse_snapshot_key(&self.objects.lock().get(&snapshot_name(position))?.key)?.0)
     }
 
     fn epoch(&self) -> io::Result<&Epoch> {
@@ -59,7 +60,7 @@ impl BucketBlobs {
     fn find_run(&self, number: u64) -> io::Result<Option<Object>> {
         let later = self.client.list(RUN_FOLDER, &run_key(number.saturating_sub(1)))?;
         let found = later.into_iter().find(|object| object.key == run_key(number));
-        lock(&self.objects).extend(found.clone().map(|object| (run_name(number), object)));
+        self.objects.lock().extend(found.clone().map(|object| (run_name(number), object)));
         Ok(found)
     }
 
@@ -80,7 +81,7 @@ fn run_key(number: u64) -> String {
 
 impl BlobStore for BucketBlobs {
     fn list(&self) -> io::Result<Vec<String>> {
-        Ok(lock(&self.objects).keys().cloned().collect())
+        Ok(self.objects.lock().keys().cloned().collect())
     }
 
     fn create(&self, name: &str) -> io::Result<Box<dyn BlobWriter>> {
@@ -99,7 +100,7 @@ impl BlobStore for BucketBlobs {
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn Blob>> {
-        let known = lock(&self.objects).get(name).cloned();
+        let known = self.objects.lock().get(name).cloned();
         let object = match (known, run_number(name)) {
             (None, Some(number)) => self.find_run(number)?,
             (known, _) => known,
@@ -108,7 +109,7 @@ impl BlobStore for BucketBlobs {
     }
 
     fn delete(&self, name: &str) -> io::Result<()> {
-        let object = lock(&self.objects).remove(name);
+        let object = self.objects.lock().remove(name);
         // A replica only forgets the object (C-27).
         if let Some(epoch) = &self.epoch {
             epoch.delete_later(object.map(|object| object.key).or_else(|| run_number(name).map(run_key)));
@@ -165,7 +166,7 @@ impl BlobWriter for ObjectWriter {
     fn seal(&mut self) -> io::Result<Arc<dyn Blob>> {
         let client = self.blobs.client.clone();
         // A second snapshot of one position is as good as the first, and nothing is overwritten (C-01).
-        let existing = lock(&self.blobs.objects).get(&self.name).cloned();
+        let existing = self.blobs.objects.lock().get(&self.name).cloned();
         if let Some(existing) = existing {
             self.object = existing;
         } else if self.upload.is_some() {
@@ -183,7 +184,7 @@ impl BlobWriter for ObjectWriter {
     }
 
     fn publish(&mut self, _existing: Existing) -> io::Result<()> {
-        lock(&self.blobs.objects).insert(self.name.clone(), self.object.clone());
+        self.blobs.objects.lock().insert(self.name.clone(), self.object.clone());
         Ok(())
     }
 }

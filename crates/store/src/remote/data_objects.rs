@@ -3,19 +3,19 @@
 //! Most readers want the newest batches, and different ones of the same object. So the objects that records have
 //! referred to last are read whole, once, and kept in memory. Of older objects only the wanted ranges are read.
 
-use super::epoch::lock;
 use crate::medium::{ReadMode, not_found};
 use bytes::Bytes;
 use ottla_bucket::{Client, Creation};
 use ottla_layout::data_object::{encode, key};
 use ottla_layout::record::patch_header;
 use ottla_layout::run::BatchHead;
+use ottla_sync::Mutex;
 use ottla_types::ObjectAddress;
 use ottla_types::record::{BatchPlace, StoredBatch};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// Two batches of an object are read by one request if at most this many bytes lie between them.
 const MAX_GAP: u64 = 256 << 10;
@@ -97,7 +97,7 @@ impl DataObjects {
             // No other node has this number, so an object there is from an earlier attempt (C-04).
             Creation::Exists => bucket.get(&key, Some(0..1))?.map(drop).ok_or_else(|| not_found(&key)),
         })?;
-        let mut cache = lock(&self.cache);
+        let mut cache = self.cache.lock();
         cache.note(number, bytes.len() as u64);
         if let Some((content, _)) = cache.objects.get_mut(&number) {
             *content = Arc::new(Mutex::new(Some(bytes)));
@@ -107,7 +107,7 @@ impl DataObjects {
 
     /// Notes that a new record refers to a batch.
     pub(crate) fn note(&self, address: ObjectAddress, size: u32) {
-        lock(&self.cache).note(address.object(), address.offset() + u64::from(size));
+        self.cache.lock().note(address.object(), address.offset() + u64::from(size));
     }
 
     /// The bytes of those of the batches that are in data objects, in their order and as clients see them.
@@ -136,8 +136,8 @@ impl DataObjects {
         };
         let (mut results, mut missing) = (vec![Bytes::new(); wanted.len()], Vec::new());
         for near in wanted.chunk_by(is_near) {
-            let content = lock(&self.cache).content(near[0].object);
-            match content.and_then(|content| content.try_lock().ok()?.clone()) {
+            let content = self.cache.lock().content(near[0].object);
+            match content.and_then(|content| content.try_lock()?.clone()) {
                 Some(bytes) => self
                     .complete(near, (0, &bytes), leader_epoch)?
                     .into_iter()
@@ -157,19 +157,19 @@ impl DataObjects {
 
     /// Reads an object into the cache, and returns its size.
     pub(crate) fn load(&self, number: u64) -> io::Result<u64> {
-        lock(&self.cache).note(number, 0);
+        self.cache.lock().note(number, 0);
         Ok(self.fetch(number, 0..1)?.1.len() as u64)
     }
 
     /// Bytes of an object that include the range, and their offset.
     fn fetch(&self, number: u64, range: Range<u64>) -> io::Result<(u64, Bytes)> {
-        let Some(content) = lock(&self.cache).content(number) else {
+        let Some(content) = self.cache.lock().content(number) else {
             return Ok((range.start, self.client.read(&key(number), Some(range))?));
         };
-        let mut content = lock(&content);
+        let mut content = content.lock();
         if content.is_none() {
             let bytes = self.client.read(&key(number), None)?;
-            lock(&self.cache).note(number, bytes.len() as u64);
+            self.cache.lock().note(number, bytes.len() as u64);
             *content = Some(bytes);
         }
         Ok((0, content.clone().unwrap_or_default()))
@@ -187,7 +187,7 @@ impl DataObjects {
                 bytes.get((range.start - start) as usize..(range.end - start) as usize).unwrap_or_default();
             if !BatchHead::read(found).is_ok_and(|head| head.size == found.len() && head.matches(found)) {
                 // The damage may have happened on the way from the store.
-                if let Some((content, _)) = lock(&self.cache).objects.get_mut(object) {
+                if let Some((content, _)) = self.cache.lock().objects.get_mut(object) {
                     *content = Content::default();
                 }
                 let why = format!("{}: the batch at byte {} is damaged", key(*object), range.start);

@@ -11,12 +11,12 @@ use ottla_layout::data_object::{DATA_FOLDER, parse_key};
 use ottla_layout::slots::{
     Inventory, LOG_FOLDER, Response, Seal, Slot, SlotObject, SlotWriter, WriteOutcome,
 };
+use ottla_sync::Mutex;
 use ottla_types::NeededObjects;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 const MAX_KEYS_PER_DELETE: usize = 1000;
@@ -49,10 +49,6 @@ pub(crate) enum WriteError {
     /// The log must end.
     #[error(transparent)]
     Fatal(#[from] LogFailure),
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Epoch {
@@ -128,13 +124,14 @@ impl Epoch {
     }
 
     pub(crate) fn add(&self, objects: impl IntoIterator<Item = SlotObject>) {
-        lock(&self.index)
+        self.index
+            .lock()
             .extend(objects.into_iter().map(|object| (object.start(self.identity.geometry), object)));
     }
 
     /// Adds the objects of earlier epochs to the index, and schedules the deletion of their orphans (C-32).
     pub(crate) fn list_earlier_epochs(&self) -> io::Result<()> {
-        let _only_one = lock(&self.listing);
+        let _only_one = self.listing.lock();
         if !self.is_listed.load(SeqCst) {
             let Inventory { log, orphans } =
                 Inventory::of(&list_slots(&self.client, LOG_FOLDER, "")?, self.first);
@@ -163,7 +160,9 @@ impl Epoch {
 
     /// The ranges of objects that hold a range of the log, each with its log position.
     fn locate(&self, range: Range<u64>) -> io::Result<Vec<(u64, Slot, Range<u64>)>> {
-        let (index, mut position, mut pieces) = (lock(&self.index), range.start, Vec::new());
+        let index = self.index.lock();
+        let mut position = range.start;
+        let mut pieces = Vec::new();
         while position < range.end {
             let holder = index
                 .range(..=position)
@@ -185,7 +184,7 @@ impl Epoch {
 
     /// The position and the size of the next slots of this epoch.
     pub(crate) fn slots_from(&self, position: u64) -> Vec<(u64, u64)> {
-        let index = lock(&self.index);
+        let index = self.index.lock();
         let slots = index.range(position.max(self.first.position)..).take(MAX_NAMED_SLOTS);
         slots.map(|(_, object)| (object.slot.position, object.size)).collect()
     }
@@ -201,7 +200,8 @@ impl Epoch {
 
     fn segment_from(&self, segment: u64) -> Option<u64> {
         let geometry = self.identity.geometry;
-        lock(&self.index)
+        self.index
+            .lock()
             .range(geometry.start_of(segment)..)
             .next()
             .map(|(start, _)| geometry.segment_of(*start))
@@ -214,27 +214,27 @@ impl Epoch {
     /// Takes the objects of a segment out of the index, and returns their slots.
     pub(crate) fn forget_segment(&self, segment: u64) -> Vec<Slot> {
         let range = self.identity.geometry.start_of(segment)..self.identity.geometry.end_of(segment);
-        lock(&self.index).extract_if(range, |_, _| true).map(|(_, object)| object.slot).collect()
+        self.index.lock().extract_if(range, |_, _| true).map(|(_, object)| object.slot).collect()
     }
 
     /// The delay lets reads finish that have begun, here or in `ottla restore` (C-29).
     pub(crate) fn delete_later(&self, keys: impl IntoIterator<Item = String>) {
         let due = self.client.clock.now() + self.delete_delay;
-        lock(&self.deletions).extend(keys.into_iter().map(|key| (due, key)));
+        self.deletions.lock().extend(keys.into_iter().map(|key| (due, key)));
     }
 
     /// Schedules a sweep. The state that `needed` was taken from must be durable.
     pub(crate) fn schedule_sweep(&self, needed: NeededObjects) {
-        *lock(&self.next_sweep) = Some(needed);
+        *self.next_sweep.lock() = Some(needed);
     }
 
     /// Schedules the deletion of all data objects that are not needed: released ones, orphans, and those whose upload
     /// has arrived late (C-30, C-32).
     pub(crate) fn sweep_data_objects(&self) -> io::Result<()> {
-        let Some(needed) = lock(&self.next_sweep).take() else { return Ok(()) };
+        let Some(needed) = self.next_sweep.lock().take() else { return Ok(()) };
         let listing = self.client.list(DATA_FOLDER, "");
         if listing.is_err() {
-            lock(&self.next_sweep).get_or_insert_with(|| needed.clone());
+            self.next_sweep.lock().get_or_insert_with(|| needed.clone());
         }
         let keys = listing?.into_iter().map(|object| object.key);
         self.delete_later(keys.filter(|key| parse_key(key).is_some_and(|number| !needed.contains(number))));
@@ -243,7 +243,8 @@ impl Epoch {
 
     /// The next keys for [`Epoch::delete`]. Only one thread calls the two.
     pub(crate) fn due_deletions(&self) -> Vec<String> {
-        let (now, deletions) = (self.client.clock.now(), lock(&self.deletions));
+        let now = self.client.clock.now();
+        let deletions = self.deletions.lock();
         let due = deletions.iter().take_while(|(due, _)| *due <= now).take(MAX_KEYS_PER_DELETE);
         due.map(|(_, key)| key.clone()).collect()
     }
@@ -251,7 +252,7 @@ impl Epoch {
     pub(crate) fn delete(&self, due: &[String]) -> io::Result<()> {
         if !due.is_empty() {
             self.client.retry(|bucket| bucket.delete(due))?;
-            lock(&self.deletions).drain(..due.len());
+            self.deletions.lock().drain(..due.len());
         }
         Ok(())
     }

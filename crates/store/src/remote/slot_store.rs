@@ -2,7 +2,7 @@
 //! would give, but padding is not stored.
 
 use super::DataObjects;
-use super::epoch::{Epoch, WriteError, lock};
+use super::epoch::{Epoch, WriteError};
 use crate::error::LogFailure;
 use crate::group_store::{
     GroupObserver, GroupSlot, GroupStore, LogProgress, MaintenanceStep, Reservation, SealedGroup,
@@ -14,9 +14,10 @@ use crate::stats::LogStats;
 use bytes::Bytes;
 use ottla_layout::slots::{Lease, MAX_IN_FLIGHT, PutBudget, Slot};
 use ottla_layout::{GROUP_CAP, Geometry, align_up};
+use ottla_sync::Mutex;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// New data is refused while a slot has been in flight for this long, or while this many bytes wait for a slot.
@@ -64,23 +65,23 @@ impl SlotStore {
             heartbeat: options.heartbeat,
             has_threads,
             stats,
-            progress: progress.into(),
+            progress: Mutex::new(progress),
             retries_without_limit: has_threads.into(),
         }
     }
 
     pub(crate) fn holds_lease(&self) -> bool {
-        lock(&self.progress).lease.holds(self.now())
+        self.progress.lock().lease.holds(self.now())
     }
 
     /// The time until a group that is not full may overlap the groups in flight.
     pub(crate) fn put_delay(&self) -> Duration {
-        lock(&self.progress).budget.delay(self.now())
+        self.progress.lock().budget.delay(self.now())
     }
 
     /// The time until an idle leader writes an empty group, which keeps followers from claiming.
     pub(crate) fn heartbeat_delay(&self) -> Option<Duration> {
-        Some((lock(&self.progress).last_submit + self.heartbeat?).saturating_sub(self.now()))
+        Some((self.progress.lock().last_submit + self.heartbeat?).saturating_sub(self.now()))
     }
 
     pub(crate) fn limit_retries(&self) {
@@ -96,7 +97,8 @@ impl SlotStore {
     }
 
     fn begin(&self, group: &SealedGroup) -> Slot {
-        let (mut progress, now) = (lock(&self.progress), self.now());
+        let mut progress = self.progress.lock();
+        let now = self.now();
         let position =
             std::mem::replace(&mut progress.next_slot, group.position + align_up(group.buffer.len() as u64));
         progress.last_submit = now;
@@ -118,7 +120,7 @@ impl SlotStore {
         }
         crate::stalls::report("bucket: write of the log", self.now() - begun);
         self.stats.syncs.record((self.now() - begun).as_nanos() as u64);
-        lock(&self.progress).lease.finish(slot.position);
+        self.progress.lock().lease.finish(slot.position);
         observer.finished(group);
     }
 }
@@ -198,7 +200,7 @@ impl GroupStore for Arc<SlotStore> {
     }
 
     fn space(&self, end: u64, _bytes: u64) -> SpaceForecast {
-        let progress = lock(&self.progress);
+        let progress = self.progress.lock();
         let is_full =
             progress.lease.stall(self.now()) >= MAX_STALL || end > progress.next_slot + MAX_BACKLOG_BYTES;
         SpaceForecast { level: if is_full { SpaceLevel::Full } else { SpaceLevel::Plenty }, pending: None }

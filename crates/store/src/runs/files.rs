@@ -16,10 +16,11 @@ use crate::runs::pages::Pages;
 use ottla_layout::BLOCK;
 use ottla_layout::Identity;
 use ottla_layout::run::{RunFault, RunFooter, RunId};
+use ottla_sync::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Open handles that are kept.
 const HANDLES: usize = 64;
@@ -70,7 +71,7 @@ impl RunFiles {
     }
 
     fn table(&self) -> MutexGuard<'_, RunTable> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 
     /// Numbers of the runs, in order.

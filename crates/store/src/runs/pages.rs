@@ -3,10 +3,11 @@
 use crate::runs::error::RunError;
 use crate::runs::open_run::OpenRun;
 use ottla_layout::run::{DirectoryPage, PAGE};
+use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::record::RunPart;
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Pages that are kept.
 const KEPT: usize = (8 << 20) / PAGE;
@@ -65,7 +66,7 @@ impl Cache {
 
 impl Pages {
     fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cache.lock()
     }
 
     pub(crate) fn forget(&self, run: u64, range: Range<u64>) {

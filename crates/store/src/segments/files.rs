@@ -13,11 +13,12 @@ use crate::buffer::Pool;
 use crate::medium::{Medium, MediumFile, not_found};
 use crate::names::{Listing, segment_name, spare_name};
 use ottla_layout::{BLOCK, Identity, SegmentHeader};
+use ottla_sync::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Freed segments whose files are kept for the next segments: always, and at most. Retention frees many segments at
 /// once, and a disk overwrites a file faster than it extends one.
@@ -91,7 +92,7 @@ impl SegmentFiles {
     }
 
     fn table(&self) -> MutexGuard<'_, SegmentTable> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 
     /// Numbers of the segments in use, in order.

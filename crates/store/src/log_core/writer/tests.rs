@@ -26,7 +26,7 @@ struct FakeStore {
 impl FakeStore {
     /// Removes a submitted group by its index.
     fn take(&self, index: usize) -> (SealedGroup, Arc<dyn GroupObserver>) {
-        self.submitted.lock().unwrap().remove(index)
+        self.submitted.lock().remove(index)
     }
 
     fn finish(&self, index: usize) {
@@ -36,7 +36,7 @@ impl FakeStore {
 
     /// The positions that the submitted groups call durable.
     fn called_durable(&self) -> Vec<u64> {
-        let submitted = self.submitted.lock().unwrap();
+        let submitted = self.submitted.lock();
         submitted.iter().map(|(group, _)| open_group(group.buffer.as_ref()).unwrap().header.durable).collect()
     }
 }
@@ -58,7 +58,7 @@ impl GroupStore for FakeStore {
         Reservation::Ready
     }
     fn submit(&self, group: SealedGroup, observer: Arc<dyn GroupObserver>) {
-        self.submitted.lock().unwrap().push((group, observer));
+        self.submitted.lock().push((group, observer));
     }
     fn sync(&self, _position: u64) -> Result<(), LogFailure> {
         Ok(())
@@ -115,7 +115,7 @@ impl World {
         let reported = Arc::new(Mutex::new(Vec::new()));
         let sink = Arc::clone(&reported);
         let callbacks = Callbacks {
-            on_durable: Box::new(move |position| sink.lock().unwrap().push(position.0)),
+            on_durable: Box::new(move |position| sink.lock().push(position.0)),
             ..Callbacks::none()
         };
         let identity = Identity { log_id: 1, shard: 0, geometry: Geometry::new(1 << 20).unwrap() };
@@ -150,7 +150,7 @@ impl World {
     }
 
     fn reported(&self) -> Vec<u64> {
-        self.reported.lock().unwrap().clone()
+        self.reported.lock().clone()
     }
 }
 
@@ -178,7 +178,7 @@ fn no_more_groups_are_in_flight_than_the_store_takes() {
     for _ in 0..3 {
         world.append(b"another");
     }
-    assert_eq!(world.store.submitted.lock().unwrap().len(), 3);
+    assert_eq!(world.store.submitted.lock().len(), 3);
     world.store.finish(1);
     assert!(!world.core.write_pending(), "a finished group behind an unfinished one still counts");
     world.store.finish(0);
