@@ -2,6 +2,7 @@
 //! than one that bypasses it, and most of a run is read once. So the first read of a range of a run bypasses the cache,
 //! and the second one fills it. Data in the log is recent, and its first read fills the cache for other readers.
 
+use ottla_types::SplitMix64;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -44,16 +45,9 @@ impl AccessCounts {
 
     /// The slot of a chunk, and the tag of the chunk there.
     fn slot(&self, key: u64, chunk: u64) -> (Option<&AtomicU32>, u32) {
-        let mixed = mix(key.rotate_left(40) ^ chunk);
+        let mixed = SplitMix64::mix(key.rotate_left(40) ^ chunk);
         (self.slots.get(mixed as usize % SLOTS), (mixed >> 32) as u32 & !COUNT)
     }
-}
-
-/// The finalizer of SplitMix64.
-fn mix(value: u64) -> u64 {
-    let value = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let value = (value ^ (value >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    value ^ (value >> 31)
 }
 
 #[cfg(test)]

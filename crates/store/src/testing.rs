@@ -8,6 +8,7 @@ pub use fault_points::NameEvent;
 use crate::medium::{Medium, MediumFile, not_found};
 use fault_points::FaultPoint;
 use ottla_sync::{Mutex, MutexGuard};
+use ottla_types::SplitMix64;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::ops::Range;
@@ -41,7 +42,7 @@ pub struct FaultMedium {
 #[derive(Debug)]
 struct MediumState {
     generation: u64,
-    chance: u64,
+    chance: SplitMix64,
     steps: u64,
     faults: BTreeMap<u64, Fault>,
     fault_points: Vec<FaultPoint>,
@@ -68,7 +69,7 @@ impl FaultMedium {
     pub fn new(seed: u64) -> FaultMedium {
         let state = MediumState {
             generation: 0,
-            chance: seed,
+            chance: SplitMix64::new(seed),
             steps: 0,
             faults: BTreeMap::new(),
             fault_points: Vec::new(),
@@ -152,7 +153,7 @@ impl FaultMedium {
         });
         let copy = MediumState {
             generation: 0,
-            chance: seed,
+            chance: SplitMix64::new(seed),
             steps: 0,
             faults: BTreeMap::new(),
             fault_points: Vec::new(),
@@ -215,12 +216,8 @@ impl FaultMedium {
 }
 
 /// A random number below `count`.
-fn pick(chance: &mut u64, count: usize) -> usize {
-    *chance = chance.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut mixed = *chance;
-    mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    ((mixed ^ (mixed >> 31)) % count as u64) as usize
+fn pick(chance: &mut SplitMix64, count: usize) -> usize {
+    (chance.next_u64() % count as u64) as usize
 }
 
 impl Content {
@@ -271,12 +268,12 @@ impl Content {
     }
 
     /// Each unsynced sector keeps one of the states that it had.
-    fn lose_power(&mut self, chance: &mut u64) {
+    fn lose_power(&mut self, chance: &mut SplitMix64) {
         self.settle(chance);
         self.written.clone_from(&self.synced);
     }
 
-    fn settle(&mut self, chance: &mut u64) {
+    fn settle(&mut self, chance: &mut SplitMix64) {
         for (sector, states) in std::mem::take(&mut self.pending) {
             let choice = pick(chance, states.len() + 1);
             if let Some(state) = choice.checked_sub(1).and_then(|choice| states.get(choice)) {
