@@ -7,8 +7,8 @@
 //! A leader that has left remains among the brokers for a while, without partitions. librdkafka stops connecting to a
 //! broker that Metadata omits, but continues to wait for it as the coordinator of `send_offsets_to_transaction`.
 
-use ottla_types::TopicId;
 use ottla_types::record::Node;
+use ottla_types::{SplitMix64, TopicId};
 use ottla_wire::{Numbers, Text};
 use std::time::Duration;
 
@@ -75,8 +75,14 @@ impl Brokers {
 
     /// The broker that the client sends the requests for a partition to; -1 if there is none.
     pub(crate) fn leader_of(&self, topic: TopicId, partition: i32) -> i32 {
-        let first =
-            topic.0.as_chunks().0.iter().fold(0, |key, word| mix(key ^ u64::from_le_bytes(*word))) >> 1;
+        // Nodes of different versions must agree on this hash.
+        let first = topic
+            .0
+            .as_chunks()
+            .0
+            .iter()
+            .fold(0, |key, word| SplitMix64::mix(key ^ u64::from_le_bytes(*word)))
+            >> 1;
         let turn = (first + u64::from(partition.unsigned_abs())).checked_rem(self.candidates.len() as u64);
         turn.map_or(-1, |turn| self.candidates[turn as usize])
     }
@@ -92,13 +98,6 @@ impl Brokers {
         let others = ids.clone().filter(|id| *id > leader).chain(ids.filter(|id| *id < leader));
         [leader].into_iter().chain(others).take(self.replica_count(declared)).collect()
     }
-}
-
-/// The finalizer of SplitMix64. Nodes of different versions must agree on it.
-fn mix(value: u64) -> u64 {
-    let value = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let value = (value ^ (value >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    value ^ (value >> 31)
 }
 
 /// The zone in a client id such as `orders,zone=eu-west-1a`. Keys that end with `_az` are those of other brokers. Some

@@ -9,20 +9,22 @@ use ottla_core::transactions::{AddPartitionsToTxn, EndTxn, InitProducerId};
 use ottla_core::transactions::{TransactionCheck, TransactionClaim};
 use ottla_core::{Input, Shard};
 use ottla_types::{
-    BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, TimestampType, TopicId, TopicPartition,
+    BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, SplitMix64, TimestampType, TopicId,
+    TopicPartition,
 };
 use std::collections::BTreeMap;
 
 /// Random numbers from a seed.
-pub(crate) struct Chance(pub(crate) u64);
+pub(crate) struct Chance(SplitMix64);
 
 impl Chance {
+    pub(crate) fn new(seed: u64) -> Chance {
+        Chance(SplitMix64::new(seed))
+    }
+
     /// A number below `count`.
     pub(crate) fn below(&mut self, count: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % count
+        self.0.next_u64() % count
     }
 }
 

@@ -33,10 +33,10 @@ fn story(seed: u64, step: u64, fault: Fault) -> bool {
     let medium = FaultMedium::new(seed.wrapping_mul(1000) + step);
     medium.fail_at(step, fault);
     let mut ledger = Ledger::new(format!("seed {seed}, {fault:?} at call {step}"));
-    live(&medium, &mut ledger, &mut Chance(seed), EVENTS.0);
+    live(&medium, &mut ledger, &mut Chance::new(seed), EVENTS.0);
     let struck = medium.steps() >= step;
     // The events after the fault differ from step to step; a second crash may occur during the restart.
-    let mut chance = Chance(seed ^ (step << 20));
+    let mut chance = Chance::new(seed ^ (step << 20));
     let second = medium.crash();
     second.fail_at(second.steps() + 1 + chance.below(60), Fault::Crash);
     live(&second, &mut ledger, &mut chance, EVENTS.1);
@@ -78,7 +78,7 @@ fn without_a_crash_everything_is_there() {
     for seed in 100..110 {
         let medium = FaultMedium::new(seed);
         let mut ledger = Ledger::new(format!("seed {seed}, no crash"));
-        live(&medium, &mut ledger, &mut Chance(seed), 200);
+        live(&medium, &mut ledger, &mut Chance::new(seed), 200);
         kinds.append(&mut ledger.kinds());
         pieces += ledger.pieces;
         snapshots += ledger.snapshots;
