@@ -120,9 +120,10 @@ fn s_23_s_24_encrypted_keys_and_pkcs12_files_need_their_password() {
     let (folder, authority) = (tempfile::tempdir().unwrap(), Authority::new("CA"));
     let identity = authority.identity("broker");
     let key = PrivateKeyDer::from_pem_slice(identity.key.as_bytes()).unwrap();
-    let scheme = pkcs8::pkcs5::pbes2::Parameters::pbkdf2_sha256_aes256cbc(100, &[1; 16], &[2; 16]).unwrap();
+    let scheme =
+        pkcs8::pkcs5::pbes2::Parameters::generate_pbkdf2_sha256_aes256cbc(100, &[1; 16], [2; 16]).unwrap();
     let encrypted =
-        pkcs8::PrivateKeyInfo::try_from(key.secret_der()).unwrap().encrypt_with_params(scheme, "right");
+        pkcs8::PrivateKeyInfoRef::try_from(key.secret_der()).unwrap().encrypt_with_params(scheme, "right");
     let pem = encrypted.unwrap().to_pem("ENCRYPTED PRIVATE KEY", pkcs8::LineEnding::LF).unwrap();
     let certificate = CertificateDer::from_pem_slice(identity.chain.as_bytes()).unwrap();
     let chain = [p12_keystore::Certificate::from_der(&certificate).unwrap()];
