@@ -12,6 +12,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+const LOG_TARGET: &str = "ottla::broker";
 /// How long a leader that has handed over lets the other nodes claim the log first.
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
 /// The pause between two attempts of a node that has served to reach its bucket.
@@ -193,7 +194,7 @@ fn next_role(
     loop {
         match open(config, environment, None, &http) {
             Err(error @ StartError::Bucket { .. }) => {
-                tracing::warn!(%error, "cannot join the cluster again; trying again");
+                tracing::warn!(target: LOG_TARGET, %error, "cannot join the cluster again; trying again");
                 std::thread::sleep(REJOIN_PAUSE);
             }
             opened => return opened,

@@ -19,6 +19,7 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+const LOG_TARGET: &str = "ottla::node";
 /// Limit of the threads that read the disk for consumers.
 const MAX_READER_THREADS: usize = 16;
 /// How long a stop waits for reads from the disk. They keep the data folder locked.
@@ -185,7 +186,7 @@ impl Node {
             HostThread::Timers(timers) => drop(timers.join()),
             HostThread::Follower(follower) => match follower.join() {
                 Ok(Ok(successor)) => self.successor = successor,
-                Ok(Err(error)) => tracing::warn!(%error, "the replica has ended"),
+                Ok(Err(error)) => tracing::warn!(target: LOG_TARGET, %error, "the replica has ended"),
                 // The panic was reported when it happened.
                 Err(_) => {}
             },

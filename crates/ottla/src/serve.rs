@@ -13,6 +13,7 @@ use std::pin::pin;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+const LOG_TARGET: &str = "ottla::serve";
 /// Exchanges of each connection that `--trace` without a number records: `ottla_broker::TRACE_RING` as text.
 const DEFAULT_RING: &str = "100";
 /// Exit status for a configuration that was refused.
@@ -101,7 +102,7 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
     log_configuration(&config, &unknown);
     resources::log_memory(&config);
     if let Some(warning) = ignored_listen(args, &config) {
-        tracing::warn!("{warning}");
+        tracing::warn!(target: LOG_TARGET, "{warning}");
     }
     resources::raise_open_files();
     ottla_store::stalls::set_threshold(Duration::from_millis(config.log.stall_millis.unwrap_or(0)));
@@ -147,10 +148,18 @@ async fn serve(config: &Config, logging: &Logging, mut started: Instant) -> Resu
             None => break stop(broker),
             // Usually it takes over. Any other cause has a warning of its own.
             Some(failure) if broker.is_replica() => {
-                tracing::info!(reason = failure.reason(), "the role of this node has ended")
+                tracing::info!(
+                    target: LOG_TARGET,
+                    reason = failure.reason(),
+                    "the role of this node has ended"
+                )
             }
             Some(failure) if broker.has_next_role() => {
-                tracing::warn!(reason = failure.reason(), "the role of this node has ended")
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    reason = failure.reason(),
+                    "the role of this node has ended"
+                )
             }
             Some(failure) => break Err(failure),
         }
@@ -176,11 +185,19 @@ async fn start_node(config: Config, previous: Option<Broker>) -> Result<Broker, 
 
 fn log_configuration(config: &Config, unknown: &[String]) {
     if !unknown.is_empty() {
-        tracing::warn!(variables = unknown.join(", "), "unknown environment variables are ignored");
+        tracing::warn!(
+            target: LOG_TARGET,
+            variables = unknown.join(", "),
+            "unknown environment variables are ignored"
+        );
     }
     if !config.ignored.is_empty() {
         let keys = config.ignored.keys().cloned().collect::<Vec<_>>().join(", ");
-        tracing::info!(keys, "these settings of Kafka have no meaning here and are ignored");
+        tracing::info!(
+            target: LOG_TARGET,
+            keys,
+            "these settings of Kafka have no meaning here and are ignored"
+        );
     }
     if let Some(requested) = config
         .broker
@@ -188,6 +205,7 @@ fn log_configuration(config: &Config, unknown: &[String]) {
         .filter(|factor| factor.trim() != "1" && config.bucket.is_none())
     {
         tracing::warn!(
+            target: LOG_TARGET,
             requested,
             "the replication factor is 1: there is one node, so its disk has the only copy"
         );
@@ -209,16 +227,24 @@ async fn announce(broker: &Broker, started: Instant) {
         "Ottla serves on {address}{more}{pages}{metrics}, {}, ready after {millis:.1} ms",
         broker.describe()
     );
-    tracing::info!(version = env!("CARGO_PKG_VERSION"), %address, storage = broker.describe(), "started");
+    tracing::info!(
+        target: LOG_TARGET,
+        version = env!("CARGO_PKG_VERSION"),
+        %address,
+        storage = broker.describe(),
+        "started"
+    );
     systemd::ready(broker.describe());
     std::future::pending().await
 }
 
 fn stop(broker: Broker) -> Result<(), ottla::BrokerFailure> {
     let begun = Instant::now();
-    tracing::info!("stopping");
+    tracing::info!(target: LOG_TARGET, "stopping");
     systemd::stopping();
-    broker.stop().inspect(|()| tracing::info!(millis = begun.elapsed().as_millis() as u64, "stopped"))
+    broker.stop().inspect(
+        |()| tracing::info!(target: LOG_TARGET, millis = begun.elapsed().as_millis() as u64, "stopped"),
+    )
 }
 
 /// Waits for Ctrl-C, SIGTERM or a failure of the log.

@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+const LOG_TARGET: &str = "ottla::storage";
 /// Bytes of log after which a broker in memory takes a snapshot, which frees old commits.
 const SNAPSHOT_EVERY_IN_MEMORY: u64 = 64 << 20;
 
@@ -91,11 +92,13 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
                 first_user::warn_if_missing(config, &options.settings, started.host());
                 return Ok(started);
             }
-            Err(host::StartError::Log(OpenError::Outdated)) => tracing::info!("loading a newer snapshot"),
+            Err(host::StartError::Log(OpenError::Outdated)) => {
+                tracing::info!(target: LOG_TARGET, "loading a newer snapshot")
+            }
             Err(host::StartError::Log(error @ (OpenError::Bucket(_) | OpenError::Medium { .. })))
                 if config.is_cluster() =>
             {
-                tracing::warn!(%error, "cannot follow the log; trying again");
+                tracing::warn!(target: LOG_TARGET, %error, "cannot follow the log; trying again");
                 std::thread::sleep(Duration::from_secs(1));
             }
             Err(error) => return Err(refusal(config, error)),
@@ -197,6 +200,7 @@ fn refusal(config: &Config, error: host::StartError) -> StartError {
 
 fn log_recovery(report: &RecoveryReport, begun: Instant) {
     tracing::info!(
+        target: LOG_TARGET,
         start = report.epoch,
         snapshot_position = report.snapshot.map(|position| position.0),
         replayed_records = report.records,

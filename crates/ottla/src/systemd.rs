@@ -11,6 +11,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+const LOG_TARGET: &str = "ottla::systemd";
 const SOCKET_VARIABLE: &str = "NOTIFY_SOCKET";
 /// How often a start asks for more time, and how much it asks for.
 const EXTENSION_INTERVAL: Duration = Duration::from_secs(2);
@@ -40,7 +41,8 @@ pub(crate) fn starting() -> Starting {
             notify(&extension);
         }
     });
-    let thread = thread.inspect_err(|error| tracing::warn!(%error, "cannot extend systemd's timeout"));
+    let thread = thread
+        .inspect_err(|error| tracing::warn!(target: LOG_TARGET, %error, "cannot extend systemd's timeout"));
     Starting(thread.ok().map(|thread| (sender, thread)))
 }
 
@@ -69,7 +71,9 @@ pub(crate) fn stopping() {
 fn notify(message: &str) -> bool {
     let Some(name) = std::env::var_os(SOCKET_VARIABLE).filter(|name| !name.is_empty()) else { return false };
     send(&name, message)
-        .inspect_err(|error| tracing::warn!(%error, socket = ?name, "cannot notify systemd"))
+        .inspect_err(
+            |error| tracing::warn!(target: LOG_TARGET, %error, socket = ?name, "cannot notify systemd"),
+        )
         .is_ok()
 }
 

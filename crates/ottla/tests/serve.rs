@@ -1,4 +1,4 @@
-//! `ottla serve` when no process reads its log.
+//! The log of `ottla serve`: its targets, and what happens when no process reads it.
 #![expect(
     clippy::unwrap_used,
     reason = "helpers of tests; clippy.toml lets tests unwrap, but not their helpers"
@@ -101,4 +101,28 @@ fn a_log_that_nobody_reads_does_not_keep_the_broker_from_stopping() {
         assert!(began.elapsed() < LONG, "it does not stop");
         std::thread::sleep(Duration::from_millis(10));
     }
+}
+
+/// Filters of `--log` and the loggers of the admin API name these targets.
+#[test]
+fn the_lines_of_a_start_have_targets_below_ottla() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut child = Command::new(env!("CARGO_BIN_EXE_ottla"))
+        .args(["serve", "--listen", "127.0.0.1:0", "--http", "off", "--log-format", "json"])
+        .args(["--log", "off,ottla::resources=info,ottla::storage=info,ottla::serve=info", "--data"])
+        .arg(folder.path())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut output = BufReader::new(child.stdout.take().unwrap());
+    output.read_line(&mut String::new()).unwrap();
+    kill_process(Pid::from_child(&child), Signal::TERM).unwrap();
+    let log = String::from_utf8(child.wait_with_output().unwrap().stderr).unwrap();
+    let mut targets: Vec<_> = log
+        .lines()
+        .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap()["target"].clone())
+        .collect();
+    targets.dedup();
+    assert_eq!(targets, ["ottla::resources", "ottla::storage", "ottla::serve"], "{log}");
 }

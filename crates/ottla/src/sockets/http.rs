@@ -6,6 +6,8 @@ use crate::error::StartError;
 use std::io;
 use std::net::TcpListener;
 
+const LOG_TARGET: &str = "ottla::sockets::http";
+
 #[derive(Debug, Default)]
 pub(crate) struct HttpSockets {
     /// For the pages, metrics and health.
@@ -29,7 +31,10 @@ impl HttpSockets {
             Http::IfFree => listen(Http::DEFAULT)
                 .inspect_err(|error| {
                     let missing = if metrics.is_some() { "pages" } else { "pages, metrics or health" };
-                    tracing::warn!("{error}; no {missing} over HTTP; --http chooses an address");
+                    tracing::warn!(
+                        target: LOG_TARGET,
+                        "{error}; no {missing} over HTTP; --http chooses an address"
+                    );
                 })
                 .ok(),
         };

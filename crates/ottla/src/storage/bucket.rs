@@ -7,6 +7,8 @@ use ottla_core::config::Settings;
 use ottla_store::BucketOptions;
 use std::io;
 
+const LOG_TARGET: &str = "ottla::storage::bucket";
+
 /// The caller sets the nonce.
 pub(super) fn connect(url: &str, config: &Config, settings: &Settings) -> Result<BucketOptions, StartError> {
     let client = client(url, config.bucket_endpoint.as_deref())
@@ -15,7 +17,10 @@ pub(super) fn connect(url: &str, config: &Config, settings: &Settings) -> Result
         .run(&client, &[])
         .map_err(|source| StartError::Bucket { url: url.to_owned(), source })?;
     if properties.keeps_versions {
-        tracing::warn!("the bucket has versioning, so deleted objects continue to cost money");
+        tracing::warn!(
+            target: LOG_TARGET,
+            "the bucket has versioning, so deleted objects continue to cost money"
+        );
     }
     let io = &settings.io;
     Ok(BucketOptions {

@@ -14,6 +14,7 @@ use ottla_core::users::{AlterScram, ScramChange};
 use ottla_types::record::{ScramCredential, ScramMechanism};
 use std::collections::BTreeSet;
 
+const LOG_TARGET: &str = "ottla::storage::first_user";
 /// Rounds of hashing: the default of Kafka's tools.
 const ITERATIONS: u32 = 4096;
 
@@ -30,9 +31,13 @@ pub(super) fn create_if_missing(config: &Config, host: &Host) -> Result<(), Star
     }
     match block_on(host.submit(AlterScram { changes })) {
         Some(Ok(results)) if results.iter().all(Result::is_ok) => {
-            tracing::info!(users = ?config.first_users.keys(), "the first SCRAM users are created");
+            tracing::info!(
+                target: LOG_TARGET,
+                users = ?config.first_users.keys(),
+                "the first SCRAM users are created"
+            );
         }
-        results => tracing::warn!(?results, "cannot create the first SCRAM users"),
+        results => tracing::warn!(target: LOG_TARGET, ?results, "cannot create the first SCRAM users"),
     }
     Ok(())
 }
@@ -76,6 +81,7 @@ pub(super) fn warn_if_missing(config: &Config, settings: &Settings, host: &Host)
         };
         if mechanisms_of_users(host).is_some_and(|used| !mechanisms.iter().any(|name| used.contains(name))) {
             tracing::warn!(
+                target: LOG_TARGET,
                 listener = listener.name,
                 "no client can log in at this listener, because no user has a password for {}: {}",
                 mechanisms.join(" or "),
@@ -99,8 +105,9 @@ fn block_on<T: Send>(work: impl Future<Output = T> + Send) -> Option<T> {
     // The caller may be inside another runtime.
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().spawn_scoped(scope, look);
-        let thread =
-            thread.inspect_err(|error| tracing::warn!(%error, "cannot start a thread to look for users"));
+        let thread = thread.inspect_err(
+            |error| tracing::warn!(target: LOG_TARGET, %error, "cannot start a thread to look for users"),
+        );
         thread.ok()?.join().ok()?
     })
 }
