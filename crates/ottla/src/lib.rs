@@ -1,7 +1,7 @@
 //! A Kafka-compatible event broker to embed: in memory for a test, or on a folder. It starts in milliseconds, and runs
 //! the same code as the `ottla` binary.
 //!
-//! This crate assembles a broker from its parts. It must not know how the broker decides, stores or encodes.
+//! This crate exports the public parts of Ottla. It must not know how the broker decides, stores or encodes.
 //!
 //! ```
 //! use ottla::{ApiKey, Broker, ErrorCode, Fault, FaultAction};
@@ -34,24 +34,17 @@
 //! | `cli` (default) | all of these, configuration files, and the binary |
 #![forbid(unsafe_code)]
 
-mod broker;
-mod config;
-mod error;
-mod node;
-mod sockets;
-mod storage;
 #[cfg(feature = "tap")]
 pub mod tap;
-mod users;
 
-pub use broker::{Broker, Builder};
-#[cfg(feature = "cli")]
-pub use config::parse_properties;
-pub use config::{BadConfig, Config, Durability, FLAG_KEYS, FlagKey, Http, LogConfig, Storage, without_unit};
-pub use error::{BrokerFailure, StartError, TestError};
 pub use ottla_broker::{Fault, FaultAction, Faults, Record};
+#[cfg(feature = "cli")]
+pub use ottla_node::parse_properties;
+pub use ottla_node::{
+    BadConfig, Broker, BrokerFailure, Builder, Config, Durability, FLAG_KEYS, FlagKey, Http, LogConfig,
+    NewUser, StartError, Storage, TestError, UserFolder, UserView, without_unit,
+};
 pub use ottla_wire::{ApiKey, ErrorCode};
-pub use users::{NewUser, UserFolder, UserView};
 
 /// Another name of [`BrokerFailure`].
 #[deprecated(note = "use `BrokerFailure`")]

@@ -7,7 +7,7 @@ use std::path::Path;
 use syn::{Item, UseTree};
 
 /// The public crates, and those whose items they export.
-const CRATES: [&str; 5] = ["ottla", "wire", "client", "tap", "broker"];
+const CRATES: [&str; 6] = ["ottla", "wire", "client", "node", "tap", "broker"];
 /// Glob imports may form a circle.
 const MAX_DEPTH: usize = 12;
 
@@ -45,6 +45,10 @@ impl Modules {
         let mut modules = Modules { messages: generated_messages(root)?, ..Modules::default() };
         for folder in CRATES {
             let source = root.join(format!("crates/{folder}/src"));
+            // An older checkout lacks some of them. A missing crate's items are reported as gone.
+            if !source.exists() {
+                continue;
+            }
             modules.add(vec![crate_name(folder)], parse_items(&read(&source.join("lib.rs"))?)?, &source)?;
         }
         Ok(modules)

@@ -1,0 +1,205 @@
+//! `ottla acl`: lists, adds and removes ACLs, and explains a decision with the broker's own index (S-403).
+
+mod flags;
+mod requests;
+
+use crate::connection::Connect;
+use crate::failure::Failure;
+use crate::output::out::Out;
+use crate::output::terminal::say;
+use clap::{Args, Subcommand};
+use flags::{AclFlags, RESOURCES, ResourceFlags, parse_principal};
+use ottla_admin::acls::{Mistake, parse_operation};
+use ottla_core::acls::{Access, AclFilter, AclIndex, Decision, PatternFilter};
+use ottla_types::acl::{Acl, EVERY_PRINCIPAL, Operation};
+use ottla_types::record::AclsChanged;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+/// List, add and remove ACLs, and explain why an operation is allowed or denied.
+#[derive(Args)]
+pub(crate) struct AclCommand {
+    #[command(flatten)]
+    connect: Connect,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// List all ACLs, or those that apply to a principal or to resources, prefixes and wildcards included.
+    #[command(visible_alias = "ls")]
+    List(List),
+    /// Add an ACL for each combination of principal, host, resource and operation.
+    Add {
+        #[command(flatten)]
+        flags: AclFlags,
+        /// Accept a name that looks like a pattern, for a group, id or user that really has it.
+        #[arg(long)]
+        literal: bool,
+    },
+    /// Remove exactly the ACLs that `add` creates with the same flags.
+    Remove(AclFlags),
+    /// Show what the ACLs decide about one operation, and which ACL decides.
+    Explain(Explain),
+}
+
+#[derive(Args)]
+struct List {
+    /// Only ACLs of this principal and of User:*.
+    #[arg(long, value_name = "User:NAME", value_parser = parse_principal)]
+    principal: Option<String>,
+    #[command(flatten)]
+    resources: ResourceFlags,
+}
+
+#[derive(Args)]
+struct Explain {
+    /// Principal of the client.
+    #[arg(long, value_name = "User:NAME", value_parser = parse_principal, requires = RESOURCES)]
+    principal: String,
+    /// Operation of the client, such as read, write or describe.
+    #[arg(long, value_parser = parse_operation)]
+    operation: Operation,
+    /// IP address of the client, as the broker sees it.
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1")]
+    host: IpAddr,
+    #[command(flatten)]
+    resources: ResourceFlags,
+}
+
+impl AclCommand {
+    pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let client = self.connect.client().await?;
+        let json = self.connect.is_json();
+        let acls = match self.command {
+            Command::List(list) => {
+                let mut acls = requests::describe(&client).await?;
+                acls.retain(|acl| list.selects(acl));
+                warn_of_mistakes(&acls);
+                acls
+            }
+            Command::Add { flags, literal } => {
+                let acls = flags.acls()?;
+                acls.iter().try_for_each(|acl| flags::check(acl, literal))?;
+                requests::create(&client, &acls).await?;
+                acls
+            }
+            Command::Remove(flags) => {
+                let removed = requests::delete(&client, flags.acls()?).await?;
+                if removed.is_empty() {
+                    return Err(
+                        Failure::new("none of these ACLs exists").remedy("`ottla acl list` lists the ACLs.")
+                    );
+                }
+                removed
+            }
+            Command::Explain(explain) => return explain.run(requests::describe(&client).await?, json, out),
+        };
+        if json {
+            return Ok(out.json(&Value::Array(acls.iter().map(object).collect()))?);
+        }
+        let rows: Vec<_> = acls.iter().map(|acl| cells(acl).map(str::to_owned).to_vec()).collect();
+        Ok(out
+            .table(&["RESOURCE", "PATTERN", "NAME", "PRINCIPAL", "HOST", "OPERATION", "PERMISSION"], &rows)?)
+    }
+}
+
+impl List {
+    fn selects(&self, acl: &Acl) -> bool {
+        let resources = self.resources.all();
+        let mut filters = resources.iter().map(|(resource_type, name)| AclFilter {
+            resource_type: Some(*resource_type),
+            resource_name: Some((*name).to_owned()),
+            pattern: PatternFilter::Match,
+            principal: None,
+            host: None,
+            operation: None,
+            permission: None,
+        });
+        self.principal
+            .as_deref()
+            .is_none_or(|principal| [principal, EVERY_PRINCIPAL].contains(&&*acl.principal))
+            && (resources.is_empty() || filters.any(|filter| filter.selects(acl)))
+    }
+}
+
+impl Explain {
+    fn access(&self) -> Result<Access<'_>, Failure> {
+        let [(resource_type, resource_name)] = self.resources.all()[..] else {
+            return Err(Failure::new("explain takes exactly one resource"));
+        };
+        if self.operation == Operation::All {
+            return Err(Failure::new("no request needs the operation ALL")
+                .remedy("Name one operation, such as read."));
+        }
+        let host = self.host.to_canonical();
+        Ok(Access {
+            principal: &self.principal,
+            host,
+            operation: self.operation,
+            resource_type,
+            resource_name,
+        })
+    }
+
+    fn run(&self, acls: BTreeSet<Acl>, json: bool, out: &mut Out) -> Result<(), Failure> {
+        let access = self.access()?;
+        let mut index = AclIndex::default();
+        index.apply(&AclsChanged { removed: Vec::new(), added: acls.into_iter().collect() });
+        let (decision, acl) = (index.decide(&access), index.deciding_acl(&access));
+        let verdict = match decision {
+            Decision::Allowed => "ALLOWED",
+            Decision::Denied => "DENIED",
+            Decision::NoAcl => "NO_ACL",
+        };
+        if json {
+            return Ok(
+                out.json(&serde_json::json!({ "decision": verdict, "acl": acl.as_ref().map(object) }))?
+            );
+        }
+        let Access { principal, host, operation, resource_type, resource_name } = access;
+        out.line(format!(
+            "{verdict}: {principal} from {host} {operation} on {resource_type}:{resource_name}"
+        ))?;
+        match acl {
+            Some(acl) => out.line(format!("Deciding ACL: {acl}"))?,
+            None if decision == Decision::Denied => {
+                out.line("The resource has ACLs, and none of them allows this.")?
+            }
+            None => out.line("The broker denies this unless allow.everyone.if.no.acl.found is true.")?,
+        }
+        if decision != Decision::Allowed {
+            out.line("A principal in super.users is allowed regardless of ACLs.")?;
+        }
+        Ok(())
+    }
+}
+
+/// Other tools store ACLs that `add` refuses.
+fn warn_of_mistakes(acls: &BTreeSet<Acl>) {
+    let mistakes = acls.iter().filter_map(Mistake::of).filter(|mistake| mistake.is_certain);
+    for cause in mistakes.map(|mistake| mistake.cause).collect::<BTreeSet<_>>() {
+        say(format!("an ACL has no effect: {cause}"));
+    }
+}
+
+fn cells(acl: &Acl) -> [&str; 7] {
+    let Acl { resource_type, pattern_type, resource_name, principal, host, operation, permission } = acl;
+    [
+        resource_type.name(),
+        pattern_type.name(),
+        resource_name,
+        principal,
+        host,
+        operation.name(),
+        permission.name(),
+    ]
+}
+
+fn object(acl: &Acl) -> Value {
+    let keys =
+        ["resource_type", "pattern_type", "resource_name", "principal", "host", "operation", "permission"];
+    keys.into_iter().zip(cells(acl)).collect()
+}

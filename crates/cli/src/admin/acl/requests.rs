@@ -1,0 +1,40 @@
+//! Reads, creates and deletes the ACLs of a cluster.
+
+use crate::failure::{Failure, refused};
+use ottla_admin::acls;
+use ottla_client::{Client, Node};
+use ottla_types::acl::Acl;
+use std::collections::BTreeSet;
+
+/// All ACLs of the cluster.
+pub(super) async fn describe(client: &Client) -> Result<BTreeSet<Acl>, Failure> {
+    let answer = client.call(Node::Any, acls::describe_all()).await?;
+    refused(answer.error_code, "DescribeAcls", || "all ACLs".to_owned(), answer.error_message.as_deref())?;
+    acls::read(&answer)
+        .ok_or_else(|| Failure::new("the cluster has an ACL with an unknown type or operation"))
+}
+
+pub(super) async fn create(client: &Client, acls: &BTreeSet<Acl>) -> Result<(), Failure> {
+    let results = client.call(Node::Any, acls::create(acls)).await?.results;
+    let outcome = acls.iter().zip(&results).try_for_each(|(acl, result)| {
+        refused(result.error_code, "CreateAcls", || acl.to_string(), result.error_message.as_deref())
+    });
+    outcome.map_err(|failure| match results.iter().filter(|result| result.error_code == 0).count() {
+        0 => failure,
+        added => failure.remedy(format!("The broker added {added} of the ACLs; see `ottla acl list`.")),
+    })
+}
+
+/// Deletes exactly these ACLs, and returns those that existed.
+pub(super) async fn delete(client: &Client, acls: BTreeSet<Acl>) -> Result<BTreeSet<Acl>, Failure> {
+    let answer = client.call(Node::Any, acls::delete(&acls)).await?;
+    let mut removed = BTreeSet::new();
+    for (acl, result) in acls.into_iter().zip(answer.filter_results) {
+        refused(result.error_code, "DeleteAcls", || acl.to_string(), result.error_message.as_deref())?;
+        if let Some(found) = result.matching_acls.first() {
+            refused(found.error_code, "DeleteAcls", || acl.to_string(), found.error_message.as_deref())?;
+            removed.insert(acl);
+        }
+    }
+    Ok(removed)
+}

@@ -1,0 +1,160 @@
+//! Reads and changes the configuration of topics, groups and brokers in a running cluster.
+
+use crate::failure::{Failure, refused};
+use crate::output::out::Out;
+use ottla_admin::configs::{self, ConfigResourceType};
+use ottla_client::{Client, Node};
+use ottla_core::config::{TOPIC_KEYS, broker_key, broker_keys, group_keys};
+use ottla_wire::ErrorCode;
+use serde_json::json;
+use std::fmt;
+
+#[derive(Clone, Copy)]
+pub(super) enum Resource<'a> {
+    Topic(&'a str),
+    Group(&'a str),
+    Broker(i32),
+    /// The log levels of a broker.
+    Loggers(i32),
+    /// The defaults of all brokers.
+    Cluster,
+}
+
+pub(super) struct Setting {
+    pub(super) name: String,
+    /// None if the key has no value, or a secret one.
+    pub(super) value: Option<String>,
+    pub(super) source: &'static str,
+    read_only: bool,
+}
+
+impl fmt::Display for Resource<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Resource::Topic(name) => write!(f, "topic {name:?}"),
+            Resource::Group(name) => write!(f, "group {name:?}"),
+            Resource::Broker(id) | Resource::Loggers(id) => write!(f, "broker {id}"),
+            Resource::Cluster => f.write_str("the cluster"),
+        }
+    }
+}
+
+impl Resource<'_> {
+    /// The broker to ask, the resource type and the resource name.
+    fn address(self) -> (Node, ConfigResourceType, String) {
+        match self {
+            Resource::Topic(name) => (Node::Any, ConfigResourceType::Topic, name.to_owned()),
+            Resource::Group(name) => (Node::Any, ConfigResourceType::Group, name.to_owned()),
+            Resource::Broker(id) => (Node::Id(id), ConfigResourceType::Broker, id.to_string()),
+            Resource::Loggers(id) => (Node::Id(id), ConfigResourceType::Loggers, id.to_string()),
+            Resource::Cluster => (Node::Any, ConfigResourceType::Broker, String::new()),
+        }
+    }
+
+    /// Every key, sorted by name.
+    pub(super) async fn describe(self, client: &Client) -> Result<Vec<Setting>, Failure> {
+        let (node, resource_type, resource_name) = self.address();
+        let request = configs::describe(resource_type, &resource_name);
+        let mut result = client.call(node, request).await?.results.pop().unwrap_or_default();
+        refused(result.error_code, "DescribeConfigs", || self.to_string(), result.error_message.as_deref())?;
+        result.configs.sort_by(|a, b| a.name.cmp(&b.name));
+        let settings = result.configs.iter().map(|config| Setting {
+            name: config.name.to_string(),
+            value: config.value.as_deref().map(str::to_owned),
+            source: configs::source_name(config.config_source),
+            read_only: config.read_only,
+        });
+        Ok(settings.collect())
+    }
+
+    /// As `describe`, but fails if one of `names` is not a key.
+    pub(super) async fn describe_with(
+        self,
+        client: &Client,
+        names: &[String],
+    ) -> Result<Vec<Setting>, Failure> {
+        let settings = self.describe(client).await?;
+        let known = || settings.iter().map(|setting| &setting.name);
+        let Some(name) = names.iter().find(|name| known().all(|key| key != *name)) else {
+            return Ok(settings);
+        };
+        let (noun, remedy) = match self {
+            Resource::Loggers(_) => ("logger", "`ottla cluster log-levels` lists the loggers."),
+            Resource::Group(_) => ("configuration key", "`ottla config --group` lists the keys."),
+            _ => ("configuration key", "`ottla config` lists the keys."),
+        };
+        Err(Failure::new(format!("{self} has no {noun} {name:?}")).remedy(remedy).suggest(name, known()))
+    }
+
+    /// Brokers accept the deletion of any key, so the client has to detect a typo.
+    pub(super) async fn check_deletions(self, client: &Client, names: &[String]) -> Result<(), Failure> {
+        if !names.is_empty() {
+            self.describe_with(client, names).await?;
+        }
+        Ok(())
+    }
+
+    /// Sets and deletes keys, all or none.
+    pub(super) async fn alter(
+        self,
+        client: &Client,
+        set: &[(String, String)],
+        delete: &[String],
+    ) -> Result<(), Failure> {
+        let changes =
+            set.iter().map(|(name, value)| (name, Some(value))).chain(delete.iter().map(|name| (name, None)));
+        let (node, resource_type, resource_name) = self.address();
+        let texts = changes.clone().map(|(name, value)| (name.as_str(), value.map(String::as_str)));
+        let request = configs::alter(resource_type, &resource_name, texts);
+        let result = client.call(node, request).await?.responses.pop().unwrap_or_default();
+        refused(
+            result.error_code,
+            "IncrementalAlterConfigs",
+            || self.to_string(),
+            result.error_message.as_deref(),
+        )
+        .map_err(|failure| self.suggest_key(failure, changes.map(|(name, _)| name)))
+    }
+
+    /// Adds a similar key to a refusal, if one of `keys` is unknown.
+    pub(super) fn suggest_key<'k>(
+        self,
+        failure: Failure,
+        mut keys: impl Iterator<Item = &'k String>,
+    ) -> Failure {
+        if !matches!(failure.code(), Some(ErrorCode::INVALID_CONFIG | ErrorCode::INVALID_REQUEST)) {
+            return failure;
+        }
+        let (unknown, known): (_, Vec<&str>) = match self {
+            Resource::Topic(_) => (
+                keys.find(|name| TOPIC_KEYS.iter().all(|key| key.name != *name)),
+                TOPIC_KEYS.iter().map(|key| key.name).collect(),
+            ),
+            Resource::Group(_) => (
+                keys.find(|name| group_keys().all(|key| key.name != *name)),
+                group_keys().map(|key| key.name).collect(),
+            ),
+            Resource::Loggers(_) => return failure,
+            Resource::Broker(_) | Resource::Cluster => (
+                keys.find(|name| broker_key(name).is_none()),
+                broker_keys().iter().map(|key| key.name).collect(),
+            ),
+        };
+        match unknown {
+            Some(name) => failure.suggest(name, known),
+            None => failure,
+        }
+    }
+}
+
+pub(super) fn print(settings: &[Setting], json: bool, out: &mut Out) -> Result<(), Failure> {
+    let object = |Setting { name, value, source, read_only }: &Setting| {
+        let dynamic = !read_only;
+        json!({ "name": name, "value": value, "source": source, "dynamic": dynamic })
+    };
+    Ok(out.objects(
+        json,
+        &["name", "source", "dynamic", "value"],
+        &settings.iter().map(object).collect::<Vec<_>>(),
+    )?)
+}

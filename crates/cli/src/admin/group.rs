@@ -1,0 +1,200 @@
+//! `ottla group`: groups of all types, their members and their offsets.
+
+mod config;
+mod description;
+mod lag;
+mod reset;
+mod share_offsets;
+
+use super::configs::Resource;
+use crate::connection::Connect;
+use crate::failure::{Failure, refused};
+use crate::output::out::Out;
+use clap::{Args, Subcommand};
+use description::Description;
+use lag::{EndOffsets, PartitionLag};
+use ottla_client::{Client, ClientError, Coordinator};
+use ottla_wire::ErrorCode;
+use ottla_wire::messages::list_groups_response::ListedGroup;
+use ottla_wire::messages::{DeleteGroupsRequest, ListGroupsRequest};
+use serde_json::{Value, json};
+
+/// List, describe and delete groups; show and change their offsets and configuration.
+#[derive(Args)]
+pub(crate) struct Group {
+    #[command(flatten)]
+    connect: Connect,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// List all groups with their state, number of members and total lag.
+    #[command(visible_alias = "ls")]
+    List,
+    /// Show the state of a group, its members, and the lag and the member of each partition.
+    Describe {
+        /// Name of the group.
+        group: String,
+    },
+    /// Delete a group with its committed offsets. It must have no members.
+    Delete {
+        /// Name of the group.
+        group: String,
+    },
+    /// Show the committed offsets of a group, and their lag to the end of each partition.
+    Offsets {
+        /// Name of the group.
+        group: String,
+    },
+    #[command(visible_alias = "seek")]
+    Reset(reset::Reset),
+    DeleteOffsets(reset::DeleteOffsets),
+    Config(config::GroupConfig),
+}
+
+impl Group {
+    pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let client = self.connect.client().await?;
+        let json = self.connect.is_json();
+        match self.command {
+            Command::List => {
+                let columns = ["group", "state", "type", "protocol_type", "members", "lag", "held_back"];
+                lag::print_objects(&columns, &summaries(&client).await?, json, out)
+            }
+            Command::Config(config) => config.run(&client, json, out).await,
+            Command::DeleteOffsets(delete) => delete.run(&client, json, out).await,
+            Command::Describe { group } => describe(&client, &group, json, out).await,
+            Command::Delete { group } => {
+                find(&client, &group).await?;
+                delete(&client, &group).await?;
+                match json {
+                    true => Ok(out.json(&json!({ "group": group, "deleted": true }))?),
+                    false => Ok(out.line(format!("group {group} deleted"))?),
+                }
+            }
+            Command::Offsets { group } => offsets(&client, &group, json, out).await,
+            Command::Reset(reset) => reset.run(&client, json, out).await,
+        }
+    }
+}
+
+async fn list(client: &Client) -> Result<Vec<ListedGroup>, Failure> {
+    let mut groups: Vec<ListedGroup> = Vec::new();
+    for node in client.brokers().await? {
+        let answer = client.call(node, ListGroupsRequest::default()).await?;
+        refused(answer.error_code, "ListGroups", || "all groups".to_owned(), None)?;
+        groups.extend(answer.groups);
+    }
+    groups.sort_by(|a, b| a.group_id.cmp(&b.group_id));
+    Ok(groups)
+}
+
+/// A group by name. If it is missing, the failure suggests a similar name.
+async fn find(client: &Client, group: &str) -> Result<ListedGroup, Failure> {
+    // The list omits groups that the principal may not describe; this request fails for them with the true reason.
+    client.retrying("the group's coordinator", || client.coordinator(Coordinator::Group, group)).await?;
+    let groups = list(client).await?;
+    groups.iter().find(|one| one.group_id == group).cloned().ok_or_else(|| {
+        let code = ErrorCode::GROUP_ID_NOT_FOUND;
+        let error = ClientError::Kafka { code, api: "ListGroups", about: quoted(group), message: None };
+        Failure::from(error).suggest(group, groups.iter().map(|one| &*one.group_id))
+    })
+}
+
+/// An object for each group, with its number of members and total lag.
+pub(super) async fn summaries(client: &Client) -> Result<Vec<Value>, Failure> {
+    let (mut objects, mut ends) = (Vec::new(), EndOffsets::default());
+    for group in list(client).await? {
+        let (members, lags) = match inspect(client, &group, &mut ends).await {
+            Ok((description, lags)) => (Some(description.member_count()), lags),
+            // The group was deleted meanwhile, or the principal may only list it.
+            Err(failure) if failure.code().is_some() => (None, Vec::new()),
+            Err(failure) => return Err(failure),
+        };
+        objects.push(json!({
+            "group": &*group.group_id,
+            "state": &*group.group_state,
+            "type": &*group.group_type,
+            "protocol_type": &*group.protocol_type,
+            "members": members,
+            "lag": lag::total(&lags),
+            "held_back": lag::total_held_back(&lags),
+        }));
+    }
+    Ok(objects)
+}
+
+async fn inspect(
+    client: &Client,
+    group: &ListedGroup,
+    ends: &mut EndOffsets,
+) -> Result<(Description, Vec<PartitionLag>), Failure> {
+    let description = Description::fetch(client, group).await?;
+    let mut lags = match is_share(group) {
+        true => share_offsets::lags(client, &group.group_id).await?,
+        false => lag::of_group(client, &group.group_id, description.owners(), ends).await?,
+    };
+    if is_share(group) && reads_committed(client, &group.group_id).await {
+        lag::add_held_back(client, &mut lags, ends).await?;
+    }
+    Ok((description, lags))
+}
+
+/// False too if the principal may not read the configuration of the share group.
+async fn reads_committed(client: &Client, group: &str) -> bool {
+    let settings = Resource::Group(group).describe(client).await.unwrap_or_default();
+    let level = settings.iter().find(|setting| setting.name == "share.isolation.level");
+    level.is_some_and(|level| level.value.as_deref() == Some("read_committed"))
+}
+
+fn is_share(group: &ListedGroup) -> bool {
+    group.group_type == "share"
+}
+
+async fn describe(client: &Client, name: &str, json: bool, out: &mut Out) -> Result<(), Failure> {
+    let group = find(client, name).await?;
+    let (description, lags) = inspect(client, &group, &mut EndOffsets::default()).await?;
+    if json {
+        let mut object = description.json(name);
+        object["lag"] = lag::total(&lags).into();
+        object["held_back"] = lag::total_held_back(&lags).into();
+        object["offsets"] = lag::objects(&lags, is_share(&group)).into();
+        return Ok(out.json(&object)?);
+    }
+    description.print(name, out)?;
+    if !lags.is_empty() {
+        out.line("")?;
+        lag::print(&lags, is_share(&group), false, out)?;
+    }
+    if lag::total_held_back(&lags) > Some(0) {
+        out.line("")?;
+        out.line(
+            "An open transaction holds back part of the lag: read_committed consumers cannot read it yet.",
+        )?;
+        out.line("`ottla txn find-hanging --older-than 0s` names the transaction.")?;
+    }
+    Ok(())
+}
+
+async fn offsets(client: &Client, name: &str, json: bool, out: &mut Out) -> Result<(), Failure> {
+    let group = find(client, name).await?;
+    let (_, lags) = inspect(client, &group, &mut EndOffsets::default()).await?;
+    lag::print(&lags, is_share(&group), json, out)
+}
+
+/// Deletes a group that has no members.
+pub(crate) async fn delete(client: &Client, group: &str) -> Result<(), Failure> {
+    let node = client.coordinator(Coordinator::Group, group).await?;
+    let request = DeleteGroupsRequest { groups_names: vec![group.into()], ..Default::default() };
+    let answer = client.call(node, request).await?;
+    for result in &answer.results {
+        refused(result.error_code, "DeleteGroups", || quoted(group), result.error_message.as_deref())?;
+    }
+    Ok(())
+}
+
+fn quoted(group: &str) -> String {
+    format!("group {group:?}")
+}

@@ -1,0 +1,161 @@
+//! The lag of a group in each partition that it has an offset for or is assigned.
+
+use crate::arguments::position::Position;
+use crate::failure::Failure;
+use crate::output::out::Out;
+use ottla_client::{Client, CommittedOffset, Isolation, Start};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+#[derive(Default)]
+pub(super) struct PartitionLag {
+    pub(super) topic: String,
+    pub(super) partition: i32,
+    /// The committed offset, or the start offset of a share group.
+    pub(super) offset: Option<i64>,
+    pub(super) end: Option<i64>,
+    pub(super) lag: Option<i64>,
+    /// The part of the lag that is after the start of an open transaction.
+    pub(super) held_back: Option<i64>,
+    pub(super) member: Option<String>,
+    pub(super) metadata: String,
+}
+
+#[derive(Clone, Copy)]
+struct PartitionBounds {
+    earliest: i64,
+    /// The last stable offset: where the first open transaction starts, else the end.
+    stable: i64,
+    end: i64,
+}
+
+impl PartitionBounds {
+    /// The offsets from `offset` on that a read_committed consumer cannot read yet.
+    fn held_back(self, offset: Option<i64>) -> i64 {
+        (self.end - self.stable.max(offset.unwrap_or(self.earliest))).max(0)
+    }
+}
+
+/// The bounds of partitions by topic, requested once for all groups.
+#[derive(Default)]
+pub(super) struct EndOffsets(BTreeMap<String, BTreeMap<i32, PartitionBounds>>);
+
+impl EndOffsets {
+    /// None if the partition was deleted, or if the principal may not describe it.
+    async fn get(
+        &mut self,
+        client: &Client,
+        topic: &str,
+        partition: i32,
+    ) -> Result<Option<PartitionBounds>, Failure> {
+        if !self.0.contains_key(topic) {
+            self.0.insert(topic.to_owned(), bounds_of(client, topic).await?);
+        }
+        Ok(self.0.get(topic).and_then(|bounds| bounds.get(&partition)).copied())
+    }
+}
+
+async fn bounds_of(client: &Client, topic: &str) -> Result<BTreeMap<i32, PartitionBounds>, Failure> {
+    let found = match client.topic(topic, false).await {
+        Ok(found) => found,
+        Err(error) if error.code().is_some() => return Ok(BTreeMap::new()),
+        Err(error) => return Err(error.into()),
+    };
+    let online: Vec<i32> =
+        found.partitions.keys().copied().filter(|number| found.leader(*number).is_ok()).collect();
+    let ends = Position::END.resolve(client, topic, &online, Isolation::ReadUncommitted).await?;
+    // After the ends, so that records which arrive between the two requests do not count as held back.
+    let stable = client.start_offsets(topic, &online, Start::Latest, Isolation::ReadCommitted).await?;
+    let bounds = ends.into_iter().map(|at| {
+        let stable = stable.get(&at.partition).copied().unwrap_or(at.end);
+        (at.partition, PartitionBounds { earliest: at.earliest, stable, end: at.end })
+    });
+    Ok(bounds.collect())
+}
+
+/// Sorted by topic and partition. The lag of a partition without a committed offset counts from its beginning.
+pub(super) async fn of_group(
+    client: &Client,
+    group: &str,
+    owners: BTreeMap<(String, i32), String>,
+    ends: &mut EndOffsets,
+) -> Result<Vec<PartitionLag>, Failure> {
+    let mut rows: BTreeMap<(String, i32), PartitionLag> = BTreeMap::new();
+    for (key, member) in owners {
+        rows.entry(key).or_default().member = Some(member);
+    }
+    for CommittedOffset { offset: at, metadata } in client.committed_so_far(group).await? {
+        let row = rows.entry((at.topic, at.partition)).or_default();
+        (row.offset, row.metadata) = (Some(at.offset), metadata);
+    }
+    let mut lags = Vec::new();
+    for ((topic, partition), row) in rows {
+        let bounds = ends.get(client, &topic, partition).await?;
+        let lag = bounds.map(|bounds| (bounds.end - row.offset.unwrap_or(bounds.earliest)).max(0));
+        let held_back = bounds.map(|bounds| bounds.held_back(row.offset));
+        let end = bounds.map(|bounds| bounds.end);
+        lags.push(PartitionLag { topic, partition, end, lag, held_back, ..row });
+    }
+    Ok(lags)
+}
+
+/// Adds what is held back to the rows of a share group that reads committed records only.
+pub(super) async fn add_held_back(
+    client: &Client,
+    lags: &mut [PartitionLag],
+    ends: &mut EndOffsets,
+) -> Result<(), Failure> {
+    for row in lags {
+        let bounds = ends.get(client, &row.topic, row.partition).await?;
+        row.held_back = bounds.map(|bounds| bounds.held_back(row.offset));
+    }
+    Ok(())
+}
+
+pub(super) fn total_held_back(lags: &[PartitionLag]) -> Option<i64> {
+    lags.iter().filter_map(|row| row.held_back).reduce(i64::saturating_add)
+}
+
+pub(super) fn total(lags: &[PartitionLag]) -> Option<i64> {
+    lags.iter().filter_map(|row| row.lag).reduce(i64::saturating_add)
+}
+
+pub(super) fn objects(lags: &[PartitionLag], is_share: bool) -> Vec<Value> {
+    let object = |row: &PartitionLag| match is_share {
+        true => {
+            json!({ "topic": row.topic, "partition": row.partition, "start": row.offset, "lag": row.lag, "held_back": row.held_back })
+        }
+        false => json!({
+            "topic": row.topic,
+            "partition": row.partition,
+            "committed": row.offset,
+            "end": row.end,
+            "lag": row.lag,
+            "held_back": row.held_back,
+            "member": row.member,
+            "metadata": row.metadata,
+        }),
+    };
+    lags.iter().map(object).collect()
+}
+
+pub(super) fn print(lags: &[PartitionLag], is_share: bool, json: bool, out: &mut Out) -> Result<(), Failure> {
+    let columns: &[&str] = match is_share {
+        true => &["topic", "partition", "start", "lag", "held_back"],
+        false => &["topic", "partition", "committed", "end", "lag", "held_back", "member", "metadata"],
+    };
+    print_objects(columns, &objects(lags, is_share), json, out)
+}
+
+/// Prints objects that have the field `held_back`. A table has that column only if something is held back.
+pub(super) fn print_objects(
+    columns: &[&str],
+    objects: &[Value],
+    json: bool,
+    out: &mut Out,
+) -> Result<(), Failure> {
+    let is_held_back = objects.iter().any(|object| object["held_back"].as_i64() > Some(0));
+    let columns: Vec<&str> =
+        columns.iter().copied().filter(|name| is_held_back || *name != "held_back").collect();
+    Ok(out.objects(json, &columns, objects)?)
+}

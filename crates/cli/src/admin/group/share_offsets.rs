@@ -1,0 +1,78 @@
+//! Reads, sets and deletes the offsets of share groups, which have start offsets instead of committed ones.
+
+use super::lag::PartitionLag;
+use super::quoted;
+use crate::failure::{Failure, refused};
+use ottla_client::{Client, Coordinator, GroupOffset};
+use ottla_wire::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition as PartitionStart,
+    AlterShareGroupOffsetsRequestTopic as TopicStarts,
+};
+use ottla_wire::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
+use ottla_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as GroupQuery;
+use ottla_wire::messages::{
+    AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest,
+};
+
+pub(super) async fn lags(client: &Client, group: &str) -> Result<Vec<PartitionLag>, Failure> {
+    let coordinator = client.coordinator(Coordinator::Group, group).await?;
+    let check = |code, message| refused(code, "DescribeShareGroupOffsets", || quoted(group), message);
+    let groups = vec![GroupQuery { group_id: group.into(), topics: None, ..Default::default() }];
+    let found = client
+        .call(coordinator, DescribeShareGroupOffsetsRequest { groups, ..Default::default() })
+        .await?
+        .groups
+        .pop()
+        .unwrap_or_default();
+    check(found.error_code, found.error_message.as_deref())?;
+    let mut rows = Vec::new();
+    for topic in &found.topics {
+        for row in &topic.partitions {
+            check(row.error_code, row.error_message.as_deref())?;
+            let [offset, lag] = [row.start_offset, row.lag].map(|number| (number >= 0).then_some(number));
+            let (topic, partition) = (topic.topic_name.to_string(), row.partition_index);
+            rows.push(PartitionLag { topic, partition, offset, lag, ..Default::default() });
+        }
+    }
+    rows.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+    Ok(rows)
+}
+
+pub(super) async fn delete(client: &Client, group: &str, topic: &str) -> Result<(), Failure> {
+    let coordinator = client.coordinator(Coordinator::Group, group).await?;
+    let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: topic.into(), ..Default::default() }];
+    let request = DeleteShareGroupOffsetsRequest { group_id: group.into(), topics, ..Default::default() };
+    let response = client.call(coordinator, request).await?;
+    let check = |code, message| refused(code, "DeleteShareGroupOffsets", || quoted(group), message);
+    check(response.error_code, response.error_message.as_deref())?;
+    response.responses.iter().try_for_each(|row| check(row.error_code, row.error_message.as_deref()))
+}
+
+/// Sets start offsets, which must be sorted by topic.
+pub(super) async fn reset(client: &Client, group: &str, offsets: &[GroupOffset]) -> Result<(), Failure> {
+    let coordinator = client.coordinator(Coordinator::Group, group).await?;
+    let start = |at: &GroupOffset| PartitionStart {
+        partition_index: at.partition,
+        start_offset: at.offset,
+        ..Default::default()
+    };
+    let topic = |offsets: &[GroupOffset]| TopicStarts {
+        topic_name: offsets[0].topic.as_str().into(),
+        partitions: offsets.iter().map(start).collect(),
+        ..Default::default()
+    };
+    let topics = offsets.chunk_by(|a, b| a.topic == b.topic).map(topic).collect();
+    let response = client
+        .call(
+            coordinator,
+            AlterShareGroupOffsetsRequest { group_id: group.into(), topics, ..Default::default() },
+        )
+        .await?;
+    let check = |code, message| refused(code, "AlterShareGroupOffsets", || quoted(group), message);
+    check(response.error_code, response.error_message.as_deref())?;
+    response
+        .responses
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .try_for_each(|row| check(row.error_code, row.error_message.as_deref()))
+}

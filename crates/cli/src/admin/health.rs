@@ -1,0 +1,57 @@
+//! `ottla health`: the readiness check for images without an HTTP client.
+
+use crate::connection::metrics_page;
+use crate::failure::Failure;
+use crate::output::out::{Out, OutputFlags};
+use ottla_node::Http;
+use serde_json::json;
+use std::time::{Duration, Instant};
+
+/// Longer than the broker waits for its log.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Check that a broker is ready and its log accepts records: exit status 0, else 1.
+#[derive(clap::Args)]
+pub(crate) struct Health {
+    /// The HTTP address of the broker.
+    #[arg(long, value_name = "HOST:PORT", env = "OTTLA_HTTP", default_value = Http::DEFAULT)]
+    http: Http,
+    /// The address of the broker's metrics, to ask in place of --http [default: OTTLA_METRICS, if --http is off or
+    /// has its default]
+    #[arg(long, value_name = "HOST:PORT")]
+    metrics: Option<Http>,
+    /// Retry for this long, for a broker that is starting.
+    #[arg(long, value_name = "SECONDS", default_value_t = 0)]
+    wait: u64,
+    #[command(flatten)]
+    output: OutputFlags,
+}
+
+impl Health {
+    pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let http = self.http.into_address();
+        let is_chosen = http.as_ref().is_some_and(|address| address != Http::DEFAULT);
+        let of_environment = metrics_page::address_in_environment().filter(|_| !is_chosen);
+        let Some(address) = &self.metrics.and_then(Http::into_address).or(of_environment).or(http) else {
+            return Err(Failure::new(
+                "the check needs the broker's HTTP address, and --http or OTTLA_HTTP is off; give it --metrics",
+            ));
+        };
+        let begun = Instant::now();
+        while let Err(why) = check(address) {
+            if begun.elapsed().as_secs() >= self.wait {
+                return Err(Failure::new(format!("the broker at http://{address} is not ready: {why}")));
+            }
+            std::thread::sleep(RETRY_INTERVAL);
+        }
+        Ok(if self.output.is_json() { out.json(&json!({ "status": "ready" })) } else { out.line("ready") }?)
+    }
+}
+
+fn check(address: &str) -> Result<(), Box<dyn std::error::Error>> {
+    let request = ureq::get(format!("http://{address}/ready")).config().proxy(None).max_redirects(0);
+    let mut response =
+        request.http_status_as_error(false).timeout_global(Some(REQUEST_TIMEOUT)).build().call()?;
+    if response.status().is_success() { Ok(()) } else { Err(response.body_mut().read_to_string()?.into()) }
+}

@@ -1,0 +1,117 @@
+//! `ottla top`: a live view of a cluster. `sample` reads counters, `report` turns two samples into tables, and `view`
+//! draws them.
+
+mod metrics;
+mod report;
+mod sample;
+mod view;
+
+use crate::arguments::position::parse_duration_ms;
+use crate::connection::Connect;
+use crate::connection::metrics_page;
+use crate::failure::Failure;
+use crate::output::out::Out;
+use crate::signals::stop_signal;
+use clap::Args;
+use ottla_client::{Client, Options};
+use ratatui::DefaultTerminal;
+use ratatui::crossterm::event::{self, Event};
+use report::Report;
+use sample::Sample;
+use std::io::{self, IsTerminal};
+use std::pin::pin;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+use view::View;
+
+/// Show rates of topics, lag of groups, open transactions and the slowest requests, live.
+///
+/// Keys: 1 to 4 enlarge a table and 0 shows all, arrows scroll, p pauses, q quits. Without a terminal, or with JSON
+/// output, it measures one interval and prints the result.
+#[derive(Args)]
+pub(crate) struct Top {
+    #[command(flatten)]
+    connect: Connect,
+    /// The HTTP address of an Ottla broker, for byte rates and requests [default: OTTLA_METRICS for a broker on this
+    /// machine, else port 9080 of a bootstrap server on port 9092]
+    #[arg(long, value_name = "HOST:PORT", visible_alias = "metrics")]
+    http: Option<String>,
+    /// The time between two measurements.
+    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = interval)]
+    interval: Duration,
+    /// Measure one interval and print the result.
+    #[arg(long)]
+    once: bool,
+}
+
+fn interval(text: &str) -> Result<Duration, String> {
+    match parse_duration_ms(text)? {
+        millis @ 100..=3_600_000 => Ok(Duration::from_millis(millis.unsigned_abs())),
+        _ => Err("expected 100ms to 1h".to_owned()),
+    }
+}
+
+impl Top {
+    pub(crate) async fn run(mut self, out: &mut Out) -> Result<(), Failure> {
+        let client = self.connect.client().await?;
+        // With another Kafka port, port 9080 would probably belong to another broker.
+        let default_host = client.bootstrap().first().and_then(|address| address.strip_suffix(":9092"));
+        let is_local = |address: &String| address.starts_with("127.") || address.starts_with("localhost:");
+        let of_environment =
+            metrics_page::address_in_environment().filter(|_| client.bootstrap().iter().all(is_local));
+        self.http = self.http.or(of_environment).or(default_host.map(|host| format!("{host}:9080")));
+        let first = self.sample(&client, Duration::ZERO).await?;
+        if self.once || self.connect.is_json() || !io::stdout().is_terminal() {
+            let second = self.sample(&client, self.interval).await?;
+            return Ok(Report::between(&first, &second).print(self.connect.is_json(), out)?);
+        }
+        // The view shows outages itself; lines on standard error would damage it.
+        let options = Options { wait_for_broker: None, ..client.options().clone() };
+        let client = Client::connect_with(&client.bootstrap().join(","), options).await?;
+        let result = async { self.show(&mut ratatui::try_init()?, &client, first).await }.await;
+        let restored = ratatui::try_restore();
+        result.and(restored).map_err(|error| {
+            Failure::new(format!("cannot use the terminal: {error}")).remedy("--once prints plain text.")
+        })
+    }
+
+    async fn sample(&self, client: &Client, delay: Duration) -> Result<Sample, Failure> {
+        sleep(delay).await;
+        Sample::take(client, self.http.clone()).await
+    }
+
+    async fn show(
+        &self,
+        terminal: &mut DefaultTerminal,
+        client: &Client,
+        mut previous: Sample,
+    ) -> io::Result<()> {
+        let mut view = View::new(client.bootstrap().join(","), Report::between(&previous, &previous));
+        let mut events = terminal_events();
+        let (mut next, mut stop) = (pin!(self.sample(client, self.interval)), pin!(stop_signal()));
+        loop {
+            terminal.draw(|frame| view.draw(frame))?;
+            tokio::select! {
+                () = &mut stop => return Ok(()),
+                event = events.recv() => match event.transpose()? {
+                    Some(Event::Key(key)) if view.handle_key(key).is_break() => return Ok(()),
+                    Some(_) => {}
+                    None => return Ok(()),
+                },
+                sample = &mut next => {
+                    view.update(sample.as_ref().map(|sample| Report::between(&previous, sample)));
+                    previous = sample.unwrap_or(previous);
+                    next.set(self.sample(client, self.interval));
+                }
+            }
+        }
+    }
+}
+
+/// Key presses and changes of the size, read on a thread of their own.
+fn terminal_events() -> mpsc::Receiver<io::Result<Event>> {
+    let (sender, events) = mpsc::channel(1);
+    std::thread::spawn(move || while sender.blocking_send(event::read()).is_ok() {});
+    events
+}

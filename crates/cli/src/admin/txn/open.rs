@@ -1,0 +1,155 @@
+//! Open transactions: those that coordinators know, and `ottla txn find-hanging`, which starts from the partitions.
+
+use super::{DescribedTransaction, active_producers, describe, list};
+use crate::arguments::lookup;
+use crate::arguments::position::{now_ms, parse_duration_ms};
+use crate::failure::Failure;
+use crate::output::out::Out;
+use clap::Args;
+use ottla_client::{Client, Isolation, Start, Topic};
+use ottla_wire::messages::describe_producers_response::ProducerState;
+use serde_json::{Value, json};
+
+/// Find the open transactions that block read_committed consumers, and say how to end each.
+#[derive(Args)]
+pub(super) struct FindHanging {
+    /// Search these topics [default: all]
+    #[arg(value_name = "TOPIC")]
+    topics: Vec<String>,
+    /// Report transactions that have been open this long. One that no transactional id owns is reported at any age.
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_duration_ms)]
+    older_than: i64,
+}
+
+/// The transactions that are open or ending, the oldest first.
+pub(in crate::admin) async fn ongoing(client: &Client) -> Result<Vec<DescribedTransaction>, Failure> {
+    let mut open = Vec::new();
+    for txn in list(client, &["Ongoing", "PrepareCommit", "PrepareAbort"]).await? {
+        open.push(describe(client, &txn.transactional_id).await?);
+    }
+    open.retain(|txn| txn.transaction_state == "Ongoing" || txn.transaction_state.starts_with("Prepare"));
+    open.sort_by_key(|txn| txn.transaction_start_time_ms);
+    Ok(open)
+}
+
+/// An open transaction as one partition knows it.
+struct Blocker {
+    topic: String,
+    partition: i32,
+    end: i64,
+    producer: ProducerState,
+}
+
+impl FindHanging {
+    pub(super) async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
+        let mut blockers = Vec::new();
+        for topic in lookup::topics_or_all(client, &self.topics).await? {
+            blockers.extend(blockers_of(client, &topic).await?);
+        }
+        let known = ongoing(client).await?;
+        let mut rows = Vec::new();
+        for blocker in blockers {
+            // A transaction that ended between the two requests above would seem to have no owner.
+            if let Some(row) = blocker.report(&known, now_ms(), self.older_than)
+                && blocker.is_open(client).await?
+            {
+                rows.push(row);
+            }
+        }
+        if rows.is_empty() && !json {
+            return Ok(out.line("no hanging transactions")?);
+        }
+        let columns = [
+            "topic",
+            "partition",
+            "start_offset",
+            "blocked_offsets",
+            "age_seconds",
+            "transactional_id",
+            "remedy",
+        ];
+        out.objects(json, &columns, &rows)?;
+        for (remedy, arguments) in [
+            ("fence", "TRANSACTIONAL-ID"),
+            ("abort", "--topic TOPIC --partition PARTITION --start-offset START-OFFSET"),
+        ] {
+            if !json && rows.iter().any(|row| row["remedy"] == remedy) {
+                out.line(format!("to {remedy}: ottla txn {remedy} {arguments}"))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn blockers_of(client: &Client, topic: &Topic) -> Result<Vec<Blocker>, Failure> {
+    let partitions: Vec<i32> = topic.partitions.keys().copied().collect();
+    let ends = |isolation| client.start_offsets(&topic.name, &partitions, Start::Latest, isolation);
+    let stable = ends(Isolation::ReadCommitted).await?;
+    let mut blockers = Vec::new();
+    for (partition, end) in ends(Isolation::ReadUncommitted).await? {
+        if stable.get(&partition) == Some(&end) {
+            continue;
+        }
+        for producer in active_producers(client, &topic.name, partition).await? {
+            if (0..end).contains(&producer.current_txn_start_offset) {
+                blockers.push(Blocker { topic: topic.name.clone(), partition, end, producer });
+            }
+        }
+    }
+    Ok(blockers)
+}
+
+impl Blocker {
+    async fn is_open(&self, client: &Client) -> Result<bool, Failure> {
+        let producers = active_producers(client, &self.topic, self.partition).await?;
+        Ok(producers.iter().any(|now| now.current_txn_start_offset == self.producer.current_txn_start_offset))
+    }
+
+    /// The row of the output; none if the transaction has an owner and is younger than `min_age_ms`.
+    fn report(&self, known: &[DescribedTransaction], now_ms: i64, min_age_ms: i64) -> Option<Value> {
+        let owner = known.iter().find(|txn| {
+            txn.producer_id == self.producer.producer_id
+                && txn
+                    .topics
+                    .iter()
+                    .any(|one| *one.topic == self.topic && one.partitions.to_vec().contains(&self.partition))
+        });
+        let since = owner.map_or(self.producer.last_timestamp, |txn| txn.transaction_start_time_ms);
+        let age_ms = now_ms.saturating_sub(since).max(0);
+        if owner.is_some() && age_ms < min_age_ms {
+            return None;
+        }
+        Some(json!({
+            "topic": self.topic,
+            "partition": self.partition,
+            "start_offset": self.producer.current_txn_start_offset,
+            "blocked_offsets": self.end - self.producer.current_txn_start_offset,
+            "age_seconds": age_ms / 1000,
+            "producer_id": self.producer.producer_id,
+            "transactional_id": owner.map(|txn| &*txn.transactional_id),
+            "remedy": if owner.is_some() { "fence" } else { "abort" },
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ottla_wire::messages::describe_transactions_response::TopicData;
+
+    #[test]
+    fn an_owner_has_the_producer_id_and_the_partition() {
+        let producer = ProducerState { producer_id: 7, current_txn_start_offset: 2, ..Default::default() };
+        let blocker = Blocker { topic: "t".to_owned(), partition: 1, end: 5, producer };
+        let remedy = |producer_id, partition: i32, now_ms| {
+            let topics =
+                vec![TopicData { topic: "t".into(), partitions: [partition].into(), ..Default::default() }];
+            let known = [DescribedTransaction { producer_id, topics, ..Default::default() }];
+            blocker.report(&known, now_ms, 100).map(|row| row["remedy"].clone())
+        };
+        assert_eq!(remedy(7, 1, 99), None);
+        assert_eq!(remedy(7, 1, 100), Some("fence".into()));
+        assert_eq!(remedy(7, 0, 0), Some("abort".into()));
+        assert_eq!(remedy(8, 1, 0), Some("abort".into()));
+    }
+}

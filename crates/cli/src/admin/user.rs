@@ -1,0 +1,172 @@
+//! `ottla user`: the users that log in with SCRAM.
+
+mod store;
+
+use crate::connection::Connect;
+use crate::failure::Failure;
+use crate::output::out::Out;
+use clap::{Args, Subcommand, ValueEnum};
+use ottla_admin::users;
+use ottla_auth::scram::Mechanism;
+use ottla_auth::secret::Secret;
+use ottla_node::{Config, NewUser, UserView};
+use serde_json::{Value, json};
+use std::fs::File;
+use std::io::{BufReader, IsTerminal};
+use std::path::PathBuf;
+use store::UserStore;
+
+/// Add, delete and list SCRAM users: in a running cluster, or with --data or --bucket while it is stopped.
+#[derive(Args)]
+pub(crate) struct User {
+    /// Use this data folder of a stopped broker instead of a cluster; created if it does not exist.
+    #[arg(long, global = true, value_name = "FOLDER")]
+    data: Option<PathBuf>,
+    /// Use this bucket of a cluster whose nodes are all stopped; a new prefix gets an empty log.
+    #[arg(long, global = true, value_name = "s3://BUCKET/PREFIX")]
+    bucket: Option<String>,
+    /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
+    #[arg(long, global = true, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
+    bucket_endpoint: Option<String>,
+    /// The bucket is the archive of the data folder, as for `ottla serve`.
+    #[arg(long, global = true)]
+    archive: bool,
+    #[command(flatten)]
+    connect: Connect,
+    #[command(subcommand)]
+    command: UserCommand,
+}
+
+#[derive(Subcommand)]
+enum UserCommand {
+    Add(Add),
+    /// Remove all credentials of a user.
+    Delete {
+        /// Name of the user.
+        name: String,
+    },
+    /// List the users with their mechanisms.
+    #[command(visible_alias = "ls")]
+    List,
+}
+
+/// Store a user's SCRAM credential. Only keys that follow from the password are kept.
+#[derive(Args)]
+struct Add {
+    /// Name of the user.
+    name: String,
+    /// File with the password; without it, the password is read from standard input.
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// SASL mechanism that the user logs in with.
+    #[arg(long, value_enum, default_value_t = ScramName::ScramSha512)]
+    mechanism: ScramName,
+    /// Rounds of hashing. More rounds slow down an attacker who has stolen the data folder, and each login.
+    #[arg(long, value_name = "N", default_value_t = users::DEFAULT_ITERATIONS, value_parser = clap::value_parser!(u32).range(4096..=16384))]
+    iterations: u32,
+}
+
+/// A SCRAM mechanism by its name in SASL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum ScramName {
+    #[value(name = "SCRAM-SHA-256")]
+    ScramSha256,
+    #[value(name = "SCRAM-SHA-512")]
+    ScramSha512,
+}
+
+impl User {
+    pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let (document, text) = match &self.command {
+            UserCommand::Add(add) => {
+                let user = add.user()?;
+                self.open().await?.store(&user).await?;
+                let mechanism = user.mechanism.name();
+                let document =
+                    json!({ "user": user.name, "mechanism": mechanism, "iterations": user.iterations });
+                (document, format!("user {} can log in with {mechanism}", user.name))
+            }
+            UserCommand::Delete { name } => {
+                let store = self.open().await?;
+                if !store.remove(name).await? {
+                    let known = store.users().await.unwrap_or_default();
+                    return Err(Failure::new(format!("there is no user {name}"))
+                        .remedy("`ottla user list` lists the users.")
+                        .suggest(name, known.iter().map(|user| &user.name)));
+                }
+                (json!({ "user": name, "deleted": true }), format!("user {name} is deleted"))
+            }
+            UserCommand::List => {
+                return list(&self.open().await?.users().await?, self.connect.is_json(), out);
+            }
+        };
+        Ok(if self.connect.is_json() { out.json(&document) } else { out.line(text) }?)
+    }
+
+    async fn open(&self) -> Result<UserStore, Failure> {
+        if self.data.is_none() && self.bucket.is_none() && !self.archive {
+            return Ok(UserStore::Cluster(self.connect.client().await?));
+        }
+        let mut config = Config {
+            bucket: self.bucket.clone(),
+            bucket_endpoint: self.bucket_endpoint.clone(),
+            archive: self.archive,
+            ..Config::default()
+        };
+        match &self.data {
+            Some(folder) => config.set_folder("--data", folder.clone()),
+            None if self.archive => return Err(Failure::usage("--archive needs --data and --bucket")),
+            None => {}
+        }
+        UserStore::open_offline(&config)
+    }
+}
+
+impl Add {
+    fn user(&self) -> Result<NewUser, Failure> {
+        users::check_name(&self.name).map_err(Failure::new)?;
+        let password = self.password()?;
+        let mechanism = match self.mechanism {
+            ScramName::ScramSha256 => Mechanism::Sha256,
+            ScramName::ScramSha512 => Mechanism::Sha512,
+        };
+        Ok(NewUser { name: self.name.clone(), mechanism, iterations: self.iterations, password })
+    }
+
+    /// The first line of the file, or of standard input.
+    fn password(&self) -> Result<Secret, Failure> {
+        let read = match &self.password_file {
+            Some(path) => {
+                let name = path.display().to_string();
+                let file = File::open(path).map_err(|error| Failure::new(format!("{name}: {error}")))?;
+                ottla_text::first_line(&name, BufReader::new(file))
+            }
+            None => {
+                if std::io::stdin().is_terminal() {
+                    eprintln!("Password, then Enter (it is shown; use --password-file to avoid that):");
+                }
+                ottla_text::first_line("standard input", std::io::stdin().lock())
+            }
+        };
+        let password = read.map_err(|error| Failure::new(error.to_string()))?;
+        if password.is_empty() {
+            return Err(Failure::new("the password is empty")
+                .remedy("Give it in the first line of --password-file or of standard input."));
+        }
+        Ok(Secret::new(password))
+    }
+}
+
+fn list(users: &[UserView], json: bool, out: &mut Out) -> Result<(), Failure> {
+    let credentials = users.iter().flat_map(|user| {
+        user.mechanisms.iter().map(|(mechanism, iterations)| (&user.name, *mechanism, *iterations))
+    });
+    if json {
+        let object = |(user, name, count)| json!({ "user": user, "mechanism": name, "iterations": count });
+        return Ok(out.json(&Value::Array(credentials.map(object).collect()))?);
+    }
+    let rows = credentials.map(|(user, mechanism, iterations)| {
+        vec![user.clone(), mechanism.to_owned(), iterations.to_string()]
+    });
+    Ok(out.table(&["USER", "MECHANISM", "ITERATIONS"], &rows.collect::<Vec<_>>())?)
+}

@@ -1,0 +1,176 @@
+//! Positions in a partition and times, as all commands accept them, and their translation to offsets.
+
+use crate::failure::Failure;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+use jiff::{Span, Timestamp};
+use ottla_client::{Client, Isolation, Start};
+use std::str::FromStr;
+
+const TIME_FORMS: &str = "a time from 1970 on, such as now, -15m, -7d, 2026-01-31T12:00Z or @MILLISECONDS";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Position {
+    /// The beginning, the end or a time: the broker looks it up.
+    Query(Start),
+    Offset(i64),
+    /// This many offsets before the end, but not before the beginning.
+    BeforeEnd(u64),
+}
+
+/// A position in one partition, and the bounds of that partition.
+#[derive(Clone, Copy)]
+pub(crate) struct PartitionOffset {
+    pub(crate) partition: i32,
+    /// An offset that the user gave may be outside of the bounds.
+    pub(crate) offset: i64,
+    pub(crate) earliest: i64,
+    pub(crate) end: i64,
+}
+
+impl PartitionOffset {
+    pub(crate) fn clamped(self) -> i64 {
+        self.offset.min(self.end).max(self.earliest)
+    }
+}
+
+impl FromStr for Position {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Position, String> {
+        match (text, text.parse::<i64>()) {
+            ("beginning" | "earliest" | "start", _) => Ok(Position::Query(Start::Earliest)),
+            ("end" | "latest", _) => Ok(Position::END),
+            (_, Ok(number)) if text.starts_with('-') => Ok(Position::BeforeEnd(number.unsigned_abs())),
+            // `+5` reads as a shift, so it must not mean offset 5.
+            (_, Ok(offset)) if !text.starts_with('+') => Ok(Position::Offset(offset)),
+            _ => parse_time(text).map(|time| Position::Query(Start::Time(time))).map_err(|_| {
+                format!(
+                    "expected beginning, end, an offset, -N for N offsets before the end, or {TIME_FORMS}"
+                )
+            }),
+        }
+    }
+}
+
+impl Position {
+    pub(crate) const END: Position = Position::Query(Start::Latest);
+
+    /// This position in each of the partitions, in their order. A time after the last record is the end.
+    pub(crate) async fn resolve(
+        self,
+        client: &Client,
+        topic: &str,
+        partitions: &[i32],
+        isolation: Isolation,
+    ) -> Result<Vec<PartitionOffset>, Failure> {
+        let query = |start| client.start_offsets(topic, partitions, start, isolation);
+        let by_time = match self {
+            Position::Query(time @ Start::Time(_)) => query(time).await?,
+            _ => Default::default(),
+        };
+        let (beginnings, ends) = (query(Start::Earliest).await?, query(Start::Latest).await?);
+        let resolve = |partition: &i32| {
+            let (earliest, end) = (*beginnings.get(partition)?, *ends.get(partition)?);
+            let offset = match self {
+                Position::Query(Start::Earliest) => earliest,
+                Position::Query(Start::Latest) => end,
+                Position::Query(Start::Time(_)) => *by_time.get(partition)?,
+                Position::Offset(offset) => offset,
+                Position::BeforeEnd(count) => end.saturating_sub_unsigned(count).max(earliest),
+            };
+            Some(PartitionOffset { partition: *partition, offset, earliest, end })
+        };
+        let offsets: Option<Vec<_>> = partitions.iter().map(resolve).collect();
+        offsets.ok_or_else(|| {
+            Failure::new(format!("the broker omitted the offsets of a partition of topic {topic:?}"))
+        })
+    }
+}
+
+/// Parses a time into milliseconds since the Unix epoch. A time without a zone is UTC.
+pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
+    time_at(text, Timestamp::now())
+        .filter(|millis| *millis >= 0)
+        .ok_or_else(|| format!("expected {TIME_FORMS}"))
+}
+
+fn time_at(text: &str, now: Timestamp) -> Option<i64> {
+    let time = if let Some(millis) = text.strip_prefix('@') {
+        return millis.parse().ok();
+    } else if text == "now" {
+        now
+    } else if text.starts_with('-') {
+        now.to_zoned_datetime(TimeZone::UTC).checked_add(text.parse::<Span>().ok()?).ok()?.timestamp()
+    } else if let Ok(time) = text.parse() {
+        time
+    } else if text.contains('[') {
+        // The parser below would ignore the name of a zone.
+        return None;
+    } else {
+        text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp()
+    };
+    Some(time.as_millisecond())
+}
+
+/// Parses a duration into milliseconds.
+pub(crate) fn parse_duration_ms(text: &str) -> Result<i64, String> {
+    let before_epoch = time_at(&format!("-{text}"), Timestamp::UNIX_EPOCH);
+    before_epoch
+        .map(i64::abs)
+        .ok_or_else(|| "expected a duration with its unit, such as 500ms, 30s, 15m or 7d".to_owned())
+}
+
+pub(crate) fn now_ms() -> i64 {
+    Timestamp::now().as_millisecond()
+}
+
+/// A record's timestamp as in RFC 3339; the number itself if it is not a time.
+pub(crate) fn time_text(millis: i64) -> String {
+    match Timestamp::from_millisecond(millis) {
+        Ok(time) if millis >= 0 => format!("{time:.3}"),
+        _ => millis.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_absolute_or_before_now() {
+        const DAY: i64 = 86_400_000;
+        let now = Timestamp::from_millisecond(10 * DAY).unwrap();
+        for (text, millis) in [
+            ("now", 10 * DAY),
+            ("-7d", 3 * DAY),
+            ("-1m30s", 10 * DAY - 90_000),
+            ("@5", 5),
+            ("1970-01-02", DAY),
+            ("1970-01-02T00:01Z", DAY + 60_000),
+            ("1970-01-02 00:00:01.5", DAY + 1_500),
+            ("1970-01-02T02:00+02:00", DAY),
+        ] {
+            assert_eq!(time_at(text, now), Some(millis), "{text}");
+        }
+        assert_eq!(parse_duration_ms("1s500ms"), Ok(1_500));
+    }
+
+    #[test]
+    fn ambiguous_and_impossible_positions_are_refused() {
+        for wrong in [
+            "",
+            "middle",
+            "+5",
+            "15m",
+            "@-1",
+            "1969-12-31",
+            "2026-02-30",
+            "-19000y",
+            "2026-01-01T00:00[Asia/Tokyo]",
+        ] {
+            assert!(wrong.parse::<Position>().is_err(), "{wrong}");
+        }
+        assert_eq!("-0".parse(), Ok(Position::BeforeEnd(0)));
+    }
+}

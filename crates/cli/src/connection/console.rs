@@ -1,0 +1,155 @@
+//! Reads the JSON of a broker's console, with the TLS and the login that the command has for Kafka's protocol.
+
+use crate::failure::Failure;
+use ottla_client::{Properties, Security};
+use reqwest::header::WWW_AUTHENTICATE;
+use reqwest::{RequestBuilder, Response, StatusCode, Url};
+use rustls::ClientConfig;
+use serde_json::Value;
+use std::error::Error;
+use std::net::IpAddr;
+use std::time::Duration;
+
+const LARGEST_BODY_BYTES: usize = 256 << 20;
+/// Part of the challenge of Ottla's console. Another server at the address must not receive the password.
+const REALM: &str = "realm=\"Ottla\"";
+
+/// The console of one broker.
+pub(crate) struct Console {
+    client: reqwest::Client,
+    root: Url,
+    security: Security,
+    /// False if a password would cross the network unencrypted, and the user has not asked for that.
+    may_log_in: bool,
+}
+
+impl Console {
+    /// `address` is HOST:PORT, which has TLS if the properties have it, or a URL.
+    pub(crate) fn new(address: &str, properties: &Properties, timeout: Duration) -> Result<Console, Failure> {
+        let (has_tls, _) = Security::protocol(properties)?;
+        let has_scheme = address.contains("://");
+        let scheme = if has_tls { "https" } else { "http" };
+        let root = if has_scheme { address.to_owned() } else { format!("{scheme}://{address}") };
+        let root = Url::parse(&root).ok().filter(|url| ["http", "https"].contains(&url.scheme()));
+        let root =
+            root.ok_or_else(|| Failure::usage(format!("--http {address}: expected HOST:PORT or a URL")))?;
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+        let builder = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
+        let builder = match root.scheme() {
+            "https" => builder.tls_backend_preconfigured(tls_config(properties)?),
+            // The system may have no roots, and none are needed.
+            _ => builder.tls_certs_only([]),
+        };
+        Ok(Console {
+            client: builder.timeout(timeout).build().map_err(|error| Failure::new(root_cause(&error)))?,
+            security: Security::from_properties(properties)?,
+            may_log_in: has_scheme || has_tls || is_loopback(&root),
+            root,
+        })
+    }
+
+    /// The JSON of a page.
+    pub(crate) async fn get(&self, page: &str, query: &[(&str, &str)]) -> Result<Value, Failure> {
+        let mut url = self.root.clone();
+        url.set_path(&format!("{}/api/v1{page}", self.root.path().trim_end_matches('/')));
+        url.query_pairs_mut().extend_pairs(query);
+        let mut response = self.send(self.client.get(url.clone())).await?;
+        if asks_for_login(&response) {
+            response = self.send(self.with_login(self.client.get(url))?).await?;
+        }
+        let status = response.status();
+        let document = self.read(response).await?;
+        match (document, status) {
+            (Some(document), StatusCode::OK) => Ok(document),
+            (Some(document), _) if status != StatusCode::NOT_FOUND && document["error"].is_string() => Err(
+                Failure::new(format!("{}: {}", self.root, document["error"].as_str().unwrap_or_default())),
+            ),
+            _ => Err(Failure::new(format!("{} has no page {page} ({status})", self.root))
+                .remedy("Give --http the address of the console of an Ottla broker of this version.")),
+        }
+    }
+
+    fn with_login(&self, request: RequestBuilder) -> Result<RequestBuilder, Failure> {
+        let needs_login = || Failure::new(format!("{} needs a login", self.root));
+        let Some((user, secret)) = self.security.credentials() else {
+            return Err(
+                needs_login().remedy("Give --sasl-user and --sasl-password-file, or --command-config.")
+            );
+        };
+        if !self.may_log_in {
+            return Err(needs_login().remedy(format!(
+                "It would cross the network unencrypted: use TLS, or allow that with --http {}.",
+                self.root
+            )));
+        }
+        let secret = String::from_utf8_lossy(secret);
+        Ok(match user {
+            Some(user) => request.basic_auth(user, Some(secret)),
+            None => request.bearer_auth(secret.trim()),
+        })
+    }
+
+    async fn send(&self, request: RequestBuilder) -> Result<Response, Failure> {
+        request.send().await.map_err(|error| self.unreadable(&error))
+    }
+
+    /// None if the body is not JSON, or is too large.
+    async fn read(&self, mut response: Response) -> Result<Option<Value>, Failure> {
+        let mut body = Vec::new();
+        while let Some(chunk) = response.chunk().await.map_err(|error| self.unreadable(&error))? {
+            if body.len() + chunk.len() > LARGEST_BODY_BYTES {
+                return Ok(None);
+            }
+            body.extend_from_slice(&chunk);
+        }
+        Ok(serde_json::from_slice(&body).ok())
+    }
+
+    fn unreadable(&self, error: &reqwest::Error) -> Failure {
+        Failure::new(format!("cannot read {}: {}", self.root, root_cause(error)))
+            .remedy("Give --http the address of the console of an Ottla broker.")
+    }
+}
+
+/// The trust and the certificate of the properties, also if they use no TLS for Kafka's protocol.
+fn tls_config(properties: &Properties) -> Result<ClientConfig, Failure> {
+    let mut properties = properties.clone();
+    properties.insert("security.protocol".to_owned(), "SSL".to_owned());
+    let config = Security::tls_from_properties(&properties)?;
+    config.as_deref().cloned().ok_or_else(|| Failure::new("TLS is not configured"))
+}
+
+fn is_loopback(url: &Url) -> bool {
+    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+fn asks_for_login(response: &Response) -> bool {
+    let mut challenges = response.headers().get_all(WWW_AUTHENTICATE).iter();
+    response.status() == StatusCode::UNAUTHORIZED
+        && challenges.any(|challenge| challenge.to_str().is_ok_and(|text| text.contains(REALM)))
+}
+
+/// The innermost cause. The outer ones say only that a request failed.
+fn root_cause(error: &(dyn Error + 'static)) -> String {
+    std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_crosses_the_network_unencrypted_only_on_request() {
+        for (address, may_log_in) in [
+            ("localhost:9080", true),
+            ("[::1]:9080", true),
+            ("kafka.example:9080", false),
+            ("localhost.example:9080", false),
+            ("http://kafka.example:9080", true),
+        ] {
+            let console = Console::new(address, &Properties::new(), Duration::ZERO).unwrap();
+            assert_eq!(console.may_log_in, may_log_in, "{address}");
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! What commands print: results on standard output, remarks and progress on standard error.
+
+pub(crate) mod out;
+pub(crate) mod progress;
+pub(crate) mod terminal;

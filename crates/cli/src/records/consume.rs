@@ -1,0 +1,316 @@
+//! `ottla consume`: prints records.
+
+mod console_flags;
+mod filter;
+mod held_back;
+mod range;
+
+use super::format::{self, Pattern, Rendering};
+use crate::arguments::lookup::{PartitionFlag, TopicSelection};
+use crate::arguments::position::Position;
+use crate::connection::Connect;
+use crate::failure::Failure;
+use crate::output::out::{Out, wants_colour};
+use crate::output::terminal::say;
+use crate::signals::stop_signal;
+use clap::{Args, ValueEnum};
+use console_flags::{ConsoleFlags, ConsoleFormat};
+use filter::RecordFilter;
+use held_back::Partitions;
+use ottla_client::{Client, ConsumedRecord, GroupConsumer, GroupOffset, GroupOptions, Isolation, Topic};
+use range::RangeReader;
+use std::collections::BTreeMap;
+use std::io::{self, IsTerminal};
+use std::time::{Duration, Instant};
+
+/// How long one fetch waits for records.
+const WAIT: Duration = Duration::from_millis(500);
+/// The same, if the command ends at the end of the topics.
+const SHORT_WAIT: Duration = Duration::from_millis(20);
+/// How long an interrupted or failed member tries to leave its group.
+const LEAVE_WAIT: Duration = Duration::from_secs(2);
+
+/// Print the records of topics, from the beginning, and then new records as they arrive.
+///
+/// Ends with Ctrl-C, after --count records, at --until, or with --exit-at-end. A terminal gets control
+/// characters of records escaped; a pipe or file gets the bytes as they are.
+#[derive(Args)]
+#[command(mut_arg("command_config", |flag| flag.alias("consumer.config")))]
+#[command(mut_arg("topics", |names| names.required(false).required_unless_present_any(["topic", "include"])))]
+pub(crate) struct Consume {
+    #[command(flatten)]
+    connect: Connect,
+    #[command(flatten)]
+    selection: TopicSelection,
+    /// Where to start: beginning, end, an offset, -N for N offsets before the end, or a time (-15m, 2026-01-31T12:00Z,
+    /// @MILLISECONDS). With --group it applies only where the group has no committed offset.
+    #[arg(long, value_name = "POSITION", default_value = "beginning", allow_hyphen_values = true)]
+    #[arg(visible_alias = "offset")]
+    from: Position,
+    /// Stop before this position, written as for --from, or at the current end if that is earlier.
+    #[arg(long, value_name = "POSITION", allow_hyphen_values = true, conflicts_with = "group")]
+    until: Option<Position>,
+    /// Start at the last N records of each partition that pass the filters.
+    #[arg(short = 'n', long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(conflicts_with_all = ["from", "group"])]
+    last: Option<u32>,
+    #[command(flatten)]
+    partitions: PartitionFlag,
+    /// Read as a member of this consumer group: partitions are shared with the other members, offsets are committed as
+    /// records are printed.
+    #[arg(short, long, value_name = "GROUP", conflicts_with = "partition")]
+    group: Option<String>,
+    /// Which records of transactions to print.
+    #[arg(short, long, value_enum, value_name = "LEVEL", default_value_t = IsolationLevel::ReadCommitted)]
+    #[arg(visible_alias = "isolation-level")]
+    isolation: IsolationLevel,
+    /// End after N records.
+    #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(visible_alias = "max-messages")]
+    count: Option<usize>,
+    /// End when all partitions are read to their end.
+    #[arg(short, long)]
+    exit_at_end: bool,
+    /// Print each record by this pattern: %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T
+    /// timestamp, %d date and time, %K and %S sizes of key and value; \n, \t and \xNN as usual.
+    #[arg(short, long, value_name = "PATTERN", default_value = format::DEFAULT)]
+    format: Pattern,
+    /// Indent values that are JSON; other values are printed as they are.
+    #[arg(long, conflicts_with = "hex")]
+    pretty: bool,
+    /// Print keys, values and header values in hexadecimal.
+    #[arg(long)]
+    hex: bool,
+    #[command(flatten)]
+    filter: RecordFilter,
+    #[command(flatten)]
+    console: ConsoleFlags,
+    #[arg(skip)]
+    console_format: Option<ConsoleFormat>,
+}
+
+/// Isolation level.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[value(rename_all = "snake_case")]
+enum IsolationLevel {
+    /// Records of committed transactions, and records outside of transactions.
+    ReadCommitted,
+    /// All records, those of open and aborted transactions too.
+    ReadUncommitted,
+}
+
+/// A consumer without or with a group.
+enum Reader {
+    /// With the partitions that it reads up to their end.
+    Alone(RangeReader, Partitions),
+    Member(GroupConsumer),
+}
+
+impl Consume {
+    pub(crate) async fn run(mut self, out: &mut Out) -> Result<(), Failure> {
+        out.fail_when_closed();
+        self.console_format = self.console.format()?;
+        if let Some(name) = self.console.topic.as_ref().or(self.console.include.as_ref()) {
+            self.selection = TopicSelection::one(name, self.console.include.is_some());
+        }
+        let client = self.connect.client().await?;
+        let topics = self.selection.resolve(&client).await?;
+        let mut reader = match &self.group {
+            Some(group) => self.member(&client, group, &topics)?,
+            None => self.alone(&client, &topics).await?,
+        };
+        let read = tokio::select! {
+            read = self.read(&client, &mut reader, out) => Some(read),
+            _ = tokio::signal::ctrl_c() => None,
+            // Only a member has work to do on SIGTERM.
+            () = stop_signal(), if self.group.is_some() => None,
+        };
+        match (reader, &read) {
+            (Reader::Alone(..), _) => {}
+            (Reader::Member(member), Some(Ok(()))) => member.leave().await?,
+            // The broker may be down. Then the session timeout removes the member.
+            (Reader::Member(member), _) => drop(tokio::time::timeout(LEAVE_WAIT, member.leave()).await),
+        }
+        read.unwrap_or(Ok(()))
+    }
+
+    fn isolation(&self) -> Isolation {
+        match self.isolation {
+            IsolationLevel::ReadCommitted => Isolation::ReadCommitted,
+            IsolationLevel::ReadUncommitted => Isolation::ReadUncommitted,
+        }
+    }
+
+    fn member(&self, client: &Client, group: &str, topics: &[Topic]) -> Result<Reader, Failure> {
+        let Position::Query(start) = self.from else {
+            return Err(Failure::new("a group cannot start from an offset given here")
+                .remedy("Set it with `ottla group reset`, or start from beginning, end or a time."));
+        };
+        let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+        let options = GroupOptions { start, isolation: self.isolation(), ..GroupOptions::new(group, &names) };
+        Ok(Reader::Member(GroupConsumer::new(client, options)))
+    }
+
+    async fn alone(&self, client: &Client, topics: &[Topic]) -> Result<Reader, Failure> {
+        let isolation = self.isolation();
+        let mut reader = RangeReader::new(client, isolation);
+        let mut scanner = RangeReader::new(client, isolation);
+        let mut to_end = Partitions::new();
+        for topic in topics {
+            let (name, partitions) = (&topic.name, self.partitions.resolve(topic)?);
+            let resolve = async |at: Position| at.resolve(client, name, &partitions, isolation).await;
+            let ends = resolve(self.until.unwrap_or(Position::END)).await?;
+            for (from, until) in resolve(self.from).await?.into_iter().zip(ends) {
+                let (mut start, end) = (from.offset, until.clamped());
+                if let Some(count) = self.last {
+                    start =
+                        scanner.find_last((name, from.partition), start..end, count, &self.filter).await?;
+                }
+                reader.add(name, from.partition, start, self.until.map(|_| end));
+                if until.offset >= until.end {
+                    to_end.entry(name.clone()).or_default().push(from.partition);
+                }
+            }
+        }
+        Ok(Reader::Alone(reader, to_end))
+    }
+
+    async fn read(&self, client: &Client, reader: &mut Reader, out: &mut Out) -> Result<(), Failure> {
+        // A terminal acts on control characters; a program that reads a pipe gets the bytes as they are.
+        let escape = io::stdout().is_terminal();
+        let rendering = Rendering { escape, hex: self.hex, pretty: self.pretty, colour: wants_colour() };
+        let ends = self.exit_at_end || self.until.is_some();
+        let idle_limit = self.console.timeout_ms.map_or(Duration::MAX, Duration::from_millis);
+        let wait = if ends { SHORT_WAIT } else { WAIT.min(idle_limit).max(SHORT_WAIT) };
+        let mut last_arrival = Instant::now();
+        let mut announce_end = true;
+        let mut remaining = self.count.unwrap_or(usize::MAX);
+        while remaining > 0 {
+            let records = match reader {
+                Reader::Alone(ranges, _) => ranges.poll(wait).await?,
+                Reader::Member(member) => member.poll(wait).await?,
+            };
+            let mut handled = 0;
+            while remaining > 0
+                && let Some(record) = records.get(handled)
+            {
+                handled += 1;
+                if self.filter.accepts(record) {
+                    self.print(record, rendering, out)?;
+                    remaining -= 1;
+                }
+            }
+            out.flush()?;
+            let at_end = match reader {
+                Reader::Alone(ranges, _) => ranges.at_end(),
+                Reader::Member(member) => {
+                    if handled == records.len() {
+                        member.commit().await?;
+                    } else {
+                        member.commit_at(&behind(&records[..handled])).await?;
+                    }
+                    member.at_end()
+                }
+            };
+            if !records.is_empty() {
+                last_arrival = Instant::now();
+            }
+            if at_end && remaining > 0 && std::mem::take(&mut announce_end) {
+                self.announce_end(client, reader, ends).await;
+            }
+            if at_end && (ends || last_arrival.elapsed() >= idle_limit) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Says why no more records arrive.
+    async fn announce_end(&self, client: &Client, reader: &Reader, ends: bool) {
+        let mut partitions = Partitions::new();
+        match reader {
+            _ if self.isolation == IsolationLevel::ReadUncommitted => {}
+            Reader::Alone(_, to_end) => partitions.clone_from(to_end),
+            Reader::Member(member) => {
+                member
+                    .positions()
+                    .into_iter()
+                    .for_each(|at| partitions.entry(at.topic).or_default().push(at.partition));
+            }
+        }
+        // The records are printed, so the failure of this advice does not fail the command.
+        match held_back::describe(client, &partitions).await {
+            Ok(Some(sentence)) => say(sentence),
+            _ if !ends && io::stderr().is_terminal() => {
+                say("reached the end, waiting for new records; Ctrl-C stops")
+            }
+            _ => {}
+        }
+    }
+
+    fn print(&self, record: &ConsumedRecord, rendering: Rendering, out: &mut Out) -> io::Result<()> {
+        if let Some(console) = &self.console_format {
+            let pattern: Pattern = console.pattern(record).parse().map_err(io::Error::other)?;
+            return out.raw(&pattern.print(record, rendering));
+        }
+        match self.connect.is_json() {
+            true if self.pretty => out.json(&format::json(record, self.hex)),
+            true => out.json_line(&format::json(record, self.hex)),
+            false => out.raw(&self.format.print(record, rendering)),
+        }
+    }
+}
+
+/// The offsets after these records, one for each partition.
+fn behind(records: &[ConsumedRecord]) -> Vec<GroupOffset> {
+    let mut next = BTreeMap::new();
+    for record in records {
+        next.insert((&*record.topic, record.partition), record.offset + 1);
+    }
+    next.into_iter()
+        .map(|((topic, partition), offset)| GroupOffset { topic: topic.to_owned(), partition, offset })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+
+    #[derive(Parser)]
+    struct Wrapped {
+        #[command(flatten)]
+        consume: Consume,
+    }
+
+    fn parse(arguments: &[&str]) -> Result<Consume, clap::Error> {
+        let arguments = ["consume", "t"].iter().chain(arguments);
+        Wrapped::try_parse_from(arguments).map(|wrapped| wrapped.consume)
+    }
+
+    #[test]
+    fn flags_are_read_and_contradictions_refused() {
+        let consume = parse(&["-e", "-c", "5", "-f", "%k", "--isolation", "read_uncommitted"]).unwrap();
+        assert!(consume.exit_at_end && consume.isolation == IsolationLevel::ReadUncommitted);
+        assert_eq!(consume.count, Some(5));
+        assert!(parse(&["--group", "g", "--partition", "1"]).is_err());
+        assert!(parse(&["--format", "%z"]).is_err());
+        assert!(parse(&["--isolation", "serializable"]).is_err());
+    }
+
+    #[test]
+    fn only_what_was_printed_is_committed() {
+        let record = |partition, offset| ConsumedRecord {
+            topic: "t".into(),
+            partition,
+            offset,
+            timestamp: -1,
+            key: None,
+            value: None,
+            headers: Vec::new(),
+        };
+        let offsets = behind(&[record(0, 4), record(1, 9), record(0, 5)]);
+        let offsets: Vec<(i32, i64)> = offsets.iter().map(|o| (o.partition, o.offset)).collect();
+        assert_eq!(offsets, [(0, 6), (1, 10)]);
+    }
+}

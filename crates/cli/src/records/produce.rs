@@ -1,0 +1,326 @@
+//! `ottla produce`: sends standard input or files as records.
+
+mod console_flags;
+mod encoding;
+mod input;
+mod json_record;
+mod json_stream;
+mod json_text;
+
+use super::format::unescape;
+use crate::arguments::position::{parse_duration_ms, parse_time};
+use crate::arguments::{lookup, name_and_value};
+use crate::connection::Connect;
+use crate::failure::Failure;
+use crate::output::out::Out;
+use crate::output::progress::Progress;
+use crate::output::terminal::say;
+use crate::signals::stop_signal;
+use bytes::Bytes;
+use clap::builder::PossibleValuesParser;
+use clap::{Args, ValueEnum};
+use console_flags::ConsoleFlags;
+use input::{Chunk, Input, Split};
+use ottla_client::{Client, Compression, Producer, ProducerOptions, Record, RecordMetadata};
+use ottla_wire::ErrorCode;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::io::{self, IsTerminal};
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// The most records in one call of the producer.
+const RECORDS_AT_ONCE: usize = 5_000;
+
+/// Send lines from standard input or from files, each as one record.
+///
+/// Every record is acknowledged by all replicas before the command ends, and retries do not duplicate records. With a
+/// transactional id all lines are one transaction: it commits when the input ends, and aborts if the command fails.
+///
+/// Text with a byte order mark is sent as UTF-8 without it. Other bytes, and all of --input whole, are not converted.
+#[derive(Args)]
+#[command(mut_arg("command_config", |flag| flag.alias("producer.config")))]
+pub(crate) struct Produce {
+    #[command(flatten)]
+    connect: Connect,
+    /// Topic to send to; created if the broker creates topics automatically.
+    #[arg(required_unless_present = "topic_flag", default_value = "", hide_default_value = true)]
+    topic: String,
+    /// Read these files instead of standard input.
+    #[arg(short, long, value_name = "FILE", num_args = 1..)]
+    file: Vec<PathBuf>,
+    /// Form of the input.
+    #[arg(short, long, value_enum, value_name = "FORM", default_value_t = InputForm::Text)]
+    input: InputForm,
+    /// End records at DELIM, instead of at \n or \r\n. It may contain \n, \t, \0 and \xNN.
+    #[arg(short = 'D', long, value_name = "DELIM", value_parser = delimiter)]
+    delimiter: Option<Bytes>,
+    /// Do not treat the input as text: keep byte order marks, UTF-16, and the \r before \n.
+    #[arg(long)]
+    exact: bool,
+    /// Key of every record. Equal keys go to the same partition and stay in order.
+    #[arg(short, long, group = "key_source")]
+    key: Option<OsString>,
+    /// Use the bytes of this file as the key of every record.
+    #[arg(long, value_name = "FILE", group = "key_source")]
+    key_file: Option<PathBuf>,
+    /// Split each line at the first DELIM, such as : or \t, into key and value. A line without it has no key.
+    #[arg(short = 'K', long, value_name = "DELIM", value_parser = delimiter, group = "key_source")]
+    key_delimiter: Option<Bytes>,
+    /// Send empty values as null, which deletes their keys from a compacted topic.
+    #[arg(short = 'Z', long)]
+    tombstones: bool,
+    /// Timestamp of every record: now, -15m, 2026-01-31T12:00Z or @MILLISECONDS.
+    #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true)]
+    timestamp: Option<i64>,
+    /// With --input json: send each record to the partition that its object names.
+    #[arg(long, conflicts_with = "partition")]
+    keep_partitions: bool,
+    /// Send to this partition, instead of choosing by key.
+    #[arg(short, long, value_name = "NUMBER", allow_negative_numbers = true)]
+    partition: Option<i32>,
+    /// A header for every record; may be repeated.
+    #[arg(short = 'H', long, value_name = "NAME=VALUE", value_parser = name_and_value)]
+    header: Vec<(String, String)>,
+    /// Compress batches with this codec.
+    #[arg(short = 'z', long, visible_alias = "compression-codec", value_name = "CODEC", default_value = "none",
+        value_parser = PossibleValuesParser::new(["none", "gzip", "snappy", "lz4", "zstd"]))]
+    compression: String,
+    /// Send everything in one transaction under this id; another producer with this id is fenced.
+    #[arg(long, value_name = "ID")]
+    transactional_id: Option<String>,
+    /// The broker aborts the transaction if it is open for longer than this.
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_duration_ms)]
+    #[arg(requires = "transactional_id")]
+    transaction_timeout: i64,
+    /// Print partition and offset of every record.
+    #[arg(short, long)]
+    verbose: bool,
+    #[command(flatten)]
+    console: ConsoleFlags,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum InputForm {
+    /// Each line is a value.
+    Text,
+    /// Objects with key, value, headers and timestamp, as `ottla consume -o json`, kcat -J and rpk print them.
+    Json,
+    /// Each file, or all of standard input, is one value.
+    Whole,
+}
+
+fn delimiter(text: &str) -> Result<Bytes, String> {
+    if text.is_empty() {
+        return Err("expected at least one character".to_owned());
+    }
+    unescape(text).map(Bytes::from)
+}
+
+impl Produce {
+    pub(crate) async fn run(mut self, out: &mut Out) -> Result<(), Failure> {
+        self.topic = self.console.topic_flag.take().unwrap_or(self.topic);
+        self.key_delimiter = self.console.key_delimiter()?.or(self.key_delimiter);
+        self.check_flags()?;
+        let key = self.fixed_key()?;
+        let input = Input::new(&self.file, self.split(), self.exact || self.input == InputForm::Whole)?;
+        let client = self.connect.client().await?;
+        self.prepare_topic(&client).await?;
+        let options = ProducerOptions {
+            transactional_id: self.transactional_id.clone(),
+            compression: Compression::from_name(&self.compression).unwrap_or_default(),
+            transaction_timeout: Duration::from_millis(self.transaction_timeout.unsigned_abs()),
+        };
+        let mut producer = Producer::start(client, options).await?;
+        if self.transactional_id.is_none() {
+            return self.send_all(&mut producer, input, key, out).await;
+        }
+        producer.begin().await?;
+        let sent = tokio::select! {
+            sent = self.send_all(&mut producer, input, key, out) => sent,
+            () = stop_signal() => Err(Failure::new("interrupted; nothing was committed")),
+        };
+        match sent {
+            Ok(()) => Ok(producer.commit().await?),
+            Err(failure) => {
+                if let Err(error) = producer.abort().await {
+                    say(format!("cannot abort the transaction, so it stays open until its timeout: {error}"));
+                }
+                Err(failure)
+            }
+        }
+    }
+
+    /// Waits until the topic has leaders. If the broker creates it, the name may be a typo, so that is reported.
+    async fn prepare_topic(&self, client: &Client) -> Result<(), Failure> {
+        let name = &self.topic;
+        let known = client.topic(name, false).await;
+        if let Err(error) = client.ready_topic(name, true).await {
+            return Err(lookup::suggest_topic(client, name, error).await);
+        }
+        if known.is_err_and(|error| error.is(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)) {
+            let mut others = lookup::names(&client.topics().await.unwrap_or_default());
+            others.retain(|other| other != name);
+            say(Failure::new(format!("created topic {name:?}, which did not exist"))
+                .suggest(name, others)
+                .to_string());
+        }
+        Ok(())
+    }
+
+    fn check_flags(&self) -> Result<(), Failure> {
+        let conflict = match self.input {
+            InputForm::Json if self.key_delimiter.is_some() => "--input json takes no --key-delimiter",
+            InputForm::Json if self.exact => "--input json is text, and takes no --exact",
+            InputForm::Whole if self.delimiter.is_some() => "--input whole takes no --delimiter",
+            InputForm::Text | InputForm::Whole if self.keep_partitions => {
+                "--keep-partitions needs --input json"
+            }
+            _ => return Ok(()),
+        };
+        Err(Failure::usage(conflict))
+    }
+
+    fn fixed_key(&self) -> Result<Option<Bytes>, Failure> {
+        let Some(path) = &self.key_file else {
+            return Ok(self.key.clone().map(|key| key.into_encoded_bytes().into()));
+        };
+        Ok(Some(std::fs::read(path).map_err(|error| input::unreadable(path.display(), &error))?.into()))
+    }
+
+    fn split(&self) -> Split {
+        match (self.input, &self.delimiter) {
+            (InputForm::Whole, _) => Split::Never,
+            (InputForm::Json, delimiter) => Split::Json(delimiter.clone().unwrap_or_default()),
+            (_, Some(delimiter)) => Split::At(delimiter.clone()),
+            (_, None) if self.exact => Split::At(Bytes::from_static(b"\n")),
+            (_, None) => Split::Lines,
+        }
+    }
+
+    async fn send_all(
+        &self,
+        producer: &mut Producer,
+        input: Input,
+        key: Option<Bytes>,
+        out: &mut Out,
+    ) -> Result<(), Failure> {
+        if self.file.is_empty() && io::stdin().is_terminal() {
+            say(format!("reading records for topic {} from the terminal; Ctrl-D ends the input", self.topic));
+        }
+        let prints = (self.verbose || self.connect.is_json()) && io::stdout().is_terminal();
+        let progress =
+            input.total_bytes.filter(|_| !prints).map(|total| Progress::bytes("sending", Some(total)));
+        let (mut chunks, mut batch) = (input.spawn(), Vec::new());
+        while chunks.recv_many(&mut batch, RECORDS_AT_ONCE).await > 0 {
+            let (mut records, mut bytes) = (Vec::new(), 0);
+            let parsed = batch.drain(..).try_for_each(|chunk| {
+                let Chunk { content, source, number, input_bytes } = chunk?;
+                bytes += input_bytes;
+                let wrong = |why| Failure::new(format!("{source}, line {number}: {why}"));
+                records.push(self.record(content, key.clone()).map_err(wrong)?);
+                Ok::<(), Failure>(())
+            });
+            // The records before a wrong line are always sent, so that the user knows where to continue.
+            self.send(producer, records, out).await?;
+            parsed?;
+            progress.iter().for_each(|progress| progress.advance(bytes));
+        }
+        Ok(())
+    }
+
+    /// Sends records, each to its partition if it has one, and prints their offsets in the order of the input.
+    async fn send(
+        &self,
+        producer: &mut Producer,
+        records: Vec<(Option<i32>, Record)>,
+        out: &mut Out,
+    ) -> Result<(), Failure> {
+        let mut by_partition: BTreeMap<_, (Vec<usize>, Vec<Record>)> = BTreeMap::new();
+        for (index, (partition, record)) in records.into_iter().enumerate() {
+            by_partition.entry(partition).or_default().extend([(index, record)]);
+        }
+        let mut offsets = Vec::new();
+        for (partition, (indexes, records)) in by_partition {
+            offsets.extend(indexes.into_iter().zip(producer.send(&self.topic, partition, records).await?));
+        }
+        offsets.sort_by_key(|(index, _)| *index);
+        offsets.into_iter().try_for_each(|(_, placed)| self.print(placed, out))?;
+        Ok(out.flush()?)
+    }
+
+    /// The partition and the record of one line. Flags override the fields of a JSON object, and add to its headers.
+    fn record(&self, line: Bytes, key: Option<Bytes>) -> Result<(Option<i32>, Record), String> {
+        let (partition, mut record) = match self.input {
+            InputForm::Json => json_record::parse(&line, self.tombstones)?,
+            InputForm::Text | InputForm::Whole => (None, self.split_key(line)),
+        };
+        record.key = key.or(record.key);
+        record.value.take_if(|value| self.tombstones && value.is_empty());
+        record.timestamp = self.timestamp.or(record.timestamp);
+        record
+            .headers
+            .extend(self.header.iter().map(|(name, value)| (name.clone(), Some(value.clone().into()))));
+        Ok((if self.keep_partitions { partition } else { self.partition }, record))
+    }
+
+    fn split_key(&self, mut line: Bytes) -> Record {
+        let mut key = None;
+        if let Some(delimiter) = &self.key_delimiter
+            && let Some(at) = line.windows(delimiter.len()).position(|window| window == &delimiter[..])
+        {
+            key = Some(line.split_to(at));
+            line = line.slice(delimiter.len()..);
+        }
+        Record { key, value: Some(line), ..Default::default() }
+    }
+
+    fn print(&self, placed: RecordMetadata, out: &mut Out) -> Result<(), Failure> {
+        let RecordMetadata { partition, offset } = placed;
+        if self.connect.is_json() {
+            let topic = &self.topic;
+            out.json_line(&json!({ "topic": topic, "partition": partition, "offset": offset }))?;
+        } else if self.verbose {
+            out.line(format!("partition {partition} offset {offset}"))?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+
+    #[derive(Parser)]
+    struct Wrapped {
+        #[command(flatten)]
+        produce: Produce,
+    }
+
+    fn record(arguments: &[&str], line: &'static str) -> (Option<Bytes>, Option<Bytes>) {
+        let arguments = ["produce", "t"].iter().chain(arguments);
+        let produce = Wrapped::parse_from(arguments).produce;
+        let (_, record) = produce.record(line.into(), produce.fixed_key().unwrap()).unwrap();
+        (record.key, record.value)
+    }
+
+    #[test]
+    fn keys_come_from_the_flag_or_from_the_line() {
+        assert_eq!(record(&[], "a:b"), (None, Some("a:b".into())));
+        assert_eq!(record(&["--key", "k"], "a:b"), (Some("k".into()), Some("a:b".into())));
+        assert_eq!(record(&["-K", ":"], "a:b:c"), (Some("a".into()), Some("b:c".into())));
+        assert_eq!(record(&["-K", "=>"], "a=>b"), (Some("a".into()), Some("b".into())));
+        assert_eq!(record(&["-K", ":"], "ab"), (None, Some("ab".into())));
+        assert_eq!(record(&["-K", ":"], ":b"), (Some("".into()), Some("b".into())));
+    }
+
+    #[test]
+    fn wrong_flags_are_refused() {
+        for wrong in [["--compression", "zip"], ["--header", "novalue"], ["-K", ""]] {
+            let arguments = ["produce", "t"].iter().chain(&wrong);
+            assert!(Wrapped::try_parse_from(arguments).is_err(), "{wrong:?}");
+        }
+    }
+}

@@ -1,0 +1,38 @@
+//! The memory and the file descriptors of `ottla serve`.
+
+use ottla_node::Config;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+const LOG_TARGET: &str = "ottla::resources";
+
+/// Raises the soft limit of open files to the hard limit, as the JVM does. Shells and containers set it to 1024.
+pub(crate) fn raise_open_files() {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    if current != maximum
+        && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
+    {
+        tracing::warn!(target: LOG_TARGET, %error, current, "cannot raise the limit of open files");
+    }
+}
+
+/// Logs the memory limit, and each size that was given and is not in force.
+pub(crate) fn log_memory(config: &Config) {
+    // The start reports settings that are not valid.
+    let Ok(settings) = config.settings() else { return };
+    let memory = &settings.memory;
+    tracing::info!(
+        target: LOG_TARGET,
+        limit_bytes = memory.limit,
+        for_stored_state_bytes = memory.state,
+        "memory"
+    );
+    for (key, value) in &memory.corrected {
+        tracing::warn!(
+            target: LOG_TARGET,
+            key,
+            given = settings.given(key),
+            in_force = value,
+            "this size was adjusted to fit ottla.memory.limit.bytes and socket.request.max.bytes"
+        );
+    }
+}

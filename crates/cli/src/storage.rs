@@ -1,0 +1,7 @@
+//! The commands for data folders and buckets.
+
+pub(crate) mod backup;
+pub(crate) mod bucket;
+pub(crate) mod cost;
+pub(crate) mod log;
+pub(crate) mod restore;

@@ -1,0 +1,77 @@
+//! `ottla backup`: a consistent and verified copy of a data folder, whether its broker runs or not.
+
+use crate::failure::Failure;
+use crate::output::out::{Out, OutputFlags};
+use crate::output::progress::Progress;
+use bytesize::ByteSize;
+use ottla_store::{DiskMedium, Medium};
+use serde_json::json;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// Copy the data folder of a running or stopped broker, and verify the copy.
+///
+/// The copy has everything that was acknowledged before the command began. To restore it, start a broker on it with
+/// --data. The broker continues to serve, but frees no disk space while the files are copied.
+#[derive(clap::Args)]
+pub(crate) struct Backup {
+    /// A new or empty folder for the copy.
+    #[arg(value_name = "TARGET")]
+    target: PathBuf,
+    /// The data folder of the broker.
+    #[arg(long, value_name = "FOLDER", env = "OTTLA_DATA", default_value = "ottla-data")]
+    data: PathBuf,
+    #[command(flatten)]
+    output: OutputFlags,
+}
+
+impl Backup {
+    pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let (bytes, target) = (self.copy()?, self.target.display().to_string());
+        verify(&self.target)?;
+        if self.output.is_json() {
+            return Ok(out.json(&json!({ "folder": target, "bytes": bytes }))?);
+        }
+        Ok(out.line(format!(
+            "copied and verified {}; restore with: ottla serve --data {target}",
+            ByteSize(bytes)
+        ))?)
+    }
+
+    /// Returns the number of bytes.
+    fn copy(&self) -> Result<u64, Failure> {
+        let source = DiskMedium::open_for_backup(&self.data);
+        let source: Arc<dyn Medium> = Arc::new(
+            source
+                .map_err(|error| Failure::new(format!("{error}; --data names the broker's data folder")))?,
+        );
+        let (progress, mut bytes) = (Progress::bytes("copying", None), 0);
+        ottla_store::back_up(&source, &new_folder(&self.target)?, &mut |chunk| {
+            bytes += chunk;
+            progress.advance(chunk);
+        })?;
+        Ok(bytes)
+    }
+}
+
+pub(super) fn new_folder(folder: &Path) -> Result<DiskMedium, Failure> {
+    if folder.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+        let why = "the folder is not empty; each copy needs a folder of its own";
+        return Err(Failure::new(format!("{}: {why}", folder.display())));
+    }
+    Ok(DiskMedium::open(folder)?)
+}
+
+pub(super) fn verify(folder: &Path) -> Result<(), Failure> {
+    let target = folder.display();
+    let progress = Progress::bytes("verifying", None);
+    let report = ottla_salvage::verify(&ottla_salvage::open_counting(folder, progress.counter())?)?;
+    drop(progress);
+    if let Some(damage) = report.faults.first() {
+        return Err(Failure::damaged(format!(
+            "the copy is damaged at {}: {}. The original may be damaged too: `ottla log verify {target}` lists all damage",
+            damage.location, damage.reason
+        )));
+    }
+    Ok(())
+}

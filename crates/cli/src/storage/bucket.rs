@@ -1,0 +1,137 @@
+//! `ottla bucket`: checks an object store.
+
+use crate::failure::Failure;
+use crate::output::out::{Out, OutputFlags};
+use crate::output::terminal::say;
+use crate::signals::stop_signal;
+use ottla_bucket::{Client, Probe, ProbeError, ProbeReport, ProbeStep, S3Bucket, Speed};
+use serde_json::json;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+
+/// The least time between two lines about races.
+const RACE_LINE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Check an S3-compatible store.
+#[derive(clap::Args)]
+pub(crate) struct Bucket {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(clap::Subcommand)]
+enum Action {
+    /// Check that a store can hold the log: atomic creates, reads, listings, uploads, its clock and its rules.
+    ///
+    /// It sends about 650 PUT requests with 350 MiB below PREFIX/probe/, and deletes the objects again, also after
+    /// Ctrl-C. On a slow store it begins no further race after 45 s.
+    Probe {
+        /// The bucket and the prefix.
+        #[arg(value_name = "s3://BUCKET/PREFIX", env = "OTTLA_BUCKET")]
+        bucket: String,
+        /// Address of the store; repeat it to let writers race through several [default: AWS_ENDPOINT_URL_S3,
+        /// AWS_ENDPOINT_URL, else Amazon S3]
+        #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
+        bucket_endpoint: Vec<String>,
+        /// Also measure latency and throughput, with 256 MiB more.
+        #[arg(long)]
+        speed: bool,
+        #[command(flatten)]
+        output: OutputFlags,
+    },
+}
+
+pub(super) fn client(url: &str, endpoint: Option<&str>) -> Result<Client, Failure> {
+    Ok(Client::new(Arc::new(
+        S3Bucket::new(url, endpoint).map_err(|error| Failure::usage(error.to_string()))?,
+    )))
+}
+
+/// Probes the store, and measures it if `measures` is set.
+fn examine(
+    endpoints: &[Client],
+    measures: bool,
+    is_stopped: &AtomicBool,
+    progress: &dyn Fn(String),
+) -> Result<(ProbeReport, Option<Speed>), ProbeError> {
+    let mut last_line = Instant::now();
+    let report = Probe::FULL.run_with(&endpoints[0], &endpoints[1..], &mut |step| {
+        match step {
+            ProbeStep::Race(2..) if last_line.elapsed() < RACE_LINE_INTERVAL => {
+                return !is_stopped.load(Relaxed);
+            }
+            ProbeStep::Race(_) => progress(format!("{step} of {}", Probe::FULL.rounds)),
+            _ => progress(step.to_string()),
+        }
+        last_line = Instant::now();
+        !is_stopped.load(Relaxed)
+    })?;
+    if !measures || is_stopped.load(Relaxed) {
+        return Ok((report, None));
+    }
+    progress("measuring the speed".to_owned());
+    Ok((report, Some(Speed::measure(&endpoints[0])?)))
+}
+
+/// Runs `work` on another thread. The first signal asks it to stop, and the second one does not wait for it.
+async fn until_signal<T: Send + 'static>(
+    work: impl FnOnce(&AtomicBool) -> T + Send + 'static,
+) -> Result<T, Failure> {
+    let is_stopped = Arc::new(AtomicBool::new(false));
+    let (flag, (sender, result)) = (Arc::clone(&is_stopped), tokio::sync::oneshot::channel());
+    let signals = async {
+        stop_signal().await;
+        is_stopped.store(true, Relaxed);
+        say("stopping, and deleting the objects of the probe");
+        stop_signal().await;
+    };
+    let finished = async {
+        let thread = std::thread::Builder::new().spawn(move || drop(sender.send(work(&flag))));
+        thread.map_err(|error| Failure::new(format!("cannot start a thread: {error}")))?;
+        result.await.map_err(|_| Failure::new("the probe has crashed"))
+    };
+    tokio::select! {
+        biased;
+        () = signals => Err(Failure::new("interrupted; a probe that runs an hour from now deletes the objects")),
+        result = finished => result,
+    }
+}
+
+impl Bucket {
+    pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let Action::Probe { bucket, bucket_endpoint, speed, output } = self.action;
+        let mut addresses = bucket_endpoint.iter().map(String::as_str);
+        let addresses = std::iter::once(addresses.next()).chain(addresses.map(Some));
+        let endpoints = addresses.map(|address| client(&bucket, address)).collect::<Result<Vec<_>, _>>()?;
+        let progress: fn(String) = if output.is_json() { drop } else { say };
+        let result =
+            until_signal(move |is_stopped| examine(&endpoints, speed, is_stopped, &progress)).await?;
+        let (ProbeReport { properties, races }, speed) =
+            result.map_err(|error| Failure::new(format!("{bucket}: {error}")))?;
+        let versioning = properties.keeps_versions;
+        if output.is_json() {
+            let speed = speed.map(|speed| json!({ "put_seconds": speed.put.as_secs_f64(), "bytes_per_second": speed.bytes_per_second }));
+            let document =
+                json!({ "bucket": bucket, "versioning": versioning, "races": races, "speed": speed });
+            return Ok(out.json(&document)?);
+        }
+        let Probe { rounds, writers, time_limit, .. } = Probe::FULL;
+        out.line(format!("{bucket} can hold a log: {races} races of {writers} writers, reads, listings, uploads, deletes and the clock are correct"))?;
+        if races < rounds {
+            out.line(format!(
+                "the store is slow: only {races} of {rounds} races began within {time_limit:?}"
+            ))?;
+        }
+        if versioning {
+            out.line("the bucket has versioning, so deleted objects continue to cost money")?;
+        }
+        if let Some(Speed { put, bytes_per_second }) = speed {
+            out.line(format!(
+                "median PUT of 1 KiB: {put:.1?}; 8 concurrent PUTs of 4 MiB: {:.0} MB/s",
+                bytes_per_second / 1e6
+            ))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,144 @@
+//! `ottla cost`: what the requests of a cluster to its bucket cost, estimated for a load or counted by running nodes.
+
+mod estimate;
+
+use crate::connection::metrics_page;
+use crate::failure::Failure;
+use crate::output::out::{Out, OutputFlags};
+use bytesize::ByteSize;
+use estimate::Load;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+const SECONDS_PER_MONTH: f64 = 30.0 * 86_400.0;
+/// Dollars for a million requests of each class, in Amazon S3 Standard in us-east-1.
+const DEFAULT_PRICES: [(&str, f64); 4] = [("put", 5.0), ("list", 5.0), ("get", 0.4), ("delete", 0.0)];
+
+/// Show what the requests of a cluster to its bucket cost in a month. Storage is not included.
+///
+/// With --rate it estimates them. With --http it counts those of running nodes.
+#[derive(clap::Args)]
+#[command(group = clap::ArgGroup::new("source").required(true))]
+pub(crate) struct Cost {
+    /// What all producers write, for example 50MB/s.
+    #[arg(long, value_name = "BYTES/s", value_parser = bytes_per_second, group = "source")]
+    rate: Option<f64>,
+    /// The average size of a Produce request. It matters only at rates of a few requests a second.
+    #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "http")]
+    request_bytes: u32,
+    /// The number of nodes.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..), conflicts_with = "http")]
+    nodes: u16,
+    /// The number of zones with consumers.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..), conflicts_with = "http")]
+    zones: u16,
+    /// How long a write of the log takes; `ottla bucket probe --speed` measures it.
+    #[arg(long, value_name = "MS", default_value_t = 60, value_parser = clap::value_parser!(u16).range(1..), conflicts_with = "http")]
+    put_ms: u16,
+    /// The HTTP address of a node; repeat it for each node.
+    #[arg(long, value_name = "HOST:PORT", group = "source")]
+    http: Vec<String>,
+    /// How long to count.
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..), conflicts_with = "rate")]
+    seconds: u64,
+    /// A TOML file with the price of a million requests for any of put, list, get and delete [default: 5, 5, 0.4, 0]
+    #[arg(long, value_name = "FILE")]
+    prices: Option<PathBuf>,
+    #[command(flatten)]
+    output: OutputFlags,
+}
+
+/// Requests of one class for one purpose.
+struct Requests {
+    purpose: String,
+    class: &'static str,
+    per_second: f64,
+}
+
+fn bytes_per_second(text: &str) -> Result<f64, String> {
+    Ok(
+        text.trim_end_matches("/s")
+            .parse::<ByteSize>()
+            .map_err(|_| "expected a rate such as 50MB/s")?
+            .as_u64() as f64,
+    )
+}
+
+impl Cost {
+    pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let prices = prices(self.prices.as_deref())?;
+        let requests = match self.rate {
+            None => count(&self.http, Duration::from_secs(self.seconds))?,
+            Some(bytes_per_second) => {
+                let (nodes, zones, put_seconds) =
+                    (self.nodes.into(), self.zones.into(), f64::from(self.put_ms) / 1e3);
+                let request_bytes = self.request_bytes.into();
+                Load { bytes_per_second, request_bytes, nodes, zones, put_seconds }.requests()
+            }
+        };
+        let price = |one: &Requests| one.per_second * SECONDS_PER_MONTH / 1e6 * prices[one.class];
+        let (per_second, total): (f64, f64) =
+            (requests.iter().map(|one| one.per_second).sum(), requests.iter().map(price).sum());
+        if self.output.is_json() {
+            let row = |one: &Requests| json!({ "purpose": one.purpose, "class": one.class, "per_second": one.per_second, "per_month": price(one) });
+            let rows: Vec<_> = requests.iter().map(row).collect();
+            return Ok(out.json(&json!({ "requests": rows, "per_second": per_second, "per_month": total }))?);
+        }
+        let row = |purpose: &str, class: &str, per_second: f64, price: f64| {
+            vec![purpose.to_owned(), class.to_owned(), format!("{per_second:.2}"), format!("{price:.2}")]
+        };
+        let mut rows: Vec<_> =
+            requests.iter().map(|one| row(&one.purpose, one.class, one.per_second, price(one))).collect();
+        rows.push(row("all", "", per_second, total));
+        Ok(out.table(&["FOR", "CLASS", "REQUESTS/S", "PRICE/MONTH"], &rows)?)
+    }
+}
+
+fn prices(file: Option<&Path>) -> Result<BTreeMap<&'static str, f64>, Failure> {
+    let mut prices = BTreeMap::from(DEFAULT_PRICES);
+    let Some(file) = file else { return Ok(prices) };
+    let refused = |why: String| Failure::usage(format!("--prices {}: {why}", file.display()));
+    let bytes = std::fs::read(file).map_err(|error| refused(error.to_string()))?;
+    let text = ottla_text::decode("", &bytes).map_err(|error| refused(error.to_string()))?;
+    let given: BTreeMap<String, f64> =
+        toml::from_str(&text).map_err(|error| refused(error.message().to_owned()))?;
+    for (class, price) in given {
+        *prices
+            .get_mut(&*class)
+            .ok_or_else(|| refused(format!("{class} is not one of put, list, get and delete")))? = price;
+    }
+    Ok(prices)
+}
+
+/// The requests of the nodes between two readings of their counters.
+fn count(nodes: &[String], span: Duration) -> Result<Vec<Requests>, Failure> {
+    let read_all = || nodes.iter().map(|node| counters(node)).collect::<Result<Vec<_>, _>>();
+    let before = read_all()?;
+    std::thread::sleep(span);
+    let mut requests = Vec::new();
+    for ((node, (begun, before)), (ended, after)) in nodes.iter().zip(before).zip(read_all()?) {
+        for ((class, _), (before, after)) in DEFAULT_PRICES.into_iter().zip(before.into_iter().zip(after)) {
+            if after < before {
+                return Err(Failure::new(format!("the node at {node} has restarted meanwhile; count again")));
+            }
+            let per_second = (after - before) / (ended - begun).as_secs_f64();
+            requests.extend((after > before).then(|| Requests { purpose: node.clone(), class, per_second }));
+        }
+    }
+    Ok(requests)
+}
+
+/// The counters of a node in the order of [`DEFAULT_PRICES`], and when they were read.
+fn counters(node: &str) -> Result<(Instant, [f64; 4]), Failure> {
+    let page = metrics_page::fetch(node).map_err(Failure::new)?;
+    let counts = DEFAULT_PRICES.map(|(class, _)| {
+        let name = format!("ottla_bucket_requests_total{{class=\"{class}\"}} ");
+        page.lines().find_map(|line| line.strip_prefix(&name)?.parse().ok()).unwrap_or(0.0)
+    });
+    if counts == [0.0; 4] {
+        return Err(Failure::new(format!("the node at {node} has no bucket")));
+    }
+    Ok((Instant::now(), counts))
+}

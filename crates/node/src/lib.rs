@@ -1,0 +1,21 @@
+//! Composes a running broker from its configuration, its sockets and its storage. It must not know how the broker
+//! decides, stores or encodes. Programs use these items through the crate `ottla`, which documents them with examples.
+//!
+//! Users name the targets of log lines in filters. So each module that logs has a `LOG_TARGET` that begins with
+//! `ottla::`.
+#![forbid(unsafe_code)]
+
+mod broker;
+mod config;
+mod error;
+mod node;
+mod sockets;
+mod storage;
+mod users;
+
+pub use broker::{Broker, Builder};
+#[cfg(feature = "cli")]
+pub use config::parse_properties;
+pub use config::{BadConfig, Config, Durability, FLAG_KEYS, FlagKey, Http, LogConfig, Storage, without_unit};
+pub use error::{BrokerFailure, StartError, TestError};
+pub use users::{NewUser, UserFolder, UserView};
