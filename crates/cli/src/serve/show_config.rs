@@ -1,7 +1,8 @@
 //! `ottla config`: the configuration keys, with the values that `ottla serve` would use. It also writes the tables of
 //! docs/guide/configuration.md.
 
-use super::{self, ServeArgs};
+use super::flags::ServeArgs;
+use super::merge;
 use crate::failure::Failure;
 use crate::output::out::Out;
 use crate::output::terminal::say;
@@ -61,11 +62,11 @@ struct KeyRow {
 impl ShowConfig {
     pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
         let refused = |error: ottla_node::BadConfig| Failure::new(error.to_string());
-        let (config, unknown) = serve::config(&self.serve).map_err(refused)?;
+        let (config, unknown) = merge::config(&self.serve).map_err(refused)?;
         if !unknown.is_empty() {
             say(format!("unknown environment variables are ignored: {}", unknown.join(", ")));
         }
-        if let Some(warning) = serve::ignored_listen(&self.serve, &config) {
+        if let Some(warning) = merge::ignored_listen(&self.serve, &config) {
             say(warning);
         }
         config.check_listeners().map_err(|error| Failure::new(error.to_string()))?;
