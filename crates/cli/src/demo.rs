@@ -96,7 +96,8 @@ impl Scenario {
     fn new(client: Client, json: bool) -> Scenario {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let name = format!("demo-{:x}", now.as_millis());
-        let (orders, receipts) = (format!("{name}-orders"), format!("{name}-receipts"));
+        let orders = format!("{name}-orders");
+        let receipts = format!("{name}-receipts");
         Scenario { client, name, orders, receipts, json, steps: Vec::new() }
     }
 

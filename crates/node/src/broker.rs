@@ -60,8 +60,8 @@ impl Broker {
         let http = HttpSockets::bind(config)?;
         let _standby = stand_by(config, &http)?;
         let environment = Environment::default();
-        let opened = open(config, &environment, sockets, &http)?;
-        Broker::serve(config.clone(), environment, Faults::default(), opened)
+        let (host, sockets) = open(config, &environment, sockets, &http)?;
+        Broker::serve(config.clone(), environment, Faults::default(), host, sockets)
     }
 
     /// Serves with an open log. A replica may end before it has joined its cluster, and then takes its next role.
@@ -69,7 +69,8 @@ impl Broker {
         config: Config,
         environment: Environment,
         faults: Faults,
-        (mut host, mut sockets): (NodeHost, Sockets),
+        mut host: NodeHost,
+        mut sockets: Sockets,
     ) -> Result<Broker, StartError> {
         loop {
             let node = Node::start(&config, &sockets, host, &faults)?;
@@ -128,8 +129,8 @@ impl Broker {
     /// Waits until the log of the broker fails, after which the process should end, or until a node of a cluster
     /// [has a next role](Broker::has_next_role).
     pub async fn failed(&self) -> BrokerFailure {
-        let (mut failure, isolation) =
-            (self.node.failure.clone(), self.node.server.as_ref().and_then(Server::isolation));
+        let mut failure = self.node.failure.clone();
+        let isolation = self.node.server.as_ref().and_then(Server::isolation);
         let failed = async { failure.wait_for(Option::is_some).await.ok()?.clone() };
         let isolated = async { isolation?.wait_for(|is_isolated| *is_isolated).await.ok().map(drop) };
         tokio::select! {
@@ -158,8 +159,8 @@ impl Broker {
     pub fn into_next_role(self) -> Result<Broker, StartError> {
         let Broker { config, sockets, environment, faults, node, .. } = self;
         let _standby = stand_by(&config, &sockets.http)?;
-        let opened = next_role(&config, &environment, node, sockets)?;
-        Broker::serve(config, environment, faults, opened)
+        let (host, sockets) = next_role(&config, &environment, node, sockets)?;
+        Broker::serve(config, environment, faults, host, sockets)
     }
 
     /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log.

@@ -52,6 +52,12 @@ enum HostThread {
     Follower(JoinHandle<Result<Option<RunningHost>, host::StartError>>),
 }
 
+/// The host of a node, and the reader of its log.
+struct OpenLog {
+    host: Host,
+    reader: LogReader,
+}
+
 impl Node {
     pub(crate) fn start(
         config: &Config,
@@ -59,7 +65,7 @@ impl Node {
         host: NodeHost,
         faults: &Faults,
     ) -> Result<Node, StartError> {
-        let (mut node, host, reader) = match host {
+        let (mut node, log) = match host {
             NodeHost::Single(running) => Node::new(running, HostThread::Timers, None),
             NodeHost::Cluster(ClusterHost::Leader(running), key) => {
                 Node::new(running, HostThread::Timers, Some(key))
@@ -68,12 +74,13 @@ impl Node {
                 Node::new(running, HostThread::Follower, Some(key))
             }
         }?;
+        let host = log.host.clone();
         let mut failure = node.failure.clone();
         let served = node.block_on(async {
             tokio::select! {
                 biased;
                 _ = failure.wait_for(Option::is_some), if node.key.is_some() => None,
-                served = serve(config, (host.clone(), reader), sockets, node.key.clone(), faults) => Some(served),
+                served = serve(config, log, sockets, node.key.clone(), faults) => Some(served),
             }
         });
         node.server = match served {
@@ -89,7 +96,7 @@ impl Node {
         RunningHost { host, reader, failure, description, thread, .. }: RunningHost<T>,
         kind: fn(JoinHandle<T>) -> HostThread,
         key: Option<ClusterKey>,
-    ) -> Result<(Node, Host, LogReader), StartError> {
+    ) -> Result<(Node, OpenLog), StartError> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
             .max_blocking_threads(MAX_READER_THREADS)
@@ -111,7 +118,7 @@ impl Node {
             key,
             successor: None,
         };
-        Ok((node, host, reader))
+        Ok((node, OpenLog { host, reader }))
     }
 
     /// Whether the node continues in another role when its host has ended: as a replica, or as the leader.
@@ -232,17 +239,17 @@ fn outside_any_runtime<T: Send>(work: impl FnOnce() -> T + Send) -> T {
 
 async fn serve(
     config: &Config,
-    (host, reader): (Host, LogReader),
+    log: OpenLog,
     sockets: &Sockets,
     key: Option<ClusterKey>,
     faults: &Faults,
 ) -> Result<Server, StartError> {
     let settings = config.settings()?;
     let membership = match key {
-        Some(key) => Some(join(config, (&host, &reader), sockets, key).await.map_err(server_error)?),
+        Some(key) => Some(join(config, &log, sockets, key).await.map_err(server_error)?),
         None => None,
     };
-    restore_stores(&host, &settings, sockets).await?;
+    restore_stores(&log.host, &settings, sockets).await?;
     let advertised = sockets.kafka.first().map(|(_, served)| served.advertised().clone());
     let advertised = advertised.unwrap_or_else(|| AdvertisedAddress { host: String::new(), port: 0 });
     let options = ContextOptions {
@@ -254,8 +261,9 @@ async fn serve(
     if let Some(ring) = config.trace {
         options.trace.start(ring);
     }
-    let context =
-        Context::new(host, reader, options).await.map_err(|gone| server_error(io::Error::other(gone)))?;
+    let context = Context::new(log.host, log.reader, options)
+        .await
+        .map_err(|gone| server_error(io::Error::other(gone)))?;
     let listeners = sockets.kafka.iter().map(|(socket, served)| Ok((register(socket)?, served.clone())));
     let listeners = listeners.collect::<io::Result<_>>().map_err(server_error)?;
     match membership {
@@ -266,12 +274,7 @@ async fn serve(
 }
 
 /// Joins the cluster. If that takes long, new connections are closed meanwhile, so that clients try another node.
-async fn join(
-    config: &Config,
-    host: (&Host, &LogReader),
-    sockets: &Sockets,
-    key: ClusterKey,
-) -> io::Result<Membership> {
+async fn join(config: &Config, log: &OpenLog, sockets: &Sockets, key: ClusterKey) -> io::Result<Membership> {
     let (socket, internal) = sockets.internal.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?;
     let mut closers = JoinSet::new();
     for (socket, _) in &sockets.kafka {
@@ -285,7 +288,7 @@ async fn join(
     let settings = config.settings().map_err(io::Error::other)?;
     let zone = settings.rack().map(str::to_owned);
     let options = NodeOptions { key, zone, listeners, internal: internal.clone(), settings };
-    let membership = Membership::join(host, options, register(socket)?).await;
+    let membership = Membership::join((&log.host, &log.reader), options, register(socket)?).await;
     closers.shutdown().await;
     membership
 }

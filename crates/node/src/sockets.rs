@@ -162,7 +162,8 @@ mod tests {
     use super::*;
 
     fn advertised_for(listen: &str, advertise: Option<&str>) -> (String, u16) {
-        let (listen, advertise) = (listen.to_owned(), advertise.map(str::to_owned));
+        let listen = listen.to_owned();
+        let advertise = advertise.map(str::to_owned);
         let config = Config { listen, advertise, ..Config::default() };
         let listeners = bind_listeners(&config, &config.settings().unwrap()).unwrap();
         let (socket, served) = &listeners[0];

@@ -65,7 +65,8 @@ impl NodeHost {
 
 pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<NodeHost, StartError> {
     config.check_storage()?;
-    let (settings, begun) = (settings(config)?, Instant::now());
+    let settings = settings(config)?;
+    let begun = Instant::now();
     let (mut location, mut log) = location(config, &settings, environment)?;
     log.is_offline = environment.is_offline;
     let snapshots = Snapshots::every(match config.storage {
@@ -150,8 +151,8 @@ fn location(
         )),
         (Storage::Folder(folder), archive, _) => {
             let archive = archive.as_ref().map(|url| bucket::connect(url, config, settings)).transpose()?;
-            let (medium, zero_fill) =
-                (Arc::new(open_folder(folder, config)?), config.durability == Durability::Disk);
+            let medium = Arc::new(open_folder(folder, config)?);
+            let zero_fill = config.durability == Durability::Disk;
             let log = Options {
                 durability: durability(config.durability),
                 segment_size: segment_size(&medium),

@@ -148,7 +148,8 @@ impl Explain {
         let access = self.access()?;
         let mut index = AclIndex::default();
         index.apply(&AclsChanged { removed: Vec::new(), added: acls.into_iter().collect() });
-        let (decision, acl) = (index.decide(&access), index.deciding_acl(&access));
+        let decision = index.decide(&access);
+        let acl = index.deciding_acl(&access);
         let verdict = match decision {
             Decision::Allowed => "ALLOWED",
             Decision::Denied => "DENIED",

@@ -105,7 +105,8 @@ async fn find(client: &Client, group: &str) -> Result<ListedGroup, Failure> {
 
 /// An object for each group, with its number of members and total lag.
 pub(super) async fn summaries(client: &Client) -> Result<Vec<Value>, Failure> {
-    let (mut objects, mut ends) = (Vec::new(), EndOffsets::default());
+    let mut objects = Vec::new();
+    let mut ends = EndOffsets::default();
     for group in list(client).await? {
         let (members, lags) = match inspect(client, &group, &mut ends).await {
             Ok((description, lags)) => (Some(description.member_count()), lags),

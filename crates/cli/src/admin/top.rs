@@ -89,7 +89,8 @@ impl Top {
     ) -> io::Result<()> {
         let mut view = View::new(client.bootstrap().join(","), Report::between(&previous, &previous));
         let mut events = terminal_events();
-        let (mut next, mut stop) = (pin!(self.sample(client, self.interval)), pin!(stop_signal()));
+        let mut next = pin!(self.sample(client, self.interval));
+        let mut stop = pin!(stop_signal());
         loop {
             terminal.draw(|frame| view.draw(frame))?;
             tokio::select! {

@@ -201,7 +201,8 @@ async fn change_each(
     json: bool,
     out: &mut Out,
 ) -> Result<(), Failure> {
-    let (mut outcomes, mut result) = (Vec::new(), Ok(()));
+    let mut outcomes = Vec::new();
+    let mut result = Ok(());
     for name in names {
         match change(name).await {
             Ok(outcome) => outcomes.push((name, outcome)),

@@ -284,7 +284,8 @@ impl Abort {
             let about = || format!("partition {partition} of topic {topic:?}");
             refused(result.error_code, "WriteTxnMarkers", about, None)?;
         }
-        let (id, epoch) = (hanging.producer_id, hanging.producer_epoch);
+        let id = hanging.producer_id;
+        let epoch = hanging.producer_epoch;
         if json {
             let aborted = json!({ "producer_id": id, "producer_epoch": epoch, "aborted": true });
             return Ok(out.json(&aborted)?);

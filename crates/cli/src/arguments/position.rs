@@ -69,9 +69,11 @@ impl Position {
             Position::Query(time @ Start::Time(_)) => query(time).await?,
             _ => Default::default(),
         };
-        let (beginnings, ends) = (query(Start::Earliest).await?, query(Start::Latest).await?);
+        let beginnings = query(Start::Earliest).await?;
+        let ends = query(Start::Latest).await?;
         let resolve = |partition: &i32| {
-            let (earliest, end) = (*beginnings.get(partition)?, *ends.get(partition)?);
+            let earliest = *beginnings.get(partition)?;
+            let end = *ends.get(partition)?;
             let offset = match self {
                 Position::Query(Start::Earliest) => earliest,
                 Position::Query(Start::Latest) => end,

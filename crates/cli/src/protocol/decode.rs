@@ -247,7 +247,8 @@ impl Decode {
         for frame in Frames::new(schemas.tables(), bytes, assume, &options) {
             count.frame(frame.explained.faults().is_empty());
             if self.show.output.is_json() {
-                let (bytes, explained) = (frame.explained.source(0), Some(&frame.explained));
+                let bytes = frame.explained.source(0);
+                let explained = Some(&frame.explained);
                 let shown = described(schemas, frame.direction, frame.api, bytes, explained);
                 out.json_line(&Value::Object(shown))?;
             } else if self.show.summary {
@@ -307,7 +308,8 @@ fn described(
     bytes: &Bytes,
     explained: Option<&Explanation>,
 ) -> Map<String, Value> {
-    let (tables, options) = (schemas.tables(), json::Options { opened: true });
+    let tables = schemas.tables();
+    let options = json::Options { opened: true };
     let read = match (direction, api) {
         (Direction::Request, _) => json::decode_request(tables, bytes, options).ok(),
         (Direction::Response, Some((key, version))) => {

@@ -26,7 +26,8 @@ pub(crate) struct WriteSite {
 impl WriteSite {
     pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
         let site = Site::new(self.schemas.read()?, ottla_broker::served_versions);
-        let (mut files, mut bytes) = (0, 0);
+        let mut files = 0;
+        let mut bytes = 0;
         for name in site.files() {
             let content = site.file(&name).map_err(|why| Failure::new(format!("{name}: {why}")))?;
             let Some(content) = content else { continue };

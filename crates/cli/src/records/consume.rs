@@ -157,11 +157,13 @@ impl Consume {
         let mut scanner = RangeReader::new(client, isolation);
         let mut to_end = Partitions::new();
         for topic in topics {
-            let (name, partitions) = (&topic.name, self.partitions.resolve(topic)?);
+            let name = &topic.name;
+            let partitions = self.partitions.resolve(topic)?;
             let resolve = async |at: Position| at.resolve(client, name, &partitions, isolation).await;
             let ends = resolve(self.until.unwrap_or(Position::END)).await?;
             for (from, until) in resolve(self.from).await?.into_iter().zip(ends) {
-                let (mut start, end) = (from.offset, until.clamped());
+                let mut start = from.offset;
+                let end = until.clamped();
                 if let Some(count) = self.last {
                     start =
                         scanner.find_last((name, from.partition), start..end, count, &self.filter).await?;

@@ -95,7 +95,8 @@ fn part(letter: Option<char>) -> Result<Part, String> {
 
 /// The bytes of a text with the backslash escapes of patterns.
 pub(super) fn unescape(text: &str) -> Result<Vec<u8>, String> {
-    let (mut bytes, mut rest) = (Vec::new(), text.chars());
+    let mut bytes = Vec::new();
+    let mut rest = text.chars();
     while let Some(c) = rest.next() {
         match c {
             '\\' => bytes.push(escaped(&mut rest)?),
@@ -127,7 +128,8 @@ fn escaped(rest: &mut std::str::Chars<'_>) -> Result<u8, String> {
 impl Pattern {
     /// The record as bytes. A missing key or value is empty.
     pub(super) fn print(&self, record: &ConsumedRecord, rendering: Rendering) -> Vec<u8> {
-        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        let key = record.key.as_deref();
+        let value = record.value.as_deref();
         let size = |bytes: Option<&[u8]>| bytes.map_or("-1".to_owned(), |bytes| bytes.len().to_string());
         let mut out = Vec::new();
         for part in &self.0 {

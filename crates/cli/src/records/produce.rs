@@ -212,9 +212,11 @@ impl Produce {
         let prints = (self.verbose || self.connect.is_json()) && io::stdout().is_terminal();
         let progress =
             input.total_bytes.filter(|_| !prints).map(|total| Progress::bytes("sending", Some(total)));
-        let (mut chunks, mut batch) = (input.spawn(), Vec::new());
+        let mut chunks = input.spawn();
+        let mut batch = Vec::new();
         while chunks.recv_many(&mut batch, RECORDS_AT_ONCE).await > 0 {
-            let (mut records, mut bytes) = (Vec::new(), 0);
+            let mut records = Vec::new();
+            let mut bytes = 0;
             let parsed = batch.drain(..).try_for_each(|chunk| {
                 let Chunk { content, source, number, input_bytes } = chunk?;
                 bytes += input_bytes;

@@ -143,7 +143,8 @@ impl ShowConfig {
 
 /// `log.dirs`, which is no key of [`Settings`].
 fn folder_row(config: &Config) -> KeyRow {
-    let (name, doc) = ("log.dirs", "the data folder, as with --data; only one folder");
+    let name = "log.dirs";
+    let doc = "the data folder, as with --data; only one folder";
     let key =
         BrokerKey { name, kind: Kind::Text, default: "./ottla-data", has_effect: true, doc, dynamic: false };
     let (value, source) = match &config.storage {

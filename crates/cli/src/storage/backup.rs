@@ -27,7 +27,8 @@ pub(crate) struct Backup {
 
 impl Backup {
     pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let (bytes, target) = (self.copy()?, self.target.display().to_string());
+        let bytes = self.copy()?;
+        let target = self.target.display().to_string();
         verify(&self.target)?;
         if self.output.is_json() {
             return Ok(out.json(&json!({ "folder": target, "bytes": bytes }))?);
@@ -45,7 +46,8 @@ impl Backup {
             source
                 .map_err(|error| Failure::new(format!("{error}; --data names the broker's data folder")))?,
         );
-        let (progress, mut bytes) = (Progress::bytes("copying", None), 0);
+        let progress = Progress::bytes("copying", None);
+        let mut bytes = 0;
         ottla_store::back_up(&source, &new_folder(&self.target)?, &mut |chunk| {
             bytes += chunk;
             progress.advance(chunk);

@@ -72,8 +72,9 @@ impl Cost {
         let requests = match self.rate {
             None => count(&self.http, Duration::from_secs(self.seconds))?,
             Some(bytes_per_second) => {
-                let (nodes, zones, put_seconds) =
-                    (self.nodes.into(), self.zones.into(), f64::from(self.put_ms) / 1e3);
+                let nodes = self.nodes.into();
+                let zones = self.zones.into();
+                let put_seconds = f64::from(self.put_ms) / 1e3;
                 let request_bytes = self.request_bytes.into();
                 Load { bytes_per_second, request_bytes, nodes, zones, put_seconds }.requests()
             }

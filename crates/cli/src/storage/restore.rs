@@ -39,7 +39,8 @@ pub(crate) struct RestoreCommand {
 
 impl RestoreCommand {
     pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let (bytes, target) = (self.copy()?, self.target.display().to_string());
+        let bytes = self.copy()?;
+        let target = self.target.display().to_string();
         if !self.resume {
             verify(&self.target)?;
         }
@@ -55,8 +56,10 @@ impl RestoreCommand {
     /// Returns the number of bytes.
     fn copy(&self) -> Result<u64, Failure> {
         let client = client(&self.bucket, self.bucket_endpoint.as_deref())?;
-        let (target, progress) = (Arc::new(new_folder(&self.target)?), Progress::bytes("copying", None));
-        let (mut shard, advance) = (Shard::new(Settings::default()), |bytes| progress.advance(bytes));
+        let target = Arc::new(new_folder(&self.target)?);
+        let progress = Progress::bytes("copying", None);
+        let mut shard = Shard::new(Settings::default());
+        let advance = |bytes| progress.advance(bytes);
         let restore =
             Restore::replay(&client, target.clone(), &advance, &mut |item| replay(&mut shard, &item))?;
         let runs = (!self.resume).then(|| shard.partitions().runs().map(|(run, _)| run).collect());

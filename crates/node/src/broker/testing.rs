@@ -68,7 +68,8 @@ impl Broker {
         topic: &str,
         partition: i32,
     ) -> Result<Option<i64>, TestError> {
-        let (group, topic) = (group.to_owned(), topic.to_owned());
+        let group = group.to_owned();
+        let topic = topic.to_owned();
         self.read(move |shard, _| {
             match shard.offsets().fetch(&group, shard.catalog().partition_named(&topic, partition)?, false) {
                 OffsetLookup::Offset(committed) => Some(committed.offset.0),

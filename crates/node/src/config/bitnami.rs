@@ -126,7 +126,8 @@ fn read_stores(image: &mut Image<'_>) -> Result<(), BadConfig> {
 }
 
 fn read_users(image: &mut Image<'_>) -> Result<(), BadConfig> {
-    let (users, passwords) = (secret(image, USERS)?, secret(image, PASSWORDS)?);
+    let users = secret(image, USERS)?;
+    let passwords = secret(image, PASSWORDS)?;
     if users.is_none() && passwords.is_none() {
         return Ok(());
     }
@@ -137,7 +138,8 @@ fn read_users(image: &mut Image<'_>) -> Result<(), BadConfig> {
     let users = split(users.as_deref().unwrap_or("user"));
     let passwords = split(passwords.as_deref().unwrap_or_default());
     if users.len() != passwords.len() {
-        let (users, passwords) = (users.len(), passwords.len());
+        let users = users.len();
+        let passwords = passwords.len();
         let why = format!("give one password for each of the {users} users of {USERS}, not {passwords}");
         return Err(BadConfig::new(source(PASSWORDS), why));
     }
@@ -146,8 +148,8 @@ fn read_users(image: &mut Image<'_>) -> Result<(), BadConfig> {
     image.set_default(USERS, "sasl.jaas.config", &jaas_line(&users))?;
     image.config.first_users.clone_from(&users);
     // Administrators often log in as the user of the brokers, at the listener of the brokers.
-    let (variable, listener) =
-        ("KAFKA_INTER_BROKER_PASSWORD", image.key("inter.broker.listener.name").to_lowercase());
+    let variable = "KAFKA_INTER_BROKER_PASSWORD";
+    let listener = image.key("inter.broker.listener.name").to_lowercase();
     if let Some(password) = secret(image, variable)?.filter(|_| !listener.is_empty() && !has_other_users) {
         users
             .entry(image.variable("KAFKA_INTER_BROKER_USER").unwrap_or("user").to_owned())

@@ -16,7 +16,8 @@ impl Config {
         variables: impl Iterator<Item = (String, String)>,
     ) -> Result<Vec<String>, BadConfig> {
         let variables: BTreeMap<String, String> = variables.collect();
-        let (mut entries, mut unknown) = (Vec::new(), Vec::new());
+        let mut entries = Vec::new();
+        let mut unknown = Vec::new();
         for (variable, value) in &variables {
             match key_of(variable) {
                 Some(name) if kafka::is_known(&name) => {

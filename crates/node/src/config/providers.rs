@@ -17,7 +17,8 @@ fn declared(config: &Config) -> impl Iterator<Item = &str> {
 
 /// The value with its placeholders replaced.
 pub(super) fn resolve(config: &Config, value: &str) -> Result<String, String> {
-    let (mut resolved, mut rest) = (String::new(), value);
+    let mut resolved = String::new();
+    let mut rest = value;
     while let Some((before, after)) = rest.split_once("${") {
         resolved.push_str(before);
         let placeholder =

@@ -240,7 +240,8 @@ impl Description {
 
     fn member_json(&self, member: &Member) -> Value {
         let [id, client, host] = member.names.each_ref().map(|name| &**name);
-        let (instance, epoch) = (member.instance.as_deref(), member.epoch);
+        let instance = member.instance.as_deref();
+        let epoch = member.epoch;
         let mut object =
             json!({ "member": id, "instance": instance, "client": client, "host": host, "epoch": epoch });
         self.columns.iter().zip(&member.lists).for_each(|((_, key), list)| object[key] = json!(list));

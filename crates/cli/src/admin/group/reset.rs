@@ -143,7 +143,8 @@ impl Reset {
                 if let (None, Some(offset)) = (self.to, base.get(&at.partition)) {
                     at.offset = offset.saturating_add(self.shift.unwrap_or(0));
                 }
-                let (partition, offset) = (at.partition, at.clamped());
+                let partition = at.partition;
+                let offset = at.clamped();
                 if offset != at.offset {
                     let side = if offset < at.offset { "after the end" } else { "before the beginning" };
                     say(format!("offset {} is {side} of {name}[{partition}]; using {offset}", at.offset));

@@ -30,7 +30,8 @@ pub(super) async fn lags(client: &Client, group: &str) -> Result<Vec<PartitionLa
         for row in &topic.partitions {
             check(row.error_code, row.error_message.as_deref())?;
             let [offset, lag] = [row.start_offset, row.lag].map(|number| (number >= 0).then_some(number));
-            let (topic, partition) = (topic.topic_name.to_string(), row.partition_index);
+            let topic = topic.topic_name.to_string();
+            let partition = row.partition_index;
             rows.push(PartitionLag { topic, partition, offset, lag, ..Default::default() });
         }
     }

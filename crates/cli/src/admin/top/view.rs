@@ -117,7 +117,8 @@ impl View {
 
 /// Returns the number of rows that were scrolled out of view.
 fn draw_panel(frame: &mut Frame<'_>, area: Rect, number: usize, panel: &Panel, scroll_rows: usize) -> usize {
-    let (headings, rows) = (panel.headings(), panel.cells());
+    let headings = panel.headings();
+    let rows = panel.cells();
     let block = Block::new()
         .borders(Borders::TOP)
         .title(format!("{number} {} ({}) ", panel.title, rows.len()).cyan().bold());

@@ -48,7 +48,8 @@ impl Offsets {
         let position = Position::Query(self.at.map_or(Start::Latest, Start::Time));
         let mut rows = Vec::new();
         for topic in self.selection.resolve(client).await? {
-            let (name, partitions) = (&topic.name, self.partitions.resolve(&topic)?);
+            let name = &topic.name;
+            let partitions = self.partitions.resolve(&topic)?;
             let stable =
                 client.start_offsets(name, &partitions, Start::Latest, Isolation::ReadCommitted).await?;
             for at in position.resolve(client, name, &partitions, Isolation::ReadUncommitted).await? {
@@ -71,7 +72,8 @@ impl Offsets {
 impl DeleteRecords {
     pub(super) async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
         let topics = self.selection.resolve(client).await?;
-        let (mut rows, mut result) = (Vec::new(), Ok(()));
+        let mut rows = Vec::new();
+        let mut result = Ok(());
         for (topic, at) in self.plan(client, &topics).await? {
             if !self.dry_run && at.offset > at.earliest {
                 result = delete_before(client, topic, at).await;
@@ -104,7 +106,8 @@ impl DeleteRecords {
     ) -> Result<Vec<(&'t Topic, PartitionOffset)>, Failure> {
         let mut plan = Vec::new();
         for topic in topics {
-            let (name, partitions) = (&topic.name, self.partitions.resolve(topic)?);
+            let name = &topic.name;
+            let partitions = self.partitions.resolve(topic)?;
             for at in self.before.resolve(client, name, &partitions, Isolation::ReadUncommitted).await? {
                 let PartitionOffset { partition, offset, end, .. } = at;
                 if offset > end {

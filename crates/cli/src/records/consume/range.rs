@@ -59,7 +59,9 @@ impl RangeReader {
         count: u32,
         filter: &RecordFilter,
     ) -> Result<i64, ClientError> {
-        let (mut first, mut missing, mut window) = (range.end, count as usize, i64::from(count));
+        let mut first = range.end;
+        let mut missing = count as usize;
+        let mut window = i64::from(count);
         while missing > 0 && !range.is_empty() {
             window = (window * 4).min(LARGEST_WINDOW);
             let start = (range.end - window).max(range.start);

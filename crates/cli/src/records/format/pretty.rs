@@ -9,11 +9,14 @@ pub(super) fn indent(bytes: &[u8], colour: bool) -> Option<String> {
     // This also limits the depth.
     serde_json::from_slice::<Value>(bytes).ok()?;
     let mut rest = std::str::from_utf8(bytes).ok()?.trim_ascii();
-    let (mut text, mut depth, mut previous) = (String::new(), 0, "");
+    let mut text = String::new();
+    let mut depth = 0;
+    let mut previous = "";
     while !rest.is_empty() {
         let (token, after) = rest.split_at(token_length(rest));
         rest = after.trim_ascii_start();
-        let (opened, closes) = (matches!(previous, "{" | "["), matches!(token, "}" | "]"));
+        let opened = matches!(previous, "{" | "[");
+        let closes = matches!(token, "}" | "]");
         depth = depth + usize::from(opened) - usize::from(closes);
         if previous == "," || opened != closes {
             text += "\n";

@@ -35,7 +35,8 @@ pub(super) struct Load {
 impl Load {
     pub(super) fn requests(&self) -> Vec<Requests> {
         let Load { bytes_per_second, request_bytes, nodes, zones, put_seconds } = *self;
-        let (replicas, share) = (nodes - 1.0, bytes_per_second / nodes);
+        let replicas = nodes - 1.0;
+        let share = bytes_per_second / nodes;
         let uploaders = if share > INLINE_BYTES_PER_SECOND { replicas } else { 0.0 };
         let objects = uploaders * OBJECTS_PER_SECOND.max(share / OBJECT_BYTES);
         // A group leaves when none is in flight, or within the budget, or when it is full.
@@ -43,8 +44,8 @@ impl Load {
         // A group with data needs a request.
         let with_data = most.min(bytes_per_second / request_bytes);
         let groups = with_data + heartbeats(with_data);
-        let (jobs, runs_per_job) =
-            (bytes_per_second / JOB_BYTES, replicas.clamp(1.0, JOB_BYTES / BUFFER_BYTES));
+        let jobs = bytes_per_second / JOB_BYTES;
+        let runs_per_job = replicas.clamp(1.0, JOB_BYTES / BUFFER_BYTES);
         let rows = [
             ("log", "put", groups),
             ("log, read by replicas", "get", groups * replicas),

@@ -128,7 +128,8 @@ pub(super) fn batch(record: &BatchAppended, bytes: &[u8], names: &TopicNames) ->
         text += &format!(", up to {}", time(summary.max_timestamp.0));
     }
     if summary.producer_id != ProducerId::NONE {
-        let (id, epoch) = (summary.producer_id.0, summary.producer_epoch.0);
+        let id = summary.producer_id.0;
+        let epoch = summary.producer_epoch.0;
         text += &format!(", producer {id} epoch {epoch} sequence {}", summary.base_sequence);
     }
     for (is, word) in [(summary.transactional, "transactional"), (summary.control, "control")] {

@@ -113,7 +113,8 @@ impl Printer<'_> {
                 if self.show.tree {
                     self.tree(entry)?;
                 }
-                let (location, reason) = (location.clone(), error.to_string());
+                let location = location.clone();
+                let reason = error.to_string();
                 return self.damage(&Damage { location, reason, resumes: None, missing_groups: None });
             }
         };
@@ -154,7 +155,8 @@ impl Printer<'_> {
 
     fn tree(&mut self, entry: &Entry) -> Result<(), Failure> {
         let mut tree = Tree::default();
-        let (at, size) = (entry.location.offset, entry.bytes.len() as u64);
+        let at = entry.location.offset;
+        let size = entry.bytes.len() as u64;
         let title = [entry_word(entry), kind(&entry.fields), ""];
         tree.row(0, title, FileRange { at, size: size + 4 }, &entry.location.file);
         tree.row(1, ["length", "u32", &size.to_string()], FileRange { at, size: 4 }, "bytes that follow");
@@ -192,7 +194,8 @@ fn describe(kind: &HeaderKind) -> (&'static str, String) {
     match kind {
         HeaderKind::Identity(identity) => {
             let size = identity.geometry.segment_size();
-            let (log, shard) = (identity.log_id, identity.shard);
+            let log = identity.log_id;
+            let shard = identity.shard;
             ("identity", format!("log {log:016x}, shard {shard}, segments of {size} bytes"))
         }
         HeaderKind::Snapshot { position } => ("snapshot", format!("of position {position}")),

@@ -78,14 +78,17 @@ impl Printer<'_> {
 
     fn run_batch(&mut self, file: &str, batch: &PartBatch) -> Result<(), Failure> {
         let count = BatchHeader::parse(&batch.bytes).map_or(0, |header| header.record_count);
-        let (base, last, size) = (batch.base_offset.0, batch.last_offset.0, batch.bytes.len());
+        let base = batch.base_offset.0;
+        let last = batch.last_offset.0;
+        let size = batch.bytes.len();
         if self.show.output.is_json() {
             return Ok(self.out.json_line(&json!({
                 "what": "batch", "file": file, "base_offset": base, "last_offset": last,
                 "records": count, "bytes": size,
             }))?);
         }
-        let (count, size) = (counted(usize::try_from(count).unwrap_or(0), "record"), counted(size, "byte"));
+        let count = counted(usize::try_from(count).unwrap_or(0), "record");
+        let size = counted(size, "byte");
         self.out.line(format!("  offsets {base} to {last}, {count}, {size}"))?;
         if self.show.records {
             for record in records(&batch.bytes) {

@@ -104,12 +104,14 @@ fn report(folder: &Folder, remaining: &Remaining, out: &mut Out) -> Result<(), F
 
 fn as_json(remaining: &Remaining, written: bool) -> Value {
     let ranges = |(at, ranges): (&TopicPartition, &Vec<OffsetRange>)| {
-        let (topic, partition) = (remaining.names.topic(at.topic), at.partition);
+        let topic = remaining.names.topic(at.topic);
+        let partition = at.partition;
         let ranges = ranges.iter().map(|(from, to)| json!({ "from": from, "to": to }));
         json!({ "topic": topic, "partition": partition, "offsets": ranges.collect::<Vec<_>>() })
     };
     let orphan = |OrphanTransaction { partition: at, producer_id: producer, first_offset: first }| {
-        let (topic, partition) = (remaining.names.topic(at.topic), at.partition);
+        let topic = remaining.names.topic(at.topic);
+        let partition = at.partition;
         json!({ "topic": topic, "partition": partition, "producer_id": producer, "start_offset": first })
     };
     json!({

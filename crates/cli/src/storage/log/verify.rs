@@ -62,11 +62,13 @@ fn print(report: &Report, out: &mut Out) -> Result<(), Failure> {
 
 fn print_json(report: &Report, out: &mut Out) -> Result<(), Failure> {
     let faults = report.faults.iter().map(|fault| {
-        let (file, offset) = (&fault.location.file, fault.location.offset);
+        let file = &fault.location.file;
+        let offset = fault.location.offset;
         json!({ "file": file, "offset": offset, "reason": damage_text(fault) })
     });
     let notes = report.notes.iter().map(|note| {
-        let (file, offset) = (&note.location.file, note.location.offset);
+        let file = &note.location.file;
+        let offset = note.location.offset;
         json!({ "file": file, "offset": offset, "note": note.text })
     });
     let CheckedCounts { snapshots, rows, segments, groups, entries, batches, bytes, runs, parts } =
