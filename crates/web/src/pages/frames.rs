@@ -2,6 +2,7 @@
 //! trees.
 
 mod contents;
+mod rules;
 
 use crate::error::HttpError;
 use crate::format::{hex, moment, size};
@@ -100,6 +101,7 @@ struct VerdictRow {
     subject: String,
     error: &'static str,
     rule: Option<&'static str>,
+    rule_title: Option<&'static str>,
     words: String,
 }
 
@@ -268,6 +270,7 @@ impl VerdictRow {
             subject: verdict.subject.clone(),
             error: verdict.code.name(),
             rule: verdict.rule,
+            rule_title: verdict.rule.and_then(rules::title),
             words: verdict.words.clone(),
         }
     }

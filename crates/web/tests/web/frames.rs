@@ -4,8 +4,8 @@ use crate::aborts::{fields, post};
 use crate::world::{HOSTILE, World, column, record};
 use axum::http::StatusCode;
 use ottla_client::Node;
-use ottla_wire::messages::JoinGroupRequest;
 use ottla_wire::messages::join_group_request::JoinGroupRequestProtocol;
+use ottla_wire::messages::{InitProducerIdRequest, JoinGroupRequest};
 use serde_json::{Value, json};
 
 /// Sends the form of the page of frames with more fields.
@@ -103,4 +103,24 @@ async fn the_request_for_a_member_id_is_shown_as_a_normal_step() {
     }
     let failures = world.json("/frames?errors=1").await;
     assert_eq!(column(&failures["exchanges"], "errors"), json!([["INVALID_GROUP_ID"]]));
+}
+
+#[tokio::test]
+async fn the_number_of_a_rule_follows_its_title() {
+    let world = World::new().await;
+    world.context.trace().start(10);
+    let request = InitProducerIdRequest { transactional_id: Some("".into()), ..Default::default() };
+    world.client.call(Node::Any, request).await.unwrap();
+    // An exchange is kept when its response is written, which may be after the client has read it.
+    while apis(&world.json("/frames?api=InitProducerId").await).is_empty() {
+        tokio::task::yield_now().await;
+    }
+    let exchange = &world.json("/frames?api=InitProducerId").await["exchanges"][0];
+    assert_eq!(exchange["verdicts"][0]["rule"], "T-23");
+    assert_eq!(exchange["verdicts"][0]["rule_title"], "The empty transactional id is refused");
+    for path in ["/frames".to_owned(), format!("/frame?seq={}", exchange["seq"])] {
+        let page = world.page(&path).await;
+        assert!(page.contains("The empty transactional id is refused (T-23)"), "{page}");
+        assert_eq!(page.matches("T-23").count(), 1, "{page}");
+    }
 }
