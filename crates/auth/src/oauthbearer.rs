@@ -1,4 +1,4 @@
-//! The messages of OAUTHBEARER (RFC 7628, KIP-255): S-148 to S-150.
+//! The messages of OAUTHBEARER (RFC 7628, KIP-255, S-148 to S-150).
 
 use thiserror::Error;
 

@@ -61,7 +61,7 @@ fn s_167_s_170_a_token_logs_in_as_its_owner_for_as_long_as_it_lasts() {
             "{}",
             last.session_lifetime_ms
         );
-        // S-166: who came with a token gets none.
+        // A client that logged in with a token cannot create one (S-166).
         assert_eq!(create(&mut client).error_code, 64);
         // The id is no user, and the token no password of the owner.
         let mut client = Client::plain(sasl);
@@ -140,7 +140,7 @@ fn s_166_s_169_owners_and_renewers_see_a_token_and_others_do_not() {
     let for_bob = admin.call(&for_other("bob", "User"), 3);
     assert_eq!((for_bob.error_code, &*for_bob.principal_name), (0, "bob"));
     assert_eq!(described(&mut alice, None).len(), 2);
-    // S-168: super users have no say in the tokens of others, renewers do.
+    // Renewers may renew the tokens of others, and super users may not (S-168).
     let renew = |hmac| RenewDelegationTokenRequest { hmac, renew_period_ms: 60_000, ..Default::default() };
     assert_eq!(admin.call(&renew(for_bob.hmac.clone()), 2).error_code, 63);
     assert_eq!(alice.call(&renew(for_bob.hmac.clone()), 2).error_code, 0);
