@@ -1,4 +1,4 @@
-//! The titles of the rules by which the broker refuses requests. A page shows the number of a rule only after its title.
+//! The titles of the rules by which the broker refuses requests. Pages show a number only after its title.
 
 /// A line for each rule that a verdict can name: its number, a tab, its title.
 const TITLES: &str = include_str!("../../../data/rules.tsv");
