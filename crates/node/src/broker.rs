@@ -1,0 +1,279 @@
+//! A broker in this process: it is started from a configuration and stops when it is dropped.
+
+mod testing;
+
+use crate::config::{Config, Durability, Http, Storage};
+use crate::error::{BrokerFailure, StartError};
+use crate::node::{Node, stand_by};
+use crate::sockets::{HttpSockets, Sockets};
+use crate::storage::{Environment, NodeHost, start_host};
+use ottla_broker::{Faults, Loggers, Server};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+const LOG_TARGET: &str = "ottla::broker";
+/// How long a leader that has handed over lets the other nodes claim the log first.
+const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
+/// The pause between two attempts of a node that has served to reach its bucket.
+const REJOIN_PAUSE: Duration = Duration::from_secs(1);
+
+/// A running broker. Dropping it stops it: connections are closed, and everything acknowledged is durable.
+#[derive(Debug)]
+pub struct Broker {
+    config: Config,
+    /// Never empty.
+    addresses: Vec<(String, SocketAddr)>,
+    /// Dropped before the node, so that a broker that stops refuses connections.
+    sockets: Sockets,
+    environment: Environment,
+    faults: Faults,
+    node: Node,
+}
+
+/// Configures and starts a broker.
+#[derive(Clone, Debug)]
+pub struct Builder {
+    config: Config,
+    settings: Vec<(String, String)>,
+}
+
+impl Broker {
+    /// A broker that keeps its data in memory, on a free port of 127.0.0.1. The data is lost when it stops.
+    pub fn in_memory() -> Builder {
+        Builder::from_storage(Storage::Memory)
+    }
+
+    /// A broker that keeps its data in a folder, on a free port of 127.0.0.1.
+    pub fn on_folder(folder: impl Into<PathBuf>) -> Builder {
+        Builder::from_storage(Storage::Folder(folder.into()))
+    }
+
+    /// Starts a broker from a whole configuration. On a bucket, it returns when the node leads, or has joined
+    /// the leader as a replica.
+    ///
+    /// # Errors
+    /// The configuration is not legal, the address is taken, or the data cannot be opened.
+    pub fn start(config: &Config) -> Result<Broker, StartError> {
+        // While a node replays the log of a cluster, it refuses Kafka clients, so that they try the next node at once.
+        let sockets = Some(Sockets::bind(config)?).filter(|_| !config.is_cluster());
+        let http = HttpSockets::bind(config)?;
+        let _standby = stand_by(config, &http)?;
+        let environment = Environment::default();
+        let (host, sockets) = open(config, &environment, sockets, &http)?;
+        Broker::serve(config.clone(), environment, Faults::default(), host, sockets)
+    }
+
+    /// Serves with an open log. A replica may end before it has joined its cluster, and then takes its next role.
+    fn serve(
+        config: Config,
+        environment: Environment,
+        faults: Faults,
+        mut host: NodeHost,
+        mut sockets: Sockets,
+    ) -> Result<Broker, StartError> {
+        loop {
+            let node = Node::start(&config, &sockets, host, &faults)?;
+            if let Some(server) = &node.server {
+                let names = sockets.kafka.iter().map(|(_, served)| served.name().to_owned());
+                let addresses = names.zip(Server::local_addrs(server)).collect();
+                return Ok(Broker { config, addresses, sockets, environment, faults, node });
+            }
+            (host, sockets) = next_role(&config, &environment, node, sockets)?;
+        }
+    }
+
+    /// The address of the first listener.
+    pub fn address(&self) -> SocketAddr {
+        self.addresses[0].1
+    }
+
+    /// The value of `bootstrap.servers` for clients.
+    pub fn bootstrap(&self) -> String {
+        self.address().to_string()
+    }
+
+    /// The addresses of all listeners with their names, in the order of `listeners`.
+    pub fn addresses(&self) -> &[(String, SocketAddr)] {
+        &self.addresses
+    }
+
+    /// Reads the keys and certificates of all listeners again. A set that cannot be used is logged, and the one before
+    /// stays in force.
+    pub fn reload_certificates(&self) {
+        if let Some(server) = &self.node.server {
+            server.reload_certificates();
+        }
+    }
+
+    /// The log levels that clients see. They can change them once the program has called [`Loggers::attach`].
+    pub fn loggers(&self) -> Option<&Loggers> {
+        self.node.server.as_ref().map(|server| server.context().loggers())
+    }
+
+    /// The address of the pages, metrics and health; none if HTTP is off or its default port was in use.
+    pub fn http_address(&self) -> Option<SocketAddr> {
+        self.sockets.http.console.as_ref()?.local_addr().ok()
+    }
+
+    /// The address that serves only metrics and health, if one was given.
+    pub fn metrics_address(&self) -> Option<SocketAddr> {
+        self.sockets.http.metrics.as_ref()?.local_addr().ok()
+    }
+
+    /// A short description of the log and its medium.
+    pub fn describe(&self) -> &str {
+        &self.node.description
+    }
+
+    /// Waits until the log of the broker fails, after which the process should end, or until a node of a cluster
+    /// [has a next role](Broker::has_next_role).
+    pub async fn failed(&self) -> BrokerFailure {
+        let mut failure = self.node.failure.clone();
+        let isolation = self.node.server.as_ref().and_then(Server::isolation);
+        let failed = async { failure.wait_for(Option::is_some).await.ok()?.clone() };
+        let isolated = async { isolation?.wait_for(|is_isolated| *is_isolated).await.ok().map(drop) };
+        tokio::select! {
+            Some(why) = failed => BrokerFailure(why),
+            Some(()) = isolated => BrokerFailure("most of the other nodes cannot be reached".to_owned()),
+            else => std::future::pending().await,
+        }
+    }
+
+    /// After [`Broker::failed`]: whether only the role of this node in its cluster has ended. A replica ends when it
+    /// takes over or loses the leader, and a leader when another node has taken over or most nodes are silent.
+    pub fn has_next_role(&self) -> bool {
+        self.node.has_next_role()
+    }
+
+    /// Whether another node of the cluster writes the log.
+    pub fn is_replica(&self) -> bool {
+        self.node.server.as_ref().is_some_and(|server| server.context().is_replica())
+    }
+
+    /// Cuts all connections, and starts the node in its next role. A leader discards its state (C-15). While the
+    /// bucket is away, this waits, and HTTP reports that the node is not ready.
+    ///
+    /// # Errors
+    /// As for [`Broker::start`].
+    pub fn into_next_role(self) -> Result<Broker, StartError> {
+        let Broker { config, sockets, environment, faults, node, .. } = self;
+        let _standby = stand_by(&config, &sockets.http)?;
+        let (host, sockets) = next_role(&config, &environment, node, sockets)?;
+        Broker::serve(config, environment, faults, host, sockets)
+    }
+
+    /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log.
+    ///
+    /// # Errors
+    /// The log had failed.
+    pub fn stop(mut self) -> Result<(), BrokerFailure> {
+        drop(self.sockets);
+        let has_next_role = self.node.has_next_role();
+        self.node.stop();
+        let failure = self.node.failure.borrow().clone().filter(|_| !has_next_role);
+        failure.map_or(Ok(()), |why| Err(BrokerFailure(why)))
+    }
+}
+
+/// Ends a node. If it has taken over, it keeps its state and its sockets. Otherwise it keeps only the sockets of HTTP.
+fn next_role(
+    config: &Config,
+    environment: &Environment,
+    node: Node,
+    mut sockets: Sockets,
+) -> Result<(NodeHost, Sockets), StartError> {
+    let hands_over = node.is_isolated();
+    if let Some(leader) = node.into_successor() {
+        return Ok((leader, sockets));
+    }
+    let http = std::mem::take(&mut sockets.http);
+    drop(sockets);
+    if hands_over {
+        std::thread::sleep(HAND_OVER_PAUSE);
+    }
+    loop {
+        match open(config, environment, None, &http) {
+            Err(error @ StartError::Bucket { .. }) => {
+                tracing::warn!(target: LOG_TARGET, %error, "cannot join the cluster again; trying again");
+                std::thread::sleep(REJOIN_PAUSE);
+            }
+            opened => return opened,
+        }
+    }
+}
+
+/// Opens the log. Without `sockets`, it binds them afterwards.
+fn open(
+    config: &Config,
+    environment: &Environment,
+    sockets: Option<Sockets>,
+    http: &HttpSockets,
+) -> Result<(NodeHost, Sockets), StartError> {
+    let http = http.try_clone().map_err(|source| StartError::System { what: "a socket", source })?;
+    let host = start_host(config, environment)?;
+    let sockets = sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| host.stop())?;
+    Ok((host, Sockets { http, ..sockets }))
+}
+
+impl Builder {
+    fn from_storage(storage: Storage) -> Builder {
+        let listen = "127.0.0.1:0".to_owned();
+        let config = Config { listen, http: Http::Off, storage, ..Config::default() };
+        Builder { config, settings: Vec::new() }
+    }
+
+    /// Listens on this address, `host:port`.
+    #[must_use]
+    pub fn listen(mut self, address: impl Into<String>) -> Builder {
+        self.config.listen = address.into();
+        self
+    }
+
+    /// Tells clients to connect to this address, `host:port`.
+    #[must_use]
+    pub fn advertise(mut self, address: impl Into<String>) -> Builder {
+        self.config.advertise = Some(address.into());
+        self
+    }
+
+    /// Serves pages, metrics and health over HTTP at this address, `host:port`; port 0 takes a free port. Off by
+    /// default. It needs the feature `http`.
+    #[must_use]
+    pub fn http(mut self, address: impl Into<String>) -> Builder {
+        self.config.http = Http::At(address.into());
+        self
+    }
+
+    /// Serves only metrics and health at this address, `host:port`. It needs the feature `http`.
+    #[must_use]
+    pub fn metrics(mut self, address: impl Into<String>) -> Builder {
+        self.config.metrics = Some(address.into());
+        self
+    }
+
+    /// When a write is acknowledged.
+    #[must_use]
+    pub fn durability(mut self, durability: Durability) -> Builder {
+        self.config.durability = durability;
+        self
+    }
+
+    /// Sets a broker configuration key under Kafka's name.
+    #[must_use]
+    pub fn set(mut self, name: impl Into<String>, value: impl Into<String>) -> Builder {
+        self.settings.push((name.into(), value.into()));
+        self
+    }
+
+    /// Starts the broker; it is ready when this returns.
+    ///
+    /// # Errors
+    /// The configuration is not legal, the address is taken, or the data cannot be opened.
+    pub fn start(mut self) -> Result<Broker, StartError> {
+        for (name, value) in &self.settings {
+            self.config.set("Builder::set", name, value)?;
+        }
+        Broker::start(&self.config)
+    }
+}

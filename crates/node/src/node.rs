@@ -1,0 +1,314 @@
+//! The threads and tasks of a broker, from one start to the next stop. A node of a cluster starts anew for each role.
+
+use crate::config::{BadConfig, Config};
+use crate::error::StartError;
+use crate::sockets::{HttpSockets, Sockets};
+use crate::storage::{NodeHost, storage_name};
+use ottla_broker::host::{self, ClusterHost, Host, RunningHost};
+use ottla_broker::{
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, Faults, Limits, Membership, NodeOptions, Server,
+    Trace,
+};
+use ottla_core::config::Settings;
+use ottla_store::LogReader;
+use std::io;
+use std::net::TcpListener;
+use std::thread::JoinHandle;
+use std::time::Duration;
+use tokio::runtime::{Handle, Runtime};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+const LOG_TARGET: &str = "ottla::node";
+/// Limit of the threads that read the disk for consumers.
+const MAX_READER_THREADS: usize = 16;
+/// How long a stop waits for reads from the disk. They keep the data folder locked.
+const READS_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long new connections wait for a node that joins its cluster. It covers a takeover, because franz-go fails its
+/// records if a broker that Metadata names closes a new connection.
+const JOIN_PATIENCE: Duration = Duration::from_secs(10);
+
+#[derive(Debug)]
+pub(crate) struct Node {
+    pub(crate) description: String,
+    pub(crate) failure: watch::Receiver<Option<String>>,
+    /// None after the end, like the threads, and for a replica that ended before it had joined its cluster.
+    pub(crate) server: Option<Server>,
+    #[cfg(feature = "http")]
+    web: Option<ottla_web::Web>,
+    handle: Handle,
+    threads: Option<(Runtime, Host, HostThread)>,
+    /// None without a cluster.
+    key: Option<ClusterKey>,
+    /// None without a cluster, because it would keep a data folder locked.
+    reader: Option<LogReader>,
+    /// The host of the leader that this replica has become.
+    successor: Option<RunningHost>,
+}
+
+#[derive(Debug)]
+enum HostThread {
+    Timers(JoinHandle<()>),
+    Follower(JoinHandle<Result<Option<RunningHost>, host::StartError>>),
+}
+
+/// The host of a node, and the reader of its log.
+struct OpenLog {
+    host: Host,
+    reader: LogReader,
+}
+
+impl Node {
+    pub(crate) fn start(
+        config: &Config,
+        sockets: &Sockets,
+        host: NodeHost,
+        faults: &Faults,
+    ) -> Result<Node, StartError> {
+        let (mut node, log) = match host {
+            NodeHost::Single(running) => Node::new(running, HostThread::Timers, None),
+            NodeHost::Cluster(ClusterHost::Leader(running), key) => {
+                Node::new(running, HostThread::Timers, Some(key))
+            }
+            NodeHost::Cluster(ClusterHost::Replica(running), key) => {
+                Node::new(running, HostThread::Follower, Some(key))
+            }
+        }?;
+        let host = log.host.clone();
+        let mut failure = node.failure.clone();
+        let served = node.block_on(async {
+            tokio::select! {
+                biased;
+                _ = failure.wait_for(Option::is_some), if node.key.is_some() => None,
+                served = serve(config, log, sockets, node.key.clone(), faults) => Some(served),
+            }
+        });
+        node.server = match served {
+            Some(Err(_)) if node.has_next_role() && node.block_on(host.peek(|_, _, _| ())).is_err() => None,
+            served => served.transpose()?,
+        };
+        #[cfg(feature = "http")]
+        node.start_web(config, sockets).map_err(server_error)?;
+        Ok(node)
+    }
+
+    fn new<T>(
+        RunningHost { host, reader, failure, description, thread, .. }: RunningHost<T>,
+        kind: fn(JoinHandle<T>) -> HostThread,
+        key: Option<ClusterKey>,
+    ) -> Result<(Node, OpenLog), StartError> {
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(2)
+            .max_blocking_threads(MAX_READER_THREADS)
+            .thread_name("ottla-net")
+            .enable_all()
+            .build()
+            .inspect_err(|_| host.stop())
+            .map_err(|source| StartError::System { what: "threads", source })?;
+        host.write_on(runtime.handle());
+        let node = Node {
+            description,
+            failure,
+            server: None,
+            #[cfg(feature = "http")]
+            web: None,
+            handle: runtime.handle().clone(),
+            threads: Some((runtime, host.clone(), kind(thread))),
+            reader: key.is_some().then(|| reader.clone()),
+            key,
+            successor: None,
+        };
+        Ok((node, OpenLog { host, reader }))
+    }
+
+    /// Whether the node continues in another role when its host has ended: as a replica, or as the leader.
+    pub(crate) fn has_next_role(&self) -> bool {
+        matches!(self.threads, Some((_, _, HostThread::Follower(_))))
+            || self.reader.iter().any(LogReader::is_deposed)
+            || self.is_isolated()
+    }
+
+    /// Whether the node leads, and has lost contact with most of its cluster.
+    pub(crate) fn is_isolated(&self) -> bool {
+        self.server.as_ref().and_then(Server::isolation).is_some_and(|is_isolated| *is_isolated.borrow())
+    }
+
+    /// Ends the node, and returns the host of the leader if it has taken over.
+    pub(crate) fn into_successor(mut self) -> Option<NodeHost> {
+        self.kill();
+        Some(NodeHost::Cluster(ClusterHost::Leader(self.successor.take()?), self.key.take()?))
+    }
+
+    #[cfg(feature = "http")]
+    fn start_web(&mut self, config: &Config, sockets: &Sockets) -> io::Result<()> {
+        let HttpSockets { console, metrics } = &sockets.http;
+        let (Some(server), Some(socket)) = (&self.server, console.as_ref().or(metrics.as_ref())) else {
+            return Ok(());
+        };
+        let _entered = self.handle.enter();
+        let names =
+            config.http_addresses().filter_map(|address| Some(address.rsplit_once(':')?.0.to_owned()));
+        let app = ottla_web::App::new(
+            server.context().clone(),
+            self.failure.clone(),
+            socket.local_addr()?,
+            names.collect(),
+        );
+        let app = app.with_units(crate::config::without_unit).read_only(config.http_read_only);
+        let console = console.as_ref().map(register).transpose()?;
+        let metrics = metrics.as_ref().map(register).transpose()?;
+        self.web = Some(ottla_web::Web::start(console, metrics, app)?);
+        Ok(())
+    }
+
+    /// Runs work on the broker's runtime.
+    pub(crate) fn block_on<T: Send>(&self, work: impl Future<Output = T> + Send) -> T {
+        outside_any_runtime(|| self.handle.block_on(work))
+    }
+
+    /// Makes the timer thread compute again how long it may sleep.
+    pub(crate) fn wake_timers(&self) {
+        if let Some((_, _, HostThread::Timers(timers))) = &self.threads {
+            timers.thread().unpark();
+        }
+    }
+
+    /// Sends the responses in progress, and then ends.
+    pub(crate) fn stop(&mut self) {
+        if let Some(server) = self.server.take() {
+            self.block_on(server.stop());
+        }
+        self.kill();
+    }
+
+    /// Cuts all connections, and waits until the log is closed.
+    pub(crate) fn kill(&mut self) {
+        #[cfg(feature = "http")]
+        drop(self.web.take());
+        self.server = None;
+        let Some((runtime, host, thread)) = self.threads.take() else { return };
+        outside_any_runtime(|| runtime.shutdown_timeout(READS_TIMEOUT));
+        host.stop();
+        match thread {
+            HostThread::Timers(timers) => drop(timers.join()),
+            HostThread::Follower(follower) => match follower.join() {
+                Ok(Ok(successor)) => self.successor = successor,
+                Ok(Err(error)) => tracing::warn!(target: LOG_TARGET, %error, "the replica has ended"),
+                // The panic was reported when it happened.
+                Err(_) => {}
+            },
+        }
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        self.stop();
+        if let Some(RunningHost { host, thread, .. }) = self.successor.take() {
+            host.stop();
+            drop(thread.join());
+        }
+    }
+}
+
+/// Answers HTTP in the place of a node that does not serve yet, until the result is dropped.
+#[cfg(feature = "http")]
+pub(crate) fn stand_by(
+    config: &Config,
+    http: &HttpSockets,
+) -> Result<Option<ottla_web::Standby>, StartError> {
+    /// A single broker usually starts within milliseconds, and a request is better off waiting for that.
+    const USUAL_START: Duration = Duration::from_millis(500);
+    let HttpSockets { console, metrics } = http.try_clone().map_err(server_error)?;
+    let sockets: Vec<_> = console.into_iter().chain(metrics).collect();
+    let delay = if config.is_cluster() { Duration::ZERO } else { USUAL_START };
+    (!sockets.is_empty()).then(|| ottla_web::Standby::start(sockets, delay)).transpose().map_err(server_error)
+}
+
+/// Without the feature there is no socket of HTTP.
+#[cfg(not(feature = "http"))]
+pub(crate) fn stand_by(_: &Config, _: &HttpSockets) -> Result<Option<std::convert::Infallible>, StartError> {
+    Ok(None)
+}
+
+/// A runtime must not be entered or dropped inside another one, and an async test calls from inside one.
+fn outside_any_runtime<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    std::thread::scope(|scope| scope.spawn(work).join())
+        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+async fn serve(
+    config: &Config,
+    log: OpenLog,
+    sockets: &Sockets,
+    key: Option<ClusterKey>,
+    faults: &Faults,
+) -> Result<Server, StartError> {
+    let settings = config.settings()?;
+    let membership = match key {
+        Some(key) => Some(join(config, &log, sockets, key).await.map_err(server_error)?),
+        None => None,
+    };
+    restore_stores(&log.host, &settings, sockets).await?;
+    let advertised = sockets.kafka.first().map(|(_, served)| served.advertised().clone());
+    let advertised = advertised.unwrap_or_else(|| AdvertisedAddress { host: String::new(), port: 0 });
+    let options = ContextOptions {
+        limits: Limits::of(&settings),
+        trace: Trace::new(settings.io.trace_bytes),
+        faults: faults.clone(),
+        ..ContextOptions::new(advertised, storage_name(config))
+    };
+    if let Some(ring) = config.trace {
+        options.trace.start(ring);
+    }
+    let context = Context::new(log.host, log.reader, options)
+        .await
+        .map_err(|gone| server_error(io::Error::other(gone)))?;
+    let listeners = sockets.kafka.iter().map(|(socket, served)| Ok((register(socket)?, served.clone())));
+    let listeners = listeners.collect::<io::Result<_>>().map_err(server_error)?;
+    match membership {
+        Some(membership) => Server::bind_node(listeners, context, membership),
+        None => Server::bind_all(listeners, context),
+    }
+    .map_err(server_error)
+}
+
+/// Joins the cluster. If that takes long, new connections are closed meanwhile, so that clients try another node.
+async fn join(config: &Config, log: &OpenLog, sockets: &Sockets, key: ClusterKey) -> io::Result<Membership> {
+    let (socket, internal) = sockets.internal.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?;
+    let mut closers = JoinSet::new();
+    for (socket, _) in &sockets.kafka {
+        let socket = register(socket)?;
+        closers.spawn(async move {
+            tokio::time::sleep(JOIN_PATIENCE).await;
+            while socket.accept().await.is_ok() {}
+        });
+    }
+    let listeners = sockets.kafka.iter().map(|(_, served)| served.clone()).collect();
+    let settings = config.settings().map_err(io::Error::other)?;
+    let zone = settings.rack().map(str::to_owned);
+    let options = NodeOptions { key, zone, listeners, internal: internal.clone(), settings };
+    let membership = Membership::join((&log.host, &log.reader), options, register(socket)?).await;
+    closers.shutdown().await;
+    membership
+}
+
+fn register(socket: &TcpListener) -> io::Result<tokio::net::TcpListener> {
+    tokio::net::TcpListener::from_std(socket.try_clone()?)
+}
+
+fn server_error(source: io::Error) -> StartError {
+    StartError::System { what: "the server", source }
+}
+
+/// Loads the keystores and truststores that clients configured before this start (S-40).
+async fn restore_stores(host: &Host, settings: &Settings, sockets: &Sockets) -> Result<(), StartError> {
+    let dynamic = host.read(|shard, _| shard.catalog().broker_configs().in_force()).await;
+    let dynamic = dynamic.map_err(|gone| server_error(io::Error::other(gone)))?;
+    sockets.kafka.iter().try_for_each(|(_, served)| served.restore_stores(settings, &dynamic)).map_err(
+        |error| {
+            let why = format!("{error}; restore the file or the secret, or give the listener another name");
+            BadConfig::new("dynamic broker configuration", why).into()
+        },
+    )
+}

@@ -1,0 +1,250 @@
+//! Opens the log of a configuration, in a folder, a bucket or memory, and starts its host.
+
+mod bucket;
+pub(crate) mod first_user;
+
+use crate::config::{BadConfig, Config, Durability, Storage};
+use crate::error::StartError;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ottla_broker::ClusterKey;
+use ottla_broker::host::{self, ClusterHost, Host, HostOptions, RunningHost, SkippedTime, Snapshots};
+use ottla_core::config::Settings;
+use ottla_store::{DiskMedium, Location, Medium, MemoryMedium, OpenError, Options, RecoveryReport};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+const LOG_TARGET: &str = "ottla::storage";
+/// Bytes of log after which a broker in memory takes a snapshot, which frees old commits.
+const SNAPSHOT_EVERY_IN_MEMORY: u64 = 64 << 20;
+
+/// The log in a bucket is deleted in units of this size. A batch may have half of it.
+const BUCKET_SEGMENT_SIZE: u64 = 32 << 20;
+/// The least number of segments that should fit on the disk when a folder is created.
+const MIN_SEGMENTS: u64 = 16;
+/// The smallest segment in bytes, since a batch must fit into half of one.
+const MIN_SEGMENT_SIZE: u64 = 4 << 20;
+
+/// What a host finds again when it restarts in this process.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Environment {
+    memory: MemoryMedium,
+    pub(crate) skipped_time: SkippedTime,
+    /// See [`Options::is_offline`].
+    is_offline: bool,
+}
+
+impl Environment {
+    /// For a command that changes the log of a stopped broker.
+    pub(crate) fn offline() -> Environment {
+        Environment { is_offline: true, ..Environment::default() }
+    }
+}
+
+/// A host that runs.
+#[derive(Debug)]
+pub(crate) enum NodeHost {
+    Single(RunningHost),
+    Cluster(ClusterHost, ClusterKey),
+}
+
+impl NodeHost {
+    pub(crate) fn stop(&self) {
+        self.host().stop();
+    }
+
+    fn host(&self) -> &Host {
+        match self {
+            NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) => &running.host,
+            NodeHost::Cluster(ClusterHost::Replica(running), _) => &running.host,
+        }
+    }
+}
+
+pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<NodeHost, StartError> {
+    config.check_storage()?;
+    let settings = settings(config)?;
+    let begun = Instant::now();
+    let (mut location, mut log) = location(config, &settings, environment)?;
+    log.is_offline = environment.is_offline;
+    let snapshots = Snapshots::every(match config.storage {
+        Storage::Memory => SNAPSHOT_EVERY_IN_MEMORY,
+        Storage::Folder(_) => settings.io.snapshot_bytes,
+    });
+    let cluster_id = match settings.given("cluster.id").map(str::trim).filter(|id| !id.is_empty()) {
+        Some(given) => given.to_owned(),
+        None => URL_SAFE_NO_PAD.encode(random::<16>()?),
+    };
+    let options = HostOptions { settings, log, cluster_id, snapshots };
+    loop {
+        if let Location::Bucket(bucket) | Location::Archived(_, bucket) = &mut location {
+            bucket.nonce = u64::from_le_bytes(random()?);
+        }
+        match open(location.clone(), options.clone(), environment.skipped_time.clone(), random()?) {
+            Ok(started) => {
+                if let NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) =
+                    &started
+                {
+                    log_recovery(&running.recovered, begun);
+                    first_user::create_if_missing(config, &running.host).inspect_err(|_| started.stop())?;
+                }
+                first_user::warn_if_missing(config, &options.settings, started.host());
+                return Ok(started);
+            }
+            Err(host::StartError::Log(OpenError::Outdated)) => {
+                tracing::info!(target: LOG_TARGET, "loading a newer snapshot")
+            }
+            Err(host::StartError::Log(error @ (OpenError::Bucket(_) | OpenError::Medium { .. })))
+                if config.is_cluster() =>
+            {
+                tracing::warn!(target: LOG_TARGET, %error, "cannot follow the log; trying again");
+                std::thread::sleep(Duration::from_secs(1));
+            }
+            Err(error) => return Err(refusal(config, error)),
+        }
+    }
+}
+
+fn settings(config: &Config) -> Result<Settings, BadConfig> {
+    let mut config = config.clone();
+    if config.storage == Storage::Memory {
+        // There are no files to erase records from.
+        config.broker.entry("ottla.erase.delay.ms".to_owned()).or_insert_with(|| "-1".to_owned());
+    }
+    config.settings()
+}
+
+/// `new_secret` becomes the secret of a cluster that has none yet.
+fn open(
+    location: Location,
+    options: HostOptions,
+    skipped: SkippedTime,
+    new_secret: [u8; 32],
+) -> Result<NodeHost, host::StartError> {
+    let Location::Bucket(bucket) = location else {
+        return host::start_ahead(location, options, skipped).map(NodeHost::Single);
+    };
+    let key = ClusterKey::new(&bucket.cluster_secret(new_secret)?)?;
+    let shared = ottla_broker::shared_settings(&options.settings, &key)
+        .map_err(|error| host::StartError::Settings(error.to_string()))?;
+    Ok(NodeHost::Cluster(host::start_on_bucket(bucket, options, shared, skipped)?, key))
+}
+
+fn location(
+    config: &Config,
+    settings: &Settings,
+    environment: &Environment,
+) -> Result<(Location, Options), StartError> {
+    let disk = Options::disk();
+    let spare_buffers = settings.memory.scale(disk.spare_buffers);
+    let log = Options { recent: settings.io.recent_bytes, spare_buffers, ..disk };
+    match (&config.storage, &config.bucket, config.archive) {
+        (Storage::Memory, ..) => {
+            let medium = environment.memory.clone().with_capacity(settings.memory.records);
+            Ok((Arc::new(medium).into(), Options { spare_buffers, ..Options::memory() }))
+        }
+        (_, Some(url), false) => Ok((
+            Location::Bucket(bucket::connect(url, config, settings)?),
+            Options { segment_size: BUCKET_SEGMENT_SIZE, ..log },
+        )),
+        (Storage::Folder(folder), archive, _) => {
+            let archive = archive.as_ref().map(|url| bucket::connect(url, config, settings)).transpose()?;
+            let medium = Arc::new(open_folder(folder, config)?);
+            let zero_fill = config.durability == Durability::Disk;
+            let log = Options {
+                durability: durability(config.durability),
+                segment_size: segment_size(&medium),
+                zero_fill,
+                ..log
+            };
+            match archive {
+                Some(bucket) => Ok((Location::Archived(medium, bucket), log)),
+                None => Ok((medium.into(), log)),
+            }
+        }
+    }
+}
+
+fn open_folder(folder: &Path, config: &Config) -> Result<DiskMedium, StartError> {
+    if folder.join("meta.properties").exists() {
+        let why = "this is a log directory of Apache Kafka, whose files Ottla does not read; choose an empty \
+                   folder with --data, and copy the topics with MirrorMaker";
+        return Err(BadConfig::new(storage_name(config), why).into());
+    }
+    let medium = DiskMedium::open(&absolute(folder)).map_err(|error| StartError::Folder(error.into()))?;
+    // Direct writes would wait for the disk although the page cache is enough.
+    Ok(match config.durability {
+        Durability::Disk => medium,
+        Durability::Os => medium.through_page_cache(),
+    })
+}
+
+fn refusal(config: &Config, error: host::StartError) -> StartError {
+    use OpenError::{Damaged, Missing, Snapshot};
+    let place = storage_name(config);
+    let source = match error {
+        host::StartError::Settings(why) => return BadConfig::new(place, why).into(),
+        host::StartError::Log(Damaged { .. } | Missing { .. } | Snapshot { .. })
+            if config.bucket.is_none() =>
+        {
+            format!(
+                "{error}. `ottla log verify {place}` lists all damage, and `ottla log salvage` saves the rest"
+            )
+            .into()
+        }
+        _ => error.into(),
+    };
+    StartError::Data { place, source }
+}
+
+fn log_recovery(report: &RecoveryReport, begun: Instant) {
+    tracing::info!(
+        target: LOG_TARGET,
+        start = report.epoch,
+        snapshot_position = report.snapshot.map(|position| position.0),
+        replayed_records = report.records,
+        replayed_bytes = report.end.0.saturating_sub(report.snapshot.map_or(0, |position| position.0)),
+        unacknowledged_write_discarded = report.torn.is_some(),
+        millis = begun.elapsed().as_millis() as u64,
+        "log recovered"
+    );
+}
+
+/// The size of segments in a new folder: the default, or less on a small disk, where a few large segments would fill
+/// the disk before the log could free one.
+fn segment_size(medium: &DiskMedium) -> u64 {
+    let free = medium.free_space().unwrap_or(u64::MAX);
+    let mut size = Options::disk().segment_size;
+    while size > MIN_SEGMENT_SIZE && size > free / MIN_SEGMENTS {
+        size /= 2;
+    }
+    size
+}
+
+fn durability(durability: Durability) -> ottla_store::Durability {
+    match durability {
+        Durability::Disk => ottla_store::Durability::Sync,
+        Durability::Os => ottla_store::Durability::Os,
+    }
+}
+
+pub(crate) fn storage_name(config: &Config) -> String {
+    match &config.storage {
+        _ if config.is_cluster() => config.bucket.clone().unwrap_or_default(),
+        Storage::Memory => "memory".to_owned(),
+        Storage::Folder(folder) => absolute(folder).display().to_string(),
+    }
+}
+
+fn absolute(folder: &Path) -> PathBuf {
+    std::path::absolute(folder).unwrap_or_else(|_| folder.to_path_buf())
+}
+
+fn random<const N: usize>() -> Result<[u8; N], StartError> {
+    let mut random = [0; N];
+    let drawn = getrandom::fill(&mut random).map_err(|error| io::Error::other(error.to_string()));
+    drawn.map_err(|source| StartError::System { what: "random bytes", source })?;
+    Ok(random)
+}
