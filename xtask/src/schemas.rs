@@ -90,7 +90,7 @@ fn vectors(record: bool, seed: i64) -> Result<(), String> {
     let made = root.join("../target/vectors.tsv");
     let status = Command::new("java")
         .arg("-cp")
-        .arg(crate::kafka::fetch()?.join("*"))
+        .arg(ottla_harness::launch::kafka::fetch()?.join("*"))
         .arg(root.join("judge/Vectors.java"))
         .arg(&made)
         .arg(seed.to_string())

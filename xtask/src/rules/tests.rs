@@ -13,7 +13,7 @@ pub(super) struct Test {
     /// The rules and reports that its name begins with.
     pub(super) ids: Vec<Id>,
     pub(super) name: String,
-    /// The folder of its crate.
+    /// The folder of its crate, from the root.
     pub(super) crate_name: String,
     /// Its file, from the root.
     pub(super) path: String,
@@ -47,13 +47,15 @@ impl std::fmt::Display for Outcome {
 /// All tests in the sources of all crates, by file and line.
 pub(super) fn gather(root: &Path) -> Result<Vec<Test>, String> {
     let mut files = Vec::new();
-    sources(&root.join("crates"), &mut files)?;
+    for folder in ["crates", "testing"] {
+        sources(&root.join(folder), &mut files)?;
+    }
     files.sort();
     let mut tests = Vec::new();
     for file in files {
         let text = fs::read_to_string(&file).map_err(|e| format!("{}: {e}", file.display()))?;
         let path = file.strip_prefix(root).unwrap_or(&file).to_string_lossy().into_owned();
-        let crate_name = path.split('/').nth(1).unwrap_or_default().to_owned();
+        let crate_name = path.split('/').take(2).collect::<Vec<_>>().join("/");
         let found = named(&text).into_iter();
         tests.extend(found.map(|(ids, name)| Test {
             ids,
@@ -144,7 +146,7 @@ pub(super) fn run(tests: &[Test]) -> Result<BTreeMap<String, Outcome>, String> {
 
 /// The package's name, from the manifest in its folder.
 fn package(crate_name: &str) -> Result<String, String> {
-    let path = process::root().join("crates").join(crate_name).join("Cargo.toml");
+    let path = process::root().join(crate_name).join("Cargo.toml");
     let text = fs::read_to_string(&path).map_err(|e| format!("{}: {e}", path.display()))?;
     let manifest: toml::Table = text.parse().map_err(|e| format!("{}: {e}", path.display()))?;
     let name = manifest.get("package").and_then(|package| package.get("name")).and_then(|name| name.as_str());

@@ -1,7 +1,7 @@
 //! The stores, keys and certificates of e2e/tls/cases.tsv, with the binary as the broker and as the client.
 
 #[expect(dead_code, reason = "the verdicts of Java's client are for `cargo xtask tls`")]
-#[path = "../../../../xtask/src/tls/cases.rs"]
+#[path = "../../../../testing/harness/src/tls/cases.rs"]
 mod cases;
 
 use crate::world::{AUTHORIZER, Client, wait_until};

@@ -1,0 +1,263 @@
+//! Three nodes on one bucket. Each reaches the store through a relay that can hold its bytes back.
+//! As replicas, two of them write every batch to a data object, and one sends small batches to the leader.
+
+use crate::e2e::broker;
+use crate::launch::store::{Store, use_bucket, use_data_objects};
+use crate::process::{self, Guard, ReservedPort};
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{Arc, RwLock};
+use std::thread::{sleep, spawn};
+use std::time::{Duration, Instant};
+
+const NODES: usize = 3;
+/// Runs, snapshots and deletions happen within seconds.
+const SETTINGS: [&str; 3] =
+    ["ottla.tail.max.batches=2000", "ottla.snapshot.bytes=4MiB", "ottla.bucket.delete.delay.ms=0"];
+/// The delay in each direction between a node and the store. Without it, the clients' transactions keep a core busy.
+const STORE_DELAY: Duration = Duration::from_millis(8);
+
+/// The longest time for a node to serve after its start, and for a command.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+pub(super) struct Cluster {
+    nodes: Vec<Node>,
+    store: Store,
+    binary: PathBuf,
+    folder: PathBuf,
+    kills: usize,
+    pauses: usize,
+    /// Whether [`Cluster::check`] has seen a data object in the store.
+    pub(super) has_written_data_objects: bool,
+}
+
+struct Node {
+    port: ReservedPort,
+    relay_port: u16,
+    /// Locked while the node is cut off from the store.
+    gate: Arc<RwLock<()>>,
+    guard: Option<Guard>,
+    /// Bytes of its log file when the process started.
+    log_start: usize,
+    started: Instant,
+}
+
+impl Cluster {
+    /// Starts the store, but no node.
+    pub(super) fn new(binary: PathBuf, folder: PathBuf) -> Result<Cluster, String> {
+        let store = Store::start(&folder)?;
+        let nodes = (0..NODES).map(|_| {
+            let gate = Arc::default();
+            let relay_port = relay(store.port, Arc::clone(&gate)).map_err(|error| error.to_string())?;
+            Ok(Node {
+                port: ReservedPort::new()?,
+                relay_port,
+                gate,
+                guard: None,
+                log_start: 0,
+                started: Instant::now(),
+            })
+        });
+        Ok(Cluster {
+            nodes: nodes.collect::<Result<_, String>>()?,
+            store,
+            binary,
+            folder,
+            kills: 0,
+            pauses: 0,
+            has_written_data_objects: false,
+        })
+    }
+
+    pub(super) fn bootstrap(&self) -> String {
+        self.nodes
+            .iter()
+            .map(|node| process::local(node.port.number).to_string())
+            .collect::<Vec<_>>()
+            .join(",")
+    }
+
+    /// The running node that has announced the highest epoch.
+    fn leader(&self) -> Option<usize> {
+        let epochs = self
+            .nodes
+            .iter()
+            .enumerate()
+            .filter_map(|(index, node)| Some((node.epoch(&self.folder)?, index)));
+        epochs.max().map(|(_, index)| index)
+    }
+
+    /// In turn: kills the leader, stops the leader (SIGTERM), and kills a replica; during a takeover any node. Returns
+    /// a description of the event, or none if no node was running.
+    pub(super) fn kill(&mut self) -> Option<String> {
+        let turn = self.kills % 3;
+        self.kills += 1;
+        let victim = self.leader().map(|leader| (leader + usize::from(turn == 2)) % NODES);
+        let victim = victim.filter(|victim| self.nodes[*victim].guard.is_some());
+        let victim = victim.or_else(|| self.nodes.iter().position(|node| node.guard.is_some()))?;
+        if turn == 1 {
+            return Some(self.stop(victim));
+        }
+        let event = format!("kill -9 of {}", self.describe(victim));
+        self.nodes[victim].guard.take()?.kill();
+        Some(event)
+    }
+
+    /// Sends SIGTERM to a node, and waits for its end. Returns a description of the event.
+    pub(super) fn stop(&mut self, index: usize) -> String {
+        let event = format!("SIGTERM of {}", self.describe(index));
+        self.nodes[index].guard = None;
+        event
+    }
+
+    /// In turn: pauses the leader, cuts it off from the store, does both to a replica, and pauses the store. Returns a
+    /// description of the event.
+    pub(super) fn pause(&mut self, time: Duration) -> String {
+        let turn = self.pauses % 5;
+        self.pauses += 1;
+        let index = (self.leader().unwrap_or(0) + turn / 2) % NODES;
+        let node = &self.nodes[index];
+        let (paused, event) = match turn {
+            0 | 2 => (node.guard.as_ref(), format!("a pause of {}", self.describe(index))),
+            1 | 3 => (None, format!("a cut between the store and {}", self.describe(index))),
+            _ => (Some(&self.store.guard), "a pause of the store".to_owned()),
+        };
+        let _cut = paused.is_none().then(|| node.gate.write());
+        paused.into_iter().for_each(Guard::pause);
+        sleep(time);
+        paused.into_iter().for_each(Guard::resume);
+        format!("{event} for {time:.1?}")
+    }
+
+    fn describe(&self, index: usize) -> String {
+        let role = if self.leader() == Some(index) { "the leader" } else { "the node" };
+        format!("{role} at port {}", self.nodes[index].port.number)
+    }
+
+    pub(super) fn nodes_down(&self) -> usize {
+        self.nodes.iter().filter(|node| node.guard.is_none()).count()
+    }
+
+    /// Starts the nodes that do not run, and waits for a leader.
+    pub(super) fn restart(&mut self) -> Result<(), String> {
+        for (index, node) in self.nodes.iter_mut().enumerate().filter(|(_, node)| node.guard.is_none()) {
+            let port = node.port.number;
+            node.log_start = std::fs::read(node.log(&self.folder)).map_or(0, |log| log.len());
+            node.started = Instant::now();
+            let mut command = broker::ottla(&self.binary, port, port, &self.folder, &node.log(&self.folder))?;
+            command.arg("--http=off").args(SETTINGS.map(|setting| format!("--set={setting}")));
+            if index > 0 {
+                use_data_objects(&mut command, 10);
+            }
+            node.guard = Some(Guard::start(use_bucket(&mut command, node.relay_port))?);
+        }
+        let begun = Instant::now();
+        while self.leader().is_none() {
+            self.check()?;
+            if begun.elapsed() > PATIENCE {
+                return Err(format!("no node leads after {PATIENCE:?}"));
+            }
+            sleep(Duration::from_millis(20));
+        }
+        Ok(())
+    }
+
+    /// Nodes that start from here on run `binary`. Returns all nodes, the leader last.
+    pub(super) fn begin_upgrade(&mut self, binary: &Path) -> Vec<usize> {
+        binary.clone_into(&mut self.binary);
+        let leader = self.leader().unwrap_or(0);
+        (1..=NODES).map(|offset| (leader + offset) % NODES).collect()
+    }
+
+    /// Whether all nodes have begun to serve. Fails if one takes too long.
+    pub(super) fn have_all_joined(&self) -> Result<bool, String> {
+        match self.nodes.iter().find(|node| node.announcement(&self.folder).is_none()) {
+            Some(node) if node.started.elapsed() > PATIENCE => Err(format!(
+                "a node does not serve after {PATIENCE:?}; see {}",
+                node.log(&self.folder).display()
+            )),
+            waiting => Ok(waiting.is_none()),
+        }
+    }
+
+    /// Raises the level to the highest that the nodes have. Returns a description of the event.
+    pub(super) fn raise_level(&self) -> Result<String, String> {
+        let before = self.level_command(None)?;
+        let highest = before["highest"].to_string();
+        self.level_command(Some(&highest))?;
+        let after = self.level_command(None)?;
+        if after["level"] != before["highest"] {
+            return Err(format!("the level was raised to {highest}, but the leader reports {after}"));
+        }
+        Ok(format!("the raise of the level from {} to {highest}", before["level"]))
+    }
+
+    fn level_command(&self, level: Option<&str>) -> Result<serde_json::Value, String> {
+        let leader = &self.nodes[self.leader().ok_or("no node leads")?];
+        let mut command = Command::new(&self.binary);
+        command
+            .args(["cluster", "level", "-o", "json", "-b"])
+            .arg(process::local(leader.port.number).to_string());
+        let output = process::capture(command.args(level), PATIENCE)?;
+        serde_json::from_str(&output.stdout)
+            .map_err(|_| format!("`ottla cluster level` failed: {}", output.stderr.trim()))
+    }
+
+    /// Fails if a node has ended by itself.
+    pub(super) fn check(&mut self) -> Result<(), String> {
+        self.has_written_data_objects = self.has_written_data_objects || self.store.has_data_objects();
+        for node in &mut self.nodes {
+            if let Some(status) = node.guard.as_mut().map_or(Ok(None), Guard::ended)? {
+                return Err(format!("a node ended with {status}; see {}", node.log(&self.folder).display()));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Node {
+    /// The last line "Ottla serves on …" of the process.
+    fn announcement(&self, folder: &Path) -> Option<String> {
+        let log = std::fs::read(self.log(folder)).ok().filter(|_| self.guard.is_some())?;
+        let log = String::from_utf8_lossy(log.get(self.log_start..)?);
+        log.lines().rfind(|line| line.starts_with("Ottla serves")).map(str::to_owned)
+    }
+
+    /// The epoch that the process leads.
+    fn epoch(&self, folder: &Path) -> Option<u32> {
+        self.announcement(folder)?.split_once(", epoch ")?.1.split(',').next()?.parse().ok()
+    }
+
+    fn log(&self, folder: &Path) -> PathBuf {
+        folder.with_file_name(format!("node-{}.log", self.port.number))
+    }
+}
+
+/// Returns the relay's port. Requests that were held back still arrive, even if their sender has given up.
+fn relay(store_port: u16, gate: Arc<RwLock<()>>) -> std::io::Result<u16> {
+    let listener = TcpListener::bind(process::local(0))?;
+    let port = listener.local_addr()?.port();
+    spawn(move || {
+        for near in listener.incoming().flatten().map(Arc::new) {
+            let Ok(far) = TcpStream::connect(process::local(store_port)).map(Arc::new) else { continue };
+            for (from, to) in [(Arc::clone(&near), Arc::clone(&far)), (far, near)] {
+                let gate = Arc::clone(&gate);
+                spawn(move || copy(&from, &to, &gate));
+            }
+        }
+    });
+    Ok(port)
+}
+
+fn copy(mut from: &TcpStream, mut to: &TcpStream, gate: &RwLock<()>) -> std::io::Result<()> {
+    to.set_nodelay(true)?;
+    let mut buffer = vec![0; 1 << 20];
+    while let Ok(len @ 1..) = from.read(&mut buffer) {
+        sleep(STORE_DELAY);
+        drop(gate.read());
+        to.write_all(&buffer[..len])?;
+    }
+    to.shutdown(Shutdown::Write)
+}

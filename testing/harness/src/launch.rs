@@ -1,0 +1,5 @@
+//! Starts brokers.
+
+pub mod kafka;
+pub(crate) mod secured;
+pub(crate) mod store;

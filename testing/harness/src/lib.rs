@@ -1,0 +1,87 @@
+//! The test drivers of `cargo xtask`, one module each, and the launcher that starts their brokers.
+//! It must not know how the broker works inside: it drives binaries, clients and files.
+
+pub mod access;
+pub mod certificates;
+mod client_faults;
+mod compaction;
+mod conformance;
+pub mod e2e;
+mod eos;
+mod faults;
+pub mod launch;
+mod logins;
+mod pages;
+mod planted;
+pub mod process;
+mod program;
+pub mod raw;
+mod settings;
+mod sim;
+mod streams;
+mod tls;
+mod tools;
+mod torn;
+
+/// A test driver with its options.
+#[derive(clap::Subcommand)]
+pub enum Driver {
+    /// Run Apache Kafka 4.4.0 as one node on 127.0.0.1, fetched from Maven, until interrupted.
+    Kafka {
+        /// The port to listen on.
+        #[arg(long, default_value_t = 9092)]
+        port: u16,
+        /// Keep the data in this folder [default: a fresh one below target/]
+        #[arg(long)]
+        dir: Option<std::path::PathBuf>,
+    },
+    /// Run stock clients against Ottla or Apache Kafka and print who can do what.
+    E2e(e2e::Options),
+    /// Provoke known faults of stock clients on Ottla and on Apache Kafka.
+    ClientFaults(client_faults::Options),
+    /// Administer a secured Ottla or Apache Kafka with Kafka's command line tools.
+    Tools(tools::Options),
+    /// Play the same requests to Apache Kafka and to Ottla and compare every field of every answer.
+    Conformance(conformance::Options),
+    /// Give each of Kafka's broker keys to Apache Kafka and to Ottla and compare what works.
+    Settings(settings::Options),
+    /// Check the verdicts on JAAS text, tokens and patterns with Apache Kafka, and log in on both brokers.
+    Logins(logins::Options),
+    /// Compact the same data in Apache Kafka and in Ottla and compare the remaining records.
+    Compaction(compaction::Options),
+    /// Look at the reference and the broker's pages in a real browser.
+    Pages,
+    /// Prove exactly-once under `kill -9` of the broker and of the workers.
+    Eos(eos::Options),
+    /// Show whether librdkafka's abort without a flush tears the next transaction, on Apache Kafka and on Ottla.
+    Torn(torn::Options),
+    /// Play stores, keys and certificates of keytool and OpenSSL to Apache Kafka and to Ottla.
+    Tls(tls::Options),
+    /// Let system calls, disks and peers fail under the release build.
+    Faults(faults::Options),
+    /// Prove a Kafka Streams application exactly-once under `kill -9` of the broker and of its instances.
+    Streams(streams::Options),
+    /// Simulate the whole broker on virtual clock, network and disk, seed by seed.
+    Sim(sim::Options),
+}
+
+/// Runs a driver. The error says which check has failed.
+pub fn run(driver: Driver) -> Result<(), String> {
+    match driver {
+        Driver::Kafka { port, dir } => launch::kafka::run(port, dir),
+        Driver::E2e(options) => e2e::run(&options),
+        Driver::ClientFaults(options) => client_faults::run(&options),
+        Driver::Tools(options) => tools::run(&options),
+        Driver::Conformance(options) => conformance::run(&options),
+        Driver::Settings(options) => settings::run(&options),
+        Driver::Logins(options) => logins::run(&options),
+        Driver::Compaction(options) => compaction::run(&options),
+        Driver::Pages => pages::run(),
+        Driver::Eos(options) => eos::run(&options),
+        Driver::Torn(options) => torn::run(&options),
+        Driver::Tls(options) => tls::run(&options),
+        Driver::Faults(options) => faults::run(&options),
+        Driver::Streams(options) => streams::run(&options),
+        Driver::Sim(options) => sim::run(&options),
+    }
+}
