@@ -116,16 +116,18 @@ fn gather(tokens: TokenStream, names: &mut BTreeSet<String>) {
 
 /// A pure crate forbids unsafe code and links to the pure lints.
 fn check_pure(root: &Path, name: &str, findings: &mut Vec<Finding>) {
-    let folder = root.join("crates").join(name);
-    let place = format!("crates/{name}");
+    let is_product = root.join("crates").join(name).exists();
+    let place = format!("{}/{name}", if is_product { "crates" } else { "testing" });
+    let folder = root.join(&place);
     let opening = std::fs::read_to_string(folder.join("src/lib.rs")).unwrap_or_default();
     if !opening.contains("#![forbid(unsafe_code)]") {
         let what = "is pure, so src/lib.rs must say #![forbid(unsafe_code)]".to_owned();
         findings.push(Finding { place: place.clone(), what });
     }
     let lints = std::fs::read_link(folder.join("clippy.toml")).unwrap_or_default();
-    if lints != Path::new("../pure-clippy.toml") {
-        let what = "is pure, so clippy.toml must be a link to ../pure-clippy.toml".to_owned();
+    let pure_lints = if is_product { "../pure-clippy.toml" } else { "../../crates/pure-clippy.toml" };
+    if lints != Path::new(pure_lints) {
+        let what = format!("is pure, so clippy.toml must be a link to {pure_lints}");
         findings.push(Finding { place, what });
     }
 }

@@ -5,7 +5,8 @@ use super::Finding;
 use std::path::{Component, Path, PathBuf};
 
 /// A word in backquotes that begins with one of these is the path of a file or folder of the repository.
-const FOLDERS: [&str; 6] = ["crates/", "docs/", "e2e/", "fuzz/", "xtask/src/", "xtask/data/"];
+const FOLDERS: [&str; 8] =
+    ["bench/", "crates/", "testing/", "docs/", "e2e/", "fuzz/", "xtask/src/", "xtask/data/"];
 
 pub(super) fn check(root: &Path, files: &[String]) -> Result<Vec<Finding>, String> {
     let mut findings = Vec::new();

@@ -43,8 +43,8 @@ pub(super) fn unit(file: &str) -> String {
 
 /// Reads and parses the Rust files of the product and its tools. Clients of the end-to-end tests are not measured.
 pub(super) fn read_all(root: &Path, files: &[String]) -> Result<Vec<Source>, String> {
-    let ours =
-        |file: &&String| file.ends_with(".rs") && (file.starts_with("crates/") || file.starts_with("xtask/"));
+    let folders = ["crates/", "testing/", "bench/", "xtask/"];
+    let ours = |file: &&String| file.ends_with(".rs") && folders.iter().any(|one| file.starts_with(one));
     let read = |file: &String| {
         let text = std::fs::read_to_string(root.join(file)).map_err(|e| format!("{file}: {e}"))?;
         Source::parse(file, text)
