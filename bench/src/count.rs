@@ -1,7 +1,7 @@
 //! `cargo xtask count`: counts the instructions of the hot paths and compares them with a committed list. valgrind
 //! counts them, so the result does not depend on the load of the machine.
 
-use crate::process;
+use ottla_harness::{files, process};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -46,8 +46,7 @@ pub fn run(options: &Options) -> Result<(), String> {
         }
     }
     if options.bless {
-        let path = root.join(FILE);
-        return std::fs::write(&path, text(&list)).map_err(|e| format!("{}: {e}", path.display()));
+        return files::write(&root.join(FILE), text(&list));
     }
     if moved.is_empty() {
         return Ok(());
@@ -77,7 +76,8 @@ fn cases() -> Result<Vec<(String, u64)>, String> {
 /// Instructions of one repetition: a long run minus a short one, so that neither start nor preparation counts.
 fn measure(case: &str, most: u64) -> Result<u64, String> {
     let few = most / 3;
-    let (long, short) = (instructions(case, most)?, instructions(case, few)?);
+    let long = instructions(case, most)?;
+    let short = instructions(case, few)?;
     Ok(long.saturating_sub(short) / (most - few))
 }
 

@@ -1,81 +1,90 @@
-//! The table of goals, in the same form for every bench.
+//! A goal: a figure or a ratio of a scenario, and the bound that it should keep.
 
-use super::{Spread, spread_of};
+use crate::figures::Figure;
+use crate::results::{Results, Series, Spread};
+use crate::sides::Side;
 
 #[derive(Clone, Copy)]
-pub(super) enum Bound {
+pub(crate) enum Bound {
     AtLeast(f64),
     AtMost(f64),
 }
 
-pub(super) struct Goal {
-    pub(super) name: &'static str,
-    pub(super) what: String,
-    pub(super) bound: Bound,
-    pub(super) value: Option<Spread>,
+#[derive(Clone)]
+pub(crate) struct Goal {
+    pub(crate) figure: Figure,
+    pub(crate) series: Series,
+    /// The divisor of a ratio.
+    pub(crate) by: Option<Series>,
+    /// Without one, the value is shown for comparison.
+    pub(crate) bound: Option<Bound>,
 }
 
 impl Goal {
-    /// `before` is empty, or the cell of a further column with its closing bar.
-    fn row(&self, before: &str) -> String {
-        let (sign, bound) = match self.bound {
-            Bound::AtLeast(bound) => ("at least", bound),
-            Bound::AtMost(bound) => ("at most", bound),
-        };
-        let outcome = match (&self.bound, self.value) {
-            (_, None) => "not measured",
-            (Bound::AtLeast(bound), Some((middle, ..))) if middle >= *bound => "met",
-            (Bound::AtMost(bound), Some((middle, ..))) if middle <= *bound => "met",
-            _ => "**missed**",
-        };
-        let Goal { name, what, value, .. } = self;
-        format!("| {name} | {what} | {sign} {bound} |{before} {} | {outcome} |\n", spread_of(*value, 2))
+    pub(crate) fn new(figure: Figure, case: &str, side: Side) -> Goal {
+        Goal { figure, series: Series::new(case, side), by: None, bound: None }
     }
-}
 
-pub(super) fn table(goals: &[Goal]) -> String {
-    let mut text = "| | what | goal | value | |\n| --- | --- | --- | ---: | --- |\n".to_owned();
-    goals.iter().for_each(|goal| text.push_str(&goal.row("")));
-    text
-}
+    /// Divided by the figure of another side in the same case.
+    pub(crate) fn by(self, side: Side) -> Goal {
+        Goal { by: Some(Series::new(&self.series.case, side)), ..self }
+    }
 
-/// The first two lines of a table that also has the values of an older build.
-pub(super) const COMPARISON_HEAD: &str =
-    "| | what | goal | before | value | |\n| --- | --- | --- | ---: | ---: | --- |\n";
+    /// Divided by the figure of another case.
+    pub(crate) fn by_case(self, case: &str, side: Side) -> Goal {
+        Goal { by: Some(Series::new(case, side)), ..self }
+    }
 
-/// The rows of such a table. `before` has the same goals in the same order.
-pub(super) fn comparison_rows(goals: &[Goal], before: &[Goal]) -> String {
-    let row = |(goal, before): (&Goal, &Goal)| goal.row(&format!(" {} |", spread_of(before.value, 2)));
-    goals.iter().zip(before).map(row).collect()
+    pub(crate) fn at_least(self, bound: f64) -> Goal {
+        Goal { bound: Some(Bound::AtLeast(bound)), ..self }
+    }
+
+    pub(crate) fn at_most(self, bound: f64) -> Goal {
+        Goal { bound: Some(Bound::AtMost(bound)), ..self }
+    }
+
+    pub(crate) fn value(&self, results: &Results) -> Option<Spread> {
+        match &self.by {
+            Some(by) => results.ratio(&self.series, by, self.figure),
+            None => results.value(&self.series, self.figure),
+        }
+    }
+
+    /// The same goal for the build that --other names.
+    pub(crate) fn for_other_build(&self) -> Option<Goal> {
+        let series = Series::new(&self.series.case, self.series.side.other()?);
+        let by = self.by.as_ref().map(|by| Series::new(&by.case, by.side.other().unwrap_or(by.side)));
+        Some(Goal { series, by, ..*self })
+    }
+
+    pub(crate) fn verdict(&self, results: &Results) -> &'static str {
+        match (self.bound, self.value(results)) {
+            (_, None) => "not measured",
+            (None, _) => "",
+            (Some(Bound::AtLeast(bound)), Some(value)) if value.middle >= bound => "met",
+            (Some(Bound::AtMost(bound)), Some(value)) if value.middle <= bound => "met",
+            _ => "**missed**",
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::figures::REQUESTS;
 
     #[test]
     fn goals_are_met_missed_or_not_measured() {
-        let goal = |bound, value: Option<f64>| Goal {
-            name: "G1",
-            what: "it".to_owned(),
-            bound,
-            value: value.map(|value| (value, 1.0, 3.0)),
-        };
-        let rows = [
-            (goal(Bound::AtLeast(2.0), Some(2.0)), "| G1 | it | at least 2 | 2.00 [1.00 - 3.00] | met |\n"),
-            (
-                goal(Bound::AtLeast(2.0), Some(1.9)),
-                "| G1 | it | at least 2 | 1.90 [1.00 - 3.00] | **missed** |\n",
-            ),
-            (goal(Bound::AtMost(2.0), Some(2.0)), "| G1 | it | at most 2 | 2.00 [1.00 - 3.00] | met |\n"),
-            (
-                goal(Bound::AtMost(2.0), Some(2.1)),
-                "| G1 | it | at most 2 | 2.10 [1.00 - 3.00] | **missed** |\n",
-            ),
-            (goal(Bound::AtMost(0.5), None), "| G1 | it | at most 0.5 | - | not measured |\n"),
-        ];
-        for (goal, row) in rows {
-            assert!(table(&[goal]).ends_with(row), "{row}");
-        }
+        let results = Results::default()
+            .with("a", Side::OttlaDisk, "requests=4 seconds=1")
+            .with("a", Side::OtherDisk, "requests=3 seconds=1")
+            .with("a", Side::Sink, "requests=2 seconds=1");
+        let goal = || Goal::new(REQUESTS, "a", Side::OttlaDisk).by(Side::Sink);
+        assert_eq!(goal().at_least(2.0).verdict(&results), "met");
+        assert_eq!(goal().at_least(2.1).verdict(&results), "**missed**");
+        assert_eq!(goal().at_most(2.0).verdict(&results), "met");
+        assert_eq!(goal().at_most(1.9).verdict(&results), "**missed**");
+        assert_eq!(goal().by(Side::KafkaFlush).at_most(0.5).verdict(&results), "not measured");
+        assert_eq!(goal().for_other_build().unwrap().value(&results).unwrap().middle, 1.5);
     }
 }

@@ -1,70 +1,89 @@
-//! `cargo xtask bench`: Ottla beside its peers, measured in one run, since only ratios of one run can be compared.
-//! It must not know how a broker works inside.
+//! `cargo xtask bench`: Ottla next to Apache Kafka and next to sinks that show the limit. Only ratios of one run can be
+//! compared. It must not know how a broker works inside.
+//!
+//! `scenarios` is the table of what is measured. The `runner` starts the `brokers` and calls `measure` for each case.
+//! The `results` of a scenario are one JSON file, from which the `report` is written.
 
-use ottla_harness::launch::kafka;
-use ottla_harness::{access, certificates, e2e, process, raw};
+use ottla_harness::{files, process};
+use results::Results;
+use runner::{Runner, Selection};
+use scenario::Scenario;
+use std::path::PathBuf;
 
+mod brokers;
 pub mod count;
-mod data;
+mod figures;
 mod goal;
-mod page;
-mod page_cache;
-mod peers;
-mod probe;
-mod restart;
-mod start;
-mod txn;
+mod measure;
+mod programs;
+mod report;
+mod results;
+mod runner;
+mod scenario;
+mod scenarios;
+mod sides;
+mod system;
+mod work;
 
 /// What to measure.
-#[derive(clap::Subcommand)]
-pub enum Bench {
-    /// Time from exec to the first acknowledged record, idle memory, size of the program.
-    Start(start::Options),
-    /// Produce and fetch beside Apache Kafka and beside a sink that is the limit, shape by shape.
-    Data(data::Options),
-    /// The goals for large batches, latency, partitions, consumers and commands, section by section, and three plots.
-    Goals(data::suite::Options),
-    /// Transactions per second and how long they take, with raw frames and stock clients.
-    Txn(txn::Options),
+#[derive(clap::Args)]
+pub struct Options {
+    /// The scenarios [default: all, which takes about two hours]
+    names: Vec<String>,
+    /// Print the scenarios, or the cases and sides of the named ones.
+    #[arg(long)]
+    list: bool,
+    /// Print the reports of the last results, and measure nothing.
+    #[arg(long, conflicts_with = "list")]
+    report: bool,
+    /// Write the plots to docs/evidence instead of target/bench/results.
+    #[arg(long)]
+    docs: bool,
+    #[command(flatten)]
+    selection: Selection,
 }
 
-/// Measures.
-pub fn run(bench: &Bench) -> Result<(), String> {
-    match bench {
-        Bench::Data(options) => data::run(options),
-        Bench::Goals(options) => data::suite::run(options),
-        Bench::Start(options) => start::run(options),
-        Bench::Txn(options) => txn::run(options),
+/// Measures the scenarios and prints their reports. Fails if a measurement has failed, but not if a goal is missed.
+pub fn run(options: &Options) -> Result<(), String> {
+    let scenarios = named(&options.names)?;
+    if options.list {
+        print!("{}", report::list(&scenarios, !options.names.is_empty()));
+        return Ok(());
     }
-}
-
-/// The middle value, the smallest and the largest.
-type Spread = (f64, f64, f64);
-
-fn spread(mut values: Vec<f64>) -> Option<Spread> {
-    values.sort_by(f64::total_cmp);
-    // Of an even number the mean of the two in the middle.
-    let (low, high) = (values.get(values.len().checked_sub(1)? / 2)?, values.get(values.len() / 2)?);
-    Some((f64::midpoint(*low, *high), *values.first()?, *values.last()?))
-}
-
-/// As it stands in tables.
-fn spread_of(spread: Option<Spread>, digits: usize) -> String {
-    match spread {
-        Some((middle, least, most)) => format!("{middle:.digits$} [{least:.digits$} - {most:.digits$}]"),
-        None => "-".to_owned(),
+    if options.report {
+        let exists = |scenario: &&Scenario| !options.names.is_empty() || file(scenario, "json").exists();
+        return scenarios.iter().filter(exists).try_for_each(|scenario| write_report(scenario, options));
     }
+    let mut runner = Runner::prepare(&options.selection, &scenarios)?;
+    let mut failures = Vec::new();
+    for scenario in &scenarios {
+        let Some(results) = runner.run(scenario) else { continue };
+        results.save(&file(scenario, "json"))?;
+        write_report(scenario, options)?;
+        failures.extend(results.failures().map(|failure| format!("\n{}: {failure}", scenario.name)));
+    }
+    if failures.is_empty() { Ok(()) } else { Err(format!("measurements failed:{}", failures.concat())) }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::spread;
-
-    #[test]
-    fn the_middle_of_two_is_between_them() {
-        assert_eq!(spread(vec![4.0, 1.0]), Some((2.5, 1.0, 4.0)));
-        assert_eq!(spread(vec![9.0, 1.0, 2.0]), Some((2.0, 1.0, 9.0)));
-        assert_eq!(spread(vec![9.0, 1.0, 2.0, 4.0]), Some((3.0, 1.0, 9.0)));
-        assert_eq!(spread(Vec::new()), None);
+/// In the order of the table.
+fn named(names: &[String]) -> Result<Vec<Scenario>, String> {
+    let mut scenarios = scenarios::all();
+    if let Some(name) = names.iter().find(|name| scenarios.iter().all(|one| one.name != *name)) {
+        return Err(format!("no scenario is named {name}; `cargo xtask bench --list` shows them"));
     }
+    scenarios.retain(|scenario| names.is_empty() || names.iter().any(|name| name == scenario.name));
+    Ok(scenarios)
+}
+
+fn file(scenario: &Scenario, extension: &str) -> PathBuf {
+    process::root().join(format!("target/bench/results/{}.{extension}", scenario.name))
+}
+
+fn write_report(scenario: &Scenario, options: &Options) -> Result<(), String> {
+    let results = Results::load(&file(scenario, "json"))?;
+    let text = report::text(scenario, &results);
+    println!("{text}");
+    files::write(&file(scenario, "md"), text)?;
+    let folder = process::root().join(if options.docs { "docs/evidence" } else { "target/bench/results" });
+    report::plots(scenario, &results).try_for_each(|(name, image)| files::write(&folder.join(name), image))
 }

@@ -25,9 +25,8 @@ enum Chore {
     PublicItems(public_items::Options),
     /// Run the tests that name rules or bug reports, print which shows what, and write docs/evidence/rules.md.
     Rules(rules::Options),
-    /// Measure Ottla beside its peers in one run and write docs/evidence/benchmarks.md.
-    #[command(subcommand)]
-    Bench(ottla_benchmarks::Bench),
+    /// Measure Ottla next to Apache Kafka and next to sinks; --list shows the scenarios.
+    Bench(ottla_benchmarks::Options),
     /// Count the instructions of the hot paths and compare them with the committed list.
     Count(ottla_benchmarks::count::Options),
     #[command(flatten)]
@@ -41,7 +40,7 @@ fn main() -> ExitCode {
         Chore::Apis(options) => apis::run(&options),
         Chore::PublicItems(options) => public_items::run(&options),
         Chore::Rules(options) => rules::run(&options),
-        Chore::Bench(bench) => ottla_benchmarks::run(&bench),
+        Chore::Bench(options) => ottla_benchmarks::run(&options),
         Chore::Count(options) => ottla_benchmarks::count::run(&options),
         Chore::Driver(driver) => ottla_harness::run(driver),
     };

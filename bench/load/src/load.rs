@@ -1,4 +1,4 @@
-//! The load of `cargo xtask bench data`: one run of the program measures one cell, which NAME=VALUE words describe, and
+//! The load of `cargo xtask bench`: one run of the program measures one cell, which NAME=VALUE words describe, and
 //! prints one line of figures.
 
 mod compaction;

@@ -2,10 +2,11 @@
 //! and sends an empty answer. No broker that waits for the disk before it answers can be faster than it on the same
 //! machine.
 
-use std::fs::{File, OpenOptions};
+use crate::sink::disk::zeroed;
+use std::fs::File;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::FileExt;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, Thread};
 
@@ -86,7 +87,7 @@ impl Log {
 /// Serves until it is killed.
 pub(crate) fn run(port: &str, path: &str) -> Result<(), String> {
     let told = |e: std::io::Error| format!("null broker with {path}: {e}");
-    let file = zeroed(path).map_err(told)?;
+    let file = zeroed(path, FILE).map_err(told)?;
     let listener = TcpListener::bind(format!("127.0.0.1:{port}")).map_err(told)?;
     let log = Arc::new(Log { state: Mutex::default(), work: Condvar::new() });
     let writer = Arc::clone(&log);
@@ -101,23 +102,6 @@ pub(crate) fn run(port: &str, path: &str) -> Result<(), String> {
         thread::spawn(move || serve(stream, &log));
     }
     Ok(())
-}
-
-/// The file, filled once so that no write has to extend it, opened past the page cache where that is possible.
-fn zeroed(path: &str) -> std::io::Result<File> {
-    let mut file = File::create(path)?;
-    let zeros = vec![0; GROUP];
-    for _ in 0..FILE / GROUP as u64 {
-        file.write_all(&zeros)?;
-    }
-    file.sync_all()?;
-    let direct = rustix::fs::OFlags::DIRECT.bits() as i32;
-    let options = || {
-        let mut options = OpenOptions::new();
-        options.read(true).write(true);
-        options
-    };
-    options().custom_flags(direct).open(path).or_else(|_| options().open(path))
 }
 
 /// Answers frames in order. A frame may arrive in parts, or with the next.

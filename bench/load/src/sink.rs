@@ -1,9 +1,9 @@
-//! The null sink of `cargo xtask bench data`: the limit of what a broker can do. It reads Produce requests, compares
+//! The null sink of `cargo xtask bench`: the limit of what a broker can do. It reads Produce requests, compares
 //! the checksum of every batch, keeps the bytes durably in groups or drops them, and answers; it answers Fetch with the
 //! same bytes every time, out of memory, of cached files or of the disk. It knows no topics, offsets or sequences. One
 //! thread serves all connections.
 
-mod disk;
+pub(crate) mod disk;
 mod reads;
 
 use crate::load::template;

@@ -1,9 +1,9 @@
 //! Users and ACLs for the brokers that xtask starts.
 
-use crate::process;
 use ottla_client::BlockingConnection;
 use ottla_wire::messages::CreateAclsRequest;
 use ottla_wire::messages::create_acls_request::AclCreation;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// The value of `authorizer.class.name` that enables ACLs.
@@ -62,9 +62,9 @@ pub fn allow(
 }
 
 /// Creates ACLs through the plaintext listener of a broker on which `User:ANONYMOUS` is a super user.
-pub fn create_acls(port: u16, creations: Vec<AclCreation>) -> Result<(), String> {
+pub fn create_acls(broker: SocketAddr, creations: Vec<AclCreation>) -> Result<(), String> {
     let request = CreateAclsRequest { creations, ..Default::default() };
-    let response = BlockingConnection::open(process::local(port), "xtask", Duration::from_secs(30))
+    let response = BlockingConnection::open(broker, "xtask", Duration::from_secs(30))
         .and_then(|mut connection| connection.call(&request, 3))
         .map_err(|e| format!("CreateAcls: {e}"))?;
     match response.results.iter().find(|result| result.error_code != 0) {

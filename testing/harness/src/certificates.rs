@@ -1,7 +1,7 @@
 //! PEM certificates for one run: an authority, and the certificates of brokers and clients that it signs.
 
+use crate::files;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-use std::fs;
 use std::path::{Path, PathBuf};
 
 /// A certificate authority whose key exists only in memory.
@@ -13,7 +13,6 @@ pub struct Authority {
 impl Authority {
     /// Creates an authority and writes its certificate to `ca.pem` in the folder.
     pub fn create(folder: &Path) -> Result<Authority, String> {
-        fs::create_dir_all(folder).map_err(|e| format!("cannot make {}: {e}", folder.display()))?;
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         // OpenSSL takes a certificate for self-signed if it has its issuer's name.
@@ -21,7 +20,7 @@ impl Authority {
         let key = KeyPair::generate().map_err(describe)?;
         let issuer = CertifiedIssuer::self_signed(params, key).map_err(describe)?;
         let authority = Authority { issuer, folder: folder.to_owned() };
-        write(&authority.certificate(), &authority.issuer.pem())?;
+        files::write(authority.certificate().as_ref(), authority.issuer.pem())?;
         Ok(authority)
     }
 
@@ -39,15 +38,11 @@ impl Authority {
         let key = KeyPair::generate().map_err(describe)?;
         let certificate = params.signed_by(&key, &self.issuer).map_err(describe)?;
         let path = self.folder.join(file_name).display().to_string();
-        write(&path, &(key.serialize_pem() + &certificate.pem()))?;
+        files::write(path.as_ref(), key.serialize_pem() + &certificate.pem())?;
         Ok(path)
     }
 }
 
 fn describe(error: rcgen::Error) -> String {
     format!("cannot make a certificate: {error}")
-}
-
-fn write(path: &str, text: &str) -> Result<(), String> {
-    fs::write(path, text).map_err(|e| format!("cannot write {path}: {e}"))
 }

@@ -24,7 +24,7 @@ struct Provocation {
 }
 
 fn prepare() -> Result<[Provocation; 3], String> {
-    clients::load(&["confluent-kafka".to_owned()])?.iter().try_for_each(clients::Client::prepare)?;
+    clients::prepare("confluent-kafka")?;
     streams::program::prepare()?;
     let python = "target/e2e/confluent-kafka/venv/bin/python -B e2e/client-faults";
     let java = "java -XX:TieredStopAtLevel=1 -Xmx256m -cp target/e2e/streams/jars/* e2e/client-faults/StreamsCorruption.java";

@@ -25,13 +25,15 @@ pub struct Options {
 /// Compares every record that is left, by offset, key and value.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     let jars = kafka::fetch()?;
-    let (kafka, ottla) = (broker::start("kafka", None)?, broker::start("ottla", None)?);
+    let kafka = broker::start("kafka", None)?;
+    let ottla = broker::start("ottla", None)?;
     let (judge, ours) = std::thread::scope(|scope| {
         let judge = scope.spawn(|| left(&jars, kafka.address, options.seed));
         let ours = left(&jars, ottla.address, options.seed);
         (judge.join().unwrap_or_else(|_| Err("a thread panicked".to_owned())), ours)
     });
-    let (judge, ours) = (judge?, ours?);
+    let judge = judge?;
+    let ours = ours?;
     if judge == ours {
         println!("seed {}: {} records are left, the same in both", options.seed, ours.lines().count());
         return Ok(());
@@ -55,9 +57,6 @@ fn left(jars: &Path, address: SocketAddr, seed: u64) -> Result<String, String> {
     java.args(["-Xmx256m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp"]);
     java.arg(jars.join("*")).arg(process::root().join("e2e/compaction/Compaction.java"));
     java.args([&address.to_string(), &seed.to_string(), RETENTION]);
-    let output = process::capture(&mut java, LIMIT)?;
-    match output.status {
-        Some(status) if status.success() && !output.stdout.is_empty() => Ok(output.stdout),
-        _ => Err(format!("{address}: {}{}", output.stdout, output.stderr)),
-    }
+    let records = process::output(&mut java, LIMIT)?;
+    if records.is_empty() { Err(format!("{address} has no records")) } else { Ok(records) }
 }

@@ -2,10 +2,9 @@
 //! stands in testing/conformance; here brokers are started and results printed.
 
 mod brokers;
-mod cluster;
 mod random;
 
-use crate::process;
+use crate::{files, process};
 use brokers::{Kafka, Ottla};
 use ottla_conformance::differences::Differences;
 use ottla_conformance::player::{Exchange, Player};
@@ -116,7 +115,8 @@ impl Outcome {
         theirs: &mut Player<'_>,
         ours: &mut Player<'_>,
     ) -> (Vec<Exchange>, Vec<Exchange>) {
-        let (mut left, mut right) = (Vec::new(), Vec::new());
+        let mut left = Vec::new();
+        let mut right = Vec::new();
         for script in scripts {
             match (theirs.play(script), ours.play(script)) {
                 (Ok(kafka), Ok(ottla)) => {
@@ -137,7 +137,8 @@ impl Outcome {
         kept: Vec<Exchange>,
         ours: &mut Player<'_>,
     ) -> (Vec<Exchange>, Vec<Exchange>) {
-        let (mut left, mut right) = (Vec::new(), Vec::new());
+        let mut left = Vec::new();
+        let mut right = Vec::new();
         for script in scripts {
             match ours.play(script) {
                 Ok(ottla) => {
@@ -164,7 +165,7 @@ fn cluster_differences() -> Result<Differences, String> {
 fn write_page() -> Result<(), String> {
     let suite = Suite::read(&folder(false), &|_| Versions::NONE)?;
     let path = process::root().join("docs/guide/differences.md");
-    fs::write(&path, suite.differences.page()).map_err(|e| format!("{}: {e}", path.display()))
+    files::write(&path, suite.differences.page())
 }
 
 fn play(

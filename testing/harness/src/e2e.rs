@@ -1,11 +1,10 @@
 //! `cargo xtask e2e`: stock clients against Ottla and against Apache Kafka, one list of scenarios (e2e/README.md).
 
-use crate::{process, raw};
+use crate::{files, process, raw};
 use broker::Broker;
 use clap::Args;
 use clients::{Client, Mark, Task, Verdict};
 use skips::ExpectedSkips;
-use std::fs;
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
@@ -13,7 +12,7 @@ use table::Results;
 use tap::Tap;
 use traffic::Traffic;
 
-pub mod broker;
+pub(crate) mod broker;
 pub mod clients;
 mod proxy;
 mod skips;
@@ -91,13 +90,11 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         results.push(result);
     }
     if options.docs {
-        let path = process::root().join("docs/evidence/clients.md");
-        fs::create_dir_all(process::root().join("docs/evidence"))
-            .and_then(|()| fs::write(&path, table::page(&clients, &results)))
-            .map_err(|e| format!("cannot write {}: {e}", path.display()))?;
+        files::write(&process::root().join("docs/evidence/clients.md"), table::page(&clients, &results))?;
     }
     let total = |marks: &[Mark]| results.iter().map(|r| r.count(marks)).sum::<usize>();
-    let (passed, failed) = (total(&[Mark::Pass]), total(&[Mark::Fail]));
+    let passed = total(&[Mark::Pass]);
+    let failed = total(&[Mark::Fail]);
     let skipped = total(&[Mark::Cannot, Mark::Skip]);
     println!("{passed} passed, {failed} failed, {skipped} skipped");
     if let Some(traffic) = &traffic {

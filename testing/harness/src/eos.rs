@@ -1,14 +1,13 @@
 //! `cargo xtask eos`: consume, transform, produce with transactions while the broker and the workers are killed (`kill
 //! -9`) and paused, and judges of what came out of it. e2e/exactly-once.md says what is proved and how.
 
-use crate::process;
+use crate::{files, launch};
 use broker::Broker;
 use clap::Args;
 use clap::builder::ArgPredicate;
 use ottla_checker::lines::Reader;
 use pipeline::{Deeds, GROUP, INPUT, MIX, OUTPUT, Pipeline};
 use programs::{Client, Ledger, Scene};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -129,7 +128,9 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let started = Instant::now();
     println!("eos: seed {seed}, {} kills, {} workers", options.kills, options.workers);
     programs::prepare(options.client)?;
-    let (mut all, mut round, mut failed) = (Tally::default(), seed, Vec::new());
+    let mut all = Tally::default();
+    let mut round = seed;
+    let mut failed = Vec::new();
     while all.deeds.broker_kills < options.kills {
         let kills = options.round.clamp(1, options.kills - all.deeds.broker_kills);
         let (tally, good) = one_round(options, round, kills)?;
@@ -142,7 +143,8 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         round += 1;
     }
     let verdict = if failed.is_empty() { "exactly once" } else { "NOT exactly once, or a client stalled" };
-    let (rounds, seconds) = (round - seed, started.elapsed().as_secs());
+    let rounds = round - seed;
+    let seconds = started.elapsed().as_secs();
     println!(
         "eos: {} with {}, {} protocol, {rounds} rounds from seed {seed}, {seconds} s: {}: {verdict}",
         all.title,
@@ -161,7 +163,9 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
 
 /// One round on an empty folder, and whether it was good.
 fn one_round(options: &Options, seed: u64, kills: u64) -> Result<(Tally, bool), String> {
-    let (started, folder) = (Instant::now(), fresh_folder(seed)?);
+    let started = Instant::now();
+    // The process id keeps runs apart that have the same seed at the same time.
+    let folder = files::fresh_folder(&format!("eos/{seed}-{}", std::process::id()))?;
     let (tally, found) = execute(options, seed, kills, &folder)
         .map_err(|error| format!("seed {seed}: {error}; logs are in {}", folder.display()))?;
     println!("eos: seed {seed}, {} s: {}", started.elapsed().as_secs(), tally.tell());
@@ -169,7 +173,7 @@ fn one_round(options: &Options, seed: u64, kills: u64) -> Result<(Tally, bool), 
         println!("eos: {finding}");
     }
     if found.is_empty() {
-        fs::remove_dir_all(&folder).map_err(|e| format!("cannot remove {}: {e}", folder.display()))?;
+        files::remove_folder(&folder)?;
     } else {
         println!("eos: seed {seed}: {} findings; logs are in {}", found.len(), folder.display());
     }
@@ -179,7 +183,7 @@ fn one_round(options: &Options, seed: u64, kills: u64) -> Result<(Tally, bool), 
 /// What happened, and what is wrong with it.
 fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(Tally, Vec<String>), String> {
     let first_binary = options.upgrade_from.clone().or_else(|| options.binary.clone());
-    let new_binary = || options.binary.clone().map_or_else(crate::e2e::broker::build_ottla, Ok);
+    let new_binary = || options.binary.clone().map_or_else(launch::ottla::build, Ok);
     let new_binary = options.upgrade_from.is_some().then(new_binary).transpose()?;
     let broker = Broker::start(&options.against, first_binary, folder)?;
     let title = broker.title.clone();
@@ -202,12 +206,13 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
         .and_then(|()| pipeline.drain());
     pipeline.dismiss();
     let read = read_back(&scene);
-    let (records, deeds) = (pipeline.fed, pipeline.deeds);
+    let records = pipeline.fed;
+    let deeds = pipeline.deeds;
     let has_data_objects = pipeline.broker.has_written_data_objects();
     drop(pipeline);
     let text = scene.ledger.text();
     let history = folder.join("history.jsonl");
-    fs::write(&history, &text).map_err(|e| format!("cannot write {}: {e}", history.display()))?;
+    files::write(&history, &text)?;
     let is_drained = ran.is_ok();
     let mut found: Vec<String> = [ran, read].into_iter().filter_map(Result::err).collect();
     found.extend(checked(&text)?);
@@ -246,17 +251,6 @@ pub(crate) fn time_as_seed() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64 % 1_000_000_000)
 }
 
-/// The process id keeps runs apart that have the same seed at the same time.
-fn fresh_folder(seed: u64) -> Result<PathBuf, String> {
-    let folder = process::root().join(format!("target/eos/{seed}-{}", std::process::id()));
-    let fail = |e: std::io::Error| format!("cannot make {} anew: {e}", folder.display());
-    if folder.exists() {
-        fs::remove_dir_all(&folder).map_err(fail)?;
-    }
-    fs::create_dir_all(&folder).map_err(fail)?;
-    Ok(folder)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -288,7 +282,8 @@ READ{"event":"drained","process":"a reads eos-output","op":1,"key":"eos-output/0
         let whole = LOST.trim().replace("READ", &format!("{READ}\n"));
         assert_eq!([checked(&whole).unwrap(), judged(&whole).unwrap()].concat(), [] as [String; 0]);
         let spoilt = LOST.trim().replace("READ", "");
-        let (found, more) = (checked(&spoilt).unwrap(), judged(&spoilt).unwrap());
+        let found = checked(&spoilt).unwrap();
+        let more = judged(&spoilt).unwrap();
         assert!(found.iter().any(|finding| finding.starts_with("unseen: ")), "{found:?}");
         assert!(more.iter().any(|finding| finding.starts_with("lost: ")), "{more:?}");
     }

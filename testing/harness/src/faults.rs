@@ -2,8 +2,7 @@
 //! a loop device, root, or many file descriptors. docs/internals/reliability.md says which line of the fault matrix
 //! each belongs to.
 
-use crate::e2e::broker::build_ottla;
-use crate::process;
+use crate::{launch, process};
 use clap::Args;
 
 /// Which faults.
@@ -16,9 +15,11 @@ pub struct Options {
 /// Installs what is needed and runs the tests with all they print.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     process::install_package("strace")?;
-    let (root, binary) = (process::root(), build_ottla()?);
+    let root = process::root();
+    let binary = launch::ottla::build()?;
     let test = "ulimit -n 20000 && exec cargo test --quiet --workspace --test faults -- --include-ignored --nocapture --test-threads 1";
     let only = options.only.clone().unwrap_or_default();
-    let (binary, script) = (format!("OTTLA_BINARY={}", binary.display()), format!("{test} \"$0\""));
+    let binary = format!("OTTLA_BINARY={}", binary.display());
+    let script = format!("{test} \"$0\"");
     process::run(&root, &["env", &binary, "sh", "-c", &script, &only])
 }

@@ -9,6 +9,7 @@ mod conformance;
 pub mod e2e;
 mod eos;
 mod faults;
+pub mod files;
 pub mod launch;
 mod logins;
 mod pages;
@@ -27,14 +28,9 @@ mod torn;
 #[derive(clap::Subcommand)]
 pub enum Driver {
     /// Run Apache Kafka 4.4.0 as one node on 127.0.0.1, fetched from Maven, until interrupted.
-    Kafka {
-        /// The port to listen on.
-        #[arg(long, default_value_t = 9092)]
-        port: u16,
-        /// Keep the data in this folder [default: a fresh one below target/]
-        #[arg(long)]
-        dir: Option<std::path::PathBuf>,
-    },
+    Kafka(launch::command_line::NodeOptions),
+    /// Become one node of Ottla or of Apache Kafka: the launcher for programs in other languages.
+    Launch(launch::command_line::Options),
     /// Run stock clients against Ottla or Apache Kafka and print who can do what.
     E2e(e2e::Options),
     /// Provoke known faults of stock clients on Ottla and on Apache Kafka.
@@ -68,7 +64,8 @@ pub enum Driver {
 /// Runs a driver. The error says which check has failed.
 pub fn run(driver: Driver) -> Result<(), String> {
     match driver {
-        Driver::Kafka { port, dir } => launch::kafka::run(port, dir),
+        Driver::Kafka(options) => launch::command_line::run_kafka(options),
+        Driver::Launch(options) => launch::command_line::exec(options),
         Driver::E2e(options) => e2e::run(&options),
         Driver::ClientFaults(options) => client_faults::run(&options),
         Driver::Tools(options) => tools::run(&options),

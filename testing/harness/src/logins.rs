@@ -3,9 +3,8 @@
 
 mod live;
 
-use crate::e2e::broker;
-use crate::launch::kafka;
-use crate::process;
+use crate::launch::{Program, kafka};
+use crate::{files, process};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -64,7 +63,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         return Ok(());
     }
     println!("the committed tables have the verdicts of Apache Kafka {}", kafka::VERSION);
-    live::compare(&sample, &options.binary.clone().map_or_else(broker::build_ottla, Ok)?)?;
+    live::compare(&sample, Program::ottla(options.binary.clone())?)?;
     let large = judge.write_tables("large", options.seed, options.factor)?;
     let variable = format!("OTTLA_VERDICTS={}", large.display());
     let tests = "cargo test --quiet --no-fail-fast -p ottla-auth -p ottla-pattern --test verdicts".split(' ');
@@ -78,7 +77,7 @@ fn verdicts(path: &Path) -> Result<Vec<String>, String> {
         Some("tokens.tsv") => 2,
         _ => usize::MAX,
     };
-    let text = fs::read_to_string(path).map_err(|e| format!("cannot read {}: {e}", path.display()))?;
+    let text = files::read(path)?;
     Ok(text.lines().map(|line| line.split('\t').take(columns).collect::<Vec<_>>().join("\t")).collect())
 }
 
@@ -100,7 +99,7 @@ impl Judge {
     /// Returns the folder of the tables.
     fn write_tables(&self, name: &str, seed: u64, factor: u32) -> Result<PathBuf, String> {
         let folder = process::root().join("target/logins").join(name);
-        fs::create_dir_all(&folder).map_err(|e| format!("cannot make {}: {e}", folder.display()))?;
+        files::create_folder(&folder)?;
         let mut java = Command::new("java");
         java.args(["-XX:TieredStopAtLevel=1", "-cp", &self.class_path, "Verdicts", "."]);
         finish(java.arg(&folder).arg(seed.to_string()).arg(factor.to_string()))?;
@@ -109,9 +108,5 @@ impl Judge {
 }
 
 fn finish(command: &mut Command) -> Result<(), String> {
-    let output = process::capture(command.current_dir(process::root()), LIMIT)?;
-    match output.status {
-        Some(status) if status.success() => Ok(()),
-        _ => Err(format!("{command:?} has failed or takes too long: {}{}", output.stdout, output.stderr)),
-    }
+    process::output(command.current_dir(process::root()), LIMIT).map(drop)
 }

@@ -2,7 +2,7 @@
 //! minute. That is how the simulator earns its trust. The bugs are in testing/sim/planted/bugs.toml; the product never
 //! contains them.
 
-use crate::process;
+use crate::{files, process};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -64,7 +64,7 @@ struct Outcome {
 /// A text is not found exactly once, the build fails, a bug is not found, or something is found that was not planted.
 pub(crate) fn run(only: &[String], minutes: f64) -> Result<(), String> {
     let root = process::root();
-    let list = fs::read_to_string(root.join(LIST)).map_err(|e| format!("{LIST}: {e}"))?;
+    let list = files::read(&root.join(LIST))?;
     let list: List = toml::from_str(&list).map_err(|e| format!("{LIST}: {e}"))?;
     if let Some(name) = only.iter().find(|name| !list.bug.iter().any(|bug| bug.name == **name)) {
         return Err(format!("{LIST} has no bug named {name}"));
@@ -72,7 +72,8 @@ pub(crate) fn run(only: &[String], minutes: f64) -> Result<(), String> {
     let program = build(&root, &plant(&root, &list.bug)?)?;
     let mut table = "| planted bug | seeds | seconds | found as |\n| --- | --- | --- | --- |\n".to_owned();
     println!("{}", table.trim_end());
-    let (mut missed, mut most) = (Vec::new(), BTreeMap::new());
+    let mut missed = Vec::new();
+    let mut most = BTreeMap::new();
     for bug in list.bug.iter().filter(|bug| only.is_empty() || only.contains(&bug.name)) {
         let outcome = look(&program, Some(&bug.name), bug.from..u64::MAX, minutes)?;
         let row = row(bug, &outcome);
@@ -94,7 +95,7 @@ pub(crate) fn run(only: &[String], minutes: f64) -> Result<(), String> {
         println!("without a bug: seeds {first} to {last}, nothing found, {:.0} s", none.seconds);
     }
     let file = root.join("target/planted/table.md");
-    fs::write(&file, table).map_err(|e| format!("{}: {e}", file.display()))?;
+    files::write(&file, table)?;
     if missed.is_empty() {
         Ok(())
     } else {
@@ -143,7 +144,7 @@ fn plant(root: &Path, bugs: &[Bug]) -> Result<PathBuf, String> {
 /// The texts of the files that have bugs in them.
 fn planted_files(root: &Path, bugs: &[Bug]) -> Result<BTreeMap<String, String>, String> {
     let mut files = BTreeMap::new();
-    let read = |name: &str| fs::read_to_string(root.join(name)).map_err(|e| format!("{name}: {e}"));
+    let read = |name: &str| files::read(&root.join(name));
     files.insert(ASKED.to_owned(), format!("{}{ASK}", read(ASKED)?));
     for bug in bugs {
         for Change { file, find, put } in &bug.change {

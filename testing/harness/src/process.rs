@@ -4,7 +4,7 @@
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::ffi::OsStr;
 use std::io::Read;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -148,6 +148,29 @@ impl Guard {
         }
     }
 
+    /// Polls until `probe` succeeds. The error continues a sentence that begins with the name of the program.
+    pub fn await_ready(
+        &mut self,
+        limit: Duration,
+        probe: impl Fn() -> Result<(), String>,
+    ) -> Result<(), String> {
+        let deadline = Instant::now() + limit;
+        while let Err(why) = probe() {
+            if let Some(status) = self.wait(Instant::now() + Duration::from_millis(20))? {
+                return Err(format!("ended with {status}"));
+            }
+            if Instant::now() >= deadline {
+                return Err(format!("is not ready after {} s: {why}", limit.as_secs()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Like [`Guard::await_ready`], until a port of 127.0.0.1 accepts connections.
+    pub fn await_port(&mut self, limit: Duration, port: u16) -> Result<(), String> {
+        self.await_ready(limit, || TcpStream::connect(local(port)).map(drop).map_err(|e| e.to_string()))
+    }
+
     fn signal(&self, signal: Signal) {
         if let Some(group) = Pid::from_raw(self.child.id() as i32) {
             // The group may be gone already; then there is nothing to end.
@@ -199,6 +222,17 @@ pub fn capture(command: &mut Command, limit: Duration) -> Result<Output, String>
     let status = guard.wait(Instant::now() + limit)?;
     drop(guard);
     Ok(Output { status, stdout: text(stdout), stderr: text(stderr) })
+}
+
+/// Runs a command that must succeed within the limit, and returns its stdout. The error has all its output.
+pub fn output(command: &mut Command, limit: Duration) -> Result<String, String> {
+    let Output { status, stdout, stderr } = capture(command, limit)?;
+    let outcome = match status {
+        Some(status) if status.success() => return Ok(stdout),
+        Some(status) => format!("ended with {status}"),
+        None => format!("did not end within {} s", limit.as_secs()),
+    };
+    Err(format!("{command:?} {outcome}: {}", (stdout + &stderr).trim()))
 }
 
 fn collect<R: Read + Send + 'static>(pipe: Option<R>) -> JoinHandle<Vec<u8>> {

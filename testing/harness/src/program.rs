@@ -1,7 +1,8 @@
 //! A program that runs beside others until its stdin is closed, and says things line by line on stdout.
 
+use crate::files;
 use crate::process::Guard;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{ChildStdin, ChildStdout, Command, Stdio};
@@ -26,11 +27,11 @@ impl Running {
         hear: impl FnMut(&str) + Send + 'static,
     ) -> Result<Running, String> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        command.stderr(appended(&folder.join(format!("{name}.log")))?);
+        command.stderr(files::append(&folder.join(format!("{name}.log")))?);
         let mut guard = Guard::start(&mut command)?;
         let stdin = guard.child().stdin.take();
         let said = guard.child().stdout.take();
-        let copy = appended(&folder.join(format!("{name}.jsonl")))?;
+        let copy = files::append(&folder.join(format!("{name}.jsonl")))?;
         let reader = said.map(|said| std::thread::spawn(move || listen(said, copy, hear)));
         Ok(Running { name: name.to_owned(), guard, stdin, reader })
     }
@@ -81,11 +82,6 @@ impl Running {
             None => Err(format!("{name} did not end within {} s", limit.as_secs())),
         }
     }
-}
-
-fn appended(path: &Path) -> Result<File, String> {
-    let open = OpenOptions::new().create(true).append(true).open(path);
-    open.map_err(|e| format!("cannot write {}: {e}", path.display()))
 }
 
 /// Takes down whole lines; a killed program may leave a torn one.

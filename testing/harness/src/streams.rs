@@ -3,13 +3,12 @@
 
 use crate::eos;
 use crate::eos::broker::Broker;
-use crate::process;
+use crate::files;
 use clap::Args;
 use ottla_checker::Violation;
 use program::{Kind, Ledger, Scene};
 use run::Run;
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -61,7 +60,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let started = Instant::now();
     println!("streams: seed {seed}, {} kills", options.kills);
     program::prepare()?;
-    let folder = fresh_folder(seed)?;
+    let folder = files::fresh_folder(&format!("streams/{seed}"))?;
     let with_seed = |error: String| format!("seed {seed}: {error}; logs are in {}", folder.display());
     let (tally, found) = execute(options, seed, &folder).map_err(with_seed)?;
     let Tally { title, orders, broker_kills, instance_kills, pauses, restarts, ledger } = tally;
@@ -101,14 +100,4 @@ fn execute(options: &Options, seed: u64, folder: &Path) -> Result<(Tally, Vec<Vi
         ledger: scene.ledger.clone(),
     };
     Ok((tally, ottla_checker::streams::judge(&evidence)))
-}
-
-fn fresh_folder(seed: u64) -> Result<PathBuf, String> {
-    let folder = process::root().join(format!("target/streams/{seed}"));
-    let fail = |e: std::io::Error| format!("cannot make {} anew: {e}", folder.display());
-    if folder.exists() {
-        fs::remove_dir_all(&folder).map_err(fail)?;
-    }
-    fs::create_dir_all(&folder).map_err(fail)?;
-    Ok(folder)
 }

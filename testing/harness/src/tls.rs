@@ -6,20 +6,22 @@
 mod cases;
 
 use crate::access::AUTHORIZER;
-use crate::e2e::broker;
-use crate::launch::kafka;
-use crate::process::{self, Guard, ReservedPort};
-use crate::raw;
+use crate::files;
+use crate::launch::{self, Node, Program, Storage, kafka};
+use crate::process::{self, Guard};
 use cases::{Case, Settings, properties};
 use clap::Args;
 use std::collections::BTreeMap;
-use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdout, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(120);
+
+/// The anonymous user is for the listeners without TLS.
+const ACCESS: [(&str, &str); 2] =
+    [("authorizer.class.name", AUTHORIZER), ("super.users", "User:CN=client;User:ANONYMOUS")];
 
 /// What to run.
 #[derive(Args)]
@@ -37,10 +39,9 @@ pub struct Options {
 
 /// Fails if a verdict differs from the table.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
-    let folder = kafka::fresh_folder("tls")?;
+    let folder = files::fresh_folder("tls")?;
     let committed = process::root().join("e2e/tls/files");
     let files = if options.committed || options.bless { committed } else { folder.join("files") };
-    fs::create_dir_all(&folder).map_err(|e| format!("cannot make {}: {e}", folder.display()))?;
     if !options.committed {
         make_files(&files)?;
     }
@@ -54,13 +55,13 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let mut differences = 0;
     for case in &cases {
         let on_kafka = match &ports[&case.broker] {
-            Ok(port) => player.ask("play", &case.client_at(port.number))?,
+            Ok(port) => player.ask("play", &case.client_at(*port))?,
             Err(reason) => Err(reason.clone()),
         };
         let mut verdicts =
             vec![("kafka", case.kafka, on_kafka), ("java", case.java, player.play_to_ottla(case)?)];
         if let (true, Ok(port)) = (case.kafka && case.ottla, &ports[&case.broker]) {
-            verdicts.push(("ottla to kafka", true, player.play_commands(case, port.number)?));
+            verdicts.push(("ottla to kafka", true, player.play_commands(case, *port)?));
         }
         for (column, expected, verdict) in verdicts {
             let mark = if verdict.is_ok() == expected { "ok" } else { "DIFFERS" };
@@ -83,10 +84,8 @@ fn make_files(files: &Path) -> Result<(), String> {
             &["micromamba", "create", "-qy", "-p", &prefix, "-c", "conda-forge", "openssl=1.1.1"],
         )?;
     }
-    if files.exists() {
-        fs::remove_dir_all(files).map_err(|e| format!("cannot empty {}: {e}", files.display()))?;
-    }
-    fs::create_dir_all(files).map_err(|e| format!("cannot make {}: {e}", files.display()))?;
+    files::remove_folder(files)?;
+    files::create_folder(files)?;
     process::run(&root, &[&root.join("e2e/tls/make-files.sh"), files, &openssl.join("bin/openssl")])
 }
 
@@ -94,7 +93,7 @@ fn make_files(files: &Path) -> Result<(), String> {
 type Verdict = Result<(), String>;
 
 /// The port of Kafka's listener for the settings of a broker, or why Kafka would not start with them.
-type Ports = BTreeMap<Settings, Result<ReservedPort, String>>;
+type Ports = BTreeMap<Settings, Result<u16, String>>;
 
 /// e2e/tls/Play.java, and the binary of Ottla.
 struct Player {
@@ -106,7 +105,7 @@ struct Player {
 
 impl Player {
     fn start(folder: PathBuf) -> Result<Player, String> {
-        let binary = broker::build_ottla()?;
+        let binary = launch::ottla::build()?;
         let mut command = Command::new("java");
         command.args([
             "-Xmx256m",
@@ -136,71 +135,44 @@ impl Player {
     }
 
     /// One node with a listener for each of the settings that Kafka can load.
-    fn start_kafka(&mut self, cases: &[Case]) -> Result<(kafka::Node, Ports), String> {
-        let plain = ReservedPort::new()?;
+    fn start_kafka(&mut self, cases: &[Case]) -> Result<(Node, Ports), String> {
+        let mut node = Node::new(Program::Kafka, self.folder.join("kafka"))?;
+        node.set(ACCESS);
+        node.set([("num.network.threads", 1)]);
         let mut ports = Ports::new();
-        let mut listeners = Vec::new();
-        let mut settings = access();
-        let mut protocols = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned();
-        let mut advertised = format!("PLAINTEXT://127.0.0.1:{}", plain.number);
         for case in cases {
             if ports.contains_key(&case.broker) {
                 continue;
             }
-            let port = ReservedPort::new()?;
-            let loaded = self.ask("load", &case.broker)?;
-            if loaded.is_ok() {
-                let name: &str = format!("L{}", listeners.len()).leak();
-                let prefix = format!("listener.name.{}", name.to_lowercase());
-                settings.extend(
-                    case.broker.iter().map(|(key, value)| (format!("{prefix}.{key}"), value.clone())),
-                );
-                protocols += &format!(",{name}:SSL");
-                advertised += &format!(",{name}://localhost:{}", port.number);
-                listeners.push((name, port.number));
-            }
-            ports.insert(case.broker.clone(), loaded.map(|()| port));
+            let name = format!("L{}", node.listeners.len());
+            let port = match self.ask("load", &case.broker)? {
+                Ok(()) => {
+                    let prefix = format!("listener.name.{}", name.to_lowercase());
+                    node.set(case.broker.iter().map(|(key, value)| (format!("{prefix}.{key}"), value)));
+                    Ok(listen(&mut node, &name)?)
+                }
+                Err(reason) => Err(reason),
+            };
+            ports.insert(case.broker.clone(), port);
         }
-        settings.insert("listener.security.protocol.map".to_owned(), protocols);
-        settings.insert("advertised.listeners".to_owned(), advertised);
-        settings.insert("num.network.threads".to_owned(), "1".to_owned());
-        let options = kafka::Options {
-            port: plain.number,
-            advertised: plain.number,
-            listeners,
-            folder: self.folder.join("kafka"),
-            settings: settings.into_iter().collect(),
-        };
-        Ok((kafka::start(&options)?, ports))
+        node.start()?;
+        Ok((node, ports))
     }
 
     fn play_to_ottla(&mut self, case: &Case) -> Result<Verdict, String> {
-        let plain = ReservedPort::new()?;
-        let port = ReservedPort::new()?;
-        let mut settings = access();
-        settings.extend(case.broker.clone());
-        let listeners = format!("PLAINTEXT://127.0.0.1:{},SSL://127.0.0.1:{}", plain.number, port.number);
-        settings.insert("listeners".to_owned(), listeners);
-        settings.insert("advertised.listeners".to_owned(), format!("SSL://localhost:{}", port.number));
-        let log = self.write("ottla.log", "")?;
-        let mut command = Command::new(&self.binary);
-        command.args(["serve", "--memory", "--http", "off", "--config"]);
-        command.arg(self.write("ottla.properties", &properties(&settings))?);
-        command.stdout(Stdio::null()).stderr(File::create(&log).map_err(|e| e.to_string())?);
-        let mut ottla = Guard::start(&mut command)?;
-        let deadline = Instant::now() + LIMIT;
-        while raw::api_versions(process::local(plain.number)).is_err() {
-            if ottla.wait(Instant::now() + Duration::from_millis(20))?.is_some() {
-                return Ok(Err(fs::read_to_string(&log)
-                    .map_err(|e| e.to_string())?
-                    .trim()
-                    .replace('\n', " ")));
-            }
-            if Instant::now() > deadline {
-                return Err(format!("Ottla is not ready; see {}", log.display()));
-            }
+        let config = self.write("ottla.properties", &properties(&case.broker))?;
+        let mut node = Node::new(Program::Ottla(self.binary.clone()), self.folder.join("ottla"))?;
+        node.storage = Storage::Memory;
+        node.start_limit = LIMIT;
+        node.flags = vec!["--http=off".to_owned(), format!("--config={}", config.display())];
+        node.set(ACCESS);
+        let port = listen(&mut node, "SSL")?;
+        match node.start() {
+            Ok(()) => self.ask("play", &case.client_at(port)),
+            // Ottla has refused the settings.
+            Err(_) if node.check().is_err() => Ok(Err(node.output().trim().replace('\n', " "))),
+            Err(why) => Err(why),
         }
-        self.ask("play", &case.client_at(port.number))
     }
 
     fn play_commands(&self, case: &Case, port: u16) -> Result<Verdict, String> {
@@ -222,13 +194,16 @@ impl Player {
 
     fn write(&self, name: &str, text: &str) -> Result<PathBuf, String> {
         let path = self.folder.join(name);
-        fs::write(&path, text).map_err(|e| format!("cannot write {}: {e}", path.display()))?;
+        files::write(&path, text)?;
         Ok(path)
     }
 }
 
-/// The anonymous user is for the listeners without TLS.
-fn access() -> Settings {
-    let settings = [("authorizer.class.name", AUTHORIZER), ("super.users", "User:CN=client;User:ANONYMOUS")];
-    settings.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+/// Adds a listener with TLS. The certificates have the name localhost.
+fn listen(node: &mut Node, name: &str) -> Result<u16, String> {
+    let port = node.listen(name, "SSL")?;
+    if let Some(listener) = node.listeners.last_mut() {
+        listener.advertised = Some(format!("localhost:{port}"));
+    }
+    Ok(port)
 }

@@ -23,7 +23,7 @@ pub struct Options {
 
 /// Plays the cases to each broker, and prints what a consumer reads.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
-    clients::load(&[CLIENT.to_owned()])?.iter().try_for_each(clients::Client::prepare)?;
+    clients::prepare(CLIENT)?;
     let python = process::root().join("target/e2e").join(CLIENT).join("venv/bin/python");
     for against in &options.against {
         let broker = broker::start(against, options.binary.clone())?;

@@ -59,7 +59,7 @@ pub(super) struct Disk(Arc<WriterState>);
 impl Disk {
     /// Fills the file and starts the thread, which ends the program when the disk fails.
     pub(super) fn start(path: &str) -> std::io::Result<Disk> {
-        let file = zeroed(path)?;
+        let file = zeroed(path, FILE)?;
         let state = State { open: Buffer::new()?, number: 1, durable: 0 };
         let signal = eventfd(0, EventfdFlags::NONBLOCK)?;
         let shared = Arc::new(WriterState { state: Mutex::new(state), work: Condvar::new(), signal });
@@ -136,10 +136,10 @@ impl WriterState {
 }
 
 /// The file, filled once so that no write has to extend it, opened past the page cache where that is possible.
-pub(super) fn zeroed(path: &str) -> std::io::Result<File> {
+pub(crate) fn zeroed(path: &str, bytes: u64) -> std::io::Result<File> {
     let mut file = File::create(path)?;
     let zeros = vec![0; 1 << 20];
-    for _ in 0..FILE >> 20 {
+    for _ in 0..bytes >> 20 {
         file.write_all(&zeros)?;
     }
     file.sync_all()?;

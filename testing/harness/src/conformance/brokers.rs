@@ -1,46 +1,54 @@
 //! The two brokers of a run, each on a folder of its own.
 
 use super::Options;
-use super::cluster::Cluster;
-use crate::e2e::broker;
-use crate::launch::kafka;
-use crate::process::{self, Guard};
+use crate::launch::cluster::{self, Cluster};
+use crate::launch::{Node, Program};
+use crate::{files, process};
 use ottla_conformance::normal::Rules;
 use ottla_conformance::peer::Peer;
 use ottla_conformance::player::{Manners, Player};
 use ottla_conformance::suite::secured;
 use ottla_wire::{ApiInfo, Versions};
-use std::fs;
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::time::Duration;
 
 /// Kafka answers a change of topics or configuration before its broker has learned of it from its controller.
 const SETTLE: Duration = Duration::from_millis(120);
 
-/// Settings of Kafka alone: as many partitions of committed offsets as it has if nothing is said, so that a group is in
-/// the same.
-const KAFKAS: [(&str, &str); 1] = [("offsets.topic.num.partitions", "50")];
+/// One process of Apache Kafka or of Ottla.
+pub(super) struct Single {
+    node: Node,
+    /// The port of the listener with SASL.
+    sasl: Option<u16>,
+}
+
+impl Single {
+    fn start(mut node: Node, options: &Options, setting: (&str, &str)) -> Result<Single, String> {
+        let sasl = options.secured.then(|| node.listen("SASL_PLAINTEXT", "SASL_PLAINTEXT")).transpose()?;
+        node.set(options.settings());
+        node.set([setting]);
+        node.start()?;
+        Ok(Single { node, sasl })
+    }
+
+    fn peer(&self) -> Peer {
+        let peer = Peer::new(self.node.address());
+        match self.sasl {
+            None => peer,
+            Some(sasl) => peer.with_secured(secured(process::local(sasl))),
+        }
+    }
+}
 
 /// Apache Kafka.
-pub(super) struct Kafka {
-    port: u16,
-    sasl: Option<u16>,
-    _node: kafka::Node,
-}
+pub(super) struct Kafka(Single);
 
 impl Kafka {
     /// Starts a node on a fresh folder.
     pub(super) fn start(options: &Options) -> Result<Kafka, String> {
-        let port = process::free_port()?;
-        let folder = kafka::fresh_folder("node-conformance")?;
-        let sasl = if options.secured { Some(process::free_port()?) } else { None };
-        let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
-        let mut settings = options.settings();
-        settings.extend(KAFKAS.map(owned));
-        let listeners = sasl.iter().map(|port| ("SASL_PLAINTEXT", *port)).collect();
-        let node = kafka::start(&kafka::Options { port, advertised: port, listeners, folder, settings })?;
-        Ok(Kafka { port, sasl, _node: node })
+        let node = Node::new(Program::Kafka, files::fresh_folder("conformance/kafka")?)?;
+        // Kafka's default, so that a group has the same partition on both brokers.
+        Single::start(node, options, ("offsets.topic.num.partitions", "50")).map(Kafka)
     }
 
     /// A player connected to it.
@@ -49,76 +57,52 @@ impl Kafka {
         rules: &'a Rules,
         served: &'a dyn Fn(&ApiInfo) -> Versions,
     ) -> Player<'a> {
-        Player::new(peer(self.port, self.sasl), Manners { settle: SETTLE }, rules, served)
-    }
-}
-
-/// A broker on these ports of 127.0.0.1.
-fn peer(port: u16, sasl: Option<u16>) -> Peer {
-    let peer = Peer::new(process::local(port));
-    match sasl {
-        None => peer,
-        Some(sasl) => peer.with_secured(secured(process::local(sasl))),
+        Player::new(self.0.peer(), Manners { settle: SETTLE }, rules, served)
     }
 }
 
 /// Ottla, the binary.
-pub(super) struct Ottla {
-    binary: PathBuf,
-    port: u16,
-    sasl: Option<u16>,
-    folder: PathBuf,
-    settings: Vec<(String, String)>,
-    guard: Option<Guard>,
-    /// With `--nodes`, it runs instead of the single process.
-    cluster: Option<Cluster>,
+pub(super) enum Ottla {
+    Single(Box<Single>),
+    /// With `--nodes 3`. The first node leads, and the replicas write every batch to a data object.
+    Cluster(Cluster),
 }
 
 impl Ottla {
     /// Builds it and starts it on a fresh folder.
     pub(super) fn start(options: &Options) -> Result<Ottla, String> {
-        let root = process::root();
-        let binary = broker::build_ottla()?;
-        let (folder, port) = (root.join("target/e2e/conformance"), process::free_port()?);
-        if folder.exists() {
-            fs::remove_dir_all(&folder).map_err(|e| format!("cannot empty {}: {e}", folder.display()))?;
+        let program = Program::ottla(None)?;
+        let folder = files::fresh_folder("conformance/ottla")?;
+        let setting = ("ottla.clamp.replication.factor", "false");
+        if options.nodes.is_none() {
+            let single = Single::start(Node::new(program, folder)?, options, setting)?;
+            return Ok(Ottla::Single(Box::new(single)));
         }
-        fs::create_dir_all(root.join("target/e2e")).map_err(|e| format!("cannot make target/e2e: {e}"))?;
-        let sasl = if options.secured { Some(process::free_port()?) } else { None };
-        let mut settings = options.settings();
-        settings.push(("ottla.clamp.replication.factor".to_owned(), "false".to_owned()));
-        let cluster = options.nodes.as_ref().map(|_| Cluster::new(&folder)).transpose()?;
-        let mut ottla = Ottla { binary, port, sasl, folder, settings, guard: None, cluster };
-        ottla.restart()?;
-        Ok(ottla)
+        let mut cluster = Cluster::new(&program, &folder, &options.settings())?;
+        for node in &mut cluster.nodes {
+            node.set([setting]);
+            cluster::use_data_objects(node, 1);
+        }
+        cluster.start()?;
+        Ok(Ottla::Cluster(cluster))
     }
 
-    /// Kills it, if it runs (`kill -9`), and starts it on what it left.
-    pub(super) fn restart(&mut self) -> Result<SocketAddr, String> {
-        if let Some(cluster) = &mut self.cluster {
-            return cluster.restart(&self.binary, &self.settings);
+    /// Kills it (`kill -9`), and starts it on the same data. Returns the address for requests.
+    fn restart(&mut self) -> Result<SocketAddr, String> {
+        match self {
+            Ottla::Single(single) => single.node.start().map(|()| single.node.address()),
+            Ottla::Cluster(cluster) => cluster.start().map(|()| cluster.nodes[1].address()),
         }
-        if let Some(guard) = self.guard.take() {
-            guard.kill();
-        }
-        let log = self.folder.with_extension("log");
-        let mut command =
-            broker::ottla_with_defaults(&self.binary, self.port, self.port, &self.folder, &log)?;
-        if let Some(sasl) = self.sasl {
-            let port = self.port;
-            let listeners = format!("PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://127.0.0.1:{sasl}");
-            command.args(["--set", &format!("listeners={listeners}")]);
-        }
-        for (name, value) in &self.settings {
-            command.args(["--set", &format!("{name}={value}")]);
-        }
-        self.guard = Some(broker::wait_until_ready(command, self.port, &log)?);
-        Ok(process::local(self.port))
     }
 
-    /// A connection to it.
+    /// A connection to it. In a cluster, a replica receives all requests that need no coordinator.
     pub(super) fn peer(&self) -> Peer {
-        self.cluster.as_ref().map_or_else(|| peer(self.port, self.sasl), Cluster::peer)
+        match self {
+            Ottla::Single(single) => single.peer(),
+            Ottla::Cluster(Cluster { nodes, .. }) => {
+                Peer::new(nodes[1].address()).with_coordinator(nodes[0].address())
+            }
+        }
     }
 
     /// A player connected to it that may restart it.

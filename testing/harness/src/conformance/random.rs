@@ -3,7 +3,7 @@
 
 use super::Options;
 use super::brokers::{Kafka, Ottla};
-use crate::process;
+use crate::{files, process};
 use ottla_conformance::parting::{adjust, parting};
 use ottla_conformance::random::{
     consumer_group_history, history, share_group_history, streams_group_history,
@@ -11,7 +11,6 @@ use ottla_conformance::random::{
 use ottla_conformance::script::parse;
 use ottla_conformance::suite::{Suite, summary};
 use ottla_wire::{ApiInfo, Versions};
-use std::fs;
 
 /// Findings shown of a history: what follows from the first is noise.
 const SHOWN: usize = 3;
@@ -30,13 +29,15 @@ pub(super) fn run(
     for script in suite.files.iter().flat_map(|(_, scripts)| scripts).filter(|one| one.name == "warm-up") {
         theirs.play(script)?;
     }
-    let (mut pairs, mut unlike, mut parted) = (0, 0, 0);
+    let mut pairs = 0;
+    let mut unlike = 0;
+    let mut parted = 0;
     for number in options.first..options.first + count {
         let of_groups = [consumer_group_history, share_group_history, streams_group_history];
         let generate = if options.groups { of_groups[number as usize % of_groups.len()] } else { history };
         let text = generate(options.seed, number, options.steps);
         let path = process::root().join(format!("target/random-{}-{number}.txt", options.seed));
-        fs::write(&path, &text).map_err(|e| format!("{}: {e}", path.display()))?;
+        files::write(&path, &text)?;
         let scripts = parse("random", &text, served, &mut suite.macros.clone()).map_err(|e| e.to_string())?;
         for script in &scripts {
             let (mut left, hangs) = theirs.play_history(script)?;

@@ -1,7 +1,7 @@
 //! The table of stock clients (e2e/clients.toml), what each needs installed, and one run of one program.
 
 use crate::launch::secured::Secured;
-use crate::process;
+use crate::{files, process};
 use serde::Deserialize;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// One client; e2e/README.md says what each field means.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Client {
+pub(crate) struct Client {
     pub(crate) name: String,
     pub(crate) title: String,
     pub(crate) language: String,
@@ -69,9 +69,9 @@ pub(crate) struct Task<'a> {
 }
 
 /// Reads e2e/clients.toml and keeps the clients asked for; all of them when none is named.
-pub fn load(names: &[String]) -> Result<Vec<Client>, String> {
+pub(crate) fn load(names: &[String]) -> Result<Vec<Client>, String> {
     let path = process::root().join("e2e/clients.toml");
-    let text = fs::read_to_string(&path).map_err(|e| format!("cannot read {}: {e}", path.display()))?;
+    let text = files::read(&path)?;
     let table: Table = toml::from_str(&text).map_err(|e| format!("{}: {e}", path.display()))?;
     let known: Vec<_> = table.client.iter().map(|c| c.name.clone()).collect();
     if let Some(name) = names.iter().find(|name| !known.contains(name)) {
@@ -79,6 +79,11 @@ pub fn load(names: &[String]) -> Result<Vec<Client>, String> {
     }
     let wanted = |client: &Client| names.is_empty() || names.contains(&client.name);
     Ok(table.client.into_iter().filter(wanted).collect())
+}
+
+/// Installs and builds the client of this name.
+pub fn prepare(name: &str) -> Result<(), String> {
+    load(&[name.to_owned()])?.iter().try_for_each(Client::prepare)
 }
 
 fn cache() -> PathBuf {
@@ -102,9 +107,10 @@ impl Client {
     }
 
     /// Installs what the client needs, when its manifests or commands changed, and builds its program.
-    pub fn prepare(&self) -> Result<(), String> {
-        let (folder, out) = (self.folder(), self.out());
-        fs::create_dir_all(&out).map_err(|e| format!("cannot make {}: {e}", out.display()))?;
+    pub(crate) fn prepare(&self) -> Result<(), String> {
+        let folder = self.folder();
+        let out = self.out();
+        files::create_folder(&out)?;
         if let Some(package) = &self.needs {
             process::install_package(package)?;
         }
@@ -115,7 +121,7 @@ impl Client {
             for words in &self.install {
                 process::run(&folder, &self.words(words))?;
             }
-            fs::write(&stamp, wanted).map_err(|e| format!("cannot write {}: {e}", stamp.display()))?;
+            files::write(&stamp, wanted)?;
         }
         for words in &self.build {
             process::run(&folder, &self.words(words))?;
@@ -128,8 +134,7 @@ impl Client {
         let mut text = format!("{:?}\n", self.install);
         for name in &self.manifests {
             let path = folder.join(name);
-            let manifest =
-                fs::read_to_string(&path).map_err(|e| format!("cannot read {}: {e}", path.display()))?;
+            let manifest = files::read(&path)?;
             text.push_str(&manifest);
         }
         Ok(text)
@@ -164,7 +169,8 @@ fn judge(output: &process::Output) -> Verdict {
         return Verdict::new(Mark::Fail, format!("no end after {limit} s, killed"));
     };
     let mut lines = output.stdout.lines().filter(|line| !line.trim().is_empty());
-    let (line, more) = (lines.next().unwrap_or_default(), lines.next());
+    let line = lines.next().unwrap_or_default();
+    let more = lines.next();
     if more.is_some() {
         return Verdict::new(Mark::Fail, "more than one line on stdout");
     }

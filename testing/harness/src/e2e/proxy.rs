@@ -67,7 +67,8 @@ impl State {
 impl Proxy {
     /// Listens on two free ports; connections to the first are passed to `broker`.
     pub(crate) fn start(broker: SocketAddr) -> Result<Proxy, String> {
-        let (control, state) = (listen()?, Arc::new(State::default()));
+        let control = listen()?;
+        let state = Arc::new(State::default());
         let proxy =
             Proxy { port: relay(&state, broker)?, control: port_of(&control)?, state: Arc::clone(&state) };
         thread::spawn(move || {
@@ -86,7 +87,8 @@ impl Proxy {
 }
 
 fn relay(state: &Arc<State>, broker: SocketAddr) -> Result<u16, String> {
-    let (clients, state) = (listen()?, Arc::clone(state));
+    let clients = listen()?;
+    let state = Arc::clone(state);
     let port = port_of(&clients)?;
     thread::spawn(move || clients.incoming().flatten().for_each(|client| link(&state, client, broker)));
     Ok(port)

@@ -1,7 +1,7 @@
 //! The table of expected skips. Without it, a scenario that a client program has lost would pass as skipped.
 
 use super::clients::{Mark, Verdict};
-use crate::process;
+use crate::{files, process};
 use serde::Deserialize;
 
 const FILE: &str = "e2e/expected-skips.toml";
@@ -29,7 +29,7 @@ pub(super) struct ExpectedSkips {
 
 impl ExpectedSkips {
     pub(super) fn load(against: &str) -> Result<ExpectedSkips, String> {
-        let text = std::fs::read_to_string(process::root().join(FILE)).map_err(|e| format!("{FILE}: {e}"))?;
+        let text = files::read(&process::root().join(FILE))?;
         let mut entries = toml::from_str::<Table>(&text).map_err(|e| format!("{FILE}: {e}"))?.skip;
         let target = if TARGETS.contains(&against) { against } else { "ottla" };
         entries.retain(|entry| entry.against.iter().any(|name| name == target));

@@ -1,11 +1,11 @@
 //! `ottla tap` between a client and the broker, with every frame written to a file.
 
 use crate::process::{self, Guard};
-use std::fs::File;
-use std::net::{SocketAddr, TcpStream};
+use crate::{files, launch};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// A running tap.
 pub(crate) struct Tap {
@@ -18,25 +18,17 @@ pub(crate) struct Tap {
 impl Tap {
     /// Starts one for a client and returns when it takes connections.
     pub(crate) fn start(broker: SocketAddr, client: &str) -> Result<Tap, String> {
-        let folder = process::root().join("target/e2e");
-        let frames = folder.join(format!("tap-{client}.jsonl"));
-        let log = folder.join(format!("tap-{client}.log"));
-        let create =
-            |path: &PathBuf| File::create(path).map_err(|e| format!("cannot write {}: {e}", path.display()));
+        let folder = files::fresh_folder(&format!("e2e/tap-{client}"))?;
+        let frames = folder.join("frames.jsonl");
+        let log = folder.join("tap.log");
         let address = process::local(process::free_port()?);
-        let mut command = Command::new(super::broker::build_ottla()?);
+        let mut command = Command::new(launch::ottla::build()?);
         command.args(["tap", "--json", "--bytes", "--listen", &address.to_string()]);
         command.args(["--to", &broker.to_string()]);
-        command.stdin(Stdio::null()).stdout(create(&frames)?).stderr(create(&log)?);
+        command.stdin(Stdio::null()).stdout(files::append(&frames)?).stderr(files::append(&log)?);
         let mut guard = Guard::start(&mut command)?;
-        let deadline = Instant::now() + Duration::from_secs(30);
-        while let Err(refused) = TcpStream::connect(address) {
-            let ended = guard.ended()?.is_some();
-            if ended || Instant::now() >= deadline {
-                return Err(format!("ottla tap takes no connections: {refused}; see {}", log.display()));
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        let outcome = guard.await_port(Duration::from_secs(30), address.port());
+        outcome.map_err(|why| format!("ottla tap {why}; see {}", log.display()))?;
         Ok(Tap { address, guard, frames })
     }
 

@@ -1,12 +1,12 @@
 //! What clients and broker said to each other: every frame checked, then counted by API, version and client.
 
 use super::clients::Client;
-use crate::process;
+use crate::{files, process};
 use bytes::Bytes;
 use ottla_wire::ApiKey;
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 
@@ -97,7 +97,8 @@ impl Traffic {
     /// One sentence about the whole.
     pub(crate) fn sentence(&self) -> String {
         let Traffic { counts, frames, bytes, faulty, mistakes } = self;
-        let (pairs, known) = (counts.len(), mistakes.values().sum::<usize>());
+        let pairs = counts.len();
+        let known = mistakes.values().sum::<usize>();
         format!(
             "{frames} frames ({bytes} bytes) of {pairs} APIs and versions through the tap, {faulty} faulty, {known} with a known \
              mistake of the client"
@@ -112,13 +113,8 @@ impl Traffic {
     /// Writes docs/evidence/traffic.md and the table that pages are made from.
     pub(crate) fn write(&self, clients: &[Client]) -> Result<(), String> {
         let root = process::root();
-        let data = root.join("crates/microscope/data");
-        let write = |path: &Path, text: String| {
-            fs::write(path, text).map_err(|e| format!("cannot write {}: {e}", path.display()))
-        };
-        fs::create_dir_all(&data).map_err(|e| format!("cannot make {}: {e}", data.display()))?;
-        write(&root.join("docs/evidence/traffic.md"), page::markdown(self, clients))?;
-        write(&data.join("traffic.tsv"), page::table(self))
+        files::write(&root.join("docs/evidence/traffic.md"), page::markdown(self, clients))?;
+        files::write(&root.join("crates/microscope/data/traffic.tsv"), page::table(self))
     }
 }
 

@@ -1,9 +1,8 @@
 //! Three nodes on one bucket. Each reaches the store through a relay that can hold its bytes back.
 //! As replicas, two of them write every batch to a data object, and one sends small batches to the leader.
 
-use crate::e2e::broker;
-use crate::launch::store::{Store, use_bucket, use_data_objects};
-use crate::process::{self, Guard, ReservedPort};
+use crate::launch::{self, Node, Program, Storage};
+use crate::process::{self, Guard};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -14,78 +13,61 @@ use std::time::{Duration, Instant};
 
 const NODES: usize = 3;
 /// Runs, snapshots and deletions happen within seconds.
-const SETTINGS: [&str; 3] =
-    ["ottla.tail.max.batches=2000", "ottla.snapshot.bytes=4MiB", "ottla.bucket.delete.delay.ms=0"];
+const SETTINGS: [(&str, &str); 3] = [
+    ("ottla.tail.max.batches", "2000"),
+    ("ottla.snapshot.bytes", "4MiB"),
+    ("ottla.bucket.delete.delay.ms", "0"),
+];
 /// The delay in each direction between a node and the store. Without it, the clients' transactions keep a core busy.
 const STORE_DELAY: Duration = Duration::from_millis(8);
 
 /// The longest time for a node to serve after its start, and for a command.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Cluster {
-    nodes: Vec<Node>,
-    store: Store,
+    processes: launch::cluster::Cluster,
+    /// One for each node. It is locked while the node is cut off from the store.
+    gates: Vec<Arc<RwLock<()>>>,
+    /// When each node was started last.
+    starts: [Instant; NODES],
     binary: PathBuf,
-    folder: PathBuf,
     kills: usize,
     pauses: usize,
     /// Whether [`Cluster::check`] has seen a data object in the store.
     pub(super) has_written_data_objects: bool,
 }
 
-struct Node {
-    port: ReservedPort,
-    relay_port: u16,
-    /// Locked while the node is cut off from the store.
-    gate: Arc<RwLock<()>>,
-    guard: Option<Guard>,
-    /// Bytes of its log file when the process started.
-    log_start: usize,
-    started: Instant,
-}
-
 impl Cluster {
     /// Starts the store, but no node.
-    pub(super) fn new(binary: PathBuf, folder: PathBuf) -> Result<Cluster, String> {
-        let store = Store::start(&folder)?;
-        let nodes = (0..NODES).map(|_| {
+    pub(super) fn new(binary: PathBuf, folder: &Path) -> Result<Cluster, String> {
+        let program = Program::Ottla(binary.clone());
+        let mut processes = launch::cluster::Cluster::new(&program, folder, &launch::settings_for_clients())?;
+        let mut gates = Vec::new();
+        for (index, node) in processes.nodes.iter_mut().enumerate() {
             let gate = Arc::default();
-            let relay_port = relay(store.port, Arc::clone(&gate)).map_err(|error| error.to_string())?;
-            Ok(Node {
-                port: ReservedPort::new()?,
-                relay_port,
-                gate,
-                guard: None,
-                log_start: 0,
-                started: Instant::now(),
-            })
-        });
-        Ok(Cluster {
-            nodes: nodes.collect::<Result<_, String>>()?,
-            store,
-            binary,
-            folder,
-            kills: 0,
-            pauses: 0,
-            has_written_data_objects: false,
-        })
+            let port = relay(processes.store.port.number, Arc::clone(&gate)).map_err(|e| e.to_string())?;
+            gates.push(gate);
+            node.storage = Storage::Bucket(port);
+            node.set(SETTINGS);
+            if index > 0 {
+                launch::cluster::use_data_objects(node, 10);
+            }
+        }
+        let starts = [Instant::now(); NODES];
+        Ok(Cluster { processes, gates, starts, binary, kills: 0, pauses: 0, has_written_data_objects: false })
+    }
+
+    fn nodes(&self) -> &[Node] {
+        &self.processes.nodes
     }
 
     pub(super) fn bootstrap(&self) -> String {
-        self.nodes
-            .iter()
-            .map(|node| process::local(node.port.number).to_string())
-            .collect::<Vec<_>>()
-            .join(",")
+        self.nodes().iter().map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
     }
 
     /// The running node that has announced the highest epoch.
     fn leader(&self) -> Option<usize> {
-        let epochs = self
-            .nodes
-            .iter()
-            .enumerate()
-            .filter_map(|(index, node)| Some((node.epoch(&self.folder)?, index)));
+        let epochs = self.nodes().iter().enumerate().filter_map(|(index, node)| Some((epoch(node)?, index)));
         epochs.max().map(|(_, index)| index)
     }
 
@@ -95,20 +77,20 @@ impl Cluster {
         let turn = self.kills % 3;
         self.kills += 1;
         let victim = self.leader().map(|leader| (leader + usize::from(turn == 2)) % NODES);
-        let victim = victim.filter(|victim| self.nodes[*victim].guard.is_some());
-        let victim = victim.or_else(|| self.nodes.iter().position(|node| node.guard.is_some()))?;
+        let victim = victim.filter(|victim| self.nodes()[*victim].process().is_some());
+        let victim = victim.or_else(|| self.nodes().iter().position(|node| node.process().is_some()))?;
         if turn == 1 {
             return Some(self.stop(victim));
         }
         let event = format!("kill -9 of {}", self.describe(victim));
-        self.nodes[victim].guard.take()?.kill();
+        self.processes.nodes[victim].kill();
         Some(event)
     }
 
     /// Sends SIGTERM to a node, and waits for its end. Returns a description of the event.
     pub(super) fn stop(&mut self, index: usize) -> String {
         let event = format!("SIGTERM of {}", self.describe(index));
-        self.nodes[index].guard = None;
+        self.processes.nodes[index].stop();
         event
     }
 
@@ -118,13 +100,12 @@ impl Cluster {
         let turn = self.pauses % 5;
         self.pauses += 1;
         let index = (self.leader().unwrap_or(0) + turn / 2) % NODES;
-        let node = &self.nodes[index];
         let (paused, event) = match turn {
-            0 | 2 => (node.guard.as_ref(), format!("a pause of {}", self.describe(index))),
+            0 | 2 => (self.nodes()[index].process(), format!("a pause of {}", self.describe(index))),
             1 | 3 => (None, format!("a cut between the store and {}", self.describe(index))),
-            _ => (Some(&self.store.guard), "a pause of the store".to_owned()),
+            _ => (Some(&self.processes.store.guard), "a pause of the store".to_owned()),
         };
-        let _cut = paused.is_none().then(|| node.gate.write());
+        let _cut = paused.is_none().then(|| self.gates[index].write());
         paused.into_iter().for_each(Guard::pause);
         sleep(time);
         paused.into_iter().for_each(Guard::resume);
@@ -133,31 +114,27 @@ impl Cluster {
 
     fn describe(&self, index: usize) -> String {
         let role = if self.leader() == Some(index) { "the leader" } else { "the node" };
-        format!("{role} at port {}", self.nodes[index].port.number)
+        format!("{role} at port {}", self.nodes()[index].port)
     }
 
     pub(super) fn nodes_down(&self) -> usize {
-        self.nodes.iter().filter(|node| node.guard.is_none()).count()
+        self.nodes().iter().filter(|node| node.process().is_none()).count()
     }
 
     /// Starts the nodes that do not run, and waits for a leader.
     pub(super) fn restart(&mut self) -> Result<(), String> {
-        for (index, node) in self.nodes.iter_mut().enumerate().filter(|(_, node)| node.guard.is_none()) {
-            let port = node.port.number;
-            node.log_start = std::fs::read(node.log(&self.folder)).map_or(0, |log| log.len());
-            node.started = Instant::now();
-            let mut command = broker::ottla(&self.binary, port, port, &self.folder, &node.log(&self.folder))?;
-            command.arg("--http=off").args(SETTINGS.map(|setting| format!("--set={setting}")));
-            if index > 0 {
-                use_data_objects(&mut command, 10);
+        for (node, start) in self.processes.nodes.iter_mut().zip(&mut self.starts) {
+            if node.process().is_none() {
+                *start = Instant::now();
+                node.program = Program::Ottla(self.binary.clone());
+                node.spawn()?;
             }
-            node.guard = Some(Guard::start(use_bucket(&mut command, node.relay_port))?);
         }
         let begun = Instant::now();
         while self.leader().is_none() {
             self.check()?;
-            if begun.elapsed() > PATIENCE {
-                return Err(format!("no node leads after {PATIENCE:?}"));
+            if begun.elapsed() > TIMEOUT {
+                return Err(format!("no node leads after {TIMEOUT:?}"));
             }
             sleep(Duration::from_millis(20));
         }
@@ -173,11 +150,10 @@ impl Cluster {
 
     /// Whether all nodes have begun to serve. Fails if one takes too long.
     pub(super) fn have_all_joined(&self) -> Result<bool, String> {
-        match self.nodes.iter().find(|node| node.announcement(&self.folder).is_none()) {
-            Some(node) if node.started.elapsed() > PATIENCE => Err(format!(
-                "a node does not serve after {PATIENCE:?}; see {}",
-                node.log(&self.folder).display()
-            )),
+        match self.nodes().iter().zip(self.starts).find(|(node, _)| announcement(node).is_none()) {
+            Some((node, start)) if start.elapsed() > TIMEOUT => {
+                Err(format!("a node does not serve after {TIMEOUT:?}; see {}", node.log().display()))
+            }
             waiting => Ok(waiting.is_none()),
         }
     }
@@ -195,44 +171,31 @@ impl Cluster {
     }
 
     fn level_command(&self, level: Option<&str>) -> Result<serde_json::Value, String> {
-        let leader = &self.nodes[self.leader().ok_or("no node leads")?];
+        let leader = &self.nodes()[self.leader().ok_or("no node leads")?];
         let mut command = Command::new(&self.binary);
-        command
-            .args(["cluster", "level", "-o", "json", "-b"])
-            .arg(process::local(leader.port.number).to_string());
-        let output = process::capture(command.args(level), PATIENCE)?;
+        command.args(["cluster", "level", "-o", "json", "-b"]).arg(leader.address().to_string());
+        let output = process::capture(command.args(level), TIMEOUT)?;
         serde_json::from_str(&output.stdout)
             .map_err(|_| format!("`ottla cluster level` failed: {}", output.stderr.trim()))
     }
 
     /// Fails if a node has ended by itself.
     pub(super) fn check(&mut self) -> Result<(), String> {
-        self.has_written_data_objects = self.has_written_data_objects || self.store.has_data_objects();
-        for node in &mut self.nodes {
-            if let Some(status) = node.guard.as_mut().map_or(Ok(None), Guard::ended)? {
-                return Err(format!("a node ended with {status}; see {}", node.log(&self.folder).display()));
-            }
-        }
-        Ok(())
+        self.has_written_data_objects =
+            self.has_written_data_objects || self.processes.store.has_data_objects();
+        self.processes.nodes.iter_mut().try_for_each(Node::check)
     }
 }
 
-impl Node {
-    /// The last line "Ottla serves on …" of the process.
-    fn announcement(&self, folder: &Path) -> Option<String> {
-        let log = std::fs::read(self.log(folder)).ok().filter(|_| self.guard.is_some())?;
-        let log = String::from_utf8_lossy(log.get(self.log_start..)?);
-        log.lines().rfind(|line| line.starts_with("Ottla serves")).map(str::to_owned)
-    }
+/// The last line "Ottla serves on …" of a running process.
+fn announcement(node: &Node) -> Option<String> {
+    node.process()?;
+    node.output().lines().rfind(|line| line.starts_with("Ottla serves")).map(str::to_owned)
+}
 
-    /// The epoch that the process leads.
-    fn epoch(&self, folder: &Path) -> Option<u32> {
-        self.announcement(folder)?.split_once(", epoch ")?.1.split(',').next()?.parse().ok()
-    }
-
-    fn log(&self, folder: &Path) -> PathBuf {
-        folder.with_file_name(format!("node-{}.log", self.port.number))
-    }
+/// The epoch that the process leads.
+fn epoch(node: &Node) -> Option<u32> {
+    announcement(node)?.split_once(", epoch ")?.1.split(',').next()?.parse().ok()
 }
 
 /// Returns the relay's port. Requests that were held back still arrive, even if their sender has given up.

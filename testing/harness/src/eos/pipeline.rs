@@ -167,7 +167,8 @@ impl<'a> Pipeline<'a> {
                 start(self.options.client, format!("work-{slot}"), &words)
             }
             Role::Mix(slot) => {
-                let (slot, others) = (slot.to_string(), format!("{INPUT},{OUTPUT}"));
+                let slot = slot.to_string();
+                let others = format!("{INPUT},{OUTPUT}");
                 let words = ["mix", bootstrap, MIX, &others, &slot, &seed];
                 start(Client::Librdkafka, format!("mix-{slot}"), &words)
             }
@@ -263,7 +264,8 @@ impl<'a> Pipeline<'a> {
     /// Waits until so many more records were moved.
     fn progress(&mut self, records: u64) -> Result<(), String> {
         let mut last = self.scene.ledger.moved();
-        let (goal, mut moved_at) = (last + records, Instant::now());
+        let goal = last + records;
+        let mut moved_at = Instant::now();
         while last < goal {
             self.feed(last, moved_at)?;
             self.watch()?;
@@ -433,16 +435,18 @@ impl<'a> Pipeline<'a> {
             self.watch()?;
         }
         self.filler.finish(STUCK).map_err(|error| format!("the filler {error}"))?;
-        let (scene, seconds) = (self.scene, STUCK.as_secs().to_string());
+        let scene = self.scene;
+        let seconds = STUCK.as_secs().to_string();
         let words = ["drained", &scene.bootstrap, GROUP, INPUT, &seconds];
         loop {
-            let (moved, mut drained) =
-                (scene.ledger.moved(), scene.start(Client::FranzGo, "drained", &words)?.0);
+            let moved = scene.ledger.moved();
+            let mut drained = scene.start(Client::FranzGo, "drained", &words)?.0;
             while !drained.has_ended()? || !self.sleepers.is_empty() || !self.zombies.is_empty() {
                 self.watch()?;
             }
             // On a busy machine, the workers may need longer than one wait.
-            let (outcome, now_moved) = (drained.finish(STUCK), scene.ledger.moved());
+            let outcome = drained.finish(STUCK);
+            let now_moved = scene.ledger.moved();
             if outcome.is_ok() || now_moved == moved || now_moved > self.fed {
                 return outcome.map_err(|error| format!("the input is not consumed; drained {error}"));
             }

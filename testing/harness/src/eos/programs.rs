@@ -63,14 +63,9 @@ impl Client {
 
 /// Installs and builds the programs: of the client that works, and of those two that read.
 pub(crate) fn prepare(worker: Client) -> Result<(), String> {
-    let mut names = vec!["confluent-kafka".to_owned(), "franz-go".to_owned()];
-    if worker == Client::Java {
-        names.push("java".to_owned());
-    }
-    for client in clients::load(&names)? {
-        client.prepare()?;
-    }
-    Ok(())
+    clients::prepare("confluent-kafka")?;
+    clients::prepare("franz-go")?;
+    if worker == Client::Java { clients::prepare("java") } else { Ok(()) }
 }
 
 /// What the programs said so far, and how much was moved.

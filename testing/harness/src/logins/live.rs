@@ -1,12 +1,10 @@
 //! Starts Apache Kafka and Ottla with the same JAAS line, JAAS file and key set, and logs in on both.
 
-use crate::e2e::broker;
-use crate::launch::kafka;
-use crate::process::{self, free_port};
+use crate::launch::{Node, Program};
+use crate::{files, process};
 use ottla_wire::messages::{Request, SaslAuthenticateRequest, SaslHandshakeRequest};
 use ottla_wire::{Message, frame};
 use std::error::Error;
-use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -59,45 +57,24 @@ struct Login {
 }
 
 /// `tables` is the folder with tokens that have just been signed.
-pub(super) fn compare(tables: &Path, binary: &Path) -> Result<(), String> {
-    let port = free_port()?;
-    let line_port = free_port()?;
-    let file_port = free_port()?;
+pub(super) fn compare(tables: &Path, ottla: Program) -> Result<(), String> {
     let keys = format!("file:{}", tables.join("token_keys.json").display());
     let jaas_file = tables.join("jaas.conf");
-    fs::write(&jaas_file, jaas_text()).map_err(|e| format!("cannot write {}: {e}", jaas_file.display()))?;
+    files::write(&jaas_file, jaas_text())?;
     let java_options = format!(
         "-Djava.security.auth.login.config={} -Dsecret=from-property -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={keys}",
         jaas_file.display()
     );
-    let logins = logins(tables, line_port, file_port)?;
-    let listeners =
-        format!("PLAINTEXT://127.0.0.1:{port},LINE://127.0.0.1:{line_port},FILE://127.0.0.1:{file_port}");
-    let settings = settings(&listeners, &keys);
-
-    let folder = kafka::fresh_folder("logins")?;
-    fs::create_dir_all(&folder).map_err(|e| format!("cannot make {}: {e}", folder.display()))?;
-    let log = folder.join("ottla.log");
-    let mut ottla = broker::ottla(binary, port, port, &folder.join("ottla"), &log)?;
-    ottla
-        .args(settings.iter().map(|(name, value)| format!("--set={name}={value}")))
-        .env("KAFKA_OPTS", &java_options);
-    let ottla = broker::wait_until_ready(ottla, port, &log)?;
-    check("Ottla", &logins)?;
-    ottla.kill();
-
-    let controller = process::local(free_port()?);
-    let escaped = settings.into_iter().map(|(name, value)| (name, value.replace('\\', r"\\")));
-    let of_kafka = [
-        ("listeners".to_owned(), format!("{listeners},CONTROLLER://{controller}")),
-        ("controller.quorum.voters".to_owned(), format!("1@{controller}")),
-    ];
-    let settings = escaped.chain(of_kafka).collect();
-    let options = kafka::Options { port, advertised: port, listeners: Vec::new(), folder, settings };
-    let mut command = kafka::prepare(&options)?;
-    command.env("JDK_JAVA_OPTIONS", java_options);
-    let _node = kafka::start_prepared(command, &options)?;
-    check("Apache Kafka", &logins)
+    for (program, variable) in [(ottla, "KAFKA_OPTS"), (Program::Kafka, "JDK_JAVA_OPTIONS")] {
+        let mut node = Node::new(program, files::fresh_folder("logins/broker")?)?;
+        let line_port = node.listen("LINE", "SASL_PLAINTEXT")?;
+        let file_port = node.listen("FILE", "SASL_PLAINTEXT")?;
+        configure(&mut node, &keys);
+        node.environment.push((variable, java_options.clone()));
+        node.start()?;
+        check(&node.program.title(), &logins(tables, line_port, file_port)?)?;
+    }
+    Ok(())
 }
 
 fn jaas_text() -> String {
@@ -109,12 +86,8 @@ fn jaas_text() -> String {
     )
 }
 
-fn settings(listeners: &str, keys: &str) -> Vec<(String, String)> {
-    let protocols = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,LINE:SASL_PLAINTEXT,FILE:SASL_PLAINTEXT";
-    let settings = [
-        ("listeners", listeners),
-        ("advertised.listeners", listeners),
-        ("listener.security.protocol.map", protocols),
+fn configure(node: &mut Node, keys: &str) {
+    node.set([
         ("sasl.enabled.mechanisms", "PLAIN"),
         ("listener.name.line.sasl.enabled.mechanisms", "PLAIN,OAUTHBEARER"),
         ("listener.name.line.plain.sasl.jaas.config", &format!("{PLAIN} {LINE_OPTIONS}")),
@@ -126,8 +99,7 @@ fn settings(listeners: &str, keys: &str) -> Vec<(String, String)> {
         ("sasl.oauthbearer.jwks.endpoint.url", keys),
         ("sasl.oauthbearer.expected.issuer", "idp"),
         ("sasl.oauthbearer.expected.audience", "kafka,second"),
-    ];
-    settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+    ]);
 }
 
 fn logins(tables: &Path, line_port: u16, file_port: u16) -> Result<Vec<Login>, String> {
@@ -142,8 +114,7 @@ fn logins(tables: &Path, line_port: u16, file_port: u16) -> Result<Vec<Login>, S
             succeeds,
         }));
     }
-    let table =
-        fs::read_to_string(tables.join("tokens.tsv")).map_err(|e| format!("cannot read tokens.tsv: {e}"))?;
+    let table = files::read(&tables.join("tokens.tsv"))?;
     for case in TOKENS {
         let mut rows = table.lines().map(|line| line.split('\t').collect::<Vec<_>>());
         let row = rows.find(|row| row[0] == case).ok_or_else(|| format!("tokens.tsv has no row {case}"))?;

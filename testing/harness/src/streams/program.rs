@@ -1,7 +1,7 @@
 //! The application and its helpers (e2e/streams): how they are built and started, and what they say.
 
-use crate::process;
 use crate::program::Running;
+use crate::{files, process};
 use serde::Deserialize;
 use std::fs;
 use std::path::PathBuf;
@@ -17,16 +17,17 @@ fn out() -> PathBuf {
 
 /// Fetches and builds the programs.
 pub(crate) fn prepare() -> Result<(), String> {
-    let (folder, out) = (process::root().join("e2e/streams"), out());
+    let folder = process::root().join("e2e/streams");
+    let out = out();
     let pom = folder.join("pom.xml");
-    let pom = fs::read_to_string(&pom).map_err(|e| format!("cannot read {}: {e}", pom.display()))?;
+    let pom = files::read(&pom)?;
     let stamp = out.join("installed");
-    fs::create_dir_all(&out).map_err(|e| format!("cannot make {}: {e}", out.display()))?;
+    files::create_folder(&out)?;
     let out = out.display();
     if fs::read_to_string(&stamp).map_or(true, |done| done != pom) {
         let target = format!("-DoutputDirectory={out}/jars");
         process::run(&folder, &["mvn", "-q", "-B", "dependency:copy-dependencies", &target])?;
-        fs::write(&stamp, pom).map_err(|e| format!("cannot write {}: {e}", stamp.display()))?;
+        files::write(&stamp, pom)?;
     }
     let build = format!("javac -d {out}/classes -cp '{out}/jars/*' src/*.java");
     process::run(&folder, &["sh", "-c", &build])

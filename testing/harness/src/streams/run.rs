@@ -122,7 +122,8 @@ impl<'a> Run<'a> {
     /// Waits for so many more updates.
     fn progress(&mut self, updates: u64) -> Result<(), String> {
         let mut last = self.scene.ledger.sum(Kind::Updates);
-        let (goal, mut moved_at) = (last + updates, Instant::now());
+        let goal = last + updates;
+        let mut moved_at = Instant::now();
         while last < goal {
             self.feed(last)?;
             self.watch()?;
@@ -246,7 +247,8 @@ impl<'a> Run<'a> {
 
     /// What all instances have in their stores, when that is twice the same: a rebalance may be on its way.
     fn settled(&mut self) -> Result<Vec<String>, String> {
-        let (mut last, deadline) = (None, Instant::now() + STUCK);
+        let mut last = None;
+        let deadline = Instant::now() + STUCK;
         while Instant::now() < deadline {
             self.watch()?;
             let mut instances = std::mem::take(&mut self.instances);
@@ -267,7 +269,8 @@ impl<'a> Run<'a> {
     /// What an instance has in its stores; none if it gave up.
     fn dump(&self, instance: &mut Running) -> Result<Option<Vec<String>>, String> {
         let ledger = &self.scene.ledger;
-        let (dumped, stored) = (ledger.count(Kind::Dumped), ledger.count(Kind::Stored));
+        let dumped = ledger.count(Kind::Dumped);
+        let stored = ledger.count(Kind::Stored);
         let deadline = Instant::now() + STUCK;
         // It may have ended just now.
         let asked = instance.say("dump").is_ok();

@@ -11,7 +11,8 @@ pub(super) fn table(traffic: &Traffic) -> String {
     for ((key, version), clients) in &traffic.counts {
         for (client, counts) in clients {
             let Counts { requests, request_bytes, responses, response_bytes } = counts;
-            let (number, name) = (key.0, key.name());
+            let number = key.0;
+            let name = key.name();
             let _ = writeln!(
                 text,
                 "{number}\t{name}\t{version}\t{client}\t{requests}\t{request_bytes}\t{responses}\t{response_bytes}"

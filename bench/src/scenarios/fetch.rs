@@ -1,0 +1,77 @@
+//! The throughput of consumers.
+
+use crate::figures::{CPU_PER_GB, MEGABYTES, READ_BY_SCAN};
+use crate::goal::Goal;
+use crate::scenario::{Case, Scenario};
+use crate::sides::Side::{KafkaCache, OttlaDisk, Sink, SinkCold, SinkDiscard, SinkFile};
+use crate::work::Work;
+
+const RECENT: &str = "8 MiB that were just written";
+const CACHED: &str = "256 MiB from the page cache";
+
+fn cached(mebibytes: u64, consumers: u32) -> Work {
+    Work::Fetch { mebibytes, is_cold: false, consumers }
+}
+
+pub(super) fn by_source() -> Scenario {
+    const COLD: &str = "512 MiB from the disk";
+    let cold = Work::Fetch { mebibytes: 512, is_cold: true, consumers: 1 };
+    Scenario {
+        name: "fetch-by-source",
+        title: "Fetch from memory, from the page cache and from the disk, compared with the limit of each",
+        method: "One connection fetches at most 1 MiB at a time, and compares every checksum. Before reads from the \
+                 disk, the broker's files are dropped from the page cache.",
+        cases: vec![
+            Case::new(RECENT, cached(8, 1), &[Sink, OttlaDisk, KafkaCache]),
+            Case::new(CACHED, cached(256, 1), &[SinkFile, OttlaDisk, KafkaCache]),
+            Case::new(COLD, cold, &[SinkCold, OttlaDisk, KafkaCache]),
+        ],
+        goals: vec![
+            Goal::new(MEGABYTES, RECENT, OttlaDisk).by(KafkaCache).at_least(1.3),
+            Goal::new(MEGABYTES, CACHED, OttlaDisk).by(KafkaCache).at_least(1.3),
+            Goal::new(MEGABYTES, RECENT, OttlaDisk).by(Sink).at_least(0.7),
+            Goal::new(MEGABYTES, CACHED, OttlaDisk).by(SinkFile).at_least(0.7),
+            Goal::new(MEGABYTES, COLD, OttlaDisk).by(SinkCold).at_least(0.8),
+        ],
+        ..Scenario::SHORT
+    }
+}
+
+pub(super) fn consumers() -> Scenario {
+    const SHARED: &str = "100 consumers of the same 32 MiB";
+    let sides = [OttlaDisk, KafkaCache, SinkDiscard];
+    let goals = [RECENT, CACHED, SHARED].map(|case| {
+        [
+            Goal::new(MEGABYTES, case, OttlaDisk).by(KafkaCache).at_least(2.0),
+            Goal::new(CPU_PER_GB, case, OttlaDisk).by(KafkaCache).at_most(0.5),
+        ]
+    });
+    Scenario {
+        name: "fetch-consumers",
+        title: "Rate and CPU of one consumer and of 100, compared with Apache Kafka",
+        method: "A consumer fetches at most 1 MiB at a time, compares every checksum, and begins again at the end. \
+                 The sink sends one prepared response repeatedly, so it shows the limit.",
+        cases: vec![
+            Case::warm_up(cached(8, 1), &[KafkaCache], 3000),
+            Case::new(RECENT, cached(8, 1), &sides),
+            Case { warm_millis: 1000, ..Case::new(CACHED, cached(256, 1), &sides) },
+            Case { warm_millis: 1000, ..Case::new(SHARED, cached(32, 100), &sides) },
+        ],
+        goals: goals.concat(),
+        ..Scenario::long()
+    }
+}
+
+pub(super) fn large_batches() -> Scenario {
+    const CASE: &str = "1 MiB batches of 3 producers";
+    Scenario {
+        name: "fetch-large-batches",
+        title: "Large batches from the disk, compared with a raw scan",
+        method: "The producers write twice `--megabytes`. When the broker has stopped writing, its files are dropped \
+                 from the page cache, and one consumer reads all three partitions. The raw scan reads a file of the \
+                 same size in pieces of 1 MiB with direct I/O.",
+        cases: vec![Case::new(CASE, Work::Readback, &[OttlaDisk])],
+        goals: vec![Goal::new(READ_BY_SCAN, CASE, OttlaDisk).at_least(0.8)],
+        ..Scenario::long()
+    }
+}

@@ -1,0 +1,151 @@
+//! The kinds of work that a case can measure, as data. `measure` performs them.
+
+use crate::sides::Side;
+
+/// What is measured.
+#[derive(Clone, Copy)]
+pub(crate) enum Work {
+    /// Produce as fast as answers allow.
+    Produce(Load),
+    /// The same, while retention limits the topic to 4 GiB.
+    Sustained(Load),
+    /// The same, then read the resident memory, and restart after `kill -9`.
+    ProduceAndRestart(Load),
+    /// Produce at a rate, whatever the answers, with consumers that follow.
+    Paced {
+        load: Load,
+        rate: Rate,
+        consumers: u32,
+    },
+    /// Produce at a rate during other work.
+    During {
+        load: Load,
+        rate: Rate,
+        background: Background,
+    },
+    /// Produce 50 MiB a second to a topic that keeps 64 MiB.
+    Retention,
+    /// One record after the other, from the producer to the consumer.
+    EndToEnd,
+    /// Fetch bytes that were produced before, from the page cache or from the disk. Each consumer reads all.
+    Fetch {
+        mebibytes: u64,
+        is_cold: bool,
+        consumers: u32,
+    },
+    /// Produce large batches, then read them from the disk, and scan a file of the same size.
+    Readback,
+    /// Produce records of this many bytes with a stock client.
+    ProduceWith {
+        client: Client,
+        record: u32,
+    },
+    /// Consume with a stock client.
+    ConsumeWith(Client),
+    /// `ottla produce`, `ottla consume` and kcat.
+    Commands,
+    Transactions(Transactions),
+    /// Start a process, which no other case shares.
+    Start(Start),
+}
+
+impl Work {
+    pub(crate) fn rate(self) -> Option<Rate> {
+        match self {
+            Work::Paced { rate, .. } | Work::During { rate, .. } => Some(rate),
+            _ => None,
+        }
+    }
+
+    /// The stock client, if the work has one.
+    pub(crate) fn client(self) -> Option<Client> {
+        match self {
+            Work::ProduceWith { client, .. } | Work::ConsumeWith(client) => Some(client),
+            Work::Transactions(transactions) => transactions.client,
+            _ => None,
+        }
+    }
+}
+
+/// What a producer program sends.
+#[derive(Clone, Copy)]
+pub(crate) struct Load {
+    /// Bytes of a record's value.
+    pub(crate) record: u32,
+    /// Bytes that a batch has at most, if one record is not larger.
+    pub(crate) batch: u32,
+    /// Connections, each with a producer id of its own.
+    pub(crate) producers: u32,
+    /// Requests of a connection that wait for their answers, at most.
+    pub(crate) in_flight: u32,
+    pub(crate) partitions: u32,
+    /// The number of partitions that receive records; 0 means all.
+    pub(crate) active: u32,
+    /// Partitions that one request writes to.
+    pub(crate) each: u32,
+}
+
+impl Load {
+    /// One producer with Kafka's defaults: batches of 16 KiB, five in flight.
+    pub(crate) const DEFAULT: Load =
+        Load { record: 1024, batch: 16 << 10, producers: 1, in_flight: 5, partitions: 1, active: 0, each: 1 };
+    pub(crate) const LARGE: Load = Load { batch: 1 << 20, in_flight: 4, ..Load::DEFAULT };
+    /// A paced client does not wait for answers, so requests accumulate at a slow broker.
+    pub(crate) const PACED: Load = Load { in_flight: 1000, ..Load::DEFAULT };
+    /// One record in a request, and one request at a time.
+    pub(crate) const SINGLE: Load = Load { batch: 1024, in_flight: 1, ..Load::DEFAULT };
+
+    /// Each producer has its own partition.
+    pub(crate) fn times(self, producers: u32) -> Load {
+        Load { producers, partitions: producers, ..self }
+    }
+}
+
+/// The speed of a paced load.
+#[derive(Clone, Copy)]
+pub(crate) enum Rate {
+    /// 10^6 bytes of batches a second.
+    Megabytes(u32),
+    /// The requests a second that a side has reached so far in an earlier case of the scenario, divided by `parts`.
+    PartOf { parts: u32, case: &'static str, side: Side },
+}
+
+/// Work of a broker that competes with producers. Next to a sink, a thread does similar work on a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Background {
+    Backlog,
+    Rewrite,
+    Snapshots,
+    Compaction,
+}
+
+/// A stock client.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Client {
+    Java,
+    Librdkafka,
+}
+
+/// Transactions that write records to one partition, commit one offset, and end.
+#[derive(Clone, Copy)]
+pub(crate) struct Transactions {
+    /// None for raw frames.
+    pub(crate) client: Option<Client>,
+    /// The version of the transaction protocol.
+    pub(crate) version: u8,
+    pub(crate) producers: u32,
+    pub(crate) records: u32,
+}
+
+/// The end of the measured time, and the data with which a broker starts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Start {
+    /// Without data, until a record of a new topic is acknowledged.
+    FirstRecord,
+    /// Without data, until the first answer.
+    Empty,
+    /// With 10,000 partitions after `kill -9`, until the first answer.
+    Partitions,
+    /// With 500 MiB of log to replay after `kill -9`, until the first answer.
+    FullTail,
+}

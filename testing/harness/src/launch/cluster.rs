@@ -1,0 +1,44 @@
+//! Three nodes of Ottla on one bucket, with the store of that bucket.
+
+use super::store::Store;
+use super::{Node, Program, Storage};
+use std::path::Path;
+
+pub(crate) const TITLE: &str = "Ottla, three nodes on a bucket";
+
+pub(crate) struct Cluster {
+    /// Declared first, so that the nodes stop while the store still runs.
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) store: Store,
+}
+
+impl Cluster {
+    /// Starts the store, but no node.
+    pub(crate) fn new(
+        program: &Program,
+        folder: &Path,
+        settings: &[(String, String)],
+    ) -> Result<Cluster, String> {
+        let store = Store::start(&folder.join("store"))?;
+        let mut nodes = Vec::new();
+        for number in 1..=3 {
+            let mut node = Node::new(program.clone(), folder.join(format!("node-{number}")))?;
+            node.storage = Storage::Bucket(store.port.number);
+            node.flags.push("--http=off".to_owned());
+            node.set(settings.to_vec());
+            nodes.push(node);
+        }
+        Ok(Cluster { nodes, store })
+    }
+
+    /// Kills the nodes that run, and starts all in their order. So the first one leads.
+    pub(crate) fn start(&mut self) -> Result<(), String> {
+        self.nodes.iter_mut().rev().for_each(Node::kill);
+        self.nodes.iter_mut().try_for_each(Node::start)
+    }
+}
+
+/// Makes a node write the batches of every acknowledged Produce to a data object while it is a replica.
+pub(crate) fn use_data_objects(node: &mut Node, flush_millis: u32) {
+    node.set([("ottla.cluster.inline.max.bytes", 0), ("ottla.cluster.flush.ms", flush_millis)]);
+}
