@@ -179,6 +179,36 @@ def ended(by_partition, partitions):
     return all(by_partition.get(p, [])[-1:] == [END] for p in range(partitions))
 
 
+class Reader:
+    """Reads all partitions from the beginning without a group. A subclass has the consumer `c`, and a method `step`."""
+
+    def __init__(self, partitions):
+        self.partitions = partitions
+        self.values = {p: [] for p in range(partitions)}
+
+    def until(self, condition, what):
+        until(what, lambda: condition() or self.step(), pause=0)
+
+    def to_end(self):
+        self.until(lambda: ended(self.values, self.partitions), "the end records")
+        self.c.close()
+        return self.values
+
+
+def play_reconnect(produce, flush):
+    """idempotent-reconnect: `produce(start, stop)` queues these numbers."""
+    produce(0, 100)
+    flush()
+    lost = LostAnswer()
+    produce(100, 200)
+    flush()
+    lost.check()
+    produce(200, 250)
+    proxy("drop")
+    produce(250, 300)
+    flush()
+
+
 def check_reconnect(by_partition):
     """idempotent-reconnect: 300 values, each once, ascending."""
     for p in range(2):
@@ -207,3 +237,50 @@ def check_copied(committed, everything):
     count = sum(len(values) - 1 for values in everything.values())
     check(count > 200, f"the aborted round left nothing: {count} records")
     log(count - 200, "records of the aborted round stayed hidden")
+
+
+# groups; `member` starts a thread with `assigned`, `values`, `rebalances`, `error` and `leave()`
+
+
+def shared(a, b):
+    check(not (a.error or b.error), f"a member failed: {a.error or b.error!r}")
+    return len(a.assigned) == len(b.assigned) == 2 and len(a.assigned | b.assigned) == 4
+
+
+def play_rebalance(produce, member):
+    """group-rebalance: `produce(start, stop)` writes these numbers."""
+    produce(0, 80)
+    a = member()
+    until("A has read 80 records", lambda: a.error or len(a.values) == 80)
+    equal(a.assigned, {0, 1, 2, 3}, "A's partitions")
+    b = member()
+    until("2 partitions each", lambda: shared(a, b))
+    produce(80, 140)
+    until("60 more", lambda: a.error or b.error or len(a.values) + len(b.values) >= 140)
+    a.leave()
+    until("B has all", lambda: b.error or b.assigned == {0, 1, 2, 3})
+    produce(140, 200)
+    until("all records", lambda: b.error or len(a.values) + len(b.values) >= 200)
+    b.leave()
+    equal((a.error, b.error), (None, None), "errors")
+    equal(sorted(map(int, a.values + b.values)), list(range(200)), "records read")
+
+
+def play_static_member(member, provoke=lambda fenced: None):
+    """static-member: returns the error of the member that was fenced."""
+    a, b = member("a"), member("b")
+    until("2 partitions each", lambda: shared(a, b))
+    kept, rebalances = set(b.assigned), a.rebalances
+    b.leave()
+    b2 = member("b")
+    until("B2 has partitions", lambda: b2.error or b2.assigned)
+    equal(b2.assigned, kept, "B2's partitions")
+    b3 = member("b")
+    until("B3 has partitions", lambda: b3.error or b3.assigned)
+    equal(b3.assigned, kept, "B3's partitions")
+    provoke(b2)
+    until("B2 is fenced", lambda: b2.error)
+    equal(a.rebalances, rebalances, "A's rebalances")
+    a.leave()
+    b3.leave()
+    return b2.error

@@ -32,7 +32,7 @@ from confluent_kafka.admin import (
 )
 
 import contract
-from contract import END, LostAnswer, check, equal, log, until
+from contract import END, check, equal, log, until
 
 
 @functools.cache
@@ -101,14 +101,11 @@ def poll(c):
     return message
 
 
-class Reader:
-    """Reads all partitions from the beginning without a group."""
-
+class Reader(contract.Reader):
     def __init__(self, bootstrap, topic, partitions, isolation):
         self.c = consumer(bootstrap, f"{topic}-reader", isolation_level=isolation)
         self.c.assign([TopicPartition(topic, p, 0) for p in range(partitions)])
-        self.partitions = partitions
-        self.values = {p: [] for p in range(partitions)}
+        super().__init__(partitions)
         self.messages = []
 
     def step(self):
@@ -116,14 +113,6 @@ class Reader:
         if message is not None:
             self.messages.append(message)
             self.values[message.partition()].append(message.value())
-
-    def until(self, condition, what):
-        until(what, lambda: condition() or self.step(), pause=0)
-
-    def to_end(self):
-        self.until(lambda: contract.ended(self.values, self.partitions), "the end records")
-        self.c.close()
-        return self.values
 
 
 def read_to_end(bootstrap, topic, partitions, isolation):
@@ -287,21 +276,7 @@ def group_rebalance(bootstrap, run_id):
             send(p, run_id, i % 4, b"%d" % i)
         flush(p)
 
-    produce(0, 80)
-    a = Member(bootstrap, run_id, group)
-    until("A has read 80 records", lambda: a.error or len(a.values) == 80)
-    equal(a.assigned, {0, 1, 2, 3}, "A's partitions")
-    b = Member(bootstrap, run_id, group)
-    until("2 partitions each", lambda: shared(a, b))
-    produce(80, 140)
-    until("60 more", lambda: a.error or b.error or len(a.values) + len(b.values) >= 140)
-    a.leave()
-    until("B has all", lambda: b.error or b.assigned == {0, 1, 2, 3})
-    produce(140, 200)
-    until("all records", lambda: b.error or len(a.values) + len(b.values) >= 200)
-    b.leave()
-    equal((a.error, b.error), (None, None), "errors")
-    equal(sorted(map(int, a.values + b.values)), list(range(200)), "records read")
+    contract.play_rebalance(produce, lambda: Member(bootstrap, run_id, group))
     c = consumer(bootstrap, group)
     offsets = c.committed([TopicPartition(run_id, p) for p in range(4)], timeout=30)
     equal([tp.offset for tp in offsets], [50] * 4, "committed offsets")
@@ -313,7 +288,7 @@ def group_migration(bootstrap, run_id):
     members = [Member(bootstrap, run_id, group)]
     for step, protocol in enumerate(["classic", "consumer", "consumer", "classic", "classic"]):
         members.append(Member(bootstrap, run_id, group, group_protocol=protocol))
-        until(f"2 partitions each in step {step}", lambda: shared(*members[-2:]))
+        until(f"2 partitions each in step {step}", lambda: contract.shared(*members[-2:]))
         for i in range(40 * step, 40 * step + 40):
             send(p, run_id, i % 4, b"%d" % i)
         flush(p)
@@ -358,36 +333,15 @@ def share_consume(bootstrap, run_id):
     equal(counts, {i: [[1], [1, 2], [1], [1, 2, 3]][i % 4] for i in range(41)}, "delivery counts")
 
 
-def shared(a, b):
-    if a.error or b.error:
-        raise KafkaException(a.error or b.error)
-    return len(a.assigned) == len(b.assigned) == 2 and len(a.assigned | b.assigned) == 4
-
-
 def static_member(bootstrap, run_id):
     create(bootstrap, run_id, 4)
 
     def member(name):
         return Member(bootstrap, run_id, f"{run_id}-g", group_instance_id=f"{run_id}-{name}")
 
-    a, b = member("a"), member("b")
-    until("2 partitions each", lambda: shared(a, b))
-    mine, rebalances = b.assigned, a.rebalances
-    kept = set(mine)
-    b.leave()
-    b2 = member("b")
-    until("B2 has partitions", lambda: b2.error or b2.assigned)
-    equal(b2.assigned, kept, "B2's partitions")
-    b3 = member("b")
-    until("B3 has partitions", lambda: b3.error or b3.assigned)
-    equal(b3.assigned, kept, "B3's partitions")
-    until("B2 is fenced", lambda: b2.error)
-    code = b2.error.code()
-    check(code in (KafkaError.FENCED_INSTANCE_ID, KafkaError._FATAL), f"B2 got {b2.error}")
-    equal(a.rebalances, rebalances, "A's rebalances")
-    a.leave()
-    b3.leave()
-    log("B2 got", b2.error)
+    error = contract.play_static_member(member)
+    check(error.code() in (KafkaError.FENCED_INSTANCE_ID, KafkaError._FATAL), f"B2 got {error}")
+    log("B2 got", error)
 
 
 def idempotent_reconnect(bootstrap, run_id):
@@ -399,16 +353,7 @@ def idempotent_reconnect(bootstrap, run_id):
             send(p, run_id, i % 2, b"%d" % i)
             p.poll(0)
 
-    produce(0, 100)
-    flush(p)
-    lost = LostAnswer()
-    produce(100, 200)
-    flush(p)
-    lost.check()
-    produce(200, 250)
-    contract.proxy("drop")
-    produce(250, 300)
-    flush(p)
+    contract.play_reconnect(produce, lambda: flush(p))
     send(p, run_id, 0, END)
     send(p, run_id, 1, END)
     flush(p)

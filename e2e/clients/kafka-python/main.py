@@ -28,7 +28,7 @@ from kafka.errors import (
 )
 
 import contract
-from contract import END, LostAnswer, check, equal, log, until
+from contract import END, check, equal, log, until
 
 
 def security():
@@ -80,30 +80,19 @@ class Sender:
         return acks
 
 
-class Reader:
-    """Reads all partitions from the beginning without a group."""
-
+class Reader(contract.Reader):
     def __init__(self, bootstrap, topic, partitions, isolation):
         self.c = consumer(bootstrap, isolation_level=isolation)
         tps = [TopicPartition(topic, p) for p in range(partitions)]
         self.c.assign(tps)
         self.c.seek_to_beginning(*tps)
-        self.partitions = partitions
-        self.values = {p: [] for p in range(partitions)}
+        super().__init__(partitions)
         self.records = []
 
     def step(self):
         for record in (r for batch in self.c.poll(100).values() for r in batch):
             self.records.append(record)
             self.values[record.partition].append(record.value)
-
-    def until(self, condition, what):
-        until(what, lambda: condition() or self.step(), pause=0)
-
-    def to_end(self):
-        self.until(lambda: contract.ended(self.values, self.partitions), "the end records")
-        self.c.close()
-        return self.values
 
 
 def read_to_end(bootstrap, topic, partitions, isolation):
@@ -241,13 +230,6 @@ class Member(threading.Thread, ConsumerRebalanceListener):
         self.join(30)
 
 
-def shared(a, b):
-    for member in (a, b):
-        if member.error:
-            raise member.error
-    return len(a.assigned) == len(b.assigned) == 2 and len(a.assigned | b.assigned) == 4
-
-
 def group_rebalance(bootstrap, run_id):
     create(bootstrap, run_id, 4)
     group = f"{run_id}-g"
@@ -258,21 +240,7 @@ def group_rebalance(bootstrap, run_id):
             sender.send(i % 4, b"%d" % i)
         sender.flush()
 
-    produce(0, 80)
-    a = Member(bootstrap, run_id, group)
-    until("A has read 80 records", lambda: a.error or len(a.values) == 80)
-    equal(a.assigned, {0, 1, 2, 3}, "A's partitions")
-    b = Member(bootstrap, run_id, group)
-    until("2 partitions each", lambda: shared(a, b))
-    produce(80, 140)
-    until("60 more", lambda: a.error or b.error or len(a.values) + len(b.values) >= 140)
-    a.leave()
-    until("B has all", lambda: b.error or b.assigned == {0, 1, 2, 3})
-    produce(140, 200)
-    until("all records", lambda: b.error or len(a.values) + len(b.values) >= 200)
-    b.leave()
-    equal((a.error, b.error), (None, None), "errors")
-    equal(sorted(map(int, a.values + b.values)), list(range(200)), "records read")
+    contract.play_rebalance(produce, lambda: Member(bootstrap, run_id, group))
     equal(committed_offsets(bootstrap, group, run_id, 4), [50] * 4, "committed offsets")
 
 
@@ -289,23 +257,9 @@ def static_member(bootstrap, run_id):
     def member(name):
         return Member(bootstrap, run_id, f"{run_id}-g", group_instance_id=f"{run_id}-{name}")
 
-    a, b = member("a"), member("b")
-    until("2 partitions each", lambda: shared(a, b))
-    kept, rebalances = set(b.assigned), a.rebalances
-    b.leave()
-    b2 = member("b")
-    until("B2 has partitions", lambda: b2.error or b2.assigned)
-    equal(b2.assigned, kept, "B2's partitions")
-    b3 = member("b")
-    until("B3 has partitions", lambda: b3.error or b3.assigned)
-    equal(b3.assigned, kept, "B3's partitions")
     # A fenced heartbeat is only logged by this client; a commit raises.
-    b2.commits_always = True
-    until("B2 is fenced", lambda: b2.error)
-    check(isinstance(b2.error, FencedInstanceIdError), f"B2 got {b2.error!r}")
-    equal(a.rebalances, rebalances, "A's rebalances")
-    a.leave()
-    b3.leave()
+    error = contract.play_static_member(member, lambda fenced: setattr(fenced, "commits_always", True))
+    check(isinstance(error, FencedInstanceIdError), f"B2 got {error!r}")
 
 
 def idempotent_reconnect(bootstrap, run_id):
@@ -316,16 +270,7 @@ def idempotent_reconnect(bootstrap, run_id):
         for i in range(start, stop):
             sender.send(i % 2, b"%d" % i)
 
-    produce(0, 100)
-    sender.flush()
-    lost = LostAnswer()
-    produce(100, 200)
-    sender.flush()
-    lost.check()
-    produce(200, 250)
-    contract.proxy("drop")
-    produce(250, 300)
-    sender.flush()
+    contract.play_reconnect(produce, sender.flush)
     sender.send(0, END)
     sender.send(1, END)
     sender.flush()
