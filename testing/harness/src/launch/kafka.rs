@@ -1,0 +1,115 @@
+//! Apache Kafka itself, fetched from Maven and run as one combined KRaft node: the judge beside Ottla.
+
+use super::Node;
+use crate::{files, process};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The release of Apache Kafka that Ottla is held against.
+pub const VERSION: &str = "4.4.0";
+
+const LOGGING: &str = "status=error
+appender.console.type=Console
+appender.console.name=console
+appender.console.layout.type=PatternLayout
+appender.console.layout.pattern=%d %p %c{1}: %m%n
+rootLogger.level=info
+rootLogger.appenderRef.console.ref=console
+";
+
+pub(super) fn command(node: &Node) -> Result<Command, String> {
+    let jars = fetch()?;
+    let properties = node.folder.join("server.properties");
+    files::write(&properties, server_properties(node)?)?;
+    let logging = node.folder.join("log4j2.properties");
+    files::write(&logging, LOGGING)?;
+    let java = |class: &str| {
+        let mut command = Command::new("java");
+        command.arg("-Xmx512m").arg(format!("-Dlog4j2.configurationFile={}", logging.display()));
+        command.arg("-cp").arg(jars.join("*")).arg(class);
+        command
+    };
+    if !node.data().join("meta.properties").exists() {
+        // 22 digits of Base64. Two clusters of one test need different ids.
+        let cluster_id = format!("ottla-launcher-{:06}A", node.port);
+        let mut format = java("kafka.tools.StorageTool");
+        format.args(["format", "--cluster-id", &cluster_id, "--config"]).arg(&properties);
+        process::output(&mut format, node.start_limit)?;
+    }
+    let mut command = java("kafka.Kafka");
+    command.arg(properties);
+    Ok(command)
+}
+
+/// Fetches the broker and its dependencies with Maven, once, and returns the folder of jars.
+pub fn fetch() -> Result<PathBuf, String> {
+    fetch_jars(&process::root().join(format!("target/kafka-{VERSION}")), "kafka_2.13")
+}
+
+/// Fetches Kafka's command line tools, which a broker does without, in the same way.
+pub fn fetch_tools() -> Result<PathBuf, String> {
+    fetch_jars(&process::root().join(format!("target/kafka-tools-{VERSION}")), "kafka-tools")
+}
+
+fn fetch_jars(home: &Path, name: &str) -> Result<PathBuf, String> {
+    let jars = home.join("jars");
+    let done = home.join("pom.xml.done");
+    let pom = pom(name);
+    if files::read(&done).is_ok_and(|fetched| fetched == pom) {
+        return Ok(jars);
+    }
+    files::write(&home.join("pom.xml"), &pom)?;
+    let target = format!("-DoutputDirectory={}", jars.display());
+    let goal = "dependency:copy-dependencies";
+    process::run(home, &["mvn", "-q", "-B", goal, target.as_str()])?;
+    files::write(&done, &pom)?;
+    Ok(jars)
+}
+
+fn pom(name: &str) -> String {
+    let dependency = |group: &str, name: &str, version: &str| {
+        format!(
+            "    <dependency><groupId>{group}</groupId><artifactId>{name}</artifactId>\
+             <version>{version}</version></dependency>\n"
+        )
+    };
+    format!(
+        "<project xmlns=\"http://maven.apache.org/POM/4.0.0\">\n  <modelVersion>4.0.0</modelVersion>\n  \
+         <groupId>ottla</groupId><artifactId>judge</artifactId><version>1</version><packaging>pom</packaging>\n  \
+         <dependencies>\n{}{}  </dependencies>\n</project>\n",
+        dependency("org.apache.kafka", name, VERSION),
+        dependency("org.apache.logging.log4j", "log4j-slf4j-impl", "2.25.5"),
+    )
+}
+
+fn server_properties(node: &Node) -> Result<String, String> {
+    let controller = process::local(process::free_port()?);
+    let mut text = format!(
+        "process.roles=broker,controller\n\
+         node.id=1\n\
+         controller.quorum.voters=1@{controller}\n\
+         controller.listener.names=CONTROLLER\n\
+         listeners={}\n\
+         advertised.listeners={}\n\
+         listener.security.protocol.map={}\n\
+         log.dirs={}\n\
+         offsets.topic.num.partitions=5\n\
+         offsets.topic.replication.factor=1\n\
+         transaction.state.log.num.partitions=5\n\
+         transaction.state.log.replication.factor=1\n\
+         transaction.state.log.min.isr=1\n\
+         share.coordinator.state.topic.num.partitions=5\n\
+         share.coordinator.state.topic.replication.factor=1\n\
+         share.coordinator.state.topic.min.isr=1\n\
+         group.initial.rebalance.delay.ms=0\n\
+         auto.create.topics.enable=true\n",
+        node.bound_listeners(&format!(",CONTROLLER://{controller}")),
+        node.advertised_listeners(),
+        node.protocol_map(),
+        node.data().display()
+    );
+    for (name, value) in &node.settings {
+        text.push_str(&format!("{name}={}\n", value.replace('\\', r"\\")));
+    }
+    Ok(text)
+}
