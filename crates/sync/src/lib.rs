@@ -5,9 +5,10 @@
 //! the lock of the state machine does, uses [`std::sync::Mutex`].
 #![forbid(unsafe_code)]
 
+pub use std::sync::{MutexGuard, RwLockReadGuard, RwLockWriteGuard, WaitTimeoutResult};
+
 use std::fmt;
 use std::sync::{self, LockResult, PoisonError, TryLockError};
-pub use std::sync::{MutexGuard, RwLockReadGuard, RwLockWriteGuard, WaitTimeoutResult};
 use std::time::Duration;
 
 #[inline]
@@ -118,8 +119,8 @@ impl Condvar {
         ignore_poison(self.0.wait_timeout(guard, timeout))
     }
 
-    /// Waits while `condition` holds, for at most `timeout`. After a panic of a thread that held the lock, it returns at
-    /// the first wake-up.
+    /// Waits while `condition` holds, for at most `timeout`. After a panic of a thread that held the lock, it returns
+    /// at the first wake-up.
     pub fn wait_timeout_while<'a, T>(
         &self,
         guard: MutexGuard<'a, T>,
