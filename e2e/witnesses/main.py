@@ -9,6 +9,7 @@ import time
 import traceback
 from pathlib import Path
 
+from harness.brokers import LAUNCHER
 from harness.checks import Failure
 from harness.packages import ROOT
 from harness.run import Run
@@ -30,6 +31,8 @@ def parse_options():
             parser.error(f"no witness {name}; there are {', '.join(WITNESSES)}")
     if options.against == "ottla" and not options.binary.is_file():
         parser.error(f"{options.binary} does not exist; run `cargo build --release -p ottla` or give --binary")
+    if not LAUNCHER.is_file():
+        parser.error(f"{LAUNCHER} does not exist; run `cargo build -p xtask`")
     return options
 
 

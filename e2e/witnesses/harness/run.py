@@ -4,9 +4,9 @@ import time
 from contextlib import ExitStack
 from dataclasses import dataclass
 
-from .brokers import kafka_command, ottla_command
+from .brokers import launch_command
 from .checks import check
-from .packages import ROOT, empty_folder
+from .packages import JVM_FLAGS, ROOT, empty_folder
 from .processes import LIMIT_SECONDS, Process, free_port, listens
 
 
@@ -53,11 +53,8 @@ class Run(ExitStack):
 
     def _start_node(self, name, kind, settings):
         folder, port = empty_folder(self.folder / name), free_port()
-        if kind == "ottla":
-            command = ottla_command(self.binary, folder, port, settings)
-        else:
-            command = kafka_command(folder, port, settings)
-        broker = Broker(self.start(name, command), port)
+        command = launch_command(kind, self.binary, folder, port, settings)
+        broker = Broker(self.start(name, command, {"JDK_JAVA_OPTIONS": " ".join(JVM_FLAGS)}), port)
         self.brokers.append(broker)
         self.wait_for(f"{name} listens", lambda: listens(port))
         return broker
