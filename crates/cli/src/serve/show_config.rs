@@ -92,7 +92,7 @@ impl ShowConfig {
                 if !ignored.is_empty() {
                     let names: Vec<String> = ignored.iter().map(|row| row.marked_name()).collect();
                     let lines: Vec<String> = names.chunks(3).map(|names| names.join(", ")).collect();
-                    out.line(format!("\nAccepted, and without effect:\n{}.", lines.join(",\n")))?;
+                    out.text(&format!("\nAccepted, and without effect:\n{}.\n", lines.join(",\n")))?;
                 }
             }
         }
