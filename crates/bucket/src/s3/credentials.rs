@@ -153,11 +153,8 @@ mod tests {
 
         async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
             sleep(Duration::from_secs(5)).await;
-            let key = self
-                .0
-                .lock()
-                .unwrap()
-                .ok_or(object_store::Error::Generic { store: "S3", source: "away".into() })?;
+            let key =
+                self.0.lock().ok_or(object_store::Error::Generic { store: "S3", source: "away".into() })?;
             Ok(Arc::new(AwsCredential { key_id: key.to_owned(), secret_key: String::new(), token: None }))
         }
     }

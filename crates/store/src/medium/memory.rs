@@ -231,7 +231,7 @@ mod tests {
         );
         assert_eq!(back.iter().filter(|byte| **byte == 7).count(), CHUNK);
         let files = medium.files.lock();
-        let content = files["a"].content.read().unwrap();
+        let content = files["a"].content.read();
         assert_eq!(content.chunks.iter().filter(|chunk| chunk.is_some()).count(), 2);
     }
 
