@@ -192,20 +192,24 @@ fn sources(root: &Path) -> Result<Vec<String>, String> {
     Ok(names)
 }
 
+/// The profile `release` sets the optimization of each crate, which no variable overrides, and compiles much longer.
 fn build(root: &Path, copy: &Path) -> Result<PathBuf, String> {
     let target = root.join("target/planted/build");
     let status = Command::new("cargo")
-        .args(["build", "--quiet", "--release", "--package", "ottla-sim"])
+        .args(["build", "--quiet", "--package", "ottla-sim"])
         .current_dir(copy)
         .env("CARGO_TARGET_DIR", &target)
         .env("CARGO_INCREMENTAL", "0")
-        .env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1")
-        .env("CARGO_PROFILE_RELEASE_LTO", "off")
-        .env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16")
+        .env("CARGO_PROFILE_DEV_OPT_LEVEL", "1")
+        .env("CARGO_PROFILE_DEV_DEBUG", "0")
+        .env("CARGO_PROFILE_DEV_DEBUG_ASSERTIONS", "false")
+        .env("CARGO_PROFILE_DEV_OVERFLOW_CHECKS", "false")
+        .env("CARGO_PROFILE_DEV_LTO", "off")
+        .env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "16")
         .status()
         .map_err(|e| format!("cannot run cargo: {e}"))?;
     match status.success() {
-        true => Ok(target.join("release/ottla-sim")),
+        true => Ok(target.join("debug/ottla-sim")),
         false => Err(format!("the sources with the bugs planted, in {}, do not build", copy.display())),
     }
 }
