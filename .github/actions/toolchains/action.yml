@@ -4,10 +4,7 @@ runs:
   using: composite
   steps:
     - shell: bash
-      run: |
-        version=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
-        rustup toolchain install "$version" --profile minimal --component clippy,rustfmt
-        rustup default "$version"
+      run: rustup toolchain install
     - uses: actions/setup-python@v6
       with:
         python-version: "3.11"
