@@ -87,7 +87,6 @@ fn loggers_keep_their_names_wherever_their_modules_are() {
         ("listeners", "SASL_SSL://127.0.0.1:0"),
         ("sasl.enabled.mechanisms", "GSSAPI,SCRAM-SHA-512"),
         ("ssl.client.auth", "required"),
-        ("ssl.principal.mapping.rules", "RULE:(.*)/x/"),
     ];
     let given = given.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
     let settings = ottla_core::config::Settings::from_configs(&given).unwrap();
@@ -97,5 +96,22 @@ fn loggers_keep_their_names_wherever_their_modules_are() {
     let lines = log.lines();
     assert!(lines[0].contains(" ottla_broker::listeners: GSSAPI"), "{lines:?}");
     assert!(lines[1].contains(" ottla_broker::tls: with SASL"), "{lines:?}");
-    assert!(lines[2].contains(" ottla_broker::tls: ssl.principal.mapping.rules: the pattern"), "{lines:?}");
+}
+
+#[cfg(feature = "tls")]
+#[test]
+fn s_55_a_mapping_rule_that_matches_twice_gets_a_warning() {
+    let log = Log::default();
+    let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(log.clone()).finish();
+    let _guard = tracing::subscriber::set_default(subscriber);
+    let given =
+        [("listeners", "SSL://127.0.0.1:0"), ("ssl.principal.mapping.rules", "RULE:^(.*)/x/,RULE:(.*)/x/")];
+    let given = given.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    let settings = ottla_core::config::Settings::from_configs(&given).unwrap();
+    let listener = ottla_broker::ListenerConfig::all(&settings, "").unwrap().remove(0);
+    // It has no keystore, which is found after the warning.
+    listener.serve(&settings, ([127, 0, 0, 1], 1).into()).unwrap_err();
+    let lines = log.lines();
+    assert_eq!(lines.len(), 1, "{lines:?}");
+    assert!(lines[0].contains("the pattern \"(.*)\" also matches the empty end of a name"), "{lines:?}");
 }
