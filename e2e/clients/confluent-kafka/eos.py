@@ -64,6 +64,8 @@ class Worker:
             "session.timeout.ms": 6000,
             "heartbeat.interval.ms": 200,
             "fetch.wait.max.ms": 50,
+            # By default a lost connection can keep a new member out of its group: e2e/client-faults/lost_metadata.py.
+            "metadata.recovery.strategy": "none",
         }
         if static == "static":
             settings["group.instance.id"] = f"{group}-{slot}"

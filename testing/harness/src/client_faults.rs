@@ -23,7 +23,7 @@ struct Provocation {
     control: &'static str,
 }
 
-fn prepare() -> Result<[Provocation; 3], String> {
+fn prepare() -> Result<[Provocation; 4], String> {
     clients::prepare("confluent-kafka")?;
     streams::program::prepare()?;
     let python = "target/e2e/confluent-kafka/venv/bin/python -B e2e/client-faults";
@@ -41,6 +41,12 @@ fn prepare() -> Result<[Provocation; 3], String> {
             command: words(&format!("{python}/outage.py")),
             provoked: "hang",
             control: "continue",
+        },
+        Provocation {
+            title: "a new consumer of librdkafka after a lost connection",
+            command: words(&format!("{python}/lost_metadata.py")),
+            provoked: "waits",
+            control: "reads",
         },
         Provocation {
             title: "Kafka Streams with a corrupted task",
