@@ -2,12 +2,15 @@
 //! the users of the web console.
 
 mod logins;
+pub mod registry;
 mod settings;
+mod subject_rights;
 mod tls;
 mod user;
 
 pub use logins::{Channel, ConsoleLogin, ConsoleLogins, Credentials};
 pub use settings::ConsoleSettings;
+pub use subject_rights::SubjectRight;
 pub use tls::ConsoleTls;
 pub use user::LocalUser;
 

@@ -28,7 +28,7 @@ pub use context::faults::{Fault, FaultAction, Faults};
 pub use context::{Context, ContextOptions, Memory};
 pub use direct::{
     Channel, ConsoleLogin, ConsoleLogins, ConsoleSettings, ConsoleTls, Credentials, DirectError, LocalUser,
-    Record,
+    Record, SubjectRight, registry,
 };
 pub use host::randomness::Randomness;
 pub use limits::Limits;

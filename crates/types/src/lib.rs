@@ -7,6 +7,7 @@ mod batch;
 mod ids;
 mod object;
 pub mod record;
+pub mod registry;
 mod split_mix;
 
 pub use batch::{BatchSummary, TimestampType};
