@@ -18,6 +18,7 @@ mod security;
 mod settings;
 mod topic;
 mod topic_key;
+mod validation;
 
 pub use broker::{BROKER_KEYS, broker_keys, find as broker_key};
 pub use check::{ConfigError, Kind, items as list_items};
@@ -35,6 +36,7 @@ pub use security::{SECURITY_KEYS, listener_of_store_key};
 pub use settings::Settings;
 pub use topic::{CompactionLimits, TopicCompression, TopicSettings};
 pub use topic_key::{NO_EFFECT, TOPIC_KEYS, TopicKey};
+pub use validation::{SchemaValidation, SubjectStrategy};
 
 pub(crate) use client_metrics::check_client_metrics_config;
 pub(crate) use lists::{list_append, list_subtract};

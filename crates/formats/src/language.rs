@@ -82,6 +82,9 @@ pub(crate) trait Language: Any + fmt::Debug + Send + Sync {
         None
     }
     fn name(&self) -> Option<String>;
+    fn record_name(&self, _payload: &[u8]) -> Option<String> {
+        self.name()
+    }
     /// `writer` has the type of `self`.
     fn incompatibilities(&self, writer: &dyn Any) -> Vec<Incompatibility>;
     fn decode(&self, payload: &[u8]) -> Result<Value, ValueError>;

@@ -49,6 +49,11 @@ impl Schema {
         self.parsed.name()
     }
 
+    /// As [`Schema::name`], but in Protobuf the message that the indexes of a payload choose.
+    pub fn record_name(&self, payload: &[u8]) -> Option<String> {
+        self.parsed.record_name(payload)
+    }
+
     /// Why this schema cannot read all data of `writer`; empty if it can.
     pub fn incompatibilities(&self, writer: &Schema) -> Vec<Incompatibility> {
         if self.schema_type != writer.schema_type {

@@ -8,6 +8,7 @@ mod check;
 mod duplicate;
 mod reference;
 mod schedule;
+mod validation;
 
 pub(crate) use reference::upload;
 
@@ -40,6 +41,7 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use validation::Validator;
 
 /// Needs WRITE on the transactional id of transactional batches, also if the request has no id, and WRITE on each topic
 /// (S-301, S-302).
@@ -278,6 +280,7 @@ impl BatchChecks {
         let settings = ctx.host.settings();
         let mut schedule = CheckSchedule::new(ctx, self, &request.topic_data);
         let (mut slots, mut batches) = (Vec::new(), Vec::new());
+        let mut validator = None;
         let now = settings.now();
         for topic in &request.topic_data {
             let at = self.topic_ref(topic);
@@ -288,7 +291,16 @@ impl BatchChecks {
                 if request.acks != 0 && session.is_closed() {
                     return Err(AnswerError::ClientLeft);
                 }
-                match schedule.check(partition.records.as_ref(), &rule, now).await {
+                let mut checked = schedule.check(partition.records.as_ref(), &rule, now).await;
+                if rule.validation.is_on()
+                    && let Ok(batch) = &checked
+                {
+                    let validator = validator.get_or_insert_with(|| Box::new(Validator::new(ctx)));
+                    if let Err(refusal) = Box::pin(validator.validate(&at, rule.validation, batch)).await {
+                        checked = Err(refusal);
+                    }
+                }
+                match checked {
                     Err(refusal) => slots.push(Slot::Refused(index, refusal)),
                     Ok(CheckedBatch { summary, payload, address, walked, suspects, stamped }) => {
                         slots.push(Slot::Submitted(index, walked, suspects));

@@ -18,6 +18,7 @@ mod topic_names;
 mod topics;
 mod trace;
 mod transactions;
+mod validation;
 mod verdicts;
 mod work;
 mod world;

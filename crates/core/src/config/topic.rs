@@ -1,7 +1,7 @@
 //! The effective configuration of a topic: its own keys, then the broker's, then the defaults.
 
 use super::topic_key::find;
-use super::{ConfigError, Settings};
+use super::{ConfigError, SchemaValidation, Settings};
 use ottla_types::{Millis, TimestampType};
 use std::collections::BTreeMap;
 
@@ -47,6 +47,8 @@ pub struct TopicSettings {
     pub compression: TopicCompression,
     /// The most bytes of a compressed batch's records when decompressed.
     pub max_decompressed_bytes: i64,
+    /// What is checked of the schemas of records.
+    pub validation: SchemaValidation,
 }
 
 /// `compression.type`, with the level that belongs to it.
@@ -120,6 +122,7 @@ impl TopicSettings {
                 _ => TopicCompression::Producer,
             },
             max_decompressed_bytes: number("max.decompressed.message.bytes"),
+            validation: SchemaValidation::resolve(|name| value(broker, configs, name)),
         }
     }
 }

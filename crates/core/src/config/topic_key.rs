@@ -1,6 +1,7 @@
-//! The configuration keys of topics: every key Kafka 4.4 knows.
+//! The configuration keys of topics: every key Kafka 4.4 knows, and those of the validation of schemas.
 
 use super::Kind;
+use super::validation::STRATEGIES;
 
 /// A configuration key of topics.
 #[derive(Clone, Copy, Debug)]
@@ -17,6 +18,13 @@ pub struct TopicKey {
     pub has_effect: bool,
     /// What it does here.
     pub doc: &'static str,
+}
+
+impl TopicKey {
+    /// Whether Apache Kafka has this key. DescribeConfigs names another key only for a topic that sets it.
+    pub fn is_of_kafka(&self) -> bool {
+        !self.name.starts_with("confluent.") && !self.name.starts_with("ottla.")
+    }
 }
 
 const fn key(
@@ -75,6 +83,34 @@ pub const TOPIC_KEYS: &[TopicKey] = &[
         "3",
         Some("compression.zstd.level"),
         "the level of zstd where compression.type is zstd and a batch arrives in another codec",
+    ),
+    key(
+        "confluent.key.schema.validation",
+        Kind::Boolean,
+        "false",
+        None,
+        "whether each key must name a schema that its subject has in the registry",
+    ),
+    key(
+        "confluent.key.subject.name.strategy",
+        Kind::OneOf(STRATEGIES),
+        STRATEGIES[0],
+        None,
+        "how the validation finds the subject of a key",
+    ),
+    key(
+        "confluent.value.schema.validation",
+        Kind::Boolean,
+        "false",
+        None,
+        "whether each value must name a schema that its subject has in the registry",
+    ),
+    key(
+        "confluent.value.subject.name.strategy",
+        Kind::OneOf(STRATEGIES),
+        STRATEGIES[0],
+        None,
+        "how the validation finds the subject of a value",
     ),
     key(
         "delete.retention.ms",
@@ -161,6 +197,13 @@ pub const TOPIC_KEYS: &[TopicKey] = &[
         "how long a record is not compacted",
     ),
     ignored("min.insync.replicas", Kind::Int(1, i32::MAX), "1", Some("min.insync.replicas")),
+    key(
+        "ottla.payload.validation",
+        Kind::Boolean,
+        "false",
+        None,
+        "whether all bytes of each value must fit the schema that it names; also those of keys that are validated",
+    ),
     ignored("preallocate", Kind::Boolean, "false", Some("log.preallocate")),
     ignored("remote.copy.lag.bytes", Kind::Long(-1, i64::MAX), "-1", Some("log.remote.copy.lag.bytes")),
     ignored("remote.copy.lag.ms", Kind::Long(-1, i64::MAX), "0", Some("log.remote.copy.lag.ms")),

@@ -168,7 +168,8 @@ impl Layers {
 
     /// All keys of a topic that has this configuration.
     pub(crate) fn topic(&self, own: &BTreeMap<String, String>) -> Vec<Row> {
-        TOPIC_KEYS.iter().map(|key| self.topic_row(key, own.get(key.name))).collect()
+        let shown = TOPIC_KEYS.iter().filter(|key| key.is_of_kafka() || own.contains_key(key.name));
+        shown.map(|key| self.topic_row(key, own.get(key.name))).collect()
     }
 
     fn topic_row(&self, key: &'static TopicKey, own: Option<&String>) -> Row {

@@ -12,7 +12,7 @@ use std::fmt::{self, Display};
 /// The most bytes of a batch after decompression.
 pub(super) const MOST_RECORDS: usize = 128 << 20;
 /// Refused records of one batch that a response names, at most.
-const MOST_NAMED: usize = 1000;
+pub(super) const MOST_NAMED: usize = 1000;
 /// The greatest age of the clock reading by which timestamps are checked first.
 const CLOCK_AGE: Millis = Millis(60_000);
 

@@ -108,6 +108,10 @@ async fn check_all(
             return None;
         }
         let rule = settings.batch_rule(&at);
+        // Only the leader knows the latest schemas.
+        if rule.validation.is_on() {
+            return None;
+        }
         for partition in &topic.partition_data {
             let as_sent = BatchRule { compression: None, ..rule };
             let batch = schedule.check(partition.records.as_ref(), &as_sent, settings.now()).await.ok();

@@ -2,7 +2,7 @@
 
 use ottla_core::Shard;
 use ottla_core::catalog::TopicRef;
-use ottla_core::config::{TopicCompression, TopicSettings};
+use ottla_core::config::{SchemaValidation, TopicCompression, TopicSettings};
 use ottla_sync::RwLock;
 use ottla_types::record::CatalogRecord;
 use ottla_types::{Millis, TimestampType, TopicId};
@@ -22,6 +22,8 @@ pub(crate) struct BatchRule {
     pub(crate) needs_keys: bool,
     /// How far before and after the broker's clock a timestamp may be; none where the broker sets it.
     pub(crate) time_bounds: Option<(Millis, Millis)>,
+    /// What is checked of the schemas of records.
+    pub(crate) validation: SchemaValidation,
 }
 
 impl BatchRule {
@@ -41,6 +43,7 @@ impl BatchRule {
             needs_keys: settings.compact,
             time_bounds: (settings.timestamp_type == TimestampType::CreateTime)
                 .then_some((settings.timestamp_before_max, settings.timestamp_after_max)),
+            validation: settings.validation,
         }
     }
 }

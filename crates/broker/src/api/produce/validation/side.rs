@@ -1,0 +1,194 @@
+//! Judges the keys, or the values, of one batch.
+
+use crate::direct::registry::{RegisteredSchema, Registry, RegistryCode, RegistryError};
+use crate::work::WorkClock;
+use ottla_core::config::{SchemaValidation, SubjectStrategy};
+use ottla_formats::Schema;
+use ottla_formats::framing::{self, FramedValue, KEY_HEADER, SchemaKey, VALUE_HEADER};
+use ottla_wire::batch::Record;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+/// The keys or the values.
+#[derive(Clone, Copy)]
+pub(super) enum Side {
+    Key,
+    Value,
+}
+
+/// Why a key or a value does not pass.
+#[derive(Clone)]
+enum Fault {
+    /// The reason, which follows the words "the key" or "the value".
+    Invalid(String),
+    /// The registry gives no answer.
+    Unavailable(RegistryError),
+}
+
+impl From<RegistryError> for Fault {
+    fn from(error: RegistryError) -> Fault {
+        match error.code {
+            RegistryCode::Store | RegistryCode::NoLeader => Fault::Unavailable(error),
+            _ => Fault::Invalid(format!("names a schema that cannot be used: {error}")),
+        }
+    }
+}
+
+/// A version that the topic accepts.
+struct AcceptedVersion {
+    subject: String,
+    number: i32,
+    /// None if payloads are not checked.
+    schema: Option<Arc<Schema>>,
+}
+
+/// The check of one side. It asks the registry once for each schema.
+pub(super) struct SideCheck<'a> {
+    side: Side,
+    topic: &'a str,
+    strategy: SubjectStrategy,
+    checks_payloads: bool,
+    /// The schemas that give the names of records.
+    named: BTreeMap<SchemaKey, Result<Arc<Schema>, Fault>>,
+    /// By schema, and by the name of the record if the strategy uses it.
+    versions: BTreeMap<(SchemaKey, String), Result<AcceptedVersion, Fault>>,
+}
+
+impl Side {
+    fn name(self) -> &'static str {
+        match self {
+            Side::Key => "key",
+            Side::Value => "value",
+        }
+    }
+}
+
+impl<'a> SideCheck<'a> {
+    /// None if the topic does not check this side.
+    pub(super) fn new(side: Side, topic: &'a str, validation: SchemaValidation) -> Option<SideCheck<'a>> {
+        let strategy = match side {
+            Side::Key => validation.key?,
+            Side::Value => validation.value?,
+        };
+        let checks_payloads = validation.checks_payloads;
+        Some(SideCheck {
+            side,
+            topic,
+            strategy,
+            checks_payloads,
+            named: BTreeMap::new(),
+            versions: BTreeMap::new(),
+        })
+    }
+
+    /// Why this side of a record is refused, if it is.
+    pub(super) async fn fault(
+        &mut self,
+        record: &Record<'_>,
+        registry: &Registry,
+        clock: &mut WorkClock,
+    ) -> Result<Option<String>, RegistryError> {
+        let (bytes, header_name) = match self.side {
+            Side::Key => (record.key, KEY_HEADER),
+            Side::Value => (record.value, VALUE_HEADER),
+        };
+        let Some(bytes) = bytes else { return Ok(None) };
+        let framed = clock.measure(|| {
+            let header = record.headers.clone().filter(|header| header.key == header_name.as_bytes()).last();
+            framing::unframe(bytes, header.and_then(|header| header.value))
+        });
+        let verdict = match framed {
+            Some(framed) => self.judge(&framed, registry, clock).await,
+            None => {
+                Err(Fault::Invalid("names no schema: write it with a serializer of the registry".to_owned()))
+            }
+        };
+        match verdict {
+            Ok(()) => Ok(None),
+            Err(Fault::Invalid(why)) => Ok(Some(format!("the {} {why}", self.side.name()))),
+            Err(Fault::Unavailable(error)) => Err(error),
+        }
+    }
+
+    async fn judge(
+        &mut self,
+        framed: &FramedValue<'_>,
+        registry: &Registry,
+        clock: &mut WorkClock,
+    ) -> Result<(), Fault> {
+        let record_name = match self.strategy {
+            SubjectStrategy::TopicName => String::new(),
+            _ => self.record_name(framed, registry, clock).await?,
+        };
+        let version = match self.versions.entry((framed.key, record_name)) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                let (key, record_name) = entry.key();
+                let subject = match self.strategy {
+                    SubjectStrategy::TopicName => format!("{}-{}", self.topic, self.side.name()),
+                    SubjectStrategy::RecordName => record_name.clone(),
+                    SubjectStrategy::TopicRecordName => format!("{}-{record_name}", self.topic),
+                };
+                let version = accepted_version(registry, *key, subject, self.checks_payloads).await;
+                entry.insert(version)
+            }
+        };
+        let AcceptedVersion { subject, number, schema } = version.as_ref().map_err(Fault::clone)?;
+        let Some(schema) = schema else { return Ok(()) };
+        guarded(clock, || schema.validate(&framed.payload))?.map_err(|error| {
+            Fault::Invalid(format!("does not fit version {number} of subject '{subject}': {error}"))
+        })
+    }
+
+    async fn record_name(
+        &mut self,
+        framed: &FramedValue<'_>,
+        registry: &Registry,
+        clock: &mut WorkClock,
+    ) -> Result<String, Fault> {
+        let key = framed.key;
+        let schema = match self.named.entry(key) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => entry.insert(match registry.schema(key, "").await {
+                Ok(schema) => parsed(registry, &schema).await,
+                Err(error) if error.code == RegistryCode::NoSchema => Err(Fault::Invalid(format!(
+                    "names the schema with {key}, which the registry does not have"
+                ))),
+                Err(error) => Err(error.into()),
+            }),
+        };
+        let schema = schema.as_ref().map_err(Fault::clone)?;
+        guarded(clock, || schema.record_name(&framed.payload))?.ok_or_else(|| {
+            Fault::Invalid(format!("is of no named type of the schema with {key}, so it has no subject"))
+        })
+    }
+}
+
+async fn accepted_version(
+    registry: &Registry,
+    key: SchemaKey,
+    subject: String,
+    is_parsed: bool,
+) -> Result<AcceptedVersion, Fault> {
+    let why = match registry.version_with(key, &subject).await? {
+        Some(version) if !version.is_deleted => {
+            let schema = if is_parsed { Some(parsed(registry, &version.schema).await?) } else { None };
+            return Ok(AcceptedVersion { subject, number: version.version, schema });
+        }
+        Some(version) => format!("is the deleted version {} of subject '{subject}'", version.version),
+        None => format!("is no version of subject '{subject}'"),
+    };
+    Err(Fault::Invalid(format!("names the schema with {key}, which {why}: register it there")))
+}
+
+async fn parsed(registry: &Registry, schema: &RegisteredSchema) -> Result<Arc<Schema>, Fault> {
+    Ok(registry.parsed(schema).await?)
+}
+
+/// Calls the code of a language and counts its time. A panic refuses the record.
+fn guarded<T>(clock: &mut WorkClock, work: impl FnOnce() -> T) -> Result<T, Fault> {
+    let result = clock.measure(|| catch_unwind(AssertUnwindSafe(work)));
+    result.map_err(|_| Fault::Invalid("has made Ottla fail: please report it as a bug".to_owned()))
+}
