@@ -3,11 +3,13 @@
 mod deleted_topics;
 pub(crate) mod faults;
 mod nodes;
+mod registry;
 mod request;
 mod status;
 mod topic_ids;
 
 pub(crate) use nodes::Role;
+pub(crate) use registry::ParseOutcome;
 pub use status::Memory;
 pub(crate) use topic_ids::{random_topic_id, to_topic_id, to_uuid};
 
@@ -34,6 +36,7 @@ use ottla_core::config::Settings;
 use ottla_core::partitions::ReadPlan;
 use ottla_store::LogReader;
 use ottla_wire::{ErrorCode, Text};
+use registry::RegistryResources;
 use std::io;
 use std::sync::Arc;
 
@@ -52,6 +55,7 @@ pub struct Context {
     pub(crate) response_budget: ResponseBudget,
     /// The threads and the memory for expensive requests.
     pub(crate) work: Work,
+    pub(crate) registry: Arc<RegistryResources>,
     pub(crate) limits: Limits,
     pub(crate) node_id: i32,
     pub(crate) role: Role,
@@ -127,6 +131,7 @@ impl Context {
             request_budget: RequestBudget::of(&limits, Some(reader.clone())),
             response_budget: ResponseBudget::new(limits.max_response_bytes),
             work: Work::new(&limits, !reader.is_driven()),
+            registry: Arc::new(RegistryResources::new(settings.memory.scale(registry::CACHE_BYTES))),
             deleted_topics: DeletedTopics::default(),
             open_connections: OpenConnections::default(),
             host,

@@ -38,6 +38,7 @@ pub(crate) use live_access::LiveAccess;
 pub(crate) use live_settings::{BatchRule, LiveSettings};
 pub(crate) use replica::Replica;
 pub(crate) use rewrite::{Delegation, JobAssignment, JobOutcome, ReplicaJob, Workers};
+pub(crate) use space::is_disk_full;
 pub(crate) use unproven_duplicates::{SequencePlace, UnprovenDuplicates};
 
 /// The synchronisation primitives of the lock of the state machine.

@@ -44,6 +44,8 @@ pub(crate) enum Pool {
     Batches,
     /// Compiles and matches regular expressions.
     Patterns,
+    /// Parses and compares schemas.
+    Schemas,
 }
 
 impl Pool {
@@ -52,6 +54,7 @@ impl Pool {
             Pool::Answers => ("ottla-answers", 2),
             Pool::Batches => ("ottla-batches", 2),
             Pool::Patterns => ("ottla-patterns", 1),
+            Pool::Schemas => ("ottla-schemas", 2),
         };
         let runtime = Builder::new_multi_thread()
             .worker_threads(threads)
@@ -72,7 +75,7 @@ pub(crate) struct Work(Arc<Resources>);
 #[derive(Debug)]
 struct Resources {
     /// None in a simulation.
-    runtimes: Option<[OnceLock<Option<Runtime>>; 3]>,
+    runtimes: Option<[OnceLock<Option<Runtime>>; 4]>,
     answers: AnswerBudget,
     waiting_batches: Semaphore,
     waiting_lists: Semaphore,

@@ -10,6 +10,7 @@ use crate::nodes::{self, NodeCommand};
 use crate::offsets::{self, OffsetCommand};
 use crate::partitions::{self, PartitionCommand};
 use crate::quotas::{self, QuotaCommand};
+use crate::registry::{self, RegistryCommand};
 use crate::transactions::{self, TransactionCommand};
 use crate::users::{self, UserCommand};
 use ottla_types::LogPosition;
@@ -43,6 +44,8 @@ pub enum Input {
     DelegationTokens(DelegationTokenCommand),
     /// A command for the nodes of a cluster.
     Nodes(NodeCommand),
+    /// A command for the schema registry.
+    Registry(RegistryCommand),
 }
 
 /// A command, and the type of the reply that every step with it leads to, at once or later.
@@ -131,5 +134,10 @@ commands! {
         nodes::RaiseLevel -> RaiseLevelReply,
         nodes::ReserveObjects -> ReserveObjectsReply,
         nodes::CloseObjects -> CloseObjectsReply,
+    }
+    Registry(RegistryCommand) {
+        registry::RegisterSchema -> RegisterSchemaReply,
+        registry::DeleteVersions -> DeleteVersionsReply,
+        registry::ConfigureSubject -> ConfigureSubjectReply,
     }
 }

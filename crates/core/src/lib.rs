@@ -1,5 +1,5 @@
 //! The broker's decisions as state machines: catalog, partitions and producers, transactions, groups, offsets,
-//! ACLs, users, quotas, nodes.
+//! ACLs, users, quotas, nodes, the schema registry.
 //! It must not know bytes on a wire or a disk, sockets, clocks, threads or Kafka's error codes.
 //!
 //! One [`Shard`] is a single writer. Its contract:
@@ -32,6 +32,7 @@ pub mod partitions;
 pub mod quotas;
 mod reach;
 mod refusal;
+pub mod registry;
 mod shard;
 mod topic_index;
 pub mod transactions;

@@ -30,7 +30,7 @@ impl Display for NoMemory {
 /// Why the state grows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Growth {
-    /// A new topic, partition, group, transactional id, token or configuration.
+    /// A new topic, partition, group, transactional id, token, subject or configuration.
     New,
     /// More members, offsets or transactions of what exists; and access control, with which an operator stops the
     /// client that takes the memory.
@@ -52,11 +52,13 @@ pub struct StateBytes {
     pub offsets: usize,
     /// ACLs, users, quotas and delegation tokens.
     pub access: usize,
+    /// The schema registry.
+    pub schemas: usize,
 }
 
 impl StateBytes {
     /// Each part with its name.
-    pub fn parts(&self) -> [(&'static str, usize); 6] {
+    pub fn parts(&self) -> [(&'static str, usize); 7] {
         [
             ("topics", self.topics),
             ("partitions", self.partitions),
@@ -64,12 +66,19 @@ impl StateBytes {
             ("groups", self.groups),
             ("offsets", self.offsets),
             ("access", self.access),
+            ("schemas", self.schemas),
         ]
     }
 
     /// The sum of the parts.
     pub fn total(&self) -> usize {
-        self.topics + self.partitions + self.transactions + self.groups + self.offsets + self.access
+        self.topics
+            + self.partitions
+            + self.transactions
+            + self.groups
+            + self.offsets
+            + self.access
+            + self.schemas
     }
 }
 

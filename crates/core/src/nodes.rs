@@ -32,8 +32,10 @@ pub const FIRST_LEVEL: i16 = 1;
 pub const DATA_OBJECTS_LEVEL: i16 = 2;
 /// The level from which the log holds the settings that all nodes share, and the configuration of single brokers.
 pub const SETTINGS_LEVEL: i16 = 3;
+/// The level from which the log holds the schema registry.
+pub const REGISTRY_LEVEL: i16 = 4;
 /// The highest level that this version can read.
-pub const MAX_LEVEL: i16 = SETTINGS_LEVEL;
+pub const MAX_LEVEL: i16 = REGISTRY_LEVEL;
 
 /// How many numbers of data objects one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;

@@ -11,11 +11,12 @@ use crate::effect::{Effects, RecordPosition, TicketId};
 use crate::groups::Groups;
 use crate::input::Input;
 use crate::memory::{Room, StateBytes};
-use crate::nodes::Nodes;
+use crate::nodes::{Nodes, REGISTRY_LEVEL};
 use crate::offsets::Offsets;
 use crate::partitions::{Partition, Partitions, Planner, RunBounds, RunEnds, RunsPlan, TailPlan, TailRange};
 use crate::quotas::Quotas;
 use crate::reach::Reach;
+use crate::registry::Schemas;
 use crate::transactions::{MarkerContext, Transactions};
 use crate::users::Users;
 use crate::{offsets, partitions, transactions};
@@ -36,6 +37,7 @@ pub struct Shard {
     pub(crate) quotas: Quotas,
     pub(crate) delegation_tokens: DelegationTokens,
     pub(crate) nodes: Nodes,
+    pub(crate) registry: Schemas,
     pub(crate) reach: Reach,
     /// Wall time less the time that steps are given. Volatile.
     wall_offset: Millis,
@@ -61,6 +63,7 @@ impl Shard {
             quotas: Quotas::default(),
             delegation_tokens: DelegationTokens::default(),
             nodes: Nodes::default(),
+            registry: Schemas::default(),
             catalog: Catalog::new(settings),
             reach: Reach::ALL,
             wall_offset: Millis(0),
@@ -114,6 +117,7 @@ impl Shard {
                 + self.users.bytes()
                 + self.quotas.bytes()
                 + self.delegation_tokens.bytes(),
+            schemas: self.registry.counts().bytes,
         }
     }
 
@@ -156,6 +160,7 @@ impl Shard {
             }
             Input::Quotas(command) => self.quotas.step(command, out),
             Input::Nodes(command) => self.nodes.step(command, self.catalog.settings().node_id, out),
+            Input::Registry(command) => self.registry.step(command, self.nodes.allows(REGISTRY_LEVEL), out),
             Input::DelegationTokens(command) => {
                 let wall = self.wall(now);
                 self.delegation_tokens.step(wall, command, self.catalog.settings(), out);
@@ -191,6 +196,7 @@ impl Shard {
             LogRecord::Quotas(record) => self.quotas.apply(record),
             LogRecord::DelegationTokens(record) => self.delegation_tokens.apply(record),
             LogRecord::Nodes(record) => self.nodes.apply(record),
+            LogRecord::Registry(record) => self.registry.apply(record, &self.reach),
             // It occurs as a row of a snapshot only.
             LogRecord::SnapshotReached(_) => {}
         }
@@ -266,6 +272,11 @@ impl Shard {
     /// The nodes that share the log.
     pub fn nodes(&self) -> &Nodes {
         &self.nodes
+    }
+
+    /// The schema registry.
+    pub fn registry(&self) -> &Schemas {
+        &self.registry
     }
 
     /// The cluster id, once the log has one.

@@ -9,6 +9,7 @@ mod group;
 mod node;
 mod offsets;
 mod partition;
+mod registry;
 mod restored;
 mod share_group;
 mod streams_group;
@@ -23,7 +24,7 @@ use crate::span::FieldValue;
 use field::Field;
 use ottla_types::record::{
     AclRecord, CatalogRecord, DelegationTokenRecord, GroupRecord, LogRecord, NodeRecord, OffsetRecord,
-    PartitionRecord, QuotaRecord, TransactionRecord, UserRecord,
+    PartitionRecord, QuotaRecord, RegistryRecord, TransactionRecord, UserRecord,
 };
 
 /// Every kind of record with its frozen tag, the version that is written, its frozen name, and its place in
@@ -96,6 +97,10 @@ kinds! {
     64 0 OffsetsCommitted = Offsets(OffsetRecord::OffsetsCommitted);
     65 0 OffsetsStaged = Offsets(OffsetRecord::OffsetsStaged);
     66 0 OffsetsDeleted = Offsets(OffsetRecord::OffsetsDeleted);
+    72 0 VersionRegistered = Registry(RegistryRecord::VersionRegistered);
+    73 0 VersionsDeleted = Registry(RegistryRecord::VersionsDeleted);
+    74 0 VersionsRemoved = Registry(RegistryRecord::VersionsRemoved);
+    75 0 SubjectConfigured = Registry(RegistryRecord::SubjectConfigured);
     80 0 PartitionRestored = Partitions(PartitionRecord::PartitionRestored);
     81 0 BatchesRestored = Partitions(PartitionRecord::BatchesRestored);
     82 0 ProducerRestored = Partitions(PartitionRecord::ProducerRestored);
@@ -104,6 +109,8 @@ kinds! {
     85 0 StagedRestored = Offsets(OffsetRecord::StagedRestored);
     86 0 PartsRestored = Partitions(PartitionRecord::PartsRestored);
     87 0 SnapshotReached = SnapshotReached;
+    88 0 SchemaRestored = Registry(RegistryRecord::SchemaRestored);
+    89 0 ContextRestored = Registry(RegistryRecord::ContextRestored);
 }
 
 /// Appends a record's tag, version and fields to `out` and returns the bytes that follow them in the entry: those of a

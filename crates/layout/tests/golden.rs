@@ -10,12 +10,14 @@ use ottla_layout::snapshot::{
 use ottla_layout::{BLOCK, GROUP_HEADER, Geometry, GroupHeader, Identity, SegmentHeader, seal_group};
 use ottla_types::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use ottla_types::record::*;
+use ottla_types::registry::{Compatibility, Mode, SchemaGuid, SchemaId, SchemaReference, SchemaType};
 use ottla_types::{
     BatchSummary, LogPosition, Millis, Offset, ProducerEpoch, ProducerId, TimestampType, TopicId,
     TopicPartition,
 };
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::sync::Arc;
 
 const GOLDEN: &str = include_str!("golden/v0.txt");
 /// Lines of formats that are read and no longer written.
@@ -489,9 +491,46 @@ fn placements() -> Vec<LogRecord> {
     ]
 }
 
+fn schema() -> Arc<StoredSchema> {
+    let content = SchemaContent {
+        schema_type: SchemaType::Json,
+        text: "{}".into(),
+        references: vec![SchemaReference { name: "n".to_owned(), subject: "r".to_owned(), version: 3 }],
+        metadata: Some("m".to_owned()),
+        rule_set: None,
+    };
+    let guid = SchemaGuid([1; 16]);
+    let digest = SchemaDigest([2; 16]);
+    Arc::new(StoredSchema { context: ".".to_owned(), id: SchemaId(7), guid, digest, content })
+}
+
+fn registry() -> Vec<LogRecord> {
+    let subject = || "s".to_owned();
+    let id = SchemaId(7);
+    let settings = SubjectSettings {
+        compatibility: Some(Compatibility::Full),
+        normalize: Some(true),
+        alias: Some("a".to_owned()),
+        mode: Some(Mode::Import),
+    };
+    vec![
+        VersionRegistered { subject: subject(), version: 2, id, is_deleted: false, schema: Some(schema()) }
+            .into(),
+        VersionsDeleted { subject: subject(), first: 1, last: 2 }.into(),
+        VersionsRemoved { subject: subject(), versions: vec![1, 2], ids: vec![id] }.into(),
+        SubjectConfigured { scope: subject(), settings }.into(),
+    ]
+}
+
+fn registry_rows() -> Vec<LogRecord> {
+    let context = ContextRestored { context: ".c".to_owned(), max_id: SchemaId(9) };
+    vec![SchemaRestored { schema: schema() }.into(), context.into()]
+}
+
 fn records() -> Vec<LogRecord> {
-    [catalog(), access(), nodes(), partitions(), placements(), transactions(), groups(), offsets(), rows()]
-        .concat()
+    let entries =
+        [catalog(), access(), nodes(), partitions(), placements(), transactions(), groups(), offsets()];
+    [entries.concat(), registry(), rows(), registry_rows()].concat()
 }
 
 fn entry_of(sample: &LogRecord) -> Vec<u8> {

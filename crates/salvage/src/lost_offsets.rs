@@ -59,6 +59,7 @@ impl LostOffsets {
             | LogRecord::Users(_)
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)
+            | LogRecord::Registry(_)
             | LogRecord::DelegationTokens(_)
             | LogRecord::SnapshotReached(_) => {}
         }
@@ -142,6 +143,7 @@ impl LostOffsets {
             | LogRecord::Users(_)
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)
+            | LogRecord::Registry(_)
             | LogRecord::DelegationTokens(_)
             | LogRecord::SnapshotReached(_) => {}
         }

@@ -15,6 +15,7 @@ mod node;
 mod offsets;
 mod partition;
 mod quota;
+mod registry;
 mod share_group;
 mod snapshot;
 mod streams_group;
@@ -45,6 +46,10 @@ pub use partition::{
     StoredBatch,
 };
 pub use quota::{QuotaRecord, QuotasChanged};
+pub use registry::{
+    ContextRestored, RegistryRecord, SchemaContent, SchemaDigest, SchemaRestored, StoredSchema,
+    SubjectConfigured, SubjectSettings, VersionRegistered, VersionsDeleted, VersionsRemoved,
+};
 pub use share_group::{
     DeliveriesUpdated, Delivery, DeliveryRange, PartitionDeliveries, RecordState, ShareGroupUpdated,
     ShareMember,
@@ -82,6 +87,8 @@ pub enum LogRecord {
     DelegationTokens(DelegationTokenRecord),
     /// Of the nodes of a cluster.
     Nodes(NodeRecord),
+    /// Of the schema registry.
+    Registry(RegistryRecord),
     /// Snapshot row: the last unit that the snapshot contained when its next piece was taken.
     SnapshotReached(SnapshotReached),
 }
@@ -174,5 +181,13 @@ records! {
         LevelRaised(LevelRaised),
         ObjectsReserved(ObjectsReserved),
         SettingsAccepted(SettingsAccepted),
+    }
+    Registry(RegistryRecord) {
+        VersionRegistered(VersionRegistered),
+        VersionsDeleted(VersionsDeleted),
+        VersionsRemoved(VersionsRemoved),
+        SubjectConfigured(SubjectConfigured),
+        SchemaRestored(SchemaRestored),
+        ContextRestored(ContextRestored),
     }
 }

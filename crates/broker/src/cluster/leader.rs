@@ -6,6 +6,7 @@ mod sessions;
 
 use super::{jobs, objects};
 use crate::context::Context;
+use crate::direct::registry::{self, Registry};
 use crate::observe::log_limit::LogLimit;
 use crate::peers::network::{ClusterKey, PeerListener, PeerSocket};
 use crate::peers::requests::{PeerRequest, in_time};
@@ -132,6 +133,10 @@ impl Leader {
             }
             ApiKey::ENVELOPE if purpose.as_deref() == Some(jobs::PURPOSE) => {
                 self.until_stop(jobs::serve(host, stream, request)).await.and_then(Result::err)
+            }
+            ApiKey::ENVELOPE if purpose.as_deref() == Some(registry::PURPOSE) => {
+                let registry = Registry::new(&self.context);
+                self.until_stop(registry.serve_replica(stream, request)).await.and_then(Result::err)
             }
             ApiKey::ENVELOPE => self.serve_client(stream, request, number).await.err(),
             ApiKey::BROKER_REGISTRATION => {

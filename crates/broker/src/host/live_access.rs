@@ -70,6 +70,7 @@ impl LiveAccess {
             | LogRecord::Offsets(_)
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)
+            | LogRecord::Registry(_)
             | LogRecord::SnapshotReached(_) => {}
         }
     }

@@ -59,6 +59,12 @@ impl Space {
     }
 }
 
+/// Whether the disk takes no new data, by a measurement of this moment.
+pub(crate) fn is_disk_full(reader: &LogReader) -> bool {
+    let measured = reader.free_space().ok().zip(reader.capacity().ok().flatten());
+    measured.is_some_and(|(free, capacity)| pressure_of(free, capacity) == DiskPressure::Full)
+}
+
 fn pressure_of(free: u64, capacity: u64) -> DiskPressure {
     if free < (capacity / 20).min(FULL) {
         DiskPressure::Full

@@ -95,6 +95,7 @@ impl Watchers {
             | LogRecord::Users(_)
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)
+            | LogRecord::Registry(_)
             | LogRecord::DelegationTokens(_)
             | LogRecord::SnapshotReached(_) => {}
         }

@@ -231,7 +231,7 @@ impl Metrics {
             LogRecord::Partitions(_) | LogRecord::Transactions(_) | LogRecord::Catalog(_) => {}
             LogRecord::Groups(_) | LogRecord::Offsets(_) | LogRecord::SnapshotReached(_) => {}
             LogRecord::Acls(_) | LogRecord::Users(_) | LogRecord::Quotas(_) => {}
-            LogRecord::DelegationTokens(_) | LogRecord::Nodes(_) => {}
+            LogRecord::DelegationTokens(_) | LogRecord::Nodes(_) | LogRecord::Registry(_) => {}
         }
     }
 

@@ -35,7 +35,7 @@ use tokio::sync::{mpsc, oneshot};
 /// Operators set log levels by this name, so it does not follow the path of the module.
 const LOGGER: &str = "ottla_broker::forwarding";
 /// How long a request waits for a leader. A takeover takes about 3 s.
-const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause between two attempts to reach the leader.
 pub(crate) const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 /// A frame of up to this many bytes is copied, so that it leaves in one TLS record with its length prefix.

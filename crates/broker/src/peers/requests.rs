@@ -8,8 +8,9 @@
 //! | Envelope from `NODE:LISTENER` | the frames of one client | requests that only the leader can answer |
 //! | Envelope from `objects` | the same | the numbers of the replica's data objects |
 //! | Envelope from `jobs` | the same | jobs of rewriting and compaction |
+//! | Envelope from `registry` | nothing | one change of the schema registry |
 //!
-//! The last two carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have another
+//! The last three carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have another
 //! meaning than in Kafka.
 
 use super::network::{ClusterKey, PeerStream};
@@ -128,8 +129,18 @@ pub(crate) async fn call<R: Request>(
     request: &R,
     version: i16,
 ) -> io::Result<R::Response> {
+    call_within(stream, client_id, request, version, PEER_TIMEOUT).await
+}
+
+async fn call_within<R: Request>(
+    stream: &mut PeerStream,
+    client_id: Option<&Text>,
+    request: &R,
+    version: i16,
+    timeout: Duration,
+) -> io::Result<R::Response> {
     write_frame(stream, frame::request(0, client_id, request, version).map_err(io::Error::other)?).await?;
-    let response = in_time(read_frame(stream)).await?.slice(PREFIX..);
+    let response = tokio::time::timeout(timeout, read_frame(stream)).await??.slice(PREFIX..);
     let (_, mut body) = frame::read_response_header(&response, R::KEY, version).map_err(io::Error::other)?;
     R::Response::decode(&mut body, version).map_err(io::Error::other)
 }
@@ -140,8 +151,18 @@ pub(crate) async fn call_private<R: prost::Message + Default>(
     purpose: &'static str,
     message: &impl prost::Message,
 ) -> io::Result<R> {
+    call_private_within(stream, purpose, message, PEER_TIMEOUT).await
+}
+
+/// As [`call_private`], for a response that may take up to `timeout`.
+pub(crate) async fn call_private_within<R: prost::Message + Default>(
+    stream: &mut PeerStream,
+    purpose: &'static str,
+    message: &impl prost::Message,
+    timeout: Duration,
+) -> io::Result<R> {
     let request = EnvelopeRequest { request_data: message.encode_to_vec().into(), ..Default::default() };
-    let response = call(stream, Some(&Text::from_static(purpose)), &request, 0).await?;
+    let response = call_within(stream, Some(&Text::from_static(purpose)), &request, 0, timeout).await?;
     R::decode(response.response_data.unwrap_or_default()).map_err(io::Error::other)
 }
 

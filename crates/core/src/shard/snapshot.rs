@@ -5,9 +5,11 @@
 //!   the pieces    a                 b             c
 //! ```
 //!
-//! The state is a list of units in one order: the broker, topics, partitions, transactional ids, groups, offsets. A
-//! piece holds the units that come after those of the piece before, as they are when it is taken, and says how far it
-//! reached. On restore each piece is applied at its place between the records of the log, and until all are
+//! The state is a list of units in one order: the broker, topics, partitions, transactional ids, groups, offsets, and
+//! those of the schema registry. A piece holds the units that come after those of the piece before, as they are when it
+//! is taken, and says how far it reached.
+//!
+//! On restore each piece is applied at its place between the records of the log, and until all are
 //! there, records change only what was reached: a unit that is not there yet comes with its piece, with all that
 //! happened to it. So at every place the restored state is the live one of that time, cut off where the pieces ended. A
 //! record that changes a unit may look at units before it, never at later ones.
@@ -16,8 +18,8 @@ use super::Shard;
 use crate::effect::RecordPosition;
 use crate::reach::Reach;
 use ottla_types::record::{
-    AclRecord, CatalogRecord, GroupRecord, LogRecord, OffsetRecord, PartitionRecord, SnapshotReached,
-    SnapshotUnit, TransactionRecord, UserRecord,
+    AclRecord, CatalogRecord, GroupRecord, LogRecord, OffsetRecord, PartitionRecord, RegistryRecord,
+    SnapshotReached, SnapshotUnit, TransactionRecord, UserRecord,
 };
 use ottla_types::{LogPosition, TopicId, TopicPartition};
 
@@ -76,6 +78,11 @@ impl Shard {
             Some(SnapshotUnit::TransactionalId(id)) => self.transactional_id_after(Some(id)),
             Some(SnapshotUnit::Group(id)) => self.group_after(Some(id)),
             Some(SnapshotUnit::Offsets(id)) => self.offsets_after(Some(id)),
+            Some(SnapshotUnit::SubjectSettings(scope)) => self.registry.unit_after_settings(Some(scope)),
+            Some(SnapshotUnit::Schema(context, id)) => self.registry.unit_after_schema(context, *id),
+            Some(SnapshotUnit::SubjectVersion(subject, number)) => {
+                self.registry.unit_after_version(subject, *number)
+            }
             Some(SnapshotUnit::All) => SnapshotUnit::All,
         }
     }
@@ -102,7 +109,7 @@ impl Shard {
 
     fn offsets_after(&self, after: Option<&str>) -> SnapshotUnit {
         let next = self.offsets.after(after).map(str::to_owned);
-        next.map_or(SnapshotUnit::All, SnapshotUnit::Offsets)
+        next.map_or_else(|| self.registry.unit_after_settings(None), SnapshotUnit::Offsets)
     }
 
     fn unit_rows(&self, unit: &SnapshotUnit, rows: &mut Vec<LogRecord>) {
@@ -115,12 +122,18 @@ impl Shard {
                 self.quotas.snapshot(rows);
                 self.delegation_tokens.snapshot(rows);
                 self.nodes.snapshot(rows);
+                self.registry.snapshot_contexts(rows);
             }
             SnapshotUnit::Topic(id) => self.catalog.snapshot_topic(*id, rows),
             SnapshotUnit::Partition(at) => self.partitions.snapshot_of(*at, rows),
             SnapshotUnit::TransactionalId(id) => self.transactions.snapshot_of(id, rows),
             SnapshotUnit::Group(id) => self.groups.snapshot_of(id, rows),
             SnapshotUnit::Offsets(id) => self.offsets.snapshot_of(id, rows),
+            SnapshotUnit::SubjectSettings(scope) => rows.push(self.registry.settings_row(scope)),
+            SnapshotUnit::Schema(context, id) => rows.extend(self.registry.schema_row(context, *id)),
+            SnapshotUnit::SubjectVersion(subject, number) => {
+                rows.extend(self.registry.version_row(subject, *number))
+            }
             SnapshotUnit::All => {}
         }
     }
@@ -134,6 +147,9 @@ fn weight(row: &LogRecord) -> usize {
         | LogRecord::Nodes(_)
         | LogRecord::DelegationTokens(_)
         | LogRecord::SnapshotReached(_) => 0,
+        // An item for each KiB, so that a piece holds about one MiB of texts.
+        LogRecord::Registry(RegistryRecord::SchemaRestored(row)) => row.schema.content.text.len() >> 10,
+        LogRecord::Registry(_) => 0,
         LogRecord::Acls(AclRecord::AclsChanged(row)) => row.added.len(),
         LogRecord::Users(UserRecord::ScramChanged(row)) => row.stored.len(),
         LogRecord::Partitions(row) => partition_weight(row),

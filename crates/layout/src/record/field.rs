@@ -6,6 +6,7 @@ use bytes::Bytes;
 use ottla_types::{
     LogPosition, Millis, Offset, ProducerEpoch, ProducerId, TimestampType, TopicId, TopicPartition,
 };
+use std::sync::Arc;
 
 /// Bytes that are not the record they claim to be.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -136,7 +137,7 @@ impl<'a> Reader<'a> {
         Ok(found)
     }
 
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
+    pub(crate) fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         let at = self.at;
         self.bytes(N)?.try_into().map_err(|_| DecodeError::Short { at })
     }
@@ -259,12 +260,27 @@ impl Field for String {
         out.extend(self.as_bytes());
     }
     fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let len = u32::take(input)? as usize;
-        let at = input.at();
-        let text = std::str::from_utf8(input.bytes(len)?).map_err(|_| DecodeError::Text { at })?;
-        input.set_value(|| FieldValue::Text(text.to_owned()));
-        Ok(text.to_owned())
+        take_text(input).map(str::to_owned)
     }
+}
+
+impl Field for Arc<str> {
+    const WORD: &'static str = "text";
+    fn put(&self, out: &mut Vec<u8>) {
+        put_len(self.len(), out);
+        out.extend(self.as_bytes());
+    }
+    fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        take_text(input).map(Arc::from)
+    }
+}
+
+fn take_text<'a>(input: &mut Reader<'a>) -> Result<&'a str, DecodeError> {
+    let len = u32::take(input)? as usize;
+    let at = input.at();
+    let text = std::str::from_utf8(input.bytes(len)?).map_err(|_| DecodeError::Text { at })?;
+    input.set_value(|| FieldValue::Text(text.to_owned()));
+    Ok(text)
 }
 
 impl Field for Bytes {
@@ -302,6 +318,16 @@ impl<T: Field> Field for Box<T> {
     }
     fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         T::take(input).map(Box::new)
+    }
+}
+
+impl<T: Field> Field for Arc<T> {
+    const WORD: &'static str = T::WORD;
+    fn put(&self, out: &mut Vec<u8>) {
+        T::put(self, out);
+    }
+    fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        T::take(input).map(Arc::new)
     }
 }
 

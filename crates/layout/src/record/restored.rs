@@ -57,12 +57,15 @@ impl Field for SnapshotUnit {
             SnapshotUnit::Group(id) => (4u8, id.clone()).put(out),
             SnapshotUnit::Offsets(id) => (5u8, id.clone()).put(out),
             SnapshotUnit::All => 6u8.put(out),
+            SnapshotUnit::SubjectSettings(scope) => (7u8, scope.clone()).put(out),
+            SnapshotUnit::Schema(context, id) => (8u8, context.clone(), *id).put(out),
+            SnapshotUnit::SubjectVersion(subject, version) => (9u8, subject.clone(), *version).put(out),
         }
     }
 
     fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let kind = input.span("kind", None, "u8", |input| {
-            input.choice("unit of a snapshot", |value| (value <= 6).then_some(value))
+            input.choice("unit of a snapshot", |value| (value <= 9).then_some(value))
         })?;
         Ok(match kind {
             0 => SnapshotUnit::Broker,
@@ -71,6 +74,9 @@ impl Field for SnapshotUnit {
             3 => SnapshotUnit::TransactionalId(input.field("transactional_id")?),
             4 => SnapshotUnit::Group(input.field("group_id")?),
             5 => SnapshotUnit::Offsets(input.field("group_id")?),
+            7 => SnapshotUnit::SubjectSettings(input.field("scope")?),
+            8 => SnapshotUnit::Schema(input.field("context")?, input.field("id")?),
+            9 => SnapshotUnit::SubjectVersion(input.field("subject")?, input.field("version")?),
             _ => SnapshotUnit::All,
         })
     }
@@ -156,6 +162,10 @@ pub(crate) mod tests {
             ".{0,8}".prop_map(SnapshotUnit::TransactionalId),
             ".{0,8}".prop_map(SnapshotUnit::Group),
             ".{0,8}".prop_map(SnapshotUnit::Offsets),
+            ".{0,8}".prop_map(SnapshotUnit::SubjectSettings),
+            (".{0,8}", any::<i32>())
+                .prop_map(|(context, id)| SnapshotUnit::Schema(context, ottla_types::registry::SchemaId(id))),
+            (".{0,8}", any::<i32>()).prop_map(|(name, version)| SnapshotUnit::SubjectVersion(name, version)),
             Just(SnapshotUnit::All),
         ]
     }

@@ -1,5 +1,6 @@
 //! The row that ends a piece of a snapshot.
 
+use crate::registry::SchemaId;
 use crate::{TopicId, TopicPartition};
 
 /// The last row of a piece of a snapshot. Pieces are taken one after the other while the log grows: at the position
@@ -13,7 +14,8 @@ pub struct SnapshotReached {
 /// A unit of the state. A snapshot takes a unit as a whole, and the units in this order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SnapshotUnit {
-    /// The cluster id, the broker's configuration, the producer ids that were assigned, ACLs, users and quotas.
+    /// The cluster id, the broker's configuration, the producer ids that were assigned, ACLs, users, quotas, and the
+    /// contexts of the schema registry.
     Broker,
     /// A topic, without its partitions.
     Topic(TopicId),
@@ -25,6 +27,12 @@ pub enum SnapshotUnit {
     Group(String),
     /// The offsets of a group.
     Offsets(String),
+    /// The settings of a subject, a context or the schema registry.
+    SubjectSettings(String),
+    /// A schema, by its context and its id.
+    Schema(String, SchemaId),
+    /// A version of a subject.
+    SubjectVersion(String, i32),
     /// Everything: the snapshot is complete.
     All,
 }

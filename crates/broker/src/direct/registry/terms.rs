@@ -1,6 +1,10 @@
 //! What the calls of the registry take and give.
 
+pub use ottla_core::registry::{Deletion, VersionChoice, Visibility};
+
 use crate::host::HostGone;
+use ottla_core::registry::Version;
+use ottla_types::record::{SchemaContent, StoredSchema};
 use ottla_types::registry::{Compatibility, SchemaGuid, SchemaId, SchemaReference, SchemaType};
 use std::sync::Arc;
 
@@ -19,6 +23,12 @@ pub struct SchemaBody {
     pub rule_set: Option<String>,
 }
 
+impl From<SchemaBody> for SchemaContent {
+    fn from(SchemaBody { schema_type, text, references, metadata, rule_set }: SchemaBody) -> SchemaContent {
+        SchemaContent { schema_type, text, references, metadata, rule_set }
+    }
+}
+
 /// A schema that the registry has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegisteredSchema {
@@ -32,6 +42,14 @@ pub struct RegisteredSchema {
     pub body: SchemaBody,
 }
 
+impl From<&StoredSchema> for RegisteredSchema {
+    fn from(stored: &StoredSchema) -> RegisteredSchema {
+        let SchemaContent { schema_type, text, references, metadata, rule_set } = stored.content.clone();
+        let body = SchemaBody { schema_type, text, references, metadata, rule_set };
+        RegisteredSchema { context: stored.context.clone(), id: stored.id, guid: stored.guid, body }
+    }
+}
+
 /// A version of a subject.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SubjectVersion {
@@ -43,6 +61,17 @@ pub struct SubjectVersion {
     pub is_deleted: bool,
     /// Its schema.
     pub schema: RegisteredSchema,
+}
+
+impl From<Version> for SubjectVersion {
+    fn from(Version { subject, number, is_deleted, schema }: Version) -> SubjectVersion {
+        SubjectVersion {
+            subject: subject.to_string(),
+            version: number,
+            is_deleted,
+            schema: (&*schema).into(),
+        }
+    }
 }
 
 /// A request to register a schema.
@@ -60,27 +89,6 @@ pub struct Registration {
     pub guid: Option<SchemaGuid>,
 }
 
-/// Which version a call means.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum VersionChoice {
-    /// The highest one.
-    Latest,
-    /// This one.
-    Number(i32),
-}
-
-/// Whether a call sees soft-deleted versions and subjects.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Visibility {
-    /// It does not.
-    #[default]
-    Live,
-    /// It sees them too.
-    All,
-    /// It sees only them.
-    Deleted,
-}
-
 /// Which subjects a list has.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SubjectFilter {
@@ -88,15 +96,6 @@ pub struct SubjectFilter {
     pub prefix: String,
     /// Whether soft-deleted ones count.
     pub visibility: Visibility,
-}
-
-/// What a deletion leaves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Deletion {
-    /// The version is hidden, and its id still resolves.
-    Soft,
-    /// Nothing. It needs a soft deletion first.
-    Permanent,
 }
 
 /// The configuration of a subject, a context or the registry.

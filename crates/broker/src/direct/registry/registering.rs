@@ -1,0 +1,197 @@
+//! Registers a schema on the node that writes the log.
+//!
+//! ```text
+//!   peek at the subject ──▶ parse ──▶ compare ──▶ submit with what was seen ──▶ durable
+//!            ▲                                            │ something has changed
+//!            └────────────────────────────────────────────┘
+//! ```
+//! The state machine checks the precondition. The lock of the subject only saves repetitions.
+
+use super::Registry;
+use super::candidate::{Candidate, ParsedCandidate, SchemaForm};
+use super::errors::refused;
+use super::terms::{Registration, RegistryCode, RegistryError, Visibility};
+use crate::host::is_disk_full;
+use ottla_core::registry::{
+    Closure, NewVersion, Policy, Precondition, RegisterSchema, RegistryRefusal, ResolvedReference, Version,
+    names,
+};
+use ottla_formats::Strictness;
+use ottla_types::record::SchemaContent;
+use ottla_types::registry::{Compatibility, SchemaGuid, SchemaId};
+use std::sync::Arc;
+
+/// How often a registration begins again because its subject, its settings or a reference has changed.
+const MAX_ATTEMPTS: usize = 16;
+/// The most reasons in the message of a refusal.
+const MAX_REASONS: usize = 20;
+/// The bytes of a record besides its texts, rounded up; and of each reference in it.
+const RECORD_BYTES: usize = 256;
+const REFERENCE_BYTES: usize = 12;
+/// A record above this many bytes counts as data, for which a full disk has no room.
+const SMALL_RECORD_BYTES: usize = 16 << 10;
+
+/// The names that a request gives to its version.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct GivenNames {
+    pub(super) id: Option<SchemaId>,
+    version: Option<i32>,
+    guid: Option<SchemaGuid>,
+}
+
+impl GivenNames {
+    /// Clients write -1 for an id, and 0 or -1 for a version, that they do not give.
+    pub(super) fn of(request: &Registration) -> GivenNames {
+        let id = request.id.filter(|id| id.0 >= 0);
+        GivenNames { id, version: request.version.filter(|number| *number > 0), guid: request.guid }
+    }
+}
+
+enum Verdict {
+    Known(Version),
+    New(Box<NewVersion>),
+}
+
+impl Registry {
+    pub(super) async fn register_here(
+        &self,
+        candidate: Arc<Candidate>,
+        given: GivenNames,
+    ) -> Result<Version, RegistryError> {
+        let subject = &candidate.subject;
+        for _ in 0..MAX_ATTEMPTS {
+            let lock = self.ctx.registry.lock_subject(subject).await;
+            let permit = self.ctx.registry.examination_permit().await;
+            let verdict = self.in_pool(self.clone().judge(Arc::clone(&candidate), given)).await;
+            drop(permit);
+            let answer = match verdict {
+                Ok(Verdict::New(new)) => {
+                    // The command takes effect when it is first polled. The next registration then sees it, and
+                    // shares its sync.
+                    let submit = self.ctx.host.submit(RegisterSchema(new));
+                    match tokio::join!(biased; submit, async { drop(lock) }).0? {
+                        Err(RegistryRefusal::Outdated) => continue,
+                        reply => return reply.map_err(|refusal| refused(subject, refusal)),
+                    }
+                }
+                Ok(Verdict::Known(version)) => Ok(version),
+                Err(error) => Err(error),
+            };
+            drop(lock);
+            return self.settle().await.and(answer);
+        }
+        Err(refused(subject, RegistryRefusal::Outdated))
+    }
+
+    /// Runs in the pool.
+    async fn judge(self, candidate: Arc<Candidate>, given: GivenNames) -> Result<Verdict, RegistryError> {
+        let subject = candidate.subject.clone();
+        let (policy, revision) =
+            self.peek(move |schemas| (schemas.policy(&subject), schemas.revision(&subject))).await?;
+        let subject = &candidate.subject;
+        let admission = policy.admit(given.id.is_some()).map_err(|refusal| refused(subject, refusal));
+        let closure = self.closure(names::context_of(subject), &candidate.given.content).await?;
+        if given.id.is_some() {
+            admission?;
+            let form = self.imported_form(&candidate, &closure, policy, given)?;
+            return self.new_version(subject, form, given, precondition(policy, None, closure));
+        }
+        let clock = &mut self.ctx.work.clock();
+        let ParsedCandidate { schema, forms, objection } =
+            candidate.parse(&closure, policy, Strictness::New, clock)?;
+        if let Some(version) = self.find_forms(subject, &forms, Visibility::Live).await? {
+            return Ok(Verdict::Known(version));
+        }
+        admission?;
+        objection.map_or(Ok(()), Err)?;
+        let level = policy.compatibility;
+        let versions = self.predecessors(subject, level).await?;
+        let reasons = self.compare(&schema, &versions, level, clock).await?;
+        if !reasons.is_empty() {
+            return Err(incompatible(subject, level, &reasons));
+        }
+        let revision = (level != Compatibility::None).then_some(revision);
+        self.new_version(subject, forms[0].clone(), given, precondition(policy, revision, closure))
+    }
+
+    /// An imported schema is printed again if it can be parsed, and is else stored as it is given.
+    fn imported_form(
+        &self,
+        candidate: &Candidate,
+        closure: &Closure,
+        policy: Policy,
+        given: GivenNames,
+    ) -> Result<SchemaForm, RegistryError> {
+        let is_itself = |ResolvedReference { reference, schema }: &ResolvedReference| {
+            schema.is_none()
+                && reference.subject == candidate.subject
+                && given.version.is_none_or(|number| number == reference.version)
+        };
+        if closure.references.iter().any(is_itself) {
+            let why =
+                "the schema refers to its own version, directly or through others; remove that reference";
+            return Err(RegistryCode::InvalidSchema.because(why));
+        }
+        let parsed = candidate.parse(closure, policy, Strictness::Accepted, &mut self.ctx.work.clock());
+        Ok(parsed.map_or_else(
+            |_| {
+                // The cache of parsed schemas needs an allocation that no other schema has.
+                let SchemaForm { content, digest } = &*candidate.given;
+                let content = SchemaContent { text: Arc::from(&*content.text), ..content.clone() };
+                SchemaForm { content, digest: *digest }
+            },
+            |parsed| parsed.forms[0].clone(),
+        ))
+    }
+
+    fn new_version(
+        &self,
+        subject: &str,
+        SchemaForm { content, digest }: SchemaForm,
+        GivenNames { id, version, guid }: GivenNames,
+        precondition: Precondition,
+    ) -> Result<Verdict, RegistryError> {
+        self.check_room(subject, &content)?;
+        let subject = subject.to_owned();
+        Ok(Verdict::New(Box::new(NewVersion { subject, content, digest, id, version, guid, precondition })))
+    }
+
+    /// Checks that the log takes the record, and that the printed text can be parsed again.
+    fn check_room(&self, subject: &str, content: &SchemaContent) -> Result<(), RegistryError> {
+        let references =
+            content.references.iter().map(|one| REFERENCE_BYTES + one.name.len() + one.subject.len());
+        let extras = content.metadata.iter().chain(&content.rule_set).map(String::len);
+        let bytes =
+            RECORD_BYTES + 2 * subject.len() + content.text.len() + references.chain(extras).sum::<usize>();
+        let largest_record = usize::try_from(self.ctx.reader.largest_record()).unwrap_or(usize::MAX);
+        for (size, limit) in
+            [(bytes, largest_record), (content.text.len(), ottla_formats::limits::MAX_SCHEMA_BYTES)]
+        {
+            if size > limit {
+                return Err(RegistryCode::TooLarge.because(format!(
+                    "the schema would be stored with {size} bytes, and the limit is {limit}; move parts of it into references"
+                )));
+            }
+        }
+        if bytes > SMALL_RECORD_BYTES && is_disk_full(&self.ctx.reader) {
+            return Err(RegistryCode::Store.because("the disk has no room for the schema; free some space"));
+        }
+        Ok(())
+    }
+}
+
+fn precondition(policy: Policy, revision: Option<u64>, closure: Closure) -> Precondition {
+    let references = closure.references.into_iter().map(|ResolvedReference { reference, schema }| {
+        (reference.subject, reference.version, schema.map(|schema| schema.guid))
+    });
+    Precondition { policy, revision, references: references.collect() }
+}
+
+fn incompatible(subject: &str, level: Compatibility, reasons: &[String]) -> RegistryError {
+    let (shown, rest) = reasons.split_at(reasons.len().min(MAX_REASONS));
+    let more = if rest.is_empty() { String::new() } else { format!("; and {} more", rest.len()) };
+    RegistryCode::Incompatible.because(format!(
+        "the schema is incompatible with an earlier schema of subject '{subject}', whose level is {level}: {}{more}",
+        shown.join("; ")
+    ))
+}
