@@ -167,9 +167,10 @@ impl Nodes {
         self.level.unwrap_or(FIRST_LEVEL)
     }
 
-    /// Whether records of this level may be written. A log on a disk has no other node that must read them.
+    /// Whether a broker that serves may write records of this level. The leader of a cluster has registered by then. A
+    /// log on a disk has no other node that must read them, even if it was restored from a bucket and names some.
     pub fn allows(&self, level: i16) -> bool {
-        self.table.is_empty() || self.level() >= level
+        self.max_levels.is_empty() || self.level() >= level
     }
 
     /// The settings with which a node may serve and lead, for [`check_settings`].

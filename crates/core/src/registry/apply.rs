@@ -124,6 +124,12 @@ impl Schemas {
     }
 
     fn insert_schema(&mut self, schema: &Arc<StoredSchema>) {
+        // The id is in use only if salvage has lost the permanent deletion of its versions.
+        for stale in self.uses_of(&schema.context, schema.id, None).collect::<Vec<_>>() {
+            self.change_subject(&stale.subject, |subject, context| {
+                remove_version(subject, context, stale.number)
+            });
+        }
         self.unlist_schema(&schema.context, schema.id);
         let Some((name, context)) = self.context_mut(&schema.context) else { return };
         context.schemas.insert(schema.id, Arc::clone(schema));

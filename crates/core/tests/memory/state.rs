@@ -12,11 +12,15 @@ use ottla_core::groups::{ConsumerHeartbeat, JoinGroup, MemberRef, StreamsHeartbe
 use ottla_core::offsets::{CommitOffsets, NewOffset, StageOffsets, TopicOffsets};
 use ottla_core::partitions::{Produce, ProduceBatch};
 use ottla_core::quotas::{AlterQuotas, QuotaChange};
+use ottla_core::registry::{ConfigureSubject, NewVersion, Precondition, RegisterSchema, SettingsChange};
 use ottla_core::transactions::{EndTxn, InitProducerId, TransactionCheck};
 use ottla_core::users::{AlterScram, ScramChange};
 use ottla_core::{Command, Effect, Effects, Input, RecordPosition, Shard, Ticket, TicketId};
 use ottla_types::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use ottla_types::record::{LogRecord, ScramCredential, ScramMechanism, Subtopology, Topology};
+use ottla_types::record::{
+    LogRecord, SchemaContent, SchemaDigest, ScramCredential, ScramMechanism, Subtopology, Topology,
+};
+use ottla_types::registry::{Mode, SchemaReference};
 use ottla_types::{
     BatchSummary, LogPosition, Millis, Offset, ProducerEpoch, ProducerId, TimestampType, TopicId,
 };
@@ -215,6 +219,25 @@ impl Node {
         self.ask(StreamsHeartbeat(Box::new(join))).is_ok()
     }
 
+    /// Registers a text that refers to this many subjects.
+    pub(crate) fn register(&mut self, subject: &str, text: &str, references: usize) -> bool {
+        let reference = |number| SchemaReference { name: name(number), subject: name(number), version: 9 };
+        let references = (0..references).map(reference).collect();
+        let content = SchemaContent { text: text.into(), references, ..SchemaContent::default() };
+        let mut digest = [0; 16];
+        text.bytes().rev().zip(&mut digest).for_each(|(byte, place)| *place = byte);
+        let new = NewVersion {
+            subject: subject.to_owned(),
+            content,
+            digest: SchemaDigest(digest),
+            id: None,
+            version: None,
+            guid: None,
+            precondition: Precondition::default(),
+        };
+        self.ask(RegisterSchema(Box::new(new))).is_ok()
+    }
+
     fn configure(&mut self, target: ConfigTarget, key: &str, value: &str) -> bool {
         let ops = vec![(key.to_owned(), ConfigOp::Set(value.to_owned()))];
         let changes = vec![ConfigChange { target, replace: false, ops }];
@@ -269,6 +292,15 @@ pub(crate) const KINDS: &[(&str, Add)] = &[
     }),
     ("subscriptions to metrics", |node, name| {
         node.configure(ConfigTarget::ClientMetrics(name.to_owned()), "metrics", "*")
+    }),
+    ("subjects", |node, name| node.register(name, name, 0)),
+    ("subjects that share a schema", |node, name| node.register(name, "text", 0)),
+    ("versions of one subject", |node, name| node.register("subject", name, 0)),
+    ("schemas with references", |node, name| node.register("subject", name, 5)),
+    ("contexts", |node, name| node.register(&format!(":.{name}:subject"), "text", 0)),
+    ("modes of subjects", |node, name| {
+        let change = SettingsChange::SetMode { mode: Mode::ReadOnly, force: false };
+        node.ask(ConfigureSubject { scope: name.to_owned(), change }).is_ok()
     }),
     ("ACLs", |node, name| {
         let acl = Acl {

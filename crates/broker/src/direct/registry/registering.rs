@@ -59,17 +59,17 @@ impl Registry {
         given: GivenNames,
     ) -> Result<Version, RegistryError> {
         let subject = &candidate.subject;
-        for _ in 0..MAX_ATTEMPTS {
-            let lock = self.ctx.registry.lock_subject(subject).await;
+        for attempt in 0..MAX_ATTEMPTS {
+            let mut lock = Some(self.ctx.registry.lock_subject(subject).await);
             let permit = self.ctx.registry.examination_permit().await;
             let verdict = self.in_pool(self.clone().judge(Arc::clone(&candidate), given)).await;
             drop(permit);
             let answer = match verdict {
                 Ok(Verdict::New(new)) => {
                     // The command takes effect when it is first polled. The next registration then sees it, and
-                    // shares its sync.
+                    // shares its sync. But a slow log defers commands, so a repetition keeps the lock.
                     let submit = self.ctx.host.submit(RegisterSchema(new));
-                    match tokio::join!(biased; submit, async { drop(lock) }).0? {
+                    match tokio::join!(biased; submit, async { drop(lock.take_if(|_| attempt == 0)) }).0? {
                         Err(RegistryRefusal::Outdated) => continue,
                         reply => return reply.map_err(|refusal| refused(subject, refusal)),
                     }
@@ -93,7 +93,7 @@ impl Registry {
         let closure = self.closure(names::context_of(subject), &candidate.given.content).await?;
         if given.id.is_some() {
             admission?;
-            let form = self.imported_form(&candidate, &closure, policy, given)?;
+            let form = self.imported_form(&candidate, &closure, policy, given).await?;
             return self.new_version(subject, form, given, precondition(policy, None, closure));
         }
         let clock = &mut self.ctx.work.clock();
@@ -114,10 +114,20 @@ impl Registry {
         self.new_version(subject, forms[0].clone(), given, precondition(policy, revision, closure))
     }
 
+    /// Whether an earlier import has stored the text as it is given, perhaps because a reference was still missing.
+    async fn has_as_given(&self, candidate: &Arc<Candidate>, id: SchemaId) -> Result<bool, RegistryError> {
+        let candidate = Arc::clone(candidate);
+        self.peek(move |schemas| {
+            let stored = schemas.schema_in(names::context_of(&candidate.subject), id);
+            stored.is_some_and(|stored| stored.content == candidate.given.content)
+        })
+        .await
+    }
+
     /// An imported schema is printed again if it can be parsed, and is else stored as it is given.
-    fn imported_form(
+    async fn imported_form(
         &self,
-        candidate: &Candidate,
+        candidate: &Arc<Candidate>,
         closure: &Closure,
         policy: Policy,
         given: GivenNames,
@@ -132,16 +142,17 @@ impl Registry {
                 "the schema refers to its own version, directly or through others; remove that reference";
             return Err(RegistryCode::InvalidSchema.because(why));
         }
-        let parsed = candidate.parse(closure, policy, Strictness::Accepted, &mut self.ctx.work.clock());
-        Ok(parsed.map_or_else(
-            |_| {
-                // The cache of parsed schemas needs an allocation that no other schema has.
-                let SchemaForm { content, digest } = &*candidate.given;
-                let content = SchemaContent { text: Arc::from(&*content.text), ..content.clone() };
-                SchemaForm { content, digest: *digest }
-            },
-            |parsed| parsed.forms[0].clone(),
-        ))
+        if let Some(id) = given.id
+            && !self.has_as_given(candidate, id).await?
+            && let Ok(parsed) =
+                candidate.parse(closure, policy, Strictness::Accepted, &mut self.ctx.work.clock())
+        {
+            return Ok(parsed.forms[0].clone());
+        }
+        // The cache of parsed schemas needs an allocation that no other schema has.
+        let SchemaForm { content, digest } = &*candidate.given;
+        let content = SchemaContent { text: Arc::from(&*content.text), ..content.clone() };
+        Ok(SchemaForm { content, digest: *digest })
     }
 
     fn new_version(
