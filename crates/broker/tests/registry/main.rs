@@ -1,0 +1,10 @@
+//! The calls of the schema registry on one node. crates/ottla/tests/cluster has those of a cluster.
+#![cfg(test)]
+
+mod deleting;
+mod durability;
+mod importing;
+mod references;
+mod registering;
+mod settings;
+mod world;
