@@ -32,8 +32,10 @@ pub const FIRST_LEVEL: i16 = 1;
 pub const DATA_OBJECTS_LEVEL: i16 = 2;
 /// The level from which the log holds the settings that all nodes share, and the configuration of single brokers.
 pub const SETTINGS_LEVEL: i16 = 3;
+/// The level from which the log holds the schema registry.
+pub const REGISTRY_LEVEL: i16 = 4;
 /// The highest level that this version can read.
-pub const MAX_LEVEL: i16 = SETTINGS_LEVEL;
+pub const MAX_LEVEL: i16 = REGISTRY_LEVEL;
 
 /// How many numbers of data objects one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;
@@ -165,9 +167,10 @@ impl Nodes {
         self.level.unwrap_or(FIRST_LEVEL)
     }
 
-    /// Whether records of this level may be written. A log on a disk has no other node that must read them.
+    /// Whether a broker that serves may write records of this level. The leader of a cluster has registered by then. A
+    /// log on a disk has no other node that must read them, even if it was restored from a bucket and names some.
     pub fn allows(&self, level: i16) -> bool {
-        self.table.is_empty() || self.level() >= level
+        self.max_levels.is_empty() || self.level() >= level
     }
 
     /// The settings with which a node may serve and lead, for [`check_settings`].
