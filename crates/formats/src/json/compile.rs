@@ -6,7 +6,7 @@
 use super::assertions::{self, Form};
 use super::documents::{Documents, Place};
 use super::draft::Draft;
-use super::expansion::{self, Fault, MAX_EXPANSION};
+use super::expansion::{self, Fault, MAX_EXPANSION, MAX_UNEVALUATED_DEPTH};
 use super::graph::{ANYTHING, Assertions, Condition, Count, Graph, NOTHING, Node, NodeId, Types};
 use super::pattern::{MAX_PATTERN_STATES, Pattern};
 use super::text::quote;
@@ -105,7 +105,7 @@ impl<'a> Compiler<'_, 'a> {
                 return Err(self.documents.invalid(place, CYCLE));
             }
             if aliases.len() > MAX_DEPTH {
-                return Err(self.too_deep(place));
+                return Err(self.too_deep(place, MAX_DEPTH));
             }
             aliases.push(address);
             let schema = match place.value {
@@ -307,7 +307,8 @@ impl<'a> Compiler<'_, 'a> {
     fn explain(&self, fault: &Fault) -> SchemaError {
         match *fault {
             Fault::Cycle(id) => self.documents.invalid(self.places[id], CYCLE),
-            Fault::Depth(id) => self.too_deep(self.places[id]),
+            Fault::Depth(id) => self.too_deep(self.places[id], MAX_DEPTH),
+            Fault::UnevaluatedDepth(id) => self.too_deep(self.places[id], MAX_UNEVALUATED_DEPTH),
             Fault::Size(id) => SchemaError::TooLarge(format!(
                 "at {}: with its references expanded, the schema applies more than {MAX_EXPANSION} rules to one \
                  value; repeat fewer references in allOf, anyOf and oneOf",
@@ -316,9 +317,9 @@ impl<'a> Compiler<'_, 'a> {
         }
     }
 
-    fn too_deep(&self, place: Place<'a>) -> SchemaError {
+    fn too_deep(&self, place: Place<'a>, limit: usize) -> SchemaError {
         SchemaError::TooLarge(format!(
-            "at {}: a chain of more than {MAX_DEPTH} references and subschemas applies to one value; shorten it",
+            "at {}: a chain of more than {limit} references and subschemas applies to one value; shorten it",
             self.documents.locate(place)
         ))
     }

@@ -8,10 +8,15 @@ use crate::limits::MAX_DEPTH;
 /// The most subschemas that apply to one value, each counted as often as it is reached.
 pub(super) const MAX_EXPANSION: usize = 1 << 20;
 
+/// The longest chain below a subschema with `unevaluatedProperties` or `unevaluatedItems`. The validator compiles
+/// these keywords with much stack.
+pub(super) const MAX_UNEVALUATED_DEPTH: usize = 16;
+
 /// What is wrong with a subschema.
 pub(super) enum Fault {
     Cycle(NodeId),
     Depth(NodeId),
+    UnevaluatedDepth(NodeId),
     Size(NodeId),
 }
 
@@ -37,6 +42,9 @@ pub(super) fn check(nodes: &mut [Node]) -> Result<(), Fault> {
     for id in 0..nodes.len() {
         let expansion = expand(nodes, &mut states, id, 0)?;
         if nodes[id].unevaluated_properties.or(nodes[id].unevaluated_items).is_some() {
+            if expansion.height > MAX_UNEVALUATED_DEPTH {
+                return Err(Fault::UnevaluatedDepth(id));
+            }
             collected = collected.saturating_add(expansion.weight);
         }
         if collected > MAX_EXPANSION {

@@ -1,7 +1,7 @@
 //! Writes the graph as one document of draft 2020-12 for the validator.
 //!
 //! Each subschema is an entry of `$defs` behind its [guard](super::meter), so the document is shallow. Its root has one
-//! property for each subschema at which a validation can begin: `{"7": value}` validates against subschema 7.
+//! property, an *entry*, for each subschema: `{"7": value}` validates the value against subschema 7.
 
 use super::graph::{Assertions, Count, Graph, NOTHING, Node, NodeId, Types, Union};
 use super::meter::GUARD_KEYWORD;
@@ -11,17 +11,55 @@ use std::collections::BTreeMap;
 
 type Keywords = Map<String, Value>;
 
+/// The crate `jsonschema` compiles a `$ref` that is nested deeper than this from a list.
+const NESTED_REFERENCES: usize = 8;
+
+/// A compiled `$ref` owns its target if that was compiled before, so dropping a long chain of them overflows the stack.
+/// The entries therefore stand behind [`NESTED_REFERENCES`] references, each before its subschemas. The validator then
+/// compiles them in this order, and owns all of them in one list.
 pub(super) fn flatten(graph: &Graph) -> Value {
     let mut definitions = Keywords::new();
     let mut entries = Keywords::new();
-    entries.insert(graph.root.to_string(), use_of(graph, graph.root));
-    for (id, node) in graph.nodes.iter().enumerate().filter(|(_, node)| !is_inline(node)) {
-        let guarded = [("if", json!({ GUARD_KEYWORD: id })), ("then", Value::Object(keywords(graph, node)))];
-        definitions.insert(id.to_string(), object(guarded));
-        let branches = node.any_of.iter().chain(&node.one_of);
-        entries.extend(branches.map(|branch| (branch.to_string(), use_of(graph, *branch))));
+    for id in parents_first(graph) {
+        let node = &graph[id];
+        entries.insert(id.to_string(), use_of(graph, id));
+        if !is_inline(node) {
+            let then = Value::Object(keywords(graph, node));
+            definitions
+                .insert(id.to_string(), object([("if", json!({ GUARD_KEYWORD: id })), ("then", then)]));
+        }
     }
-    object([("properties", Value::Object(entries)), ("$defs", Value::Object(definitions))])
+    let mut root = object([("properties", Value::Object(entries))]);
+    for level in 0..NESTED_REFERENCES {
+        definitions.insert(format!("entries{level}"), root);
+        root = json!({ "$ref": format!("#/$defs/entries{level}") });
+    }
+    root["$defs"] = Value::Object(definitions);
+    root
+}
+
+/// The subschemas that the root uses. Except in a cycle, each stands before those that it uses.
+fn parents_first(graph: &Graph) -> Vec<NodeId> {
+    enum Step {
+        Enter(NodeId),
+        Leave(NodeId),
+    }
+    let mut order = Vec::new();
+    let mut is_visited = vec![false; graph.nodes.len()];
+    let mut steps = vec![Step::Enter(graph.root)];
+    while let Some(step) = steps.pop() {
+        match step {
+            Step::Enter(id) if is_visited[id] => {}
+            Step::Enter(id) => {
+                is_visited[id] = true;
+                steps.push(Step::Leave(id));
+                steps.extend(graph[id].children().map(|(_, child)| Step::Enter(child)));
+            }
+            Step::Leave(id) => order.push(id),
+        }
+    }
+    order.reverse();
+    order
 }
 
 /// The subschema and the keyword, if `schema_path` is the place of the error of a union.
@@ -75,13 +113,8 @@ fn keywords(graph: &Graph, node: &Node) -> Keywords {
     add("prefixItems", list(&node.prefix_items));
     add("properties", node.properties.iter().map(|(name, id)| (name.as_str(), one(*id))).collect());
     let patterns = node.pattern_properties.iter().filter(|(pattern, _)| pattern.is_usable());
-    add("patternProperties", patterns.map(|(pattern, id)| (pattern.text.as_str(), one(*id))).collect());
-    let mut dependencies: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
-    for (name, id) in &node.dependencies {
-        dependencies.entry(name).or_default().push(*id);
-    }
-    let dependencies = dependencies.iter().map(|(name, ids)| (*name, object([("allOf", list(ids))])));
-    add("dependentSchemas", dependencies.collect());
+    add("patternProperties", by_key(graph, patterns.map(|(pattern, id)| (pattern.text.as_str(), *id))));
+    add("dependentSchemas", by_key(graph, node.dependencies.iter().map(|(name, id)| (name.as_str(), *id))));
     // The error of a bare union would hold all errors of all branches, each with a copy of its value.
     let unions = Union::ALL.into_iter().filter(|union| !node.branches(*union).is_empty()).map(|union| {
         object([
@@ -101,6 +134,15 @@ fn keywords(graph: &Graph, node: &Node) -> Keywords {
         keywords.insert("minContains".to_owned(), node.assertions.contains_count.min.into());
     }
     keywords
+}
+
+/// An object of subschemas. Those with the same key all apply.
+fn by_key<'a>(graph: &Graph, subschemas: impl Iterator<Item = (&'a str, NodeId)>) -> Value {
+    let mut groups: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
+    for (key, id) in subschemas {
+        groups.entry(key).or_default().push(use_of(graph, id));
+    }
+    groups.into_iter().map(|(key, group)| (key, object([("allOf", Value::Array(group))]))).collect()
 }
 
 fn assertion_keywords(assertions: &Assertions) -> Keywords {

@@ -35,6 +35,7 @@ impl PartialEq for Pattern {
 
 impl Pattern {
     pub(super) fn new(text: &str) -> Pattern {
+        let text = &strict_syntax(text);
         let shape = Shape::of(text);
         let is_deterministic = text.starts_with('^') && shape.repetitions <= 1 && !text.contains(['|', '(']);
         // The translation may parse the text again for each escape and lookaround.
@@ -101,6 +102,47 @@ impl Pattern {
         };
         self.matchers[tier].get_or_init(build).as_ref()
     }
+}
+
+/// Rewrites what JavaScript accepts and the engine does not: `[\w-.]`, `[^]`, and a `{` that begins no count.
+fn strict_syntax(text: &str) -> String {
+    let is_set =
+        |text: &str| ["\\w", "\\W", "\\d", "\\D", "\\s", "\\S"].iter().any(|set| text.starts_with(set));
+    let mut result = String::with_capacity(text.len());
+    let mut in_class = false;
+    let mut follows_set = false;
+    let mut rest = text;
+    while !rest.is_empty() {
+        let token = first_token(rest);
+        rest = &rest[token.len()..];
+        match token {
+            "[" if !in_class && rest.starts_with("^]") => {
+                result.push_str("[\\s\\S");
+                rest = &rest[1..];
+            }
+            "-" if in_class && (follows_set || is_set(rest)) => result.push_str("\\-"),
+            "{" if !in_class && count_length(rest).is_none() => result.push_str("\\{"),
+            _ => result.push_str(token),
+        }
+        in_class = token == "[" || (in_class && token != "]");
+        follows_set = is_set(token);
+    }
+    result
+}
+
+/// The first character or escape of a pattern.
+fn first_token(text: &str) -> &str {
+    if ["\\p{", "\\P{", "\\u{", "\\x{"].iter().any(|start| text.starts_with(start)) {
+        return text.find('}').map_or(text, |end| &text[..=end]);
+    }
+    let characters = if text.starts_with('\\') { 2 } else { 1 };
+    text.char_indices().nth(characters).map_or(text, |(end, _)| &text[..end])
+}
+
+/// The length of a count such as `1,5` in front of a `}`.
+fn count_length(text: &str) -> Option<usize> {
+    let end = text.find(|next: char| !next.is_ascii_digit() && next != ',')?;
+    (text.starts_with(|first: char| first.is_ascii_digit()) && text[end..].starts_with('}')).then_some(end)
 }
 
 /// The limits of the engine.
@@ -181,9 +223,9 @@ impl Shape {
         let mut count = 1;
         if character == '{' {
             let text = rest.as_str();
-            let end = text.find(|next: char| !next.is_ascii_digit() && next != ',' && next != ' ')?;
-            *rest = text[end..].strip_prefix('}')?.chars();
-            count = text[..end].split(',').filter_map(|number| number.trim().parse().ok()).fold(1, u64::max);
+            let end = count_length(text)?;
+            *rest = text[end + 1..].chars();
+            count = text[..end].split(',').filter_map(|number| number.parse().ok()).fold(1, u64::max);
         } else if !matches!(character, '*' | '+' | '?') {
             return None;
         }

@@ -7,9 +7,39 @@ use super::subschema::{Budget, Subschema};
 use super::writer::Writer;
 use crate::json::graph::Types;
 use crate::json::number::End;
+use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// How many subschemas and properties deep a difference is looked for.
 const MAX_SEARCH_DEPTH: usize = 8;
+
+/// The required properties of the writer's objects that have a list of values. They rule out most branches of a large
+/// union with one look-up each.
+pub(super) struct Tags<'a>(Vec<(&'a str, &'a BTreeMap<String, Value>)>);
+
+impl<'a> Tags<'a> {
+    pub(super) fn of(writer: &Writer<'a>, budget: &Budget) -> Tags<'a> {
+        let parts = writer
+            .parts
+            .iter()
+            .filter(|part| writer.types == Types::OBJECT && budget.pay(part.node().weight));
+        let properties =
+            parts.flat_map(|part| part.node().properties.iter().map(|(name, id)| (name, part.at(*id))));
+        let tags = properties
+            .filter_map(|(name, schema)| Some((&**name, schema.node().assertions.values.as_ref()?)));
+        Tags(tags.filter(|(name, _)| budget.pay(writer.size()) && writer.requires(name)).collect())
+    }
+
+    /// Whether `schema` lists only other values for one of the tags.
+    pub(super) fn exclude(&self, schema: Subschema<'a>, budget: &Budget) -> bool {
+        self.0.iter().take_while(|(name, _)| budget.pay(1 + name.len() / 64)).any(|(name, written)| {
+            let property = schema.node().properties.get(*name).map(|id| schema.at(*id).node());
+            property.and_then(|property| property.assertions.values.as_ref()).is_some_and(|accepted| {
+                accepted.keys().all(|key| budget.pay(1 + key.len() / 64) && !written.contains_key(key))
+            })
+        })
+    }
+}
 
 /// A search for the reason why no value is in both.
 #[derive(Clone, Copy)]
@@ -82,25 +112,16 @@ impl<'c, 'a> Separation<'c, 'a> {
         let node = schema.node();
         let properties = WriterProperties::new(writer, self.budget);
         let others = node.additional_properties.and_then(|_| OtherProperties::of(schema, Vec::new));
-        let separates = |name: &str, levels: usize| {
+        let names = node.assertions.required.iter().map(String::as_str).chain(writer.required());
+        names.take_while(|name| self.budget.pay(4 + name.len() / 64)).any(|name| {
             let other = others.as_ref().filter(|other| other.applies_to(name, self.budget) == Some(true));
             let own = other
                 .map(|other| other.schema)
                 .or_else(|| node.properties.get(name).map(|id| schema.at(*id)));
             let property = Writer::of(properties.schemas_for(name), self.budget);
-            property.types.is_empty()
-                || own.is_some_and(|own| Separation { levels, ..self }.holds(own, &property))
-        };
-        let names = || {
-            let names = node.assertions.required.iter().map(String::as_str).chain(writer.required());
-            names.take_while(|name| self.budget.pay(1 + name.len() / 64))
-        };
-        // A tag usually decides, so the tags are tried first.
-        let is_tag = |name: &&str| {
-            node.properties.get(*name).is_some_and(|id| schema.at(*id).node().assertions.values.is_some())
-        };
-        names().filter(is_tag).any(|name| separates(name, 0))
-            || names().any(|name| separates(name, self.levels - 1))
+            let inner = Separation { levels: self.levels - 1, ..self };
+            property.types.is_empty() || own.is_some_and(|own| inner.holds(own, &property))
+        })
     }
 
     /// Whether the writer cannot write the constant that an object of `schema` has in some property.

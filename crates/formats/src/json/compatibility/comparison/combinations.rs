@@ -1,6 +1,7 @@
 //! The rules for `allOf`, `anyOf`, `oneOf`, `not` and `if`.
 
 use super::{Comparison, Path};
+use crate::json::compatibility::disjoint::Tags;
 use crate::json::compatibility::scalars::{Difference, accepts_listed_values};
 use crate::json::compatibility::subschema::Subschema;
 use crate::json::compatibility::writer::Writer;
@@ -64,7 +65,13 @@ impl<'a> Comparison<'a> {
     /// The branches that a value of the writer may match.
     fn candidates(&self, reader: Subschema<'a>, union: Union, writer: &Writer<'a>) -> Vec<Branch<'a>> {
         let branches = reader.branches(union).enumerate().take_while(|_| !self.budget.is_spent());
-        branches.filter(|(_, branch)| !self.separation().holds(*branch, writer)).collect()
+        let tags = Tags::of(writer, self.budget);
+        let mut candidates: Vec<_> =
+            branches.filter(|(_, branch)| !tags.exclude(*branch, self.budget)).collect();
+        if candidates.len() > 1 {
+            candidates.retain(|(_, branch)| !self.separation().holds(*branch, writer));
+        }
+        candidates
     }
 
     fn never_matches(&mut self, schema: Subschema<'a>, writer: &Writer<'a>) -> bool {
