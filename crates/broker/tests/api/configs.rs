@@ -308,3 +308,15 @@ async fn defaults_without_a_key_of_their_own_have_no_synonym() {
         assert_eq!(value(&mut peer, (TOPIC, "t"), key).await, (expected.to_owned(), 5, vec![]), "{key}");
     }
 }
+
+#[tokio::test]
+async fn a_key_that_kafka_lacks_is_described_only_where_it_is_set() {
+    let server = broker(&[]).await;
+    let mut peer = Peer::connect(&server).await;
+    crate::data::create(&mut peer, &[("ottla.payload.validation", "true")]).await;
+    let result = describe(&mut peer, (TOPIC, crate::data::TOPIC), None, 4).await;
+    let names = result.configs.iter().map(|config| config.name.to_string());
+    let added: Vec<_> =
+        names.filter(|name| name.starts_with("ottla.") || name.starts_with("confluent.")).collect();
+    assert_eq!(added, ["ottla.payload.validation"]);
+}

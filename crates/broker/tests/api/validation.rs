@@ -34,8 +34,7 @@ impl World {
     async fn new(configs: &[(&str, &str)]) -> World {
         let server = broker(&[]).await;
         let mut peer = Peer::connect(&server).await;
-        let topic = create(&mut peer, 1).await;
-        set_topic(&mut peer, configs).await;
+        let topic = create(&mut peer, configs).await;
         World { server, peer, topic }
     }
 
@@ -74,7 +73,7 @@ impl World {
 #[tokio::test]
 async fn a_value_must_name_a_live_version_of_its_subject() {
     let mut world = World::new(&[VALUES]).await;
-    let id = world.order("t-value").await;
+    let id = world.order("events-value").await;
     let other = world.register("other-value", SchemaType::Avro, r#""int""#).await.schema.id;
     let good = frame(id, GOOD);
     let tombstone = NewRecord { value: None, ..value(b"") };
@@ -87,32 +86,35 @@ async fn a_value_must_name_a_live_version_of_its_subject() {
         (0, "the value names no schema: write it with a serializer of the registry"),
         (
             2,
-            "the value names the schema with id 2, which is no version of subject 't-value': register it there",
+            "the value names the schema with id 2, which is no version of subject 'events-value': register it there",
         ),
     ];
     assert_eq!(refused, expected.map(|(number, why)| (number, why.to_owned())));
-    Registry::new(world.server.context()).delete_subject("t-value", Deletion::Soft).await.unwrap();
+    Registry::new(world.server.context()).delete_subject("events-value", Deletion::Soft).await.unwrap();
     let refused = world.refused(&[value(&good)]).await;
-    assert!(refused[0].1.contains("the deleted version 1 of subject 't-value'"), "{refused:?}");
+    assert!(refused[0].1.contains("the deleted version 1 of subject 'events-value'"), "{refused:?}");
     assert_eq!(world.stored_batches().await, 1);
-    set_topic(&mut world.peer, &[("confluent.value.schema.validation", "false")]).await;
+    set_topic(&mut world.peer, VALUES.0, "false").await;
     assert_eq!(world.refused(&[value(b"plain")]).await, []);
 }
 
 #[tokio::test]
 async fn keys_are_checked_against_their_own_subject() {
     let mut world = World::new(&[("confluent.key.schema.validation", "true"), PAYLOADS]).await;
-    let good = frame(world.order("t-value").await, GOOD);
-    let key = frame(world.register("t-key", SchemaType::Avro, r#""int""#).await.schema.id, b"\x02");
+    let good = frame(world.order("events-value").await, GOOD);
+    let key = frame(world.register("events-key", SchemaType::Avro, r#""int""#).await.schema.id, b"\x02");
     let keyed = |key| NewRecord { key: Some(key), ..value(&good) };
     let refused = world.refused(&[keyed(&key), keyed(&good), keyed(&key[..5]), value(&good)]).await;
     assert_eq!(refused.iter().map(|(number, _)| *number).collect::<Vec<_>>(), [1, 2]);
     assert!(
         refused[0]
             .1
-            .starts_with("the key names the schema with id 1, which is no version of subject 't-key'")
+            .starts_with("the key names the schema with id 1, which is no version of subject 'events-key'")
     );
-    assert!(refused[1].1.starts_with("the key does not fit version 1 of subject 't-key'"), "{refused:?}");
+    assert!(
+        refused[1].1.starts_with("the key does not fit version 1 of subject 'events-key'"),
+        "{refused:?}"
+    );
 }
 
 #[tokio::test]
@@ -125,13 +127,13 @@ async fn a_payload_that_does_not_fit_is_refused_with_its_field() {
         (SchemaType::Json, json, br#"{"note":"hi"}"#, br#"{"note":7}"#),
     ] {
         let mut world = World::new(&[PAYLOADS]).await;
-        let id = world.register("t-value", schema_type, text).await.schema.id;
+        let id = world.register("events-value", schema_type, text).await.schema.id;
         let good = frame(id, good);
         for codec in [Compression::None, Compression::Zstd] {
             let refused = world.refused_in(codec, &[value(&good), value(&frame(id, bad))]).await;
             let [(1, why)] = &refused[..] else { panic!("{refused:?}") };
             assert!(
-                why.starts_with("the value does not fit version 1 of subject 't-value': field note: "),
+                why.starts_with("the value does not fit version 1 of subject 'events-value': field note: "),
                 "{why}"
             );
             assert_eq!(world.refused_in(codec, &[value(&good)]).await, []);
@@ -143,7 +145,7 @@ async fn a_payload_that_does_not_fit_is_refused_with_its_field() {
 #[tokio::test]
 async fn a_header_may_name_the_schema() {
     let mut world = World::new(&[PAYLOADS]).await;
-    let guid = world.register("t-value", SchemaType::Avro, ORDER).await.schema.guid;
+    let guid = world.register("events-value", SchemaType::Avro, ORDER).await.schema.guid;
     let prefix = [&[1][..], &guid.0].concat();
     let headers = [Header { key: VALUE_HEADER.as_bytes(), value: Some(&prefix) }];
     let record = |bytes| NewRecord { headers: &headers, ..value(bytes) };
@@ -154,10 +156,10 @@ async fn a_header_may_name_the_schema() {
 #[tokio::test]
 async fn the_name_of_the_record_may_give_the_subject() {
     let proto = "syntax = \"proto3\"; package shop; message First {} message Second {}";
-    for (strategy, prefix) in [("RecordNameStrategy", ""), ("TopicRecordNameStrategy", "t-")] {
+    for (strategy, prefix) in [("RecordNameStrategy", ""), ("TopicRecordNameStrategy", "events-")] {
         let class = format!("io.confluent.kafka.serializers.subject.{strategy}");
         let mut world = World::new(&[VALUES, ("confluent.value.subject.name.strategy", &class)]).await;
-        let order = frame(world.order("t-value").await, GOOD);
+        let order = frame(world.order("events-value").await, GOOD);
         let refused = world.refused(&[value(&order), value(&frame(SchemaId(77), GOOD))]).await;
         assert!(refused[0].1.contains(&format!("no version of subject '{prefix}shop.Order'")), "{refused:?}");
         assert!(refused[1].1.contains("id 77, which the registry does not have"), "{refused:?}");
@@ -173,7 +175,7 @@ async fn the_name_of_the_record_may_give_the_subject() {
 #[tokio::test]
 async fn a_large_batch_is_read_to_its_end_and_its_answer_is_bounded() {
     let mut world = World::new(&[PAYLOADS]).await;
-    let id = world.order("t-value").await;
+    let id = world.order("events-value").await;
     let good = frame(id, GOOD);
     let mut records = vec![value(&good); 50_000];
     assert_eq!(world.refused_in(Compression::Zstd, &records).await, []);
