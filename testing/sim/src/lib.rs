@@ -32,6 +32,7 @@ mod queue;
 mod random;
 mod reader;
 mod records;
+mod registrar;
 mod repeater;
 mod schedule;
 mod sender;
@@ -75,6 +76,8 @@ pub const CLUSTER_SEEDS: u64 = 3_000_000_000;
 pub const LIBRDKAFKA_SEEDS: u64 = 4_000_000_000;
 /// The first seed of three nodes with their network: clients with transactions use any node, and replicas forward.
 pub const NETWORKED_SEEDS: u64 = 5_000_000_000;
+/// The first seed with clients of the schema registry: on three such nodes (even seeds), or on a disk (odd seeds).
+pub const REGISTRY_SEEDS: u64 = 6_000_000_000;
 /// The first seed in which an abort of librdkafka may leave several batches of a partition on their way. Some of these
 /// seeds fail: with version 1 of transactions, a late batch can be indistinguishable from one of the next transaction.
 pub const LATE_BATCHES_SEEDS: u64 = 9_000_000_000;
@@ -118,9 +121,7 @@ pub fn run_once(seed: u64, text: bool) -> Report {
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     match runtime {
-        Ok(runtime) if (NETWORKED_SEEDS..LATE_BATCHES_SEEDS).contains(&seed) => {
-            runtime.block_on(networked::play(seed, text))
-        }
+        Ok(runtime) if Plan::of(seed).cluster.is_some() => runtime.block_on(networked::play(seed, text)),
         Ok(runtime) => runtime.block_on(play(seed, text)),
         Err(error) => Report {
             seed,
@@ -156,6 +157,7 @@ async fn play(seed: u64, text: bool) -> Report {
     queue::drain(&world, &mut random).await;
     owner::converge(&world, &mut random).await;
     table::settle(&world, &mut random).await;
+    registrar::audit(&world, &mut random).await;
     world.order(Order::End(Fate::Stopped));
     sleep(ms(2000)).await;
     world.order(Order::End(Fate::Over));
@@ -209,6 +211,9 @@ async fn work(world: &Arc<World>, random: &mut Random) {
     }
     for number in 0..crew.owners {
         clients.spawn(owner::run(Arc::clone(world), number, random.fork()));
+    }
+    for number in 0..crew.registrars {
+        clients.spawn(registrar::run(Arc::clone(world), number, random.fork()));
     }
     let all = async {
         while let Some(done) = clients.join_next().await {
@@ -300,5 +305,6 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("takeovers", get(&figures.takeovers)),
         ("bytes in data objects", get(&figures.uploaded)),
         ("checks of progress", get(&figures.progress_checks)),
+        ("registrations", get(&figures.registrations)),
     ]
 }

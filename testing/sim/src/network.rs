@@ -110,6 +110,18 @@ impl Network {
         Some(client)
     }
 
+    /// Runs a call in the process of a node, unless the node does not serve clients or is frozen.
+    pub(crate) fn spawn_on<F: Future<Output: Send + 'static> + Send + 'static>(
+        &self,
+        node: usize,
+        call: impl FnOnce(&Arc<ottla_broker::Context>) -> F,
+    ) -> Option<tokio::task::JoinHandle<F::Output>> {
+        let Endpoint { server, tasks, is_frozen, .. } = &mut hold(&self.0).nodes[node];
+        let task = tokio::spawn(call(server.as_ref().filter(|_| !*is_frozen)?.context()));
+        tasks.push(task.abort_handle());
+        Some(task)
+    }
+
     /// Begins a role of a node: returns what it connects with, and the connections of other nodes to it.
     pub(crate) fn attach(
         self: &Arc<Self>,

@@ -14,7 +14,7 @@ use crate::client::LATEST;
 use crate::plan::{NODES, Plan, ms};
 use crate::random::Random;
 use crate::world::World;
-use crate::{Report, create_topics, reader, report, work};
+use crate::{Report, create_topics, reader, registrar, report, work};
 use events::Cluster;
 use node::Node;
 use ottla_bucket::MemoryBucket;
@@ -72,6 +72,7 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
     if timeout(ms(600_000), reader::drain(&world, &mut random)).await.is_err() {
         world.find("the drain does not come to an end".to_owned());
     }
+    registrar::audit(&world, &mut random).await;
     if let Some(Err(error)) = nodes.try_join_next() {
         world.find(format!("a node panicked: {error}"));
     }

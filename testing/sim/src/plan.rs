@@ -2,7 +2,9 @@
 
 use crate::pipe::Latency;
 use crate::random::Random;
-use crate::{BUCKET_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS, TAKEOVER_SEEDS};
+use crate::{
+    BUCKET_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS, REGISTRY_SEEDS, TAKEOVER_SEEDS,
+};
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
 use ottla_store::{Durability, Options};
@@ -115,6 +117,8 @@ pub(crate) struct Crew {
     pub(crate) consumers: u64,
     /// Clients that fill, empty and delete topics.
     pub(crate) topic_churn: u64,
+    /// Clients of the schema registry.
+    pub(crate) registrars: u64,
     /// Clients that write to the compacted topic.
     pub(crate) table_writers: u64,
     pub(crate) share_consumers: u64,
@@ -134,6 +138,7 @@ const NO_CLIENTS: Crew = Crew {
     readers: 0,
     consumers: 0,
     topic_churn: 0,
+    registrars: 0,
     table_writers: 0,
     share_consumers: 0,
     owners: 0,
@@ -220,9 +225,11 @@ impl Plan {
         match seed {
             ..LIBRDKAFKA_SEEDS => plan.specialize(c),
             LIBRDKAFKA_SEEDS..NETWORKED_SEEDS => plan.aborts_without_flush(Purge::OneBatch, c),
+            REGISTRY_SEEDS..LATE_BATCHES_SEEDS if seed % 2 == 1 => plan.specialize(c),
             NETWORKED_SEEDS..LATE_BATCHES_SEEDS => plan.networked_cluster(c),
             LATE_BATCHES_SEEDS.. => plan.aborts_without_flush(Purge::SeveralBatches, c),
         }
+        plan.crew.registrars = if (REGISTRY_SEEDS..LATE_BATCHES_SEEDS).contains(&seed) { 3 } else { 0 };
         plan
     }
 

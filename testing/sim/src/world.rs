@@ -8,8 +8,9 @@ use crate::pipe::{self, Reader, Writer};
 use crate::place::{IN, LOG, OUT, Place};
 use crate::plan::{NODES, Plan};
 use crate::random::Random;
+use crate::registrar::Registrations;
 use crate::trace::Trace;
-use ottla_broker::StreamServer;
+use ottla_broker::{Context, StreamServer};
 use ottla_checker::ownership::Heartbeat;
 use ottla_checker::queue::QueueHistory;
 use ottla_checker::{History, Key};
@@ -63,6 +64,7 @@ pub(crate) struct World {
     pub(crate) table: Mutex<Ledger>,
     pub(crate) heartbeats: Mutex<Vec<Heartbeat>>,
     pub(crate) queue: Mutex<QueueHistory>,
+    pub(crate) registrations: Mutex<Registrations>,
     pub(crate) figures: Figures,
 }
 
@@ -94,6 +96,7 @@ pub(crate) struct Figures {
     /// Bytes of batches that replicas wrote to data objects.
     pub(crate) uploaded: AtomicU64,
     pub(crate) progress_checks: AtomicU64,
+    pub(crate) registrations: AtomicU64,
 }
 
 impl World {
@@ -122,6 +125,7 @@ impl World {
             table: Mutex::default(),
             heartbeats: Mutex::default(),
             queue: Mutex::default(),
+            registrations: Mutex::default(),
             figures: Figures::default(),
         }
     }
@@ -264,6 +268,23 @@ impl World {
         open.connections.retain(|connection| !connection.is_finished());
         open.connections.push(task.abort_handle());
         Some((to_broker, at_client))
+    }
+
+    /// Runs a call in the process of the broker, or of any node of a cluster, unless it does not listen. The call ends
+    /// with the process.
+    pub(crate) fn spawn_on_broker<F: Future<Output: Send + 'static> + Send + 'static>(
+        &self,
+        random: &mut Random,
+        call: impl FnOnce(&Arc<Context>) -> F,
+    ) -> Option<JoinHandle<F::Output>> {
+        if let Some(network) = &self.network {
+            return network.spawn_on(random.within(0..NODES as u64) as usize, call);
+        }
+        let mut open = hold(&self.open);
+        let open = open.as_mut()?;
+        let task = tokio::spawn(call(open.server.context()));
+        open.connections.push(task.abort_handle());
+        Some(task)
     }
 
     /// Lets connections finish what is under way.

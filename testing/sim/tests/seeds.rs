@@ -66,3 +66,12 @@ fn t_059_no_transaction_of_librdkafka_tears_after_an_abort_with_one_unanswered_b
         assert!(totals[name] > 0, "no {name}");
     }
 }
+
+#[test]
+fn acknowledged_schemas_keep_their_ids_through_crashes_and_takeovers() {
+    let totals = totals(ottla_sim::REGISTRY_SEEDS, 4);
+    assert!(totals["takeovers"] > 2, "only the first leader of each cluster has led");
+    for name in ["registrations", "states compared"] {
+        assert!(totals[name] > 0, "no {name}");
+    }
+}
