@@ -10,6 +10,7 @@ mod deleted_users;
 mod forwarding;
 mod membership;
 mod reading;
+mod registry;
 mod replicas;
 mod requests;
 mod settings;

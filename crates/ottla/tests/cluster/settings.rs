@@ -29,7 +29,7 @@ fn refusal(cluster: &Cluster, settings: &[(&'static str, &'static str)]) -> Stri
 }
 
 /// Stops the leader, and waits until it has sealed the log, so that any node could claim it at once.
-async fn resign(cluster: &Cluster, leader: Node) {
+pub(crate) async fn resign(cluster: &Cluster, leader: Node) {
     let resignations = || {
         cluster
             .bucket
@@ -40,9 +40,9 @@ async fn resign(cluster: &Cluster, leader: Node) {
     crate::world::eventually(async || resignations() > before).await;
 }
 
-async fn raise_level(node: &Node) -> Option<String> {
+pub(crate) async fn raise_level(node: &Node, level: i16) -> Option<String> {
     let update =
-        FeatureUpdateKey { feature: "ottla.level".into(), max_version_level: 3, ..Default::default() };
+        FeatureUpdateKey { feature: "ottla.level".into(), max_version_level: level, ..Default::default() };
     let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
     node.connect().await.call(&request, 2).await.error_message.as_ref().map(String::from)
 }
@@ -95,10 +95,10 @@ async fn an_upgraded_cluster_records_its_settings_when_the_level_is_raised_and_o
     let leader = cluster.node().await;
     cluster.settings.push(("delete.topic.enable", "false"));
     let differing = cluster.node().await;
-    let refused = raise_level(&leader).await.unwrap();
+    let refused = raise_level(&leader, 3).await.unwrap();
     assert!(refused.contains("node 3") && refused.contains("delete.topic.enable"), "{refused}");
 
     drop(differing);
-    crate::world::eventually(async || raise_level(&leader).await.is_none()).await;
+    crate::world::eventually(async || raise_level(&leader, 3).await.is_none()).await;
     assert!(refusal(&cluster, &cluster.settings).contains("delete.topic.enable"));
 }

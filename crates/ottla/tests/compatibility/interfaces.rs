@@ -96,7 +96,7 @@ fn add_probes(program: &Program, section: &str, lines: &mut Lines) -> Vec<String
     let server = storage.serve(program, if is_secured { &[] } else { &UNSECURED });
     let mut instance = String::new();
     if is_secured {
-        let telemetry = Player::new("").play("telemetry", &mut Session::log_in(server.address), None);
+        let telemetry = Player::new("").play("telemetry", &mut Session::log_in(&server), None);
         instance += telemetry[0]["response"]["clientInstanceId"].as_str().unwrap();
     }
     let workspace = workspace();

@@ -102,19 +102,7 @@ pub(crate) struct Server {
 impl Server {
     /// The status and the body of the response.
     pub(crate) fn request(&self, method: &str, path: &str) -> (u16, String) {
-        let mut stream = TcpStream::connect(self.http).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        let login = format!("authorization: Basic {}", STANDARD.encode("admin:admin"));
-        // HTTP/1.0 has no chunks.
-        let request = format!(
-            "{method} {path} HTTP/1.0\r\nhost: {}\r\n{login}\r\ncontent-length: 0\r\n\r\n",
-            self.http
-        );
-        stream.write_all(request.as_bytes()).unwrap();
-        let mut response = Vec::new();
-        stream.read_to_end(&mut response).unwrap();
-        let response = String::from_utf8_lossy(&response);
-        (response[9..12].parse().unwrap(), response.split_once("\r\n\r\n").unwrap().1.to_owned())
+        http_request(self.http, method, path, "")
     }
 
     /// The value of a metric without labels.
@@ -122,4 +110,22 @@ impl Server {
         let (_, text) = self.request("GET", "/metrics");
         text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
     }
+}
+
+/// Sends JSON or nothing as the user `admin`. Returns the status and the body of the response.
+pub(crate) fn http_request(address: SocketAddr, method: &str, path: &str, body: &str) -> (u16, String) {
+    let mut stream = TcpStream::connect(address).unwrap();
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    let login = format!("authorization: Basic {}", STANDARD.encode("admin:admin"));
+    let kind = if body.is_empty() { "" } else { "content-type: application/json\r\n" };
+    // HTTP/1.0 has no chunks.
+    let request = format!(
+        "{method} {path} HTTP/1.0\r\nhost: {address}\r\n{login}\r\n{kind}content-length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    stream.write_all(request.as_bytes()).unwrap();
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).unwrap();
+    let response = String::from_utf8_lossy(&response);
+    (response[9..12].parse().unwrap(), response.split_once("\r\n\r\n").unwrap().1.to_owned())
 }

@@ -47,15 +47,19 @@ impl Player {
     fn play_line(&mut self, line: &str, session: &mut Session) -> Value {
         let (head, rest) = line.split_at(line.find('{').unwrap());
         let (body, options) = rest.split_at(rest.rfind('}').unwrap() + 1);
-        let (api, version) = head.trim().split_once(' ').unwrap();
+        let (api, target) = head.trim().split_once(' ').unwrap();
         let options: Vec<_> = options.split_whitespace().map(|word| word.split_once('=').unwrap()).collect();
         let values_of = |name| options.iter().filter(move |(key, _)| *key == name).map(|(_, value)| *value);
         let mut exchange = json!({
             "api": api,
-            "version": version.parse::<i16>().unwrap(),
             "request": self.fill(serde_json::from_str(body).unwrap_or_else(|error| panic!("{line}: {error}"))),
             "without": values_of("without").flat_map(|names| names.split(',')).collect::<Vec<_>>(),
         });
+        if target.starts_with('/') {
+            exchange["path"] = target.into();
+        } else {
+            exchange["version"] = target.parse::<i16>().unwrap().into();
+        }
         let mut response = Value::Null;
         wait_for(line, || {
             response = session.answer(&exchange);

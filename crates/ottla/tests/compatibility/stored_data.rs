@@ -15,10 +15,11 @@ fn replay(medium: Medium, fixture: &str) {
     assert!(lives.len() > 1 && lives.iter().all(|life| !life.is_empty()));
     for life in lives {
         let server = storage.serve(&Program::of_this_build(), &[]);
-        let mut session = Session::log_in(server.address);
+        let mut session = Session::log_in(&server);
         for exchange in life.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()) {
             if let Some(difference) = difference(&exchange["response"], &session.answer(&exchange)) {
-                panic!("{medium:?} of {fixture}, {} {}: {difference}", exchange["api"], exchange["request"]);
+                let [api, path, request] = ["api", "path", "request"].map(|name| &exchange[name]);
+                panic!("{medium:?} of {fixture}, {api} {path} {request}: {difference}");
             }
         }
     }

@@ -61,21 +61,24 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
         program
     };
     let server = storage.serve(&ahead(CENTURY), &["ottla.cluster.level.max=1"]);
-    first.play("idle", &mut Session::log_in(server.address), None);
+    first.play("idle", &mut Session::log_in(&server), None);
     drop(server);
 
     let program = ahead(CENTURY + 4 * HOUR);
     write_runs(storage, &program, first);
     // Level 2 has data objects, and still lets the next servers have other settings.
     write_state(storage, &program, first, "2");
+    if matches!(storage, Storage::Folder(_)) {
+        write_schemas(storage, &program, first);
+    }
     let server = storage.serve(&program, &["ottla.snapshot.bytes=1048576"]);
-    first.play("once", &mut Session::log_in(server.address), None);
+    first.play("once", &mut Session::log_in(&server), None);
     wait_for("a snapshot", || files::has(&storage.files(), "snap"));
     drop(server);
 
     let expiry = ["producer.id.expiration.ms=7200000", "transactional.id.expiration.ms=7200000"];
     let server = storage.serve(&program, &expiry);
-    let mut session = Session::log_in(server.address);
+    let mut session = Session::log_in(&server);
     wait_for("the expiry of the idle producer", || {
         let producers = json!({"topics": [{"name": "idle", "partitionIndexes": [0]}]});
         let producers = session.call("DescribeProducers", 0, &producers);
@@ -86,6 +89,12 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     drop(server);
     write_runs(storage, &program, second);
     write_state(storage, &program, second, &highest_level(&program));
+    write_schemas(storage, &program, second);
+}
+
+fn write_schemas(storage: &Storage, program: &Program, player: &mut Player) {
+    let server = storage.serve(program, &[]);
+    player.play("schemas", &mut Session::log_in(&server), None);
 }
 
 fn write_runs(storage: &Storage, program: &Program, player: &mut Player) {
@@ -93,23 +102,23 @@ fn write_runs(storage: &Storage, program: &Program, player: &mut Player) {
         // The erasure after a start would rewrite these segments.
         let server = storage.serve(program, &["ottla.tail.max.bytes=12582912", "ottla.erase.delay.ms=-1"]);
         let before = server.metric("ottla_adopted_bytes");
-        player.play("adopt", &mut Session::log_in(server.address), None);
+        player.play("adopt", &mut Session::log_in(&server), None);
         wait_for("the adoption", || server.metric("ottla_adopted_bytes") > before);
     }
     let server = storage.serve(program, &[SHORT_TAIL]);
-    player.play("bulk", &mut Session::log_in(server.address), None);
+    player.play("bulk", &mut Session::log_in(&server), None);
     wait_for("the rewrite", || server.metric("ottla_tail_batches").is_some_and(|batches| batches <= 8.0));
 }
 
 /// On a bucket, a replica takes the records and writes them to data objects.
 fn write_state(storage: &Storage, program: &Program, player: &mut Player, level: &str) {
     let server = storage.serve(program, &[]);
-    let mut session = Session::log_in(server.address);
+    let mut session = Session::log_in(&server);
     let replica: Option<Server> = matches!(storage, Storage::Bucket(_)).then(|| {
         raise_level(program, &server, level);
         program.serve(&storage.flags(), &[])
     });
-    let mut producer = replica.as_ref().map(|replica| Session::log_in(replica.address));
+    let mut producer = replica.as_ref().map(Session::log_in);
     player.play("state", &mut session, producer.as_mut());
 }
 
@@ -139,12 +148,19 @@ fn record(storage: &Storage, players: &mut [Player; 2]) -> String {
         Storage::Folder(_) => &["read adopted", "read", "continue"],
         Storage::Bucket(_) => &["read", "continue"],
     };
-    let lives = [first, &["read again"]].map(|sections| {
+    // The first player has written to a bucket at a level without the registry.
+    let without_schemas = usize::from(matches!(storage, Storage::Bucket(_)));
+    let lives = [(first, &["read schemas", "continue schemas"][..]), (&["read again"], &["read schemas"])];
+    let lives = lives.map(|(sections, schema_sections)| {
         let server = storage.serve(&Program::released(), &[]);
-        let mut session = Session::log_in(server.address);
+        let mut session = Session::log_in(&server);
         let mut lines = Vec::new();
         for section in sections {
             lines.extend(players.iter_mut().flat_map(|player| player.play(section, &mut session, None)));
+        }
+        for section in schema_sections {
+            let players = players.iter_mut().skip(without_schemas);
+            lines.extend(players.flat_map(|player| player.play(section, &mut session, None)));
         }
         lines.iter().map(Value::to_string).collect::<Vec<_>>().join("\n")
     });
