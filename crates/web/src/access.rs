@@ -10,7 +10,7 @@ use crate::request::{JSON, PageRequest};
 use crate::user::{Admission, CURRENT_USER, PageRights, Right, User};
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::http::{Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use ottla_broker::{Channel, LocalUser};
@@ -110,12 +110,7 @@ impl RouteGuard {
         let mut response = if is_json { refusal.as_json() } else { refusal.as_html() };
         // A challenge makes a browser open a dialog of its own, whose login cannot be ended.
         if refusal.status == StatusCode::UNAUTHORIZED && !is_browser {
-            let logins = &self.app.authenticator.logins;
-            let basic = logins.accepts_passwords().then_some("Basic realm=\"Ottla\", charset=\"UTF-8\"");
-            let bearer = logins.accepts_tokens().then_some("Bearer realm=\"Ottla\"");
-            for challenge in basic.into_iter().chain(bearer) {
-                response.headers_mut().append(header::WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
-            }
+            self.app.authenticator.add_challenges(response.headers_mut());
         }
         response
     }

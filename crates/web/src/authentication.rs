@@ -18,6 +18,8 @@ const SESSION_LIFETIME: Duration = Duration::from_secs(12 * 3600);
 const SESSION_MAX_IDLE: Duration = Duration::from_secs(3600);
 /// How long a correct `Authorization` header is accepted without hashing its password or verifying its signature again.
 const HEADER_LIFETIME: Duration = Duration::from_secs(60);
+/// The most headers of one principal that are remembered. Each process of a service may have a token of its own.
+const HEADERS_OF_PRINCIPAL: usize = 1024;
 
 /// The logins of a console.
 pub(crate) struct Authenticator {
@@ -44,7 +46,8 @@ impl Authenticator {
             logins: ConsoleLogins::new(&settings),
             tls: ConsoleTls::new(broker, &settings).map(Arc::new),
             cookies: Sessions::new(SESSION_LIFETIME, SESSION_MAX_IDLE),
-            headers: Sessions::new(HEADER_LIFETIME, HEADER_LIFETIME),
+            headers: Sessions::new(HEADER_LIFETIME, HEADER_LIFETIME)
+                .with_max_of_principal(HEADERS_OF_PRINCIPAL),
             settings,
         }
     }
@@ -75,6 +78,15 @@ impl Authenticator {
         self.logins.accepts_passwords()
             || self.logins.accepts_tokens()
             || self.settings.accepts_certificates()
+    }
+
+    /// Says in the headers of a response with the status 401 how a program can log in.
+    pub(crate) fn add_challenges(&self, headers: &mut HeaderMap) {
+        let basic = self.logins.accepts_passwords().then_some("Basic realm=\"Ottla\", charset=\"UTF-8\"");
+        let bearer = self.logins.accepts_tokens().then_some("Bearer realm=\"Ottla\"");
+        for challenge in basic.into_iter().chain(bearer) {
+            headers.append(header::WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
+        }
     }
 
     /// Who has sent a request; none if it has no credentials, or the cookie of a session that has ended. `digest` is a

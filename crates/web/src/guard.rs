@@ -62,6 +62,11 @@ fn check_host(
     if !address.ip().is_loopback() && PROGRAM_PATHS.contains(&path) {
         return Ok(());
     }
+    check_host_name(app, headers)
+}
+
+/// Refuses a host name that another site may own.
+pub(crate) fn check_host_name(app: &App, headers: &HeaderMap) -> Result<(), HttpError> {
     let host = host(headers).ok_or_else(|| HttpError::bad_request("the request has no valid Host header"))?;
     let name = host.host().trim_matches(['[', ']']).to_ascii_lowercase();
     let known = name.parse::<IpAddr>().is_ok()

@@ -14,6 +14,7 @@ const MAX_SESSIONS_OF_PRINCIPAL: usize = 32;
 pub(crate) struct Sessions<T> {
     lifetime: Duration,
     max_idle: Duration,
+    max_of_principal: usize,
     by_id: Mutex<HashMap<u128, Session<T>>>,
 }
 
@@ -27,14 +28,19 @@ struct Session<T> {
 impl<T> Sessions<T> {
     /// Sessions that end after `lifetime`, or when they are not used for `max_idle`.
     pub(crate) fn new(lifetime: Duration, max_idle: Duration) -> Sessions<T> {
-        Sessions { lifetime, max_idle, by_id: Mutex::default() }
+        Sessions { lifetime, max_idle, max_of_principal: MAX_SESSIONS_OF_PRINCIPAL, by_id: Mutex::default() }
+    }
+
+    /// Lets one principal have this many sessions.
+    pub(crate) fn with_max_of_principal(self, max_of_principal: usize) -> Sessions<T> {
+        Sessions { max_of_principal, ..self }
     }
 
     pub(crate) fn insert(&self, id: u128, principal: &str, login: Arc<T>, now: Instant) {
         let mut by_id = self.lock();
         by_id.retain(|_, session| self.is_alive(session, now));
         let is_own = |session: &Session<T>| session.principal == principal;
-        let has_most = by_id.values().filter(|session| is_own(session)).count() >= MAX_SESSIONS_OF_PRINCIPAL;
+        let has_most = by_id.values().filter(|session| is_own(session)).count() >= self.max_of_principal;
         if has_most || by_id.len() >= MAX_SESSIONS {
             let candidates = by_id.iter().filter(|(_, session)| !has_most || is_own(session));
             let oldest = candidates.min_by_key(|(_, session)| session.used).map(|(id, _)| *id);
