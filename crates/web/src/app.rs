@@ -29,6 +29,8 @@ pub struct App {
     digest_key: RandomState,
     /// Why the pages refuse changes; none if they accept them.
     pub(crate) read_only: Option<&'static str>,
+    /// Whether the broker was started with `--http-read-only`.
+    pub(crate) has_read_only_flag: bool,
     /// Converts the value that a form gives for a configuration key.
     pub(crate) without_unit: fn(&str, &str) -> String,
     pub(crate) history: History,
@@ -51,6 +53,7 @@ impl App {
         names.iter_mut().for_each(|name| name.make_ascii_lowercase());
         App {
             read_only: broker.is_replica().then_some("this node is a replica"),
+            has_read_only_flag: false,
             without_unit: |_, value| value.to_owned(),
             history: History::default(),
             search_slots: Arc::new(Semaphore::new(SEARCH_THREADS)),
@@ -65,10 +68,11 @@ impl App {
         }
     }
 
-    /// With `true`, the pages refuse every change.
+    /// With `true`, the pages and the registry at their address refuse every change.
     #[must_use]
     pub fn read_only(mut self, is_on: bool) -> App {
         self.read_only = self.read_only.or(is_on.then_some("the broker was started with --http-read-only"));
+        self.has_read_only_flag |= is_on;
         self
     }
 

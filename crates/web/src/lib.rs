@@ -29,6 +29,7 @@ mod pages;
 mod peer;
 mod record;
 mod reference;
+pub mod registry;
 mod request;
 mod respond;
 mod route_table;

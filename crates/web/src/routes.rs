@@ -6,7 +6,7 @@ use crate::request::JSON;
 use crate::respond::with_type;
 use crate::route_table::{Route, RouteTable};
 use crate::user::Right;
-use crate::{actions, guard, health, layout, metrics, pages, reference};
+use crate::{actions, guard, health, layout, metrics, pages, reference, registry};
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::handler::Handler;
@@ -17,10 +17,12 @@ use ottla_types::acl::Operation::{Alter, AlterConfigs, Delete, Describe, Describ
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// All routes, behind the guard. They are built when the first connection arrives, so that the broker starts fast.
+/// All routes: the pages behind the guard, and the registry. They are built when the first connection arrives, so that
+/// the broker starts fast.
 pub fn routes(app: Arc<App>) -> Router {
     let address = app.address;
-    router(table(), guard::Listener { app, address })
+    let registry = registry::routes_at_console(&app);
+    router(table(), guard::Listener { app, address }).merge(registry)
 }
 
 /// The routes of the address that serves only metrics and health.

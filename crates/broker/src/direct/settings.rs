@@ -17,6 +17,8 @@ pub struct ConsoleSettings {
     pub allows_cleartext_login: bool,
     /// `ottla.http.host.names`, and the names that the listeners advertise.
     pub host_names: Vec<String>,
+    /// No listener of the broker has SASL or names clients by their certificates.
+    pub has_only_anonymous_clients: bool,
     /// The listeners of `ottla.http.login.listeners`.
     pub(super) listeners: Vec<ServedListener>,
     given: Arc<Settings>,
@@ -30,13 +32,19 @@ impl ConsoleSettings {
         if ctx.is_secured() {
             host_names.extend(ctx.listeners.iter().map(|served| served.advertised().host.clone()));
         }
-        ConsoleSettings {
+        let mut settings = ConsoleSettings {
             allows_anonymous_read: is_true(&given, "ottla.http.anonymous.read"),
             allows_cleartext_login: is_true(&given, "ottla.http.allow.cleartext.login"),
             host_names,
+            has_only_anonymous_clients: false,
             listeners: chosen(&given, &ctx.listeners).unwrap_or_default(),
             given,
-        }
+        };
+        settings.has_only_anonymous_clients = !ctx
+            .listeners
+            .iter()
+            .any(|served| served.protocol().has_sasl() || settings.names_clients_by_certificate(served));
+        settings
     }
 
     /// Checks the settings before a start.

@@ -16,6 +16,7 @@ mod lag;
 mod logins;
 mod messages;
 mod pages;
+mod registry;
 mod rights;
 mod secured;
 mod world;
