@@ -121,6 +121,12 @@ impl Broker {
         self.sockets.http.metrics.as_ref()?.local_addr().ok()
     }
 
+    /// The value of `schema.registry.url` for clients on this machine: the registry's own address, else `/registry` at
+    /// that of the pages. None if there is neither, or without the feature `registry`.
+    pub fn registry_url(&self) -> Option<String> {
+        self.sockets.http.registry_url()
+    }
+
     /// A short description of the log and its medium.
     pub fn describe(&self) -> &str {
         &self.node.description
@@ -249,6 +255,14 @@ impl Builder {
     #[must_use]
     pub fn metrics(mut self, address: impl Into<String>) -> Builder {
         self.config.metrics = Some(address.into());
+        self
+    }
+
+    /// Serves the schema registry at this address, `host:port`; port 0 takes a free port, which
+    /// [`Broker::registry_url`] names. It needs the feature `registry`.
+    #[must_use]
+    pub fn registry(mut self, address: impl Into<String>) -> Builder {
+        self.config.registry = Some(address.into());
         self
     }
 

@@ -94,10 +94,12 @@ pub struct Config {
     pub advertise: Option<String>,
     /// Where HTTP is served.
     pub http: Http,
-    /// Whether the pages refuse every change.
+    /// Whether the pages, and the schema registry at their address, refuse every change.
     pub http_read_only: bool,
     /// A further address, `host:port`, that serves only metrics and health.
     pub metrics: Option<String>,
+    /// A further address, `host:port`, that serves only the schema registry. It needs the feature `registry`.
+    pub registry: Option<String>,
     /// Where data is kept.
     pub storage: Storage,
     /// `s3://BUCKET/PREFIX`. It takes the place of `storage`, unless `archive` is set. It needs the feature `s3`.
@@ -138,6 +140,7 @@ impl Default for Config {
             http: Http::default(),
             http_read_only: false,
             metrics: None,
+            registry: None,
             storage: Storage::Folder(PathBuf::from("./ottla-data")),
             bucket: None,
             bucket_endpoint: None,

@@ -67,7 +67,7 @@ fn listen_advice(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::AddrInUse => {
             "; another broker may be running (`ss -ltnp` names the process): stop it, or choose another port with \
-             --listen or --http"
+             --listen, --http, --metrics or --registry"
         }
         _ => "; the form is HOST:PORT, with an address of this machine",
     }

@@ -141,8 +141,9 @@ impl Node {
 
     #[cfg(feature = "http")]
     fn start_web(&mut self, config: &Config, sockets: &Sockets) -> io::Result<()> {
-        let HttpSockets { console, metrics } = &sockets.http;
-        let (Some(server), Some(socket)) = (&self.server, console.as_ref().or(metrics.as_ref())) else {
+        let HttpSockets { console, metrics, registry } = &sockets.http;
+        let first = console.as_ref().or(metrics.as_ref()).or(registry.as_ref());
+        let (Some(server), Some(socket)) = (&self.server, first) else {
             return Ok(());
         };
         let _entered = self.handle.enter();
@@ -157,7 +158,11 @@ impl Node {
         let app = app.with_units(crate::config::without_unit).read_only(config.http_read_only);
         let console = console.as_ref().map(register).transpose()?;
         let metrics = metrics.as_ref().map(register).transpose()?;
-        self.web = Some(ottla_web::Web::start(console, metrics, app)?);
+        let mut web = ottla_web::Web::start(console, metrics, app)?;
+        if let Some(registry) = registry {
+            web.serve_registry(register(registry)?);
+        }
+        self.web = Some(web);
         Ok(())
     }
 
@@ -219,10 +224,11 @@ pub(crate) fn stand_by(
 ) -> Result<Option<ottla_web::Standby>, StartError> {
     /// A single broker usually starts within milliseconds, and a request is better off waiting for that.
     const USUAL_START: Duration = Duration::from_millis(500);
-    let HttpSockets { console, metrics } = http.try_clone().map_err(server_error)?;
+    let HttpSockets { console, metrics, registry } = http.try_clone().map_err(server_error)?;
     let sockets: Vec<_> = console.into_iter().chain(metrics).collect();
     let delay = if config.is_cluster() { Duration::ZERO } else { USUAL_START };
-    (!sockets.is_empty()).then(|| ottla_web::Standby::start(sockets, delay)).transpose().map_err(server_error)
+    let has_socket = !sockets.is_empty() || registry.is_some();
+    has_socket.then(|| ottla_web::Standby::start(sockets, registry, delay)).transpose().map_err(server_error)
 }
 
 /// Without the feature there is no socket of HTTP.

@@ -2,15 +2,17 @@
 
 use crate::history::INTERVAL;
 use crate::routes::monitoring_routes;
-use crate::{App, Peer, routes};
+use crate::{App, Peer, registry, routes};
 use axum::Router;
-use axum::http::Request;
+use axum::http::{HeaderValue, Request, header};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use ottla_broker::{ConsoleTls, PeerStream};
+use rustix::process::{Resource, getrlimit};
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,7 +23,12 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 /// The most open connections of one address; a further one waits until another is closed.
-const MAX_CONNECTIONS: usize = 256;
+const MAX_CONNECTIONS: usize = 1024;
+/// The same for a process that may open fewer than [`MANY_FILES`]. The broker leaves that many descriptors to HTTP.
+const MAX_CONNECTIONS_WITH_FEW_FILES: usize = 256;
+const MANY_FILES: u64 = 32768;
+/// The most bytes that a connection buffers in each direction, and so the longest head of a request.
+const MAX_BUFFER_BYTES: usize = 80 << 10;
 /// The longest time for a client to send the head of a request, from the end of the one before.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// The pause after a failed accept, for example when file descriptors have run out.
@@ -32,7 +39,8 @@ const TLS_HANDSHAKE: u8 = 22;
 /// The running HTTP server. Dropping it closes the listeners and all connections.
 #[derive(Debug)]
 pub struct Web {
-    _tasks: JoinSet<()>,
+    app: Arc<App>,
+    tasks: JoinSet<()>,
 }
 
 impl Web {
@@ -52,9 +60,37 @@ impl Web {
         if let Some(listener) = console {
             app.warn_of_exposure();
             tasks.spawn(sample_regularly(Arc::clone(&app)));
+            let app = Arc::clone(&app);
             tasks.spawn(accept_all(listener, tls, move || routes(Arc::clone(&app))));
         }
-        Ok(Web { _tasks: tasks })
+        Ok(Web { app, tasks })
+    }
+
+    /// Also serves the schema registry, alone, on this listener.
+    pub fn serve_registry(&mut self, listener: TcpListener) {
+        let app = Arc::clone(&self.app);
+        let tls = app.authenticator.tls.clone();
+        self.tasks.spawn(accept_all(listener, tls, move || registry::routes_at_own_address(&app)));
+    }
+}
+
+/// The connections that an address may have.
+#[derive(Clone)]
+struct Slots {
+    free: Arc<Semaphore>,
+    total: usize,
+}
+
+impl Slots {
+    fn new() -> Slots {
+        let has_many_files = getrlimit(Resource::Nofile).current.is_none_or(|files| files >= MANY_FILES);
+        let total = if has_many_files { MAX_CONNECTIONS } else { MAX_CONNECTIONS_WITH_FEW_FILES };
+        Slots { free: Arc::new(Semaphore::new(total)), total }
+    }
+
+    /// Whether a connection ends after its response. Idle connections of clients would otherwise keep others waiting.
+    fn are_scarce(&self) -> bool {
+        self.free.available_permits() < self.total / 4
     }
 }
 
@@ -72,12 +108,12 @@ pub(crate) async fn accept_all(
     tls: Option<Arc<ConsoleTls>>,
     routes: impl Fn() -> Router,
 ) {
-    let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    let slots = Slots::new();
     let mut connections = JoinSet::new();
     let mut router = None;
     loop {
         // The semaphore is never closed.
-        let Ok(slot) = Arc::clone(&slots).acquire_owned().await else { return };
+        let Ok(slot) = Arc::clone(&slots.free).acquire_owned().await else { return };
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
             Some(_) = connections.join_next() => continue,
@@ -86,8 +122,9 @@ pub(crate) async fn accept_all(
             Ok((stream, address)) => {
                 let router = router.get_or_insert_with(&routes).clone();
                 let tls = tls.clone();
+                let slots = slots.clone();
                 connections.spawn(async move {
-                    if let Err(error) = serve(stream, address, tls.as_deref(), router).await {
+                    if let Err(error) = serve(stream, address, tls.as_deref(), router, slots).await {
                         tracing::debug!(%error, "an HTTP connection ended");
                     }
                     drop(slot);
@@ -106,7 +143,9 @@ async fn serve(
     address: SocketAddr,
     tls: Option<&ConsoleTls>,
     router: Router,
+    slots: Slots,
 ) -> io::Result<()> {
+    stream.set_nodelay(true)?;
     let (stream, peer): (PeerStream, Peer) = match tls {
         Some(tls) if begins_with_tls(&stream).await? => {
             let (stream, certificate_name) = tls.accept(stream).await?;
@@ -117,10 +156,19 @@ async fn serve(
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(peer.clone());
-        router.call(request)
+        let called = router.call(request);
+        let slots = slots.clone();
+        async move {
+            let mut response = called.await?;
+            if slots.are_scarce() {
+                response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+            }
+            Ok::<_, Infallible>(response)
+        }
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
+        .max_buf_size(MAX_BUFFER_BYTES)
         .header_read_timeout(HEAD_TIMEOUT)
         .serve_connection(TokioIo::new(stream), service);
     connection.await.map_err(io::Error::other)

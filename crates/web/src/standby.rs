@@ -2,8 +2,9 @@
 //! It is alive but not ready, and its metrics are those of the process.
 
 use crate::error::HttpError;
-use crate::{health, metrics, server};
+use crate::{health, metrics, registry, server};
 use axum::Router;
+use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::routing::get;
 use std::io;
@@ -12,6 +13,8 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
+
+const WHY: &str = "the node replays the log, waits for the bucket, or joins its cluster; its log says which";
 
 /// Answers on a thread of its own until it is dropped.
 #[derive(Debug)]
@@ -22,14 +25,22 @@ pub struct Standby {
 
 impl Standby {
     /// Begins to accept after `delay`; until then, connections wait for the node. The listeners must not block.
+    /// `registry` is the one that serves only the schema registry.
     ///
     /// # Errors
     /// The system refuses a thread or a socket.
-    pub fn start(listeners: Vec<std::net::TcpListener>, delay: Duration) -> io::Result<Standby> {
+    pub fn start(
+        listeners: Vec<std::net::TcpListener>,
+        registry: Option<std::net::TcpListener>,
+        delay: Duration,
+    ) -> io::Result<Standby> {
+        let listeners = listeners.into_iter().map(|listener| (listener, routes as fn() -> Router));
+        let listeners =
+            listeners.chain(registry.map(|listener| (listener, registry_routes as fn() -> Router)));
         let (stop, stopped) = oneshot::channel();
         let serve = move || -> io::Result<()> {
             tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-                for listener in listeners {
+                for (listener, routes) in listeners {
                     let listener = TcpListener::from_std(listener)?;
                     tokio::spawn(async move {
                         sleep(delay).await;
@@ -61,12 +72,16 @@ impl Drop for Standby {
 }
 
 fn routes() -> Router {
-    let not_ready = async || {
-        let why = "the node replays the log, waits for the bucket, or joins its cluster; its log says which";
-        HttpError::new(StatusCode::SERVICE_UNAVAILABLE, why).as_json()
+    let not_ready = async |request: Request| match registry::has_prefix(request.uri().path()) {
+        true => registry::not_ready(request, WHY).await,
+        false => HttpError::new(StatusCode::SERVICE_UNAVAILABLE, WHY).as_json(),
     };
     Router::new()
         .route("/health", get(health::health))
         .route("/metrics", get(metrics::standby))
         .fallback(not_ready)
+}
+
+fn registry_routes() -> Router {
+    Router::new().fallback(async |request: Request| registry::not_ready(request, WHY).await)
 }

@@ -20,12 +20,15 @@ pub(crate) struct ServeArgs {
     /// Address of the pages, metrics and health over HTTP, or off [default: 127.0.0.1:9080, if it is free]
     #[arg(long, value_name = "HOST:PORT|off", env = "OTTLA_HTTP")]
     pub(super) http: Option<Http>,
-    /// Refuse every change through the pages
+    /// Refuse every change through the pages, and through /registry at their address
     #[arg(long, env = "OTTLA_HTTP_READ_ONLY", value_parser = clap::builder::BoolishValueParser::new())]
     pub(super) http_read_only: bool,
     /// A further address that serves only metrics and health, also with --http off [default: off]
     #[arg(long, value_name = "HOST:PORT|off", env = "OTTLA_METRICS")]
     pub(super) metrics: Option<Http>,
+    /// A further address that serves only the schema registry, which is also at /registry of --http [default: off]
+    #[arg(long, value_name = "HOST:PORT|off", env = "OTTLA_REGISTRY")]
+    pub(super) registry: Option<Http>,
     /// Folder for the data; created if it does not exist [default: ./ottla-data]
     #[arg(long, value_name = "FOLDER", env = "OTTLA_DATA")]
     pub(super) data: Option<PathBuf>,

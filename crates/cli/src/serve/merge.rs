@@ -52,6 +52,9 @@ fn merge_flags(config: &mut Config, args: &ServeArgs) -> Result<(), BadConfig> {
     if let Some(metrics) = &args.metrics {
         config.metrics = metrics.clone().into_address();
     }
+    if let Some(registry) = &args.registry {
+        config.registry = registry.clone().into_address();
+    }
     if let Some(folder) = &args.data {
         config.set_folder("--data", folder.clone());
     }

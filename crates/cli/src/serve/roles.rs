@@ -77,13 +77,14 @@ async fn announce(broker: &Broker, started: Instant) {
     let pages = broker.http_address().map_or_else(String::new, |http| format!(", pages at http://{http}"));
     let metrics =
         broker.metrics_address().map_or_else(String::new, |http| format!(", metrics at http://{http}"));
+    let registry = broker.registry_url().map_or_else(String::new, |url| format!(", registry at {url}"));
     let more = broker.addresses().iter().skip(1).fold(String::new(), |mut text, (name, address)| {
         // Writing to a string cannot fail.
         let _ = write!(text, ", {name} on {address}");
         text
     });
     println!(
-        "Ottla serves on {address}{more}{pages}{metrics}, {}, ready after {millis:.1} ms",
+        "Ottla serves on {address}{more}{pages}{metrics}{registry}, {}, ready after {millis:.1} ms",
         broker.describe()
     );
     tracing::info!(

@@ -87,7 +87,7 @@ pub const FLAG_KEYS: &[FlagKey] = &[
         "http-read-only",
         "ottla.http.read.only",
         Kind::Boolean,
-        "refuse every change through the pages",
+        "refuse every change through the pages, and through /registry at their address",
         field!(http_read_only, show, parse_boolean),
     ),
     flag(
@@ -95,7 +95,14 @@ pub const FLAG_KEYS: &[FlagKey] = &[
         "ottla.metrics",
         Kind::Text,
         "a further address, as host:port, that serves only metrics and health",
-        field!(metrics, show_optional, parse_metrics),
+        field!(metrics, show_optional, parse_address),
+    ),
+    flag(
+        "registry",
+        "ottla.registry",
+        Kind::Text,
+        "a further address, as host:port, that serves only the schema registry; it is always at /registry of the pages",
+        field!(registry, show_optional, parse_address),
     ),
     flag(
         "data",
@@ -277,7 +284,7 @@ fn show_http(http: &Http) -> Option<String> {
     }
 }
 
-fn parse_metrics(text: &str) -> Result<Option<String>, String> {
+fn parse_address(text: &str) -> Result<Option<String>, String> {
     Ok(parse_optional(text)?.and_then(Http::into_address))
 }
 

@@ -4,9 +4,10 @@ use super::listen;
 use crate::config::{BadConfig, Config, Http};
 use crate::error::StartError;
 use std::io;
-use std::net::TcpListener;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpListener};
 
 const LOG_TARGET: &str = "ottla::sockets::http";
+const HAS_REGISTRY: bool = cfg!(feature = "http") && ottla_formats::HAS_PARSERS;
 
 #[derive(Debug, Default)]
 pub(crate) struct HttpSockets {
@@ -14,10 +15,17 @@ pub(crate) struct HttpSockets {
     pub(crate) console: Option<TcpListener>,
     /// For metrics and health only.
     pub(crate) metrics: Option<TcpListener>,
+    /// For the schema registry only.
+    pub(crate) registry: Option<TcpListener>,
 }
 
 impl HttpSockets {
     pub(crate) fn bind(config: &Config) -> Result<HttpSockets, StartError> {
+        if config.registry.is_some() && !HAS_REGISTRY {
+            return Err(
+                BadConfig::new("registry", "the schema registry needs the cargo feature `registry`").into()
+            );
+        }
         if !cfg!(feature = "http") {
             return match config.http_addresses().next() {
                 Some(_) => Err(BadConfig::new("http", "the pages need the cargo feature `http`").into()),
@@ -25,6 +33,7 @@ impl HttpSockets {
             };
         }
         let metrics = config.metrics.as_deref().map(listen).transpose()?;
+        let registry = config.registry.as_deref().map(listen).transpose()?;
         let console = match &config.http {
             Http::Off => None,
             Http::At(address) => Some(listen(address)?),
@@ -38,12 +47,29 @@ impl HttpSockets {
                 })
                 .ok(),
         };
-        Ok(HttpSockets { console, metrics })
+        Ok(HttpSockets { console, metrics, registry })
+    }
+
+    /// The URL of the schema registry for clients on this machine.
+    pub(crate) fn registry_url(&self) -> Option<String> {
+        let socket = self.registry.as_ref().or(self.console.as_ref()).filter(|_| HAS_REGISTRY)?;
+        let mut address = socket.local_addr().ok()?;
+        match address.ip() {
+            IpAddr::V4(Ipv4Addr::UNSPECIFIED) => address.set_ip(Ipv4Addr::LOCALHOST.into()),
+            IpAddr::V6(Ipv6Addr::UNSPECIFIED) => address.set_ip(Ipv6Addr::LOCALHOST.into()),
+            _ => {}
+        }
+        let path = if self.registry.is_some() { "" } else { "/registry" };
+        Some(format!("http://{address}{path}"))
     }
 
     pub(crate) fn try_clone(&self) -> io::Result<HttpSockets> {
         let clone = |socket: &Option<TcpListener>| socket.as_ref().map(TcpListener::try_clone).transpose();
-        Ok(HttpSockets { console: clone(&self.console)?, metrics: clone(&self.metrics)? })
+        Ok(HttpSockets {
+            console: clone(&self.console)?,
+            metrics: clone(&self.metrics)?,
+            registry: clone(&self.registry)?,
+        })
     }
 }
 
@@ -51,6 +77,6 @@ impl Config {
     /// The addresses of HTTP that were given, as `host:port`.
     pub(crate) fn http_addresses(&self) -> impl Iterator<Item = &str> {
         let console = if let Http::At(address) = &self.http { Some(address.as_str()) } else { None };
-        console.into_iter().chain(self.metrics.as_deref())
+        console.into_iter().chain(self.metrics.as_deref()).chain(self.registry.as_deref())
     }
 }
