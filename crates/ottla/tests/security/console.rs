@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The header of a user of [`PLAIN_USERS`].
-fn basic(user: &str) -> String {
+pub(crate) fn basic(user: &str) -> String {
     format!("Authorization: Basic {}\r\n", STANDARD.encode(format!("{user}:{user}-secret")))
 }
 
@@ -37,11 +37,11 @@ fn post(address: SocketAddr, path: &str, headers: &str, form: &str) -> String {
 }
 
 /// The status of a response.
-fn status(response: &str) -> &str {
+pub(crate) fn status(response: &str) -> &str {
     response.get(9..12).unwrap_or(response)
 }
 
-fn between<'a>(text: &'a str, before: &str, after: char) -> &'a str {
+pub(crate) fn between<'a>(text: &'a str, before: &str, after: char) -> &'a str {
     text.split_once(before).unwrap_or_else(|| panic!("no {before} in {text}")).1.split(after).next().unwrap()
 }
 
@@ -65,7 +65,7 @@ fn over_tls(broker: &Broker, trusted: &Authority, own: Option<&Identity>, header
     status(&response).to_owned()
 }
 
-fn with_users(builder: Builder) -> Builder {
+pub(crate) fn with_users(builder: Builder) -> Builder {
     builder
         .http("127.0.0.1:0")
         .set("sasl.enabled.mechanisms", "PLAIN")
@@ -155,7 +155,7 @@ fn a_listener_that_wants_a_password_and_a_certificate_wants_both_at_the_console(
 }
 
 /// A token of admin that expires in so many seconds; without a key it has no signature.
-fn token(key: Option<&Ed25519KeyPair>, seconds: u64) -> String {
+pub(crate) fn token(key: Option<&Ed25519KeyPair>, seconds: u64) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
     let header = if key.is_some() { r#"{"alg":"EdDSA","kid":"k"}"# } else { r#"{"alg":"none"}"# };
     let claims = format!(r#"{{"iss":"i","aud":"kafka","sub":"admin","iat":{now},"exp":{}}}"#, now + seconds);
@@ -164,7 +164,7 @@ fn token(key: Option<&Ed25519KeyPair>, seconds: u64) -> String {
     format!("{signed}.{}", signature.unwrap_or_default())
 }
 
-fn with_tokens() -> Builder {
+pub(crate) fn with_tokens() -> Builder {
     let builder = Broker::in_memory().http("127.0.0.1:0").set("listeners", "SASL_PLAINTEXT://127.0.0.1:0");
     builder.set("sasl.enabled.mechanisms", "OAUTHBEARER")
 }
@@ -248,7 +248,7 @@ fn metrics_with_an_address_of_their_own_need_a_right_at_the_console() {
 }
 
 /// `ottla serve` with the users of PLAIN. Returns its first line too.
-fn serve(flags: &[&str]) -> (Running, String) {
+pub(crate) fn serve(flags: &[&str]) -> (Running, String) {
     let settings = [
         "listeners=SASL_PLAINTEXT://127.0.0.1:0",
         "sasl.enabled.mechanisms=PLAIN",

@@ -17,6 +17,7 @@ mod oauth;
 mod page;
 mod plain_users;
 mod quotas;
+mod registry;
 mod sasl;
 mod settings;
 mod tap;

@@ -49,7 +49,7 @@ pub(super) async fn set_config(call: Call) -> Outcome {
         call.require(SubjectRight::Configure, REGISTRY)?;
     }
     call.registry().set_config(call.subject(), config).await?;
-    call.audit("changed the configuration of schemas", format_args!("{} {json}", audited_name(&call)));
+    call.audit("schema configuration set", format_args!("{} {json}", audited_name(&call)));
     Ok(answer::small(&json))
 }
 
@@ -67,7 +67,7 @@ async fn confirms_level(call: &Call, config: &SubjectConfig) -> Result<bool, Api
 pub(super) async fn delete_config(call: Call) -> Outcome {
     call.require(SubjectRight::Configure, call.subject())?;
     let config = call.registry().delete_config(call.subject()).await?;
-    call.audit("removed the configuration of schemas", audited_name(&call));
+    call.audit("schema configuration deleted", audited_name(&call));
     Ok(answer::small(&config_json(&config, "compatibilityLevel")))
 }
 
@@ -88,13 +88,13 @@ pub(super) async fn set_mode(call: Call) -> Outcome {
         call.require(SubjectRight::Configure, REGISTRY)?;
     }
     call.registry().set_mode(call.subject(), mode, call.query.is_true("force")).await?;
-    call.audit("changed the mode of schemas", format_args!("{} {mode}", audited_name(&call)));
+    call.audit("schema mode set", format_args!("{} {mode}", audited_name(&call)));
     send_mode(mode)
 }
 
 pub(super) async fn delete_mode(call: Call) -> Outcome {
     call.require(SubjectRight::Configure, call.subject())?;
     let mode = call.registry().delete_mode(call.subject()).await?;
-    call.audit("removed the mode of schemas", audited_name(&call));
+    call.audit("schema mode deleted", audited_name(&call));
     send_mode(mode)
 }

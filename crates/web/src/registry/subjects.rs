@@ -134,8 +134,8 @@ pub(super) async fn delete_subject(call: Call) -> Outcome {
     let deleted = call.registry().delete_subject(call.subject(), deletion).await;
     let numbers = deleted.map_err(|error| call.without_referrer(error))?;
     let what = match deletion {
-        Deletion::Soft => "soft-deleted a subject",
-        Deletion::Permanent => "permanently deleted a subject",
+        Deletion::Soft => "subject soft-deleted",
+        Deletion::Permanent => "subject deleted permanently",
     };
     call.audit(what, call.subject());
     Ok(answer::small(&json!(numbers)))
@@ -147,8 +147,8 @@ pub(super) async fn delete_version(call: Call) -> Outcome {
     let deleted = call.registry().delete_version(call.subject(), version_choice(&call), deletion).await;
     let number = deleted.map_err(|error| call.without_referrer(error))?;
     let what = match deletion {
-        Deletion::Soft => "soft-deleted a version of a subject",
-        Deletion::Permanent => "permanently deleted a version of a subject",
+        Deletion::Soft => "schema version soft-deleted",
+        Deletion::Permanent => "schema version deleted permanently",
     };
     call.audit(what, format_args!("{} version {number}", call.subject()));
     Ok(answer::small(&json!(number)))

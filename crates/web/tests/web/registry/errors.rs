@@ -2,11 +2,13 @@
 
 use super::{Api, avro, code, record, referring, with};
 use crate::world::World;
-use axum::body::Body;
+use axum::body::{Body, to_bytes};
+use axum::http::Request;
 use bytes::Bytes;
 use futures_util::stream;
 use serde_json::{Value, json};
 use std::io;
+use tower::ServiceExt;
 
 #[tokio::test]
 async fn each_refusal_of_the_registry_has_its_code() {
@@ -126,4 +128,21 @@ async fn a_body_beyond_a_limit_is_refused() {
     // Punctuation inside a string does not count.
     let doc = "\\\",:[{".repeat(20_000);
     api.register("s", &avro(&json!({"type": "enum", "name": "E", "doc": doc, "symbols": ["A"]}))).await;
+}
+
+#[tokio::test]
+async fn an_answer_that_is_not_read_gives_its_memory_to_the_next() {
+    let world = World::new().await;
+    let api = Api::at_own_address(&world);
+    let large = json!({"type": "enum", "name": "E", "doc": "x".repeat(3 << 20), "symbols": ["A"]});
+    api.register("s", &avro(&large)).await;
+    let mut unread = Vec::new();
+    for _ in 0..2 {
+        let request = Request::builder().uri("/schemas/ids/1").body(Body::empty()).unwrap();
+        unread.push(api.router.clone().oneshot(request).await.unwrap());
+    }
+    assert_eq!(api.get("/subjects").await, json!(["s"]));
+    assert_eq!(api.get("/schemas/ids/1/schema").await, large);
+    let first = to_bytes(unread.remove(0).into_body(), usize::MAX).await;
+    assert!(first.is_err(), "a part of an answer must not look like the whole");
 }
