@@ -39,7 +39,7 @@ mod time;
 mod walk;
 
 use crate::error::{SchemaError, ValueError};
-use crate::language::{FieldSpan, Incompatibility, Language, Source};
+use crate::language::{FieldSpan, Incompatibility, Language, Source, Strictness};
 use model::Types;
 use serde_json::Value;
 use std::any::Any;
@@ -53,6 +53,11 @@ struct Avro {
 pub(crate) fn parse(source: Source<'_>) -> Result<Box<dyn Language>, SchemaError> {
     let types = parse::parse(source)?;
     let text = print::text(&types)?;
+    // A registry stores the printed text. It can be deeper than the source, and Java's short names can be ambiguous.
+    if text != source.text {
+        parse::parse(Source { text: &text, strictness: Strictness::Accepted, ..source })
+            .map_err(|error| parse::prefixed("in the form in which the schema is stored", error))?;
+    }
     Ok(Box::new(Avro { types, text }))
 }
 

@@ -16,7 +16,9 @@ use std::collections::BTreeSet;
 const RESERVED: [&str; 10] =
     ["aliases", "doc", "fields", "items", "name", "namespace", "size", "symbols", "type", "values"];
 /// Each full name repeats its namespace. All of them together may be this many times as long as their text.
-const MAX_NAME_GROWTH: usize = 32;
+const MAX_NAME_GROWTH: usize = 16;
+/// A shorter text counts as this long.
+const MIN_TEXT_BYTES: usize = 4096;
 /// The largest array of Java, in bytes.
 const MAX_FIXED_BYTES: i32 = i32::MAX - 8;
 
@@ -33,13 +35,13 @@ pub(super) fn parse(source: Source<'_>) -> Result<Types, SchemaError> {
 fn parse_text(linker: &mut Linker, text: &str, strictness: Strictness) -> Result<TypeId, SchemaError> {
     let json = syntax::read(text, strictness)?;
     linker.begin_text();
-    let name_budget_bytes = MAX_NAME_GROWTH * text.len().max(1 << 16);
+    let name_budget_bytes = MAX_NAME_GROWTH * text.len().max(MIN_TEXT_BYTES);
     let mut parser = Parser { linker, strictness, depth: 0, name_budget_bytes, is_error_placed: false };
     let root = parser.any_type(json, "")?;
     linker.end_text(root, strictness).map_err(SchemaError::Invalid)
 }
 
-fn prefixed(place: &str, error: SchemaError) -> SchemaError {
+pub(super) fn prefixed(place: &str, error: SchemaError) -> SchemaError {
     match error {
         SchemaError::Invalid(message) => SchemaError::Invalid(format!("{place}: {message}")),
         SchemaError::TooLarge(message) => SchemaError::TooLarge(format!("{place}: {message}")),
