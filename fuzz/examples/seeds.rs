@@ -35,6 +35,7 @@ fn main() {
             }
         }
     }
+    put("avro", "envelope", include_bytes!("../../e2e/registry/oracles/avro/schemas/envelope.avsc"));
     conversations();
     logins();
     tokens();
