@@ -76,6 +76,11 @@ impl Language for ProtobufSchema {
         self.types.top_level.first().map(|index| self.types.messages[*index].full_name.clone())
     }
 
+    fn record_name(&self, payload: &[u8]) -> Option<String> {
+        let (message, _) = indexes::read_indexes(&self.types, payload).ok()?;
+        Some(message.full_name.clone())
+    }
+
     fn incompatibilities(&self, writer: &dyn Any) -> Vec<Incompatibility> {
         let writer = writer.downcast_ref::<ProtobufSchema>();
         writer.map(|writer| compatibility::incompatibilities(&self.types, &writer.types)).unwrap_or_default()
