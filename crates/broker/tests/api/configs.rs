@@ -107,7 +107,10 @@ async fn all_keys_of_a_topic_and_of_the_broker_are_shown() {
     make_topic(&mut peer, "t").await;
     for version in 1..=4 {
         let topic = describe(&mut peer, (TOPIC, "t"), None, version).await;
-        assert_eq!((topic.error_code, topic.configs.len()), (0, TOPIC_KEYS.len()));
+        assert_eq!(
+            (topic.error_code, topic.configs.len()),
+            (0, TOPIC_KEYS.iter().filter(|key| key.is_of_kafka()).count())
+        );
         let broker = describe(&mut peer, (BROKER, "1"), Some(&[]), version).await;
         assert!(broker.configs.len() > BROKER_KEYS.len());
         for config in topic.configs.iter().chain(&broker.configs) {
@@ -285,7 +288,7 @@ async fn keys_without_effect_are_taken_and_say_so() {
         }
     }
     let topic = describe(&mut peer, (TOPIC, "t"), None, 4).await;
-    for key in TOPIC_KEYS {
+    for key in TOPIC_KEYS.iter().filter(|key| key.is_of_kafka()) {
         let row = topic.configs.iter().find(|row| *row.name == *key.name).unwrap();
         let said = row.documentation.as_ref().unwrap().contains("has no effect");
         assert_eq!(said, !key.has_effect, "{}", key.name);
