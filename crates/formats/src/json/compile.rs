@@ -19,6 +19,8 @@ use std::sync::Arc;
 
 /// The most subschemas in a graph. One that has only annotations or only a `$ref` does not count.
 const MAX_SUBSCHEMAS: usize = 50_000;
+/// The most subschemas of any kind.
+const MAX_PLACES: usize = 4 * MAX_SUBSCHEMAS;
 const CYCLE: &str = "$ref leads back to this subschema without entering a property or an element, so no validation \
                      would end; move the $ref into \"properties\" or \"items\"";
 
@@ -95,6 +97,11 @@ impl<'a> Compiler<'_, 'a> {
 
     /// The number of a subschema. One that is only a `$ref` has the number of its target.
     fn id_of(&mut self, mut place: Place<'a>) -> Result<NodeId, SchemaError> {
+        if self.ids.len() > MAX_PLACES {
+            return Err(SchemaError::TooLarge(format!(
+                "the schema has more than {MAX_PLACES} subschemas and references; split it"
+            )));
+        }
         let mut aliases: Vec<*const Value> = Vec::new();
         let id = loop {
             let address = std::ptr::from_ref(place.value);
@@ -296,8 +303,10 @@ impl<'a> Compiler<'_, 'a> {
             pattern = pattern.disabled();
         }
         if self.is_strict(place) && !pattern.is_usable() {
-            let problem =
-                format!("the pattern {} is not a regular expression of ECMA-262; correct it", quote(text));
+            let problem = format!(
+                "the pattern {} is not a regular expression of ECMA-262, or is too large; correct it",
+                quote(text)
+            );
             return Err(self.documents.invalid(place, &problem));
         }
         self.pattern_states += pattern.states;

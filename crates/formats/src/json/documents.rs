@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The longest URL of a schema, in bytes.
-const MAX_URL_BYTES: usize = 2048;
+const MAX_URL_BYTES: usize = 1024;
 /// The most subschemas with a URL of their own.
 const MAX_RESOURCES: usize = 20_000;
 /// The URL of a schema without `$id`.

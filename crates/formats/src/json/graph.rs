@@ -37,7 +37,7 @@ impl Graph {
     }
 
     pub(super) fn memory(&self) -> usize {
-        self.nodes.len() * size_of::<Node>() + self.weight() * 192 + self.pattern_states as usize * 64
+        self.nodes.len() * size_of::<Node>() + self.weight() * 192 + self.pattern_states as usize * 128
     }
 }
 

@@ -10,9 +10,11 @@ use std::str::Chars;
 use std::sync::OnceLock;
 
 /// The largest sum of the sizes of a schema's distinct patterns.
-pub(super) const MAX_PATTERN_STATES: u64 = 1 << 20;
+pub(super) const MAX_PATTERN_STATES: u64 = 1 << 19;
 /// The size of the smallest pattern, which stands for the fixed cost of compiling one.
 const BASE_STATES: u64 = 256;
+/// The size of a class of several Unicode properties, which overlap or adjoin.
+const MAX_CLASS_STATES: u64 = 400;
 /// A match that backtracks is tried with each of these limits, so that its price follows its real work.
 const BACKTRACK_LIMITS: [usize; 3] = [1 << 7, 1 << 12, 1 << 17];
 
@@ -184,6 +186,8 @@ struct Shape {
     repetitions: u64,
     escapes: u64,
     backtracking: u64,
+    /// A flag such as `(?i)` has been read.
+    ignores_case: bool,
 }
 
 impl Shape {
@@ -203,6 +207,8 @@ impl Shape {
                     let is_special = |start: &&str| rest.as_str().starts_with(start);
                     shape.backtracking +=
                         ["?=", "?!", "?<=", "?<!", "?>", "?("].into_iter().filter(is_special).count() as u64;
+                    let flags = rest.as_str().strip_prefix('?').unwrap_or_default().chars();
+                    shape.ignores_case |= flags.take_while(char::is_ascii_alphabetic).any(|flag| flag == 'i');
                     enclosing.push(std::mem::take(&mut shape.size));
                     Size::default()
                 }
@@ -241,7 +247,8 @@ impl Shape {
         while let Some(character) = rest.next().filter(|character| *character != ']') {
             states += if character == '\\' { self.escape(rest) } else { character.len_utf8() as u64 - 1 };
         }
-        states
+        // To ignore case, the compiler visits each character of a class, which may be all of Unicode.
+        if self.ignores_case && states > 1 { 2000 } else { states.min(MAX_CLASS_STATES) }
     }
 
     /// Reads an escape after its backslash, and returns its states.

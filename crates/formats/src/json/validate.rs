@@ -48,7 +48,7 @@ impl Validator {
 
     /// An estimate of the memory of the validator of a graph, in bytes.
     pub(super) fn memory(graph: &Graph) -> usize {
-        2048 + graph.nodes.len() * 768 + graph.weight() * 256 + graph.pattern_states as usize * 64
+        2048 + graph.nodes.len() * 1280 + graph.weight() * 256 + graph.pattern_states as usize * 128
     }
 
     pub(super) fn validate(&self, value: Value, payload_bytes: usize) -> Result<(), ValueError> {

@@ -138,6 +138,36 @@ fn the_longest_chain_below_unevaluated_keywords_fits_the_stack() {
 }
 
 #[test]
+fn nested_trials_end_before_the_stack_does() {
+    on_small_stack(|| {
+        let links: [fn(Value) -> Value; 3] = [
+            |next| json!({"anyOf": [{"properties": {"a": next}}, {"properties": {"b": next}}]}),
+            |next| json!({"contains": next}),
+            |next| json!({"dependentSchemas": {"a": {"properties": {"a": next}}}}),
+        ];
+        for link in links {
+            let pair =
+                |length| ["integer", "number"].map(|name| parse(&chain(length, link, json!({"type": name}))));
+            let [narrow, wide] = pair(10);
+            assert!(kinds(&wide, &narrow).is_empty() && !kinds(&narrow, &wide).is_empty());
+            let [narrow, wide] = pair(300);
+            assert!(!kinds(&narrow, &wide).is_empty());
+        }
+    });
+}
+
+#[test]
+fn nested_groups_of_a_pattern_fit_the_stack() {
+    on_small_stack(|| {
+        let results = [30, 60, 80, 120, 240, 5000].map(|depth| {
+            let pattern = format!("^(?=a){}a{}$", "(b|".repeat(depth), ")+".repeat(depth));
+            parse_with(&json!({"pattern": pattern}), &[]).is_ok_and(|schema| accepts(&schema, &json!("a")))
+        });
+        assert!(results[0] && !results[5]);
+    });
+}
+
+#[test]
 fn references_that_double_are_refused() {
     assert_too_large(
         &chain(40, |next| json!({"allOf": [next, next]}), json!({"type": "null"})),
@@ -176,7 +206,12 @@ fn patterns_that_backtrack_end() {
 
 #[test]
 fn patterns_that_compile_large_are_refused() {
-    for pattern in ["((a{1000}){1000}){1000}", r"\p{L}{5000}", &r"\cA".repeat(10_000)] {
+    for pattern in [
+        "((a{1000}){1000}){1000}",
+        r"\p{L}{5000}",
+        &r"\cA".repeat(10_000),
+        &"(?i)[ -\u{10ffff}]".repeat(1000),
+    ] {
         let schema = json!({"type": "string", "pattern": pattern});
         assert_too_large(&schema, "too large to compile");
         let accepted = parse_text(&schema.to_string(), Strictness::Accepted).unwrap();

@@ -223,6 +223,7 @@ fn patterns_as_people_write_them_are_run() {
         (r"^(?=.*\d)(?!.*\s).{4,}$", "abc1", "abcd"),
         (r"^(?<first>a|b)\k<first>\1$", "aaa", "aab"),
         (r"^\p{L}{1,100}$", "Zoë", "Zo3"),
+        (r"^[\p{L}\p{M}\p{N} ]{1,255}$", "Zoë 3", "Zoë!"),
         (r"^\p{Alpha}\p{Digit}\p{Alnum}$", "a1b", "1ab"),
         (r"^[^]*x$", "a\nx", "a\n"),
         (r"^{[a-z]+}$", "{ab}", "ab"),
