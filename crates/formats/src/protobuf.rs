@@ -6,6 +6,7 @@
 //! ```text
 //!   wire, scalar       the wire format
 //!   tokens             words and strings of a text
+//!   dialect            what other registries store and protox refuses
 //!   descriptor         a FileDescriptorProto
 //!   source             one file from text or base64, within limits
 //!   built_in, imports  the files that a schema imports
@@ -27,6 +28,7 @@ mod compile;
 mod decode;
 mod defaults;
 mod descriptor;
+mod dialect;
 mod encode;
 mod explain;
 mod imports;

@@ -1,5 +1,5 @@
-//! A message as JSON. It differs from Protobuf's own mapping where people search it: fields have the names of the .proto
-//! file, zero values are shown, and 64-bit numbers are numbers. Unknown fields are left out.
+//! A message as JSON. It differs from Protobuf's own mapping where people search it: fields have the names of the
+//! .proto file, zero values are shown, and 64-bit numbers are numbers. Unknown fields are left out.
 
 use super::scalar::Scalar;
 use super::types::{Field, MessageType, Types};
@@ -12,7 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Number, Value};
 
-/// A name counts as one more node for each of these many bytes.
+/// A name counts as one more node for each full 64 bytes.
 const NAME_BYTES_PER_NODE: usize = 64;
 
 /// The values of one field, each with the index of the field.

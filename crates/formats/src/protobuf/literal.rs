@@ -1,6 +1,7 @@
 //! The value of an option as a .proto file has it. A message is in Protobuf's text format.
 
 use super::defaults::double_text;
+use super::dialect::WRAPPED_VALUE;
 use super::tokens::{TokenKind, is_identifier, quote, tokens, unescape};
 use prost_reflect::prost_types::UninterpretedOption;
 use std::iter::Peekable;
@@ -18,13 +19,21 @@ pub(super) enum Literal {
 }
 
 impl Literal {
-    /// None if the value is malformed or nested too deeply.
-    pub(super) fn of(option: &UninterpretedOption) -> Option<Literal> {
-        if let Some(text) = &option.aggregate_value {
-            let tokens =
-                tokens(text).filter(|(kind, _)| !matches!(kind, TokenKind::Space | TokenKind::Comment));
-            return Parser { tokens: tokens.peekable() }.message("", 1);
+    /// The value of an option, or the elements of its list. The names in it are taken from `budget`, in bytes. None if
+    /// it is malformed, too deep or too large.
+    pub(super) fn values_of(option: &UninterpretedOption, budget: &mut usize) -> Option<Vec<Literal>> {
+        let Some(text) = &option.aggregate_value else { return Some(vec![Literal::scalar_of(option)?]) };
+        let tokens = tokens(text).filter(|(kind, _)| !matches!(kind, TokenKind::Space | TokenKind::Comment));
+        let is_wrapped = text.starts_with(WRAPPED_VALUE);
+        match (Parser { tokens: tokens.peekable(), budget }).message("", 1)? {
+            Literal::Message(entries) if is_wrapped => {
+                Some(entries.into_iter().map(|(_, value)| value).collect())
+            }
+            message => Some(vec![message]),
         }
+    }
+
+    fn scalar_of(option: &UninterpretedOption) -> Option<Literal> {
         let word = option.identifier_value.clone().filter(|word| is_identifier(word));
         let word = word.or(option.positive_int_value.map(|number| number.to_string()));
         let word = word.or(option.negative_int_value.map(|number| number.to_string()));
@@ -56,6 +65,7 @@ impl Literal {
 
 struct Parser<'a, I: Iterator<Item = (TokenKind, &'a str)>> {
     tokens: Peekable<I>,
+    budget: &'a mut usize,
 }
 
 impl<'a, I: Iterator<Item = (TokenKind, &'a str)>> Parser<'a, I> {
@@ -77,35 +87,52 @@ impl<'a, I: Iterator<Item = (TokenKind, &'a str)>> Parser<'a, I> {
             self.take(":");
             if self.take("[") {
                 while !self.take("]") {
-                    entries.push((name.clone(), self.value(depth)?));
+                    entries.push(self.entry(&name, depth)?);
                     self.take(",");
                 }
             } else {
-                entries.push((name, self.value(depth)?));
+                entries.push(self.entry(&name, depth)?);
             }
             _ = self.take(",") || self.take(";");
         }
         Some(Literal::Message(entries))
     }
 
+    fn entry(&mut self, name: &str, depth: usize) -> Option<(String, Literal)> {
+        *self.budget = self.budget.checked_sub(name.len() + 2 * depth + 4)?;
+        Some((name.to_owned(), self.value(depth)?))
+    }
+
     fn name(&mut self) -> Option<String> {
-        // A list repeats the name for each element.
-        const MAX_BYTES: usize = 256;
-        let name = match self.tokens.next()? {
-            (TokenKind::Word, word) => word.to_owned(),
-            (_, "[" | "(") => {
-                let mut name = String::from("[");
-                while !self.take("]") && !self.take(")") {
-                    name += self.tokens.next_if(|(kind, token)| *kind == TokenKind::Word || *token == "/")?.1;
-                }
-                name + "]"
+        if !self.take("[") && !self.take("(") {
+            return self.dotted_name();
+        }
+        self.take(".");
+        let mut name = self.dotted_name()?;
+        // The URL of the type in an `Any`.
+        while self.take("/") {
+            name.push('/');
+            name += &self.dotted_name()?;
+        }
+        (self.take("]") || self.take(")")).then(|| format!("[{name}]"))
+    }
+
+    /// protox puts spaces around the dots.
+    fn dotted_name(&mut self) -> Option<String> {
+        let mut name = String::new();
+        loop {
+            name += self.tokens.next_if(|(_, word)| word.split('.').all(is_identifier))?.1;
+            if !self.take(".") {
+                return Some(name);
             }
-            _ => return None,
-        };
-        (name.len() <= MAX_BYTES && !name.contains("//")).then_some(name)
+            name.push('.');
+        }
     }
 
     fn value(&mut self, depth: usize) -> Option<Literal> {
+        if self.tokens.peek().is_some_and(|(_, word)| is_identifier(word)) {
+            return self.dotted_name().map(Literal::Word);
+        }
         match self.tokens.next()? {
             (_, "{") => self.message("}", depth + 1),
             (_, "<") => self.message(">", depth + 1),

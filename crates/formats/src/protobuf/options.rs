@@ -5,6 +5,7 @@
 
 use super::defaults::{double_text, float_text};
 use super::descriptor::{EnumProto, FileProto, MessageProto, UNINTERPRETED_OPTION, qualify};
+use super::dialect::PROTO3_DEFAULT;
 use super::literal::{Literal, MAX_OPTION_DEPTH};
 use super::scalar::{Scalar, write_float, write_integer};
 use super::source::{MAX_NAME_BYTES, too_many};
@@ -99,10 +100,15 @@ impl<'a> Options<'a> {
                 raw.write_field(number, &mut fields);
                 continue;
             }
-            let (parts, value) = read_uninterpreted(scope, raw)?;
-            let message = self.message_for(owner);
-            match message.and_then(|message| self.write_path(message, scope, &parts, &value)) {
-                Some(bytes) => fields.extend(bytes),
+            let (parts, values) = self.read_uninterpreted(scope, raw)?;
+            let write = |value| self.write_path(self.message_for(owner)?, scope, &parts, value);
+            match values.iter().map(write).collect::<Option<Vec<_>>>() {
+                Some(bytes) => fields.extend(bytes.concat()),
+                None if parts[0].name_part == PROTO3_DEFAULT => {
+                    if self.is_strict {
+                        return Err(malformed(scope, "a field cannot have a default in proto3; remove it"));
+                    }
+                }
                 None if self.is_strict && !parts[0].is_extension => {
                     let name = excerpt(&option_name(&parts));
                     let why =
@@ -116,6 +122,31 @@ impl<'a> Options<'a> {
             }
         }
         *options = fields;
+        Ok(())
+    }
+
+    /// The parts of the name, which are at least one, and the values.
+    fn read_uninterpreted(
+        &mut self,
+        scope: &str,
+        raw: RawValue<'_>,
+    ) -> Result<(Vec<NamePart>, Vec<Literal>), SchemaError> {
+        let option = UninterpretedOption::decode(raw.content()).unwrap_or_default();
+        if !is_valid_name(&option.name) {
+            return Err(malformed(scope, "an option has no valid name"));
+        }
+        let name = option_name(&option.name);
+        let values = Literal::values_of(&option, &mut self.budget).ok_or_else(|| {
+            let why = format!("is malformed, too long, or has more than {MAX_OPTION_DEPTH} levels");
+            malformed(scope, &format!("the value of the option {} {why}", excerpt(&name)))
+        })?;
+        self.spend(name.len().saturating_mul(values.len()))?;
+        Ok((option.name, values))
+    }
+
+    fn spend(&mut self, bytes: usize) -> Result<(), SchemaError> {
+        self.budget =
+            self.budget.checked_sub(bytes).ok_or_else(|| too_many(MAX_SCHEMA_BYTES, "bytes of options"))?;
         Ok(())
     }
 
@@ -211,7 +242,7 @@ impl<'a> Options<'a> {
         }
     }
 
-    /// The options of one declaration, sorted by name. A field whose declaration is unknown has no name, and is left out.
+    /// The options of one declaration, sorted by name. An undeclared field has no name, and is left out.
     pub(super) fn list(
         &mut self,
         owner: Owner,
@@ -226,8 +257,8 @@ impl<'a> Options<'a> {
         let mut reader = Reader::new(options);
         while let Some((number, raw)) = reader.field().map_err(|why| malformed(scope, why))? {
             if number == UNINTERPRETED_OPTION {
-                let (parts, value) = read_uninterpreted(scope, raw)?;
-                list.push((option_name(&parts), value));
+                let (parts, values) = self.read_uninterpreted(scope, raw)?;
+                list.extend(values.into_iter().map(|value| (option_name(&parts), value)));
             } else {
                 raw.write_field(number, &mut known);
             }
@@ -240,12 +271,6 @@ impl<'a> Options<'a> {
                     None => name,
                 };
                 list.push((name, value));
-            }
-        }
-        for (_, value) in &mut list {
-            // protox takes `-inf` only as a default or inside a message.
-            if matches!(value, Literal::Word(word) if word == "-inf") {
-                *value = Literal::Word("-1e999".to_owned());
             }
         }
         list.sort_by(|(left, _), (right, _)| {
@@ -301,10 +326,7 @@ impl<'a> Options<'a> {
                 let name = self.text_name(field, depth);
                 let bytes =
                     name.len() + 2 * depth + if let Literal::Word(word) = &value { word.len() } else { 0 };
-                self.budget = self
-                    .budget
-                    .checked_sub(bytes + 4)
-                    .ok_or_else(|| too_many(MAX_SCHEMA_BYTES, "bytes of options"))?;
+                self.spend(bytes + 4)?;
                 entries.push((name, value));
             }
             if self.types.entry_of(field).is_some() {
@@ -341,27 +363,13 @@ fn write_message(field: &Field, content: &[u8], out: &mut Vec<u8>) {
     raw.write_field(field.number, out);
 }
 
-/// The parts of the name, which are at least one, and the value.
-fn read_uninterpreted(scope: &str, raw: RawValue<'_>) -> Result<(Vec<NamePart>, Literal), SchemaError> {
-    let option = UninterpretedOption::decode(raw.content()).unwrap_or_default();
-    let is_name = |part: &NamePart| {
+fn is_valid_name(parts: &[NamePart]) -> bool {
+    let is_valid = |part: &NamePart| {
         let name = &part.name_part;
         let is_path = || name.strip_prefix('.').unwrap_or(name).split('.').all(is_identifier);
         name.len() <= MAX_NAME_BYTES && if part.is_extension { is_path() } else { is_identifier(name) }
     };
-    if !(1..=MAX_OPTION_DEPTH).contains(&option.name.len()) || !option.name.iter().all(is_name) {
-        return Err(malformed(scope, "an option has no valid name"));
-    }
-    let value = Literal::of(&option).ok_or_else(|| {
-        let name = excerpt(&option_name(&option.name));
-        malformed(
-            scope,
-            &format!(
-                "the value of the option {name} is malformed, or has more than {MAX_OPTION_DEPTH} levels"
-            ),
-        )
-    })?;
-    Ok((option.name, value))
+    (1..=MAX_OPTION_DEPTH).contains(&parts.len()) && parts.iter().all(is_valid)
 }
 
 fn option_name(parts: &[NamePart]) -> String {

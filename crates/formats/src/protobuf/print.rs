@@ -202,11 +202,7 @@ impl Printer<'_> {
         for range in &message.extension_ranges {
             let options =
                 self.out.bracketed(&self.options.list(Owner::ExtensionRange, scope, &range.options)?);
-            let mut numbers = field_range(range);
-            // protox takes options only after a range with an end.
-            if !options.is_empty() && !numbers.contains(' ') {
-                numbers = format!("{numbers} to {numbers}");
-            }
+            let numbers = field_range(range);
             self.out.statement(Section::ExtensionRanges, &format!("extensions {numbers}{options}"));
         }
         self.remaining_types(&mut body, &message.enums)?;
@@ -236,7 +232,11 @@ impl Printer<'_> {
             }
             for member in members {
                 let declared = body.of_fields.get(&member).copied();
-                body.next_message = body.next_message.max(declared.map_or(0, |index| index + 1));
+                if declared.is_some_and(|index| index != body.next_message) {
+                    let why = format!("the groups of {} are not in the order of their fields", body.scope);
+                    return Err(SchemaError::Invalid(why));
+                }
+                body.next_message += usize::from(declared.is_some());
                 self.field(body.scope, &message.fields[member], declared.map(|index| &body.messages[index]))?;
             }
             if oneof.is_some() {

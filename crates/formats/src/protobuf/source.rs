@@ -1,6 +1,7 @@
 //! Reads one file, as text or as a descriptor in base64. Its size is checked before a library sees it.
 
 use super::descriptor::FileProto;
+use super::dialect::rewrite;
 use super::tokens::{TokenKind, escape, excerpt, tokens};
 use super::wire::{RawValue, Reader};
 use crate::error::SchemaError;
@@ -38,13 +39,16 @@ enum Container {
 impl FileReader {
     pub(super) fn read_text(&mut self, text: &str) -> Result<FileProto, SchemaError> {
         let text = prepare(text.trim_start_matches('\u{feff}'))?;
-        let file = protox::file::File::from_source("", &text).map_err(|error| {
-            // Only the debug form has the line and the column.
-            let why = excerpt(format!("{error:?}").trim_start_matches(':'));
-            let place = if why.starts_with(|first: char| first.is_ascii_digit()) { "line " } else { "" };
-            SchemaError::Invalid(format!("{place}{why}"))
+        let file = parse(&text).or_else(|error| {
+            let (text, dependency) = rewrite(&text);
+            let file = parse(&text)?;
+            // A path that is written as several strings gets no placeholder.
+            if dependency.len() == file.dependency.len() {
+                Ok(FileDescriptorProto { dependency, ..file })
+            } else {
+                Err(error)
+            }
         })?;
-        let file = FileDescriptorProto { source_code_info: None, ..file.into() };
         self.read_descriptor(&file.encode_to_vec())
     }
 
@@ -85,6 +89,16 @@ impl FileReader {
         }
         Ok(())
     }
+}
+
+fn parse(text: &str) -> Result<FileDescriptorProto, SchemaError> {
+    let file = protox::file::File::from_source("", text).map_err(|error| {
+        // Only the debug form has the line and the column.
+        let why = excerpt(format!("{error:?}").trim_start_matches(':'));
+        let place = if why.starts_with(|first: char| first.is_ascii_digit()) { "line " } else { "" };
+        SchemaError::Invalid(format!("{place}{why}"))
+    })?;
+    Ok(FileDescriptorProto { source_code_info: None, ..file.into() })
 }
 
 /// The bytes of a schema in base64. A text with a declaration is never base64, because it has `;` or `{`.

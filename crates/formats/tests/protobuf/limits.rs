@@ -84,6 +84,8 @@ fn small_input_that_would_need_much_memory() {
     assert!(is_too_large(&format!("message {0} {{ message {0} {{}} }}", "M".repeat(600)), "name"));
     let ranges =
         format!("message M {{ extensions {}1 to 2 [(a) = '{}']; }}", "1, ".repeat(2000), "a".repeat(2000));
+    let list = format!("option ({}) = [{}1];", "a".repeat(1000), "1,".repeat(5000));
+    assert!(is_too_large(&list, "bytes of options"));
     assert!(is_too_large(&ranges, "extension ranges"));
 }
 

@@ -1,6 +1,6 @@
 //! Protobuf schemas and their values.
 //!
-//! Each `fixtures/NAME.base64` is protoc's descriptor of `NAME.proto`. `e2e/registry/oracles/protobuf/check` verifies that.
+//! Each `fixtures/NAME.base64` is protoc's descriptor of `NAME.proto`. The oracle in `e2e/registry` verifies that.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by a panic")]
 

@@ -86,6 +86,21 @@ fn map_entries_in_another_order_than_their_fields_keep_it() {
 }
 
 #[test]
+fn groups_keep_their_place_among_the_messages() {
+    let text = "message M { message A {} oneof o { group B = 1 {} group C = 2 {} } extensions 9;
+        extend M { optional group D = 9 {} } message E {} map<int32, A> f = 3; extensions 10; }
+        extend M { optional group G = 10 {} } message H {}";
+    let mut file = descriptor(&schema(&schema(text).text()).serialized().unwrap());
+    let names: Vec<_> = file.message_type[0].nested_type.iter().map(|message| message.name()).collect();
+    assert_eq!(names, ["A", "B", "C", "D", "E", "FEntry"]);
+    let names: Vec<_> = file.message_type.iter().map(|message| message.name()).collect();
+    assert_eq!(names, ["M", "G", "H"]);
+    // No text declares a message between two groups of a oneof.
+    file.message_type[0].nested_type.swap(0, 1);
+    assert!(refusal(&STANDARD.encode(file.encode_to_vec())).contains("not in the order of their fields"));
+}
+
+#[test]
 fn the_files_that_clients_do_not_upload_are_built_in() {
     for (path, name) in [
         ("google/protobuf/empty", "google.protobuf.Empty"),
@@ -134,6 +149,7 @@ fn what_protoc_refuses_is_taken_only_from_a_registry() {
         ("enum E { A = 0; } enum F { A = 0; }", "A is declared twice"),
         ("option java_pakage = 'a';", "the option java_pakage is unknown"),
         ("message M { int32 a = 1 [deprecated = 7]; }", "M: the option deprecated"),
+        ("message M { int32 a = 1 [deprecated = true, default = 7]; }", "M: a field cannot have a default"),
         ("import 'other.proto';", "the import other.proto is unknown"),
     ] {
         let text = proto3(declarations);
@@ -152,6 +168,30 @@ fn custom_options_need_no_declaration() {
     assert_eq!(schema(&first.text()).text(), first.text());
     // A client could not load a descriptor that needs the file.
     assert!(descriptor(&first.serialized().unwrap()).dependency.is_empty());
+}
+
+#[test]
+fn spellings_of_other_registries_are_understood() {
+    let file = |import: &str, body: &str| {
+        let text = proto3(&format!("import '{import}'; package shop.common; message M {{ {body} }}"));
+        parse(&text, &[(import, COMMON)], Strictness::New).unwrap().text().replace(import, "")
+    };
+    for (dialect, plain) in [
+        ("option (labels) = [\n'a', 'b'];", "option (labels) = 'a'; option (labels) = 'b';"),
+        ("option (x) = [{ a: [1] }, { (b.c): 2 }];", "option (x) = { a: 1 }; option (x) = { [b.c]: 2 };"),
+        ("int32 a = 1 [(weight) = -inf];", "int32 a = 1 [(weight) = -1e999];"),
+        ("extensions 5 [(x) = 1];", "extensions 5 to 5 [(x) = 1];"),
+        ("oneof o {} int32 a = 1;", "int32 a = 1;"),
+    ] {
+        let text = file("../common.proto", dialect);
+        assert_eq!(text, file("common.proto", plain));
+    }
+    let text = schema("option (x) = a.B; option (y) = -inf; enum E { reserved -5 to -2; A = -1; }").text();
+    assert!(
+        ["(x) = a.B;", "(y) = -inf;", "reserved -5 to -2;"].iter().all(|part| text.contains(part)),
+        "{text}"
+    );
+    assert_eq!(schema(&text).text(), text);
 }
 
 #[test]
