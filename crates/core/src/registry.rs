@@ -16,7 +16,9 @@ mod delete;
 mod lists;
 mod memory;
 pub mod names;
+mod policy;
 mod references;
+mod refusal;
 mod register;
 mod snapshot;
 mod subject;
@@ -24,14 +26,15 @@ mod view;
 
 pub use command::{
     ConfigureSubject, ConfigureSubjectReply, DeleteVersions, DeleteVersionsReply, DeletedVersions, Deletion,
-    NewVersion, Precondition, RegisterSchema, RegisterSchemaReply, RegistryCommand, RegistryRefusal,
-    SettingsChange,
+    NewVersion, Precondition, RegisterSchema, RegisterSchemaReply, RegistryCommand, SettingsChange,
 };
 pub use lists::{Piece, SubjectRange};
+pub use policy::Policy;
 pub use references::{Closure, MAX_REFERENCE_VISITS, ResolvedReference};
+pub use refusal::RegistryRefusal;
 pub use register::MAX_CONTEXTS;
 pub use subject::{Version, VersionChoice, Visibility};
-pub use view::{Policy, RegistryCounts};
+pub use view::RegistryCounts;
 
 use crate::effect::Effects;
 use ottla_types::record::{SchemaDigest, StoredSchema, SubjectSettings};

@@ -33,6 +33,7 @@ mod random;
 mod reader;
 mod records;
 mod registrar;
+mod registrations;
 mod repeater;
 mod schedule;
 mod sender;

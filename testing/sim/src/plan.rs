@@ -222,15 +222,21 @@ impl Plan {
         plan.part_span = c.pick(&[1, 500, 604_800_000]);
         plan.slow_jobs = c.pick(&[0, 0, 500, 900]);
         plan.exhausted_epochs = c.per_mille(250) && seed < BUCKET_SEEDS;
-        match seed {
-            ..LIBRDKAFKA_SEEDS => plan.specialize(c),
-            LIBRDKAFKA_SEEDS..NETWORKED_SEEDS => plan.aborts_without_flush(Purge::OneBatch, c),
-            REGISTRY_SEEDS..LATE_BATCHES_SEEDS if seed % 2 == 1 => plan.specialize(c),
-            NETWORKED_SEEDS..LATE_BATCHES_SEEDS => plan.networked_cluster(c),
-            LATE_BATCHES_SEEDS.. => plan.aborts_without_flush(Purge::SeveralBatches, c),
-        }
-        plan.crew.registrars = if (REGISTRY_SEEDS..LATE_BATCHES_SEEDS).contains(&seed) { 3 } else { 0 };
+        plan.add_kind_of_seed(c);
         plan
+    }
+
+    /// Adds what the range of the seed stands for.
+    fn add_kind_of_seed(&mut self, c: &mut Random) {
+        let seed = self.seed;
+        match seed {
+            ..LIBRDKAFKA_SEEDS => self.specialize(c),
+            LIBRDKAFKA_SEEDS..NETWORKED_SEEDS => self.aborts_without_flush(Purge::OneBatch, c),
+            REGISTRY_SEEDS..LATE_BATCHES_SEEDS if seed % 2 == 1 => self.specialize(c),
+            NETWORKED_SEEDS..LATE_BATCHES_SEEDS => self.networked_cluster(c),
+            LATE_BATCHES_SEEDS.. => self.aborts_without_flush(Purge::SeveralBatches, c),
+        }
+        self.crew.registrars = if (REGISTRY_SEEDS..LATE_BATCHES_SEEDS).contains(&seed) { 3 } else { 0 };
     }
 
     /// Lets most runs concentrate on one part of the broker.

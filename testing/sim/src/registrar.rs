@@ -8,8 +8,7 @@ use ottla_broker::registry::{
     Deletion, Registration, Registry, RegistryCode, RegistryError, SchemaBody, SubjectVersion, VersionChoice,
     Visibility,
 };
-use ottla_types::registry::SchemaId;
-use std::collections::BTreeMap;
+use ottla_formats::framing::SchemaKey;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -17,14 +16,6 @@ use tokio::time::{sleep, timeout};
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often the audit repeats a read that no node answers.
 const AUDIT_ATTEMPTS: usize = 100;
-
-/// What the registry has acknowledged.
-#[derive(Debug, Default)]
-pub(crate) struct Registrations {
-    /// Of the subjects that are never deleted.
-    kept: Vec<SubjectVersion>,
-    texts: BTreeMap<SchemaId, Arc<str>>,
-}
 
 /// Calls the registry of any node. None if the outcome is unknown.
 async fn call<T: Send + 'static, F: Future<Output = Result<T, RegistryError>> + Send + 'static>(
@@ -90,13 +81,17 @@ async fn register(
     Some(version)
 }
 
-/// Reads a version at any node. False if that gives no answer.
+/// Reads a version and its id at any node. False if that gives no answer.
 async fn check(world: &World, random: &mut Random, expected: &SubjectVersion) -> bool {
     let subject = expected.subject.clone();
     let number = VersionChoice::Number(expected.version);
-    let read = |registry: Registry| async move { registry.version(&subject, number, Visibility::Live).await };
+    let id = SchemaKey::Id(expected.schema.id);
+    let read = |registry: Registry| async move {
+        let schema = registry.schema(id, "").await?;
+        Ok((registry.version(&subject, number, Visibility::Live).await?, schema))
+    };
     let Some(found) = call(world, random, read).await else { return false };
-    if found.as_ref() != Ok(expected) {
+    if !found.as_ref().is_ok_and(|(version, schema)| version == expected && *schema == expected.schema) {
         world.find(format!("the registry has acknowledged {expected:?}, and then answers {found:?}"));
     }
     true

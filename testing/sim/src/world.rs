@@ -8,7 +8,7 @@ use crate::pipe::{self, Reader, Writer};
 use crate::place::{IN, LOG, OUT, Place};
 use crate::plan::{NODES, Plan};
 use crate::random::Random;
-use crate::registrar::Registrations;
+use crate::registrations::Registrations;
 use crate::trace::Trace;
 use ottla_broker::{Context, StreamServer};
 use ottla_checker::ownership::Heartbeat;

@@ -50,7 +50,7 @@ impl Registry {
     }
 
     /// The same registry with reads that never wait. On a replica they may miss the last changes. Elsewhere they may
-    /// show what is not durable yet, so the caller must not answer a client before a later command or read has returned.
+    /// show what is not durable yet, so the caller must not answer a client before a later command or read returns.
     pub fn unsettled(&self) -> Registry {
         Registry { ctx: Arc::clone(&self.ctx), is_settled: false }
     }

@@ -10,8 +10,8 @@
 //! | Envelope from `jobs` | the same | jobs of rewriting and compaction |
 //! | Envelope from `registry` | nothing | one change of the schema registry |
 //!
-//! The last three carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have another
-//! meaning than in Kafka.
+//! The last three carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have
+//! another meaning than in Kafka.
 
 use super::network::{ClusterKey, PeerStream};
 use bytes::{Buf, BufMut, Bytes, BytesMut};

@@ -1,7 +1,8 @@
 //! The commands of the registry, and their replies.
 
+use super::policy::Policy;
+use super::refusal::RegistryRefusal;
 use super::subject::{Version, VersionChoice};
-use super::view::Policy;
 use crate::effect::Ticket;
 use ottla_types::record::{SchemaContent, SchemaDigest, SubjectSettings};
 use ottla_types::registry::{Mode, SchemaGuid, SchemaId};
@@ -114,53 +115,4 @@ pub enum RegistryCommand {
     DeleteVersions(DeleteVersions, Ticket<DeleteVersionsReply>),
     /// See [`ConfigureSubject`].
     ConfigureSubject(ConfigureSubject, Ticket<ConfigureSubjectReply>),
-}
-
-/// Why the registry refuses a command or finds nothing.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RegistryRefusal {
-    /// The [`Precondition`] does not hold.
-    Outdated,
-    /// The cluster is below [`crate::nodes::REGISTRY_LEVEL`].
-    ClusterLevel,
-    /// The stored state has no room.
-    NoMemory,
-    /// There is no such subject.
-    NoSubject,
-    /// The subject has no such version.
-    NoVersion(VersionChoice),
-    /// All versions of the subject are soft-deleted already.
-    SubjectSoftDeleted,
-    /// The subject has live versions.
-    SubjectNotSoftDeleted,
-    /// This version is soft-deleted already.
-    VersionSoftDeleted(i32),
-    /// This version is live.
-    VersionNotSoftDeleted(i32),
-    /// The version with this number is a reference of the other version.
-    Referenced(i32, Version),
-    /// A reference names this version, which is soft-deleted.
-    DeletedReference(Version),
-    /// This mode allows no change.
-    ReadOnly(Mode),
-    /// The mode is IMPORT, and no id is given.
-    IdRequired,
-    /// An id is given, and the mode is not IMPORT.
-    IdNotAllowed,
-    /// The scope has live versions, and IMPORT is not forced.
-    NotEmpty,
-    /// Other content has this id.
-    IdTaken(SchemaId),
-    /// Other content has this GUID.
-    GuidTaken(SchemaGuid),
-    /// Other content has this version.
-    VersionTaken(Version),
-    /// This version has the content under another id.
-    OtherId(Version),
-    /// The given number is not this one, which is next.
-    NotNextVersion(i32),
-    /// The context has had the highest id, or the subject has the highest version.
-    NumbersExhausted,
-    /// There are [`super::MAX_CONTEXTS`] contexts.
-    TooManyContexts,
 }

@@ -1,7 +1,8 @@
 //! Changes the configuration and the mode of a subject, a context or the registry.
 
-use super::command::{ConfigureSubject, ConfigureSubjectReply, RegistryRefusal, SettingsChange};
+use super::command::{ConfigureSubject, ConfigureSubjectReply, SettingsChange};
 use super::memory::settings_bytes;
+use super::refusal::RegistryRefusal;
 use super::{Schemas, names};
 use crate::effect::Effects;
 use crate::memory::Growth;

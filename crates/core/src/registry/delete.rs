@@ -1,6 +1,7 @@
 //! Deletes versions, softly or permanently.
 
-use super::command::{DeleteVersions, DeleteVersionsReply, DeletedVersions, Deletion, RegistryRefusal};
+use super::command::{DeleteVersions, DeleteVersionsReply, DeletedVersions, Deletion};
+use super::refusal::RegistryRefusal;
 use super::subject::{Subject, VersionChoice, Visibility};
 use super::{Schemas, names};
 use crate::effect::Effects;

@@ -1,7 +1,8 @@
 //! Registers and imports versions: chooses the id, the number and the GUID.
 
-use super::command::{NewVersion, Precondition, RegisterSchemaReply, RegistryRefusal};
+use super::command::{NewVersion, Precondition, RegisterSchemaReply};
 use super::memory::{VERSION_BYTES, context_bytes, schema_bytes, subject_bytes};
+use super::refusal::RegistryRefusal;
 use super::subject::{Version, VersionChoice, Visibility};
 use super::{Schemas, names};
 use crate::effect::Effects;

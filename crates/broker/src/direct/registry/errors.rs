@@ -1,7 +1,6 @@
 //! The code and the words for each refusal of the state machine.
 
 use super::terms::{RegistryCode, RegistryError, VersionChoice};
-use ottla_core::NoMemory;
 use ottla_core::nodes::REGISTRY_LEVEL;
 use ottla_core::registry::{MAX_CONTEXTS, RegistryRefusal, Version};
 use ottla_formats::SchemaError;
@@ -68,79 +67,74 @@ fn version_name(version: &Version) -> String {
 
 /// The error for a refusal of a call on `scope`.
 pub(super) fn refused(scope: &str, refusal: RegistryRefusal) -> RegistryError {
-    use {RegistryCode as Code, RegistryRefusal as Refusal};
-    let scope = scope_name(scope);
-    let not_permitted = |why: String| Code::NotPermitted.because(why);
+    code_of(&refusal).because(message(&scope_name(scope), refusal))
+}
+
+fn code_of(refusal: &RegistryRefusal) -> RegistryCode {
+    use RegistryRefusal::*;
     match refusal {
-        Refusal::Outdated => {
-            Code::Timeout.because(format!("{scope} keeps changing; nothing was stored, try again"))
-        }
-        Refusal::ClusterLevel => not_permitted(format!(
+        Outdated => RegistryCode::Timeout,
+        NoSubject => RegistryCode::NoSubject,
+        NoVersion(_) => RegistryCode::NoVersion,
+        SubjectSoftDeleted => RegistryCode::SubjectSoftDeleted,
+        SubjectNotSoftDeleted => RegistryCode::SubjectNotSoftDeleted,
+        VersionSoftDeleted(_) => RegistryCode::VersionSoftDeleted,
+        VersionNotSoftDeleted(_) => RegistryCode::VersionNotSoftDeleted,
+        Referenced(..) => RegistryCode::Referenced,
+        DeletedReference(_) | NotNextVersion(_) => RegistryCode::InvalidSchema,
+        OtherId(_) => RegistryCode::IdMismatch,
+        ClusterLevel | NoMemory | ReadOnly(_) | IdRequired | IdNotAllowed | NotEmpty | IdTaken(_)
+        | GuidTaken(_) | VersionTaken(_) | NumbersExhausted | TooManyContexts => RegistryCode::NotPermitted,
+    }
+}
+
+fn message(scope: &str, refusal: RegistryRefusal) -> String {
+    use RegistryRefusal::*;
+    match refusal {
+        Outdated => format!("{scope} keeps changing; nothing was stored, try again"),
+        ClusterLevel => format!(
             "the schema registry needs cluster level {REGISTRY_LEVEL}: upgrade all nodes, then run `ottla cluster level {REGISTRY_LEVEL}`"
-        )),
-        Refusal::NoMemory => {
-            not_permitted(format!("{NoMemory}; deleting subjects permanently makes room too"))
+        ),
+        NoMemory => format!("{}; deleting subjects permanently makes room too", ottla_core::NoMemory),
+        NoSubject => format!("{scope} not found"),
+        NoVersion(VersionChoice::Number(number)) => format!("version {number} of {scope} not found"),
+        NoVersion(VersionChoice::Latest) => format!("{scope} has no such version"),
+        SubjectSoftDeleted => format!("{scope} is soft-deleted; delete it permanently to remove it"),
+        SubjectNotSoftDeleted => format!("{scope} must be soft-deleted before it is deleted permanently"),
+        VersionSoftDeleted(number) => {
+            format!("version {number} of {scope} is soft-deleted; delete it permanently to remove it")
         }
-        Refusal::NoSubject => Code::NoSubject.because(format!("{scope} not found")),
-        Refusal::NoVersion(VersionChoice::Number(number)) => {
-            Code::NoVersion.because(format!("version {number} of {scope} not found"))
+        VersionNotSoftDeleted(number) => {
+            format!("version {number} of {scope} must be soft-deleted before it is deleted permanently")
         }
-        Refusal::NoVersion(VersionChoice::Latest) => {
-            Code::NoVersion.because(format!("{scope} has no such version"))
-        }
-        Refusal::SubjectSoftDeleted => Code::SubjectSoftDeleted
-            .because(format!("{scope} is soft-deleted; delete it permanently to remove it")),
-        Refusal::SubjectNotSoftDeleted => Code::SubjectNotSoftDeleted
-            .because(format!("{scope} must be soft-deleted before it is deleted permanently")),
-        Refusal::VersionSoftDeleted(number) => Code::VersionSoftDeleted.because(format!(
-            "version {number} of {scope} is soft-deleted; delete it permanently to remove it"
-        )),
-        Refusal::VersionNotSoftDeleted(number) => Code::VersionNotSoftDeleted.because(format!(
-            "version {number} of {scope} must be soft-deleted before it is deleted permanently"
-        )),
-        Refusal::Referenced(number, user) => {
+        Referenced(number, user) => {
             let how = if user.is_deleted { " permanently" } else { "" };
-            Code::Referenced.because(format!(
-                "version {number} of {scope} is a reference of {}; delete that{how} first",
-                version_name(&user)
-            ))
+            let user = version_name(&user);
+            format!("version {number} of {scope} is a reference of {user}; delete that{how} first")
         }
-        Refusal::DeletedReference(version) => Code::InvalidSchema.because(format!(
+        DeletedReference(version) => format!(
             "a reference names {}, which is soft-deleted; refer to a live version",
             version_name(&version)
-        )),
-        Refusal::ReadOnly(mode) => {
-            not_permitted(format!("{scope} is in the mode {mode}; set the mode READWRITE to change it"))
+        ),
+        ReadOnly(mode) => format!("{scope} is in the mode {mode}; set the mode READWRITE to change it"),
+        IdRequired => format!("{scope} is in the mode IMPORT; give an id, or set the mode READWRITE"),
+        IdNotAllowed => format!("{scope} is not in the mode IMPORT; leave out the id, or set that mode"),
+        NotEmpty => format!("{scope} has schemas; the mode IMPORT then needs force"),
+        IdTaken(id) => format!("id {id} belongs to another schema; import into another context"),
+        GuidTaken(guid) => format!("GUID {guid} belongs to another schema; import without the GUID"),
+        VersionTaken(version) => {
+            format!("{} has another schema; delete it permanently first", version_name(&version))
         }
-        Refusal::IdRequired => {
-            not_permitted(format!("{scope} is in the mode IMPORT; give an id, or set the mode READWRITE"))
+        OtherId(version) => {
+            let id = version.schema.id;
+            format!("{} has this schema with id {id}; delete it permanently first", version_name(&version))
         }
-        Refusal::IdNotAllowed => {
-            not_permitted(format!("{scope} is not in the mode IMPORT; leave out the id, or set that mode"))
+        NotNextVersion(number) => {
+            format!("the next version of {scope} is {number}; give that number or none")
         }
-        Refusal::NotEmpty => not_permitted(format!("{scope} has schemas; the mode IMPORT then needs force")),
-        Refusal::IdTaken(id) => {
-            not_permitted(format!("id {id} belongs to another schema; import into another context"))
+        NumbersExhausted => {
+            format!("{scope} has no version or id left above the imported ones; use another context")
         }
-        Refusal::GuidTaken(guid) => {
-            not_permitted(format!("GUID {guid} belongs to another schema; import without the GUID"))
-        }
-        Refusal::VersionTaken(version) => not_permitted(format!(
-            "{} has another schema; delete it permanently first",
-            version_name(&version)
-        )),
-        Refusal::OtherId(version) => Code::IdMismatch.because(format!(
-            "{} has this schema with id {}; delete it permanently first",
-            version_name(&version),
-            version.schema.id
-        )),
-        Refusal::NotNextVersion(number) => Code::InvalidSchema
-            .because(format!("the next version of {scope} is {number}; give that number or none")),
-        Refusal::NumbersExhausted => not_permitted(format!(
-            "{scope} has no version or id left above the imported ones; use another context"
-        )),
-        Refusal::TooManyContexts => {
-            not_permitted(format!("the registry has its limit of {MAX_CONTEXTS} contexts; use one of them"))
-        }
+        TooManyContexts => format!("the registry has its limit of {MAX_CONTEXTS} contexts; use one of them"),
     }
 }

@@ -23,7 +23,8 @@ fn own_mode(scope: &str, settings: &SubjectSettings) -> Result<Mode, RegistryErr
 }
 
 impl Registry {
-    /// The configuration of a subject, of a context (`:.context:`), or of the registry (empty). With `inherits`, the one in force.
+    /// The configuration of a subject, of a context (`:.context:`), or of the registry (empty). With `inherits`, the
+    /// one in force.
     pub async fn config(&self, subject: &str, inherits: bool) -> Result<SubjectConfig, RegistryError> {
         let scope = validation::scope(subject)?;
         self.read(move |schemas| {
