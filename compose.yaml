@@ -1,4 +1,5 @@
 # Other containers connect to ottla:19092, programs on this machine to localhost:9092.
+# The schema registry is at http://ottla:8081 and http://localhost:8081.
 services:
   ottla:
     build: .
@@ -7,6 +8,7 @@ services:
     ports:
       - 127.0.0.1:9092:9092
       - 127.0.0.1:9080:9080
+      - 127.0.0.1:8081:8081
     environment:
       KAFKA_LISTENERS: HOST://:9092,INTERNAL://:19092
       KAFKA_ADVERTISED_LISTENERS: HOST://localhost:9092,INTERNAL://ottla:19092

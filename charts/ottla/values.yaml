@@ -83,6 +83,10 @@ console:
   # False keeps it on the pod's loopback address, where kubectl port-forward reaches it.
   expose: false
 
+# The schema registry on port 8081 of the Service. With sasl.enabled, its logins need tls.enabled.
+registry:
+  enabled: true
+
 # It needs the Prometheus Operator.
 serviceMonitor:
   enabled: false

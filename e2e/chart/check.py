@@ -1,8 +1,12 @@
 """Lints and renders each variant of the chart, runs its pods, and uses them with a stock client. e2e/chart/check starts this."""
 
+import base64
 import hashlib
+import http.client
+import json
 import pathlib
 import socket
+import ssl
 import subprocess
 import sys
 import uuid
@@ -41,6 +45,7 @@ REFUSED = {
     "resources.limits=null": "limits",
     "config.listeners=PLAINTEXT://:1": "the chart sets listeners",
     "external.enabled=true,external.advertisedHost=kafka.example": "would admit every client",
+    "external.enabled=true,external.port=8081": "the schema registry has port 8081",
     "mode=cluster,bucket.url=s3://events,external.enabled=true,external.advertisedHost=kafka.example": "its own address",
 }
 
@@ -126,6 +131,36 @@ def check_clients(release, config, values):
         assert_refused({key: config[key] for key in config.keys() - CERTIFICATE}, codes)
 
 
+def call_registry(host, values, password, method, path):
+    """The status and the JSON of an answer."""
+    if "tls" in values:
+        context = ssl.create_default_context(cafile=TLS["ssl.ca.location"])
+        connection = http.client.HTTPSConnection(host, 8081, timeout=DEADLINE_SECONDS, context=context)
+    else:
+        connection = http.client.HTTPConnection(host, 8081, timeout=DEADLINE_SECONDS)
+    login = base64.b64encode(f"admin:{password}".encode()).decode()
+    headers = {"Authorization": f"Basic {login}"} if "sasl" in values else {}
+    connection.request(method, path, json.dumps({"schema": '"string"'}), headers)
+    with connection.getresponse() as response:
+        return response.status, json.load(response)
+
+
+def check_registry(release, values):
+    ports = [port["port"] for service in release.all("Service") for port in service["spec"]["ports"]]
+    if not values.get("registry", {}).get("enabled", True):
+        assert 8081 not in ports
+        assert not any("registry at" in pod.log.read_text() for pod in release.pods)
+        return
+    assert 8081 in ports
+    status, registered = call_registry(f"ottla.{DOMAIN}", values, PASSWORD, "POST", "/subjects/orders-value/versions")
+    assert status == 200, registered
+    for pod in release.pods:
+        _, found = call_registry(f"{pod.name}.ottla-nodes.{DOMAIN}", values, PASSWORD, "GET", f"/schemas/ids/{registered['id']}")
+        assert found.get("schema") == '"string"', found
+    if "sasl" in values:
+        assert call_registry(f"ottla.{DOMAIN}", values, "wrong", "GET", "/subjects")[0] == 401
+
+
 def check_monitoring(release):
     for monitor in release.all("ServiceMonitor"):
         labels = monitor["spec"]["selector"]["matchLabels"]
@@ -151,6 +186,7 @@ def check_variant(name, secrets):
         release.install()
         check_monitoring(release)
         check_clients(release, config, values)
+        check_registry(release, values)
         if values.get("console", {}).get("expose"):
             assert "orders" in get(f"http://ottla-0.ottla-nodes.{DOMAIN}:9080/topics")
         # A rolling update.

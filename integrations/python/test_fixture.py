@@ -1,3 +1,6 @@
+import json
+from urllib.request import ProxyHandler, Request, build_opener
+
 import pytest
 from confluent_kafka import Producer
 from ottla import Broker
@@ -13,6 +16,16 @@ def test_a_transaction_survives_a_crash(ottla):
     ottla.restart()
     producer.commit_transaction()
     assert ottla.run("consume", "orders", "--exit-at-end") == "book\n"
+
+
+def test_a_schema_survives_a_crash(ottla):
+    url, opener = ottla.registry_url, build_opener(ProxyHandler({}))
+    body = json.dumps({"schema": '"string"'}).encode()
+    with opener.open(Request(f"{url}/subjects/orders-value/versions", body, {"Content-Type": "application/json"})) as answer:
+        schema_id = json.load(answer)["id"]
+    ottla.restart()
+    with opener.open(f"{url}/schemas/ids/{schema_id}/schema") as answer:
+        assert json.load(answer) == "string"
 
 
 @pytest.mark.ottla({"node.id": 7})

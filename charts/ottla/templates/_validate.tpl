@@ -26,6 +26,9 @@
   {{- fail "acls.superUsers has no effect without acls.enabled=true" }}
 {{- end }}
 {{- if $external.enabled }}
+  {{- if and (.Values.registry).enabled (eq (int $external.port) 8081) }}
+    {{- fail "the schema registry has port 8081: choose another external.port, or set registry.enabled=false" }}
+  {{- end }}
   {{- if not $external.advertisedHost }}
     {{- fail "external.enabled needs external.advertisedHost, such as $(POD_NAME).kafka.example" }}
   {{- end }}

@@ -1,5 +1,5 @@
 {{- $name := include "ottla.name" . }}
-# For bootstrap.servers.
+# For bootstrap.servers and schema.registry.url.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,6 +10,9 @@ spec:
   selector: {{- include "ottla.selector" . | nindent 4 }}
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
+    {{- if (.Values.registry).enabled }}
+    - {name: registry, port: 8081, targetPort: registry}
+    {{- end }}
     {{- if and .Values.console.enabled .Values.console.expose }}
     - {name: console, port: 9080, targetPort: console}
     {{- end }}

@@ -76,6 +76,12 @@ spec:
               {{- else }}
               value: "off"
               {{- end }}
+            - name: OTTLA_REGISTRY
+              {{- if (.Values.registry).enabled }}
+              value: "{{ .Values.bindAddress }}:8081"
+              {{- else }}
+              value: "off"
+              {{- end }}
             {{- include "ottla.env" . | nindent 12 }}
             - name: KAFKA_ADVERTISED_LISTENERS
               value: INTERNAL://{{ $host }}:9092
@@ -94,6 +100,9 @@ spec:
             {{- end }}
             {{- if .Values.external.enabled }}
             - {name: external, containerPort: {{ .Values.external.port }}}
+            {{- end }}
+            {{- if (.Values.registry).enabled }}
+            - {name: registry, containerPort: 8081}
             {{- end }}
             {{- if and .Values.console.enabled .Values.console.expose }}
             - {name: console, containerPort: 9080}

@@ -10,3 +10,5 @@ tls:
   clientAuth: required
 console:
   enabled: false
+registry:
+  enabled: false

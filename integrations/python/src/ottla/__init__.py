@@ -17,11 +17,13 @@ def binary() -> str:
 class Broker:
     """A broker on a free port of 127.0.0.1 and a temporary folder. It is ready when the constructor returns.
 
-    `settings` has Kafka's broker keys. `bootstrap` is the value of `bootstrap.servers`.
+    `settings` has Kafka's broker keys. `bootstrap` is the value of `bootstrap.servers`, and `registry_url` that of
+    `schema.registry.url`.
     """
 
     def __init__(self, settings=None):
         self.bootstrap = "127.0.0.1:0"
+        self.registry_url = "http://127.0.0.1:0"
         self._settings = [f"--set={key}={value}" for key, value in (settings or {}).items()]
         # Such variables configure the application under test, or another broker.
         self._environment = {name: value for name, value in os.environ.items() if not name.startswith(("KAFKA_", "OTTLA_"))}
@@ -30,18 +32,21 @@ class Broker:
 
     def _start(self):
         flags = [f"--listen={self.bootstrap}", f"--data={self._folder.name}", "--durability=os", "--http=off"]
+        flags.append(f"--registry={self.registry_url[len('http://'):]}")
         command = [binary(), "serve", *flags, *self._settings]
         self._process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=self._environment)
-        ready = re.match("Ottla serves on ([^,]+)", self._process.stdout.readline())
+        ready = re.match("Ottla serves on ([^,]+).*?, registry at ([^,]+)", self._process.stdout.readline())
         if not ready:
             self.close()
             raise RuntimeError("the broker did not start; it wrote the reason to standard error")
         self.bootstrap = ready[1]
+        self.registry_url = ready[2]
 
     def run(self, *arguments, input="") -> str:
         """Runs an `ottla` command against this broker, and returns its output."""
         command = [binary(), *arguments, "--bootstrap-server", self.bootstrap]
-        return subprocess.check_output(command, input=input, text=True, env=self._environment)
+        environment = {**self._environment, "OTTLA_REGISTRY_URL": self.registry_url}
+        return subprocess.check_output(command, input=input, text=True, env=environment)
 
     def create_topic(self, name, partitions=1):
         self.run("topic", "create", name, f"--partitions={partitions}")

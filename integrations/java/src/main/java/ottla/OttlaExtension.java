@@ -15,13 +15,16 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  */
 public final class OttlaExtension implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback, AfterAllCallback {
     private static final String READY = "Ottla serves on ";
+    private static final String REGISTRY = ", registry at ";
 
     private final List<String> command = new ArrayList<>(List.of(
-        System.getenv().getOrDefault("OTTLA_BINARY", "ottla"), "serve", "--memory", "--listen=127.0.0.1:0", "--http=off", "--log=warn"));
+        System.getenv().getOrDefault("OTTLA_BINARY", "ottla"), "serve", "--memory", "--listen=127.0.0.1:0", "--http=off", "--log=warn",
+        "--registry=127.0.0.1:0"));
     /** The test or class that started the broker, and that stops it. */
     private ExtensionContext owner;
     private Process process;
     private String bootstrap;
+    private String registryUrl;
 
     /** Sets one of Kafka's broker keys. */
     public OttlaExtension set(String key, Object value) {
@@ -31,10 +34,20 @@ public final class OttlaExtension implements BeforeAllCallback, BeforeEachCallba
 
     /** The value of {@code bootstrap.servers}. */
     public String bootstrap() {
+        checkRunning();
+        return bootstrap;
+    }
+
+    /** The value of {@code schema.registry.url}. */
+    public String registryUrl() {
+        checkRunning();
+        return registryUrl;
+    }
+
+    private void checkRunning() {
         if (owner == null) {
             throw new IllegalStateException("the broker does not run: annotate the field with @RegisterExtension");
         }
-        return bootstrap;
     }
 
     @Override
@@ -52,6 +65,8 @@ public final class OttlaExtension implements BeforeAllCallback, BeforeEachCallba
             throw new IOException("the broker did not start; it wrote the reason to standard error");
         }
         bootstrap = line.substring(READY.length(), line.indexOf(','));
+        int url = line.indexOf(REGISTRY) + REGISTRY.length();
+        registryUrl = line.substring(url, line.indexOf(',', url));
         owner = context;
     }
 

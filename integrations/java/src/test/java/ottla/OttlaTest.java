@@ -2,6 +2,8 @@ package ottla;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.util.Map;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -26,11 +28,23 @@ class OttlaTest {
     }
 
     @Test
+    void theRegistryHasAUrl() throws Exception {
+        assertEquals("[]", subjects(ottla.registryUrl()));
+    }
+
+    @Test
     @EnabledIfEnvironmentVariable(named = "OTTLA_IMAGE", matches = ".+", disabledReason = "needs Docker and the image")
     void aContainerServes() throws Exception {
         try (var container = new OttlaContainer(System.getenv("OTTLA_IMAGE"))) {
             container.start();
             assertEquals(0, produce(container.bootstrap(), 0));
+            assertEquals("[]", subjects(container.registryUrl()));
+        }
+    }
+
+    private static String subjects(String registryUrl) throws Exception {
+        try (var body = URI.create(registryUrl + "/subjects").toURL().openStream()) {
+            return new String(body.readAllBytes(), StandardCharsets.UTF_8);
         }
     }
 
