@@ -5,6 +5,7 @@
 //!   name.
 //! - [`page`]: a reference page as values; [`grid`]: its bytes; [`diff`]: the differences between versions; [`text`]
 //!   and [`page_json`] print them.
+//! - [`hex_dump`]: bytes of an unknown format, with a text column.
 //! - [`input`]: bytes as tools print them; [`stream`]: consecutive frames.
 //! - [`conversation`]: a connection as requests and responses; [`capture`]: capture files, read as conversations and
 //!   written.
@@ -16,6 +17,7 @@ pub mod capture;
 pub mod conversation;
 pub mod diff;
 pub mod grid;
+pub mod hex_dump;
 pub mod input;
 pub mod json;
 pub mod names;

@@ -3,6 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "the test reads a folder of samples")]
 
 use bytes::Bytes;
+use ottla_microscope::hex_dump::hex_dump;
 use ottla_microscope::input::{Content, Form, InputError, InputOptions, hex, read};
 use proptest::prelude::*;
 use std::fs;
@@ -236,4 +237,12 @@ proptest! {
         }
         let _ = content(bytes, InputOptions { form, is_body, ..FRAMES });
     }
+}
+
+#[test]
+fn a_hex_dump_equals_that_of_hexdump_and_is_read_back() {
+    let dump = hex_dump(FRAME);
+    assert_eq!(format!("{dump}{:08x}\n", FRAME.len()), sample("frame/hexdump-canonicalv"));
+    assert_eq!(parts(dump, FRAMES).unwrap(), hex(FRAME));
+    assert_eq!(hex_dump(b""), "");
 }
