@@ -3,7 +3,7 @@
 "use strict";
 (() => {
   const REFRESH_MS = 2000;
-  const SHORTCUTS = { o: "Overview", t: "Topics", g: "Groups", x: "Transactions", c: "Configuration", f: "Frames", d: "Decode", a: "APIs" };
+  const SHORTCUTS = { o: "Overview", t: "Topics", s: "Schemas", g: "Groups", x: "Transactions", c: "Configuration", f: "Frames", d: "Decode", a: "APIs" };
 
   // The view is not replaced while the user types, selects text or reads an opened message.
   const isInUse = (view) =>

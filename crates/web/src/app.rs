@@ -1,8 +1,11 @@
 //! The state that every handler shares.
 
 use crate::authentication::Authenticator;
+use crate::error::HttpError;
 use crate::history::History;
+use axum::http::StatusCode;
 use ottla_broker::Context;
+use ottla_broker::registry::Registry;
 use std::fmt;
 use std::hash::{BuildHasher, Hash, RandomState};
 use std::net::SocketAddr;
@@ -10,7 +13,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::{Semaphore, watch};
 
-/// The most threads that decompress and match records for searches at the same time.
+/// The most threads that decompress, decode and search records or compare schemas at the same time.
 const SEARCH_THREADS: usize = 2;
 
 /// The state that every handler shares.
@@ -113,6 +116,25 @@ impl App {
     pub(crate) fn digest(&self, value: impl Hash) -> u128 {
         let half = |part: u8| u128::from(self.digest_key.hash_one((part, &value)));
         half(0) << 64 | half(1)
+    }
+
+    pub(crate) fn registry(&self) -> Registry {
+        Registry::new(&self.broker)
+    }
+
+    /// Runs work that takes long or blocks, outside of the threads that serve Kafka clients.
+    pub(crate) async fn in_background<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, HttpError> {
+        let slot = Arc::clone(&self.search_slots).acquire_owned().await;
+        let task = tokio::task::spawn_blocking(move || {
+            let _slot = slot;
+            work()
+        });
+        task.await.map_err(|error| {
+            HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the page cannot be made: {error}"))
+        })
     }
 
     /// Free bytes where the data is; none in a bucket, or if the system call fails.

@@ -7,6 +7,7 @@ use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use ottla_broker::host::HostGone;
+use ottla_broker::registry::{RegistryCode, RegistryError};
 use serde::Serialize;
 
 /// Why a request gets no page.
@@ -63,5 +64,17 @@ impl IntoResponse for HttpError {
 impl From<HostGone> for HttpError {
     fn from(gone: HostGone) -> HttpError {
         HttpError::new(StatusCode::SERVICE_UNAVAILABLE, format!("{gone}; /ready says more"))
+    }
+}
+
+impl From<RegistryError> for HttpError {
+    fn from(error: RegistryError) -> HttpError {
+        use RegistryCode::{Forwarding, NoLeader, NoSchema, NoSubject, NoVersion, Store, Timeout};
+        let status = match error.code {
+            NoSubject | NoVersion | NoSchema => StatusCode::NOT_FOUND,
+            Store | Timeout | Forwarding | NoLeader => StatusCode::SERVICE_UNAVAILABLE,
+            _ => StatusCode::BAD_REQUEST,
+        };
+        HttpError::new(status, error.message.trim_end_matches('.'))
     }
 }

@@ -1,6 +1,7 @@
 //! Times, sizes and bytes as text for people.
 
 use jiff::Timestamp;
+use ottla_microscope::hex_dump::hex_dump;
 use serde::Serialize;
 use std::borrow::Borrow;
 use std::fmt::Display;
@@ -37,6 +38,17 @@ impl ByteText {
             None => ByteText { content: hex(head), form: "hex", bytes: bytes.len(), cut },
         }
     }
+
+    /// Shows the first `max` bytes of a text, whatever its characters are.
+    pub(crate) fn of_text(text: &str, max: usize) -> ByteText {
+        let head = &text[..text.floor_char_boundary(max)];
+        ByteText { content: head.to_owned(), form: "text", bytes: text.len(), cut: head.len() < text.len() }
+    }
+
+    /// The bytes in rows with a text column; none if they are text.
+    pub(crate) fn hex_dump(&self) -> Option<String> {
+        (self.form == "hex").then(|| from_hex(&self.content)).flatten().map(|bytes| hex_dump(&bytes))
+    }
 }
 
 /// Bytes as hex digits.
@@ -44,6 +56,16 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let digit = |nibble: u8| char::from(DIGITS[usize::from(nibble & 15)]);
     bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(*byte)]).collect()
+}
+
+/// The bytes of hex digits, which may have `0x` in front and blanks between them; none for any other text.
+pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
+    let text = text.trim();
+    let digits: Vec<u8> =
+        text.strip_prefix("0x").unwrap_or(text).bytes().filter(|byte| *byte != b' ').collect();
+    let digit = |byte: &u8| char::from(*byte).to_digit(16);
+    let byte = |pair: &[u8]| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok();
+    Some(&digits).filter(|digits| !digits.is_empty())?.chunks(2).map(byte).collect()
 }
 
 /// A number of bytes: `1.5 MiB`.

@@ -2,11 +2,15 @@
 //! drop repeated keys.
 
 use serde::de::IgnoredAny;
+use std::iter;
 
 /// Deeper levels are not indented further, which bounds the size of the result.
 const MAX_DEPTH: usize = 12;
 /// Larger values are shown as they are.
 const MAX_BYTES: usize = 256 << 10;
+/// Avro needs three levels for each nested record.
+const MAX_SCHEMA_DEPTH: usize = 48;
+const MAX_INDENTED_SCHEMA_BYTES: usize = 12 << 20;
 
 /// A piece of indented JSON.
 pub(crate) struct Token {
@@ -17,15 +21,37 @@ pub(crate) struct Token {
 
 /// Indents an object or an array; none for any other text. With `is_cut`, the text may end early.
 pub(crate) fn indent(text: &str, is_cut: bool) -> Option<Vec<Token>> {
-    let mut rest = text.trim();
     let is_json =
         || serde_json::from_str::<IgnoredAny>(text).err().is_none_or(|error| is_cut && error.is_eof());
-    if text.len() > MAX_BYTES || !rest.starts_with(['{', '[']) || !is_json() {
-        return None;
+    let is_indented = text.len() <= MAX_BYTES && text.trim_start().starts_with(['{', '[']) && is_json();
+    is_indented.then(|| tokens(text, MAX_DEPTH).collect())
+}
+
+/// Indents the JSON of a schema. A large one is a single token without colours. None if the result is too large.
+pub(crate) fn indent_schema(text: &str) -> Option<Vec<Token>> {
+    let mut indented = String::new();
+    for token in tokens(text, MAX_SCHEMA_DEPTH) {
+        indented.push_str(&token.text);
+        if indented.len() > MAX_INDENTED_SCHEMA_BYTES {
+            return None;
+        }
     }
-    let line = |depth: usize| format!("\n{}", "  ".repeat(depth.min(MAX_DEPTH)));
-    let (mut tokens, mut depth) = (Vec::new(), 0_usize);
-    while !rest.is_empty() {
+    let has_colours = text.len() <= MAX_BYTES;
+    Some(if has_colours {
+        tokens(text, MAX_SCHEMA_DEPTH).collect()
+    } else {
+        vec![Token { class: "", text: indented }]
+    })
+}
+
+fn tokens(text: &str, max_depth: usize) -> impl Iterator<Item = Token> {
+    let line = move |depth: usize| format!("\n{}", "  ".repeat(depth.min(max_depth)));
+    let mut rest = text.trim();
+    let mut depth = 0_usize;
+    iter::from_fn(move || {
+        if rest.is_empty() {
+            return None;
+        }
         let (token, after) = rest.split_at(token_length(rest));
         rest = after.trim_start();
         let (class, text) = match token {
@@ -43,9 +69,8 @@ pub(crate) fn indent(text: &str, is_cut: bool) -> Option<Vec<Token>> {
             _ if token.starts_with('"') => ("string", token.to_owned()),
             _ => ("literal", token.to_owned()),
         };
-        tokens.push(Token { class, text });
-    }
-    Some(tokens)
+        Some(Token { class, text })
+    })
 }
 
 fn token_length(text: &str) -> usize {
@@ -80,6 +105,14 @@ mod tests {
         let indented =
             "{\n  \"a\": 123456789012345678901.10,\n  \"a\": [\n    \"é\\\",{\\\\\",\n    {}\n  ]\n}";
         assert_eq!(text(json, false).unwrap(), indented);
+    }
+
+    #[test]
+    fn a_large_schema_is_indented_without_colours_and_within_a_limit() {
+        let nested = |depth, items| "[".repeat(depth) + &vec!["1"; items].join(",") + &"]".repeat(depth);
+        let tokens = indent_schema(&nested(1, MAX_BYTES / 2)).unwrap();
+        assert!(tokens.len() == 1 && tokens[0].text.starts_with("[\n  1,\n  1,"));
+        assert!(indent_schema(&nested(MAX_SCHEMA_DEPTH, MAX_BYTES)).is_none());
     }
 
     #[test]

@@ -26,6 +26,7 @@ const BROKER_NAVIGATION: &[NavSection] = &[
         &[
             ("Overview", "/"),
             ("Topics", "/topics"),
+            ("Schemas", "/schemas"),
             ("Groups", "/groups"),
             ("Transactions", "/transactions"),
             ("Clients", "/clients"),

@@ -15,6 +15,7 @@ mod app;
 mod authentication;
 mod chart;
 mod cookie;
+mod decoder;
 mod error;
 mod escape;
 mod format;
@@ -38,6 +39,7 @@ mod server;
 mod sessions;
 mod shard;
 mod standby;
+mod subject;
 mod user;
 
 pub use app::App;

@@ -1,10 +1,12 @@
 //! A record as the pages show it: key, value, headers, and the outcome of its transaction.
 
+use crate::decoder::{Decoding, RecordDecoder, RecordPart};
 use crate::error::HttpError;
 use crate::format::ByteText;
 use crate::json_text::{self, Token};
 use crate::shard::records::{Fate, ReadError, RecordRange};
 use axum::http::StatusCode;
+use ottla_types::registry::SchemaType;
 use ottla_wire::batch::{BatchHeader, ControlRecord, Record};
 use serde::Serialize;
 use std::fmt::Display;
@@ -26,6 +28,9 @@ pub(crate) struct RecordRow {
     pub(crate) timestamp_ms: i64,
     pub(crate) key: Option<ByteText>,
     pub(crate) value: Option<ByteText>,
+    /// None unless the key names a schema.
+    pub(crate) decoded_key: Option<Decoding>,
+    pub(crate) decoded_value: Option<Decoding>,
     pub(crate) headers: Vec<HeaderRow>,
     pub(crate) headers_left_out: usize,
     /// The type of a control record: `COMMIT`, `ABORT`.
@@ -103,6 +108,8 @@ impl RecordRow {
             timestamp_ms: header.timestamp(record.timestamp_delta),
             key: record.key.map(show),
             value: record.value.map(show),
+            decoded_key: None,
+            decoded_value: None,
             headers: headers.collect(),
             headers_left_out: header_count.saturating_sub(MAX_HEADERS),
             control: header.is_control().then(|| control(record)),
@@ -116,9 +123,41 @@ impl RecordRow {
         }
     }
 
+    /// Adds the JSON of a key and a value that name their schemas, up to `shown` bytes of each.
+    pub(crate) fn decoded(
+        mut self,
+        record: &Record<'_>,
+        decoder: &mut RecordDecoder,
+        shown: usize,
+    ) -> RecordRow {
+        // The value of a marker begins like a prefix.
+        if self.control.is_none() {
+            self.decoded_key = decoder.decode(record, RecordPart::Key, shown);
+            self.decoded_value = decoder.decode(record, RecordPart::Value, shown);
+        }
+        self
+    }
+
+    /// The decoded key, or else its bytes.
+    pub(crate) fn shown_key(&self) -> Option<&ByteText> {
+        self.decoded_key.as_ref().and_then(|decoding| decoding.json.as_ref()).or(self.key.as_ref())
+    }
+
+    /// The decoded value, or else its bytes.
+    pub(crate) fn shown_value(&self) -> Option<&ByteText> {
+        self.decoded_value.as_ref().and_then(|decoding| decoding.json.as_ref()).or(self.value.as_ref())
+    }
+
+    /// Whether the key or the value is Avro or Protobuf.
+    pub(crate) fn has_binary_schema(&self) -> bool {
+        let mut schemas =
+            self.decoded_key.iter().chain(&self.decoded_value).flat_map(|decoding| &decoding.schema);
+        schemas.any(|schema| schema.schema_type != SchemaType::Json.name())
+    }
+
     /// The value as indented JSON; none if it is not JSON.
     pub(crate) fn json(&self) -> Option<Vec<Token>> {
-        let value = self.value.as_ref().filter(|value| value.form == "text")?;
+        let value = self.shown_value().filter(|value| value.form == "text")?;
         json_text::indent(&value.content, value.cut)
     }
 
@@ -130,6 +169,8 @@ impl RecordRow {
             timestamp_ms: header.map_or(-1, |header| header.max_timestamp),
             key: None,
             value: None,
+            decoded_key: None,
+            decoded_value: None,
             headers: Vec::new(),
             headers_left_out: 0,
             control: None,

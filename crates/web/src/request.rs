@@ -1,6 +1,7 @@
 //! The request of a page: its user, and its parameters.
 
 use crate::App;
+use crate::decoder::RecordDecoder;
 use crate::error::HttpError;
 use crate::layout::Layout;
 use crate::user::{Admission, Right, User};
@@ -73,6 +74,12 @@ impl PageRequest {
     /// 403, with the operation that the user lacks. It does not tell whether the resource exists.
     pub(crate) fn require(&self, right: Right, name: &str) -> Result<(), HttpError> {
         let user = &self.user;
+        if right == Right::Subject && !user.sees_subject(name) {
+            let principal = user.local.principal();
+            let why =
+                format!("{principal} lacks the right to read the subject {name:?}; an ACL can grant it");
+            return Err(HttpError::new(StatusCode::FORBIDDEN, why));
+        }
         let (operations, resource) = user.needs(&right, name);
         let is_allowed = |operation| match user.admission {
             Admission::LoggedIn => user.local.allows(operation, resource),
@@ -101,6 +108,11 @@ impl PageRequest {
         let is_admitted = matches!(self.user.admission, Admission::Unsecured | Admission::LoggedIn);
         let anonymous = "the broker has TLS, SASL or an authorizer, and you have not logged in";
         self.app.read_only.or((!is_admitted).then_some(anonymous))
+    }
+
+    /// Decodes records of a topic with the schemas that the user may read.
+    pub(crate) fn decoder(&self, topic: &str) -> RecordDecoder {
+        RecordDecoder::new(self.app.registry(), self.user.clone(), topic.to_owned())
     }
 
     /// The layout of a page with this title. `section` is the navigation entry that the page belongs to.

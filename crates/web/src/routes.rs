@@ -85,9 +85,13 @@ fn broker_pages(table: &mut RouteTable) {
     table.page("/topics/{topic}", Right::Topic(&[Describe]), pages::topics::topic);
     table.page("/topics/{topic}/config", Right::Topic(&[DescribeConfigs]), pages::config::topic);
     table.page("/topics/{topic}/{partition}", read, pages::records::records);
-    table.get("/topics/{topic}/{partition}/{offset}/{field}", read, pages::records::download_field);
+    table.page("/topics/{topic}/{partition}/{offset}", read, pages::record::record);
+    table.get("/topics/{topic}/{partition}/{offset}/{field}", read, pages::record::download_field);
     table.get("/topics/{topic}/messages", read, pages::messages::as_html);
     table.get(&format!("{JSON}/topics/{{topic}}/messages"), read, pages::messages::as_json);
+    table.page("/schemas", Right::Filtered, pages::schemas::list::subjects);
+    table.page("/schema", Right::Subject, pages::schemas::version::version);
+    table.page("/schema/diff", Right::Subject, pages::schemas::diff::diff);
     table.page("/config", Right::Cluster(DescribeConfigs), pages::config::broker);
     table.page("/groups", Right::Filtered, pages::groups::groups);
     table.page("/group", Right::Group("id", &[Describe]), pages::groups::group);

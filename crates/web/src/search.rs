@@ -4,36 +4,34 @@
 //! newest record, so it merges the partitions by timestamp and keeps the order of offsets within each. The caller
 //! drives it step by step, and cancels it by dropping it.
 
+mod filter;
+
+pub(crate) use filter::RecordFilter;
+
 use crate::App;
+use crate::decoder::RecordDecoder;
 use crate::error::HttpError;
-use crate::format::{ByteText, hex};
 use crate::record::{DEFAULT_SHOWN, MAX_DECOMPRESSED, RecordRow, http_error, offset_of, unreadable};
+use crate::request::PageRequest;
 use crate::shard::records::{self, RecordRange, SearchRange};
-use memchr::memmem;
-use ottla_text::unescape_json;
-use ottla_wire::batch::{Batch, BatchError, BatchHeader, Record, split};
+use ottla_wire::batch::{Batch, BatchError, split};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 /// When all partitions together hold this many matches, each further window keeps only one.
 const MAX_BUFFERED_ROWS: usize = 1000;
-
-/// What a record must contain, as it is stored or as a page shows it. An empty text matches every record.
-pub(crate) struct RecordFilter {
-    pub(crate) key: String,
-    pub(crate) value: String,
-    /// A part of `name=value`.
-    pub(crate) header: String,
-    /// Both times are included.
-    pub(crate) from_ms: Option<i64>,
-    pub(crate) until_ms: Option<i64>,
-}
+/// The most records of a batch that one step decodes. The next step reads the batch again.
+const MAX_CANDIDATES: usize = 16_384;
+/// A step decodes no further record after this time. A few bytes may take long to decode.
+const STEP_TIME: Duration = Duration::from_millis(200);
 
 pub(crate) struct Search {
     app: Arc<App>,
     topic: String,
     filter: Arc<RecordFilter>,
+    pub(crate) decoder: RecordDecoder,
     cursors: Vec<Cursor>,
     remaining_rows: usize,
     /// Offsets that the search covers.
@@ -57,7 +55,7 @@ pub(crate) enum Step {
 impl Search {
     /// A search for at most `count` records in `ranges`, which has an entry for each partition.
     pub(crate) fn new(
-        app: Arc<App>,
+        request: &PageRequest,
         topic: String,
         filter: RecordFilter,
         ranges: Vec<SearchRange>,
@@ -66,7 +64,9 @@ impl Search {
         let cursors: Vec<_> =
             ranges.into_iter().map(|unread| Cursor { unread, rows: VecDeque::new() }).collect();
         let total = cursors.iter().map(Cursor::unread_offsets).sum();
-        Search { app, topic, filter: Arc::new(filter), cursors, remaining_rows: count, total }
+        let app = Arc::clone(&request.app);
+        let decoder = request.decoder(&topic);
+        Search { app, topic, filter: Arc::new(filter), decoder, cursors, remaining_rows: count, total }
     }
 
     pub(crate) async fn step(&mut self) -> Result<Step, HttpError> {
@@ -86,6 +86,9 @@ impl Search {
         let (from, pieces) = window.map_err(|error| http_error(error, &self.topic, partition))?;
         let mut scan = WindowScan {
             filter: Arc::clone(&self.filter),
+            decoder: self.decoder.clone(),
+            deadline: Instant::now() + STEP_TIME,
+            is_interrupted: false,
             offsets,
             oldest_ms: cursor.unread.newest_ms,
             rows: VecDeque::new(),
@@ -95,8 +98,9 @@ impl Search {
             let _slot = slot;
             scan.run(from, &pieces).map(|()| scan)
         });
-        let WindowScan { offsets, oldest_ms, rows, .. } =
+        let WindowScan { decoder, offsets, oldest_ms, rows, .. } =
             scanned.await.map_err(unreadable)?.map_err(unreadable)?;
+        self.decoder = decoder;
         *cursor = Cursor { unread: SearchRange { partition, offsets, newest_ms: oldest_ms }, rows };
         Ok(Step::Progress)
     }
@@ -132,6 +136,10 @@ impl Cursor {
 /// Matches the batches of a window from the last to the first.
 struct WindowScan {
     filter: Arc<RecordFilter>,
+    decoder: RecordDecoder,
+    deadline: Instant,
+    /// Whether the scan has stopped within a batch.
+    is_interrupted: bool,
     /// The offsets that were not looked at yet.
     offsets: Range<i64>,
     /// The timestamp at which the scan stands.
@@ -164,6 +172,9 @@ impl WindowScan {
                     (self.offsets.end, self.oldest_ms) = (last.offset, last.timestamp_ms);
                     return Ok(());
                 }
+                if self.is_interrupted {
+                    return Ok(());
+                }
                 (self.offsets.end, self.oldest_ms) = (header.base_offset, header.max_timestamp);
                 if decompressed >= MAX_DECOMPRESSED {
                     return Ok(());
@@ -177,57 +188,28 @@ impl WindowScan {
     /// Adds the last matches of a batch, as many as fit. Returns the size of its records.
     fn add_matches(&mut self, piece: &RecordRange, batch: &Batch) -> Result<usize, BatchError> {
         let (header, set) = (batch.header(), batch.records(MAX_DECOMPRESSED)?);
-        let mut last = VecDeque::new();
+        let mut candidates = VecDeque::new();
         for record in set.iter() {
             let record = record?;
-            if self.offsets.contains(&offset_of(header, &record)) && self.filter.matches(header, &record) {
-                last.push_front(record);
-                last.truncate(self.max_rows - self.rows.len());
+            if self.offsets.contains(&offset_of(header, &record)) && self.filter.is_candidate(header, &record)
+            {
+                candidates.truncate(MAX_CANDIDATES - 1);
+                candidates.push_front(record);
             }
         }
-        self.rows.extend(last.iter().map(|record| RecordRow::new(piece, header, record, DEFAULT_SHOWN)));
+        self.is_interrupted = candidates.len() == MAX_CANDIDATES;
+        for record in &candidates {
+            if self.filter.matches(record, &mut self.decoder) {
+                let row = RecordRow::new(piece, header, record, DEFAULT_SHOWN);
+                self.rows.push_back(row.decoded(record, &mut self.decoder, DEFAULT_SHOWN));
+            }
+            self.offsets.end = offset_of(header, record);
+            self.oldest_ms = header.timestamp(record.timestamp_delta);
+            if self.rows.len() >= self.max_rows || Instant::now() >= self.deadline {
+                self.is_interrupted = true;
+                break;
+            }
+        }
         Ok(set.body().len())
     }
-}
-
-impl RecordFilter {
-    fn matches(&self, batch: &BatchHeader, record: &Record<'_>) -> bool {
-        let times = self.from_ms.unwrap_or(i64::MIN)..=self.until_ms.unwrap_or(i64::MAX);
-        let has_header = |name: &[u8], value: &[u8]| {
-            let line_has = |value: &[u8]| has_bytes(&[name, b"=", value].concat(), self.header.as_bytes());
-            line_has(value)
-                || unescape_json(value).is_some_and(|text| line_has(&text))
-                || (is_shown_as_hex(value) && line_has(hex(value).as_bytes()))
-        };
-        let mut headers = record.headers.clone();
-        !batch.is_control()
-            && times.contains(&batch.timestamp(record.timestamp_delta))
-            && has_text(record.key.unwrap_or_default(), &self.key)
-            && has_text(record.value.unwrap_or_default(), &self.value)
-            && (self.header.is_empty()
-                || headers.any(|one| has_header(one.key, one.value.unwrap_or_default())))
-    }
-}
-
-/// Whether `text` occurs in the bytes, in their JSON with its escapes resolved, or in the hex that a page shows.
-fn has_text(bytes: &[u8], text: &str) -> bool {
-    has_bytes(bytes, text.as_bytes())
-        || unescape_json(bytes).is_some_and(|unescaped| has_bytes(&unescaped, text.as_bytes()))
-        || from_hex(text).is_some_and(|wanted| has_bytes(bytes, &wanted) && is_shown_as_hex(bytes))
-}
-
-fn has_bytes(bytes: &[u8], wanted: &[u8]) -> bool {
-    memmem::find(bytes, wanted).is_some()
-}
-
-fn is_shown_as_hex(bytes: &[u8]) -> bool {
-    ByteText::new(bytes, DEFAULT_SHOWN).form == "hex"
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digits = text.trim();
-    let digits = digits.strip_prefix("0x").unwrap_or(digits).as_bytes();
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    let byte = |pair: &[u8]| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok();
-    Some(digits).filter(|digits| !digits.is_empty())?.chunks(2).map(byte).collect()
 }

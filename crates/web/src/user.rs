@@ -1,6 +1,6 @@
 //! The user of a request, and the rights that routes need.
 
-use ottla_broker::{LocalUser, Resource};
+use ottla_broker::{LocalUser, Resource, SubjectRight};
 use ottla_types::acl::Operation;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -31,6 +31,8 @@ pub enum Right {
     Group(&'static str, &'static [Operation]),
     /// All these operations on the transactional id that the parameter `id` names.
     TransactionalId(&'static [Operation]),
+    /// The right to read the subject that the parameter `subject` names.
+    Subject,
     /// CREATE on the cluster or on some topic.
     CreateTopics,
     /// ALTER on the cluster. Frames contain the records of every topic, and a user with this right can grant itself any
@@ -45,6 +47,7 @@ impl Right {
             Right::Topic(_) => "topic",
             Right::Group(parameter, _) => parameter,
             Right::TransactionalId(_) => "id",
+            Right::Subject => "subject",
             _ => "",
         }
     }
@@ -117,6 +120,15 @@ impl User {
         self.may(Operation::Describe, Resource::TransactionalId(id))
     }
 
+    /// Whether the user may read the schemas of a subject.
+    pub(crate) fn sees_subject(&self, name: &str) -> bool {
+        match self.admission {
+            Admission::Unsecured | Admission::AnonymousReader => true,
+            Admission::LoggedIn => self.local.probes_subject(SubjectRight::Read, name),
+            Admission::NeedsLogin => false,
+        }
+    }
+
     pub(crate) fn sees_cluster(&self) -> bool {
         self.may(Operation::Describe, Resource::Cluster)
     }
@@ -126,6 +138,8 @@ impl User {
         let is_reader = self.admission == Admission::AnonymousReader;
         match right {
             Right::Public | Right::Login | Right::Filtered | Right::InForm => (&[], Resource::Cluster),
+            // Callers ask `sees_subject`, because no single resource decides.
+            Right::Subject => (&[], Resource::Cluster),
             Right::Metrics => (&[Operation::Describe], Resource::Cluster),
             Right::Cluster(operation) => (std::slice::from_ref(operation), Resource::Cluster),
             Right::Topic(operations) => (operations, Resource::Topic(name)),
@@ -145,6 +159,7 @@ impl User {
         self.page_rights.get(path).is_none_or(|right| {
             let (operations, resource) = self.needs(right, name);
             operations.iter().all(|operation| self.may(*operation, resource))
+                && (*right != Right::Subject || self.sees_subject(name))
         })
     }
 }

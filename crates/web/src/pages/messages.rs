@@ -16,7 +16,6 @@ use axum::body::Body;
 use axum::response::Response;
 use futures_util::{StreamExt, stream};
 use serde::Serialize;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 const DEFAULT_ROWS: usize = 50;
@@ -48,6 +47,8 @@ struct Results {
     total_offsets: i64,
     /// The query that continues with older records.
     next: Option<String>,
+    /// Why records with a schema were searched and shown as plain bytes.
+    registry_failure: Option<String>,
     #[serde(skip)]
     is_last: bool,
     #[serde(skip)]
@@ -108,7 +109,7 @@ impl RunningSearch {
             range.offsets.end = end.parse::<i64>().map_err(not_offsets)?.clamp(0, range.offsets.end);
         }
         let count = request.number("count")?.unwrap_or(DEFAULT_ROWS).clamp(1, MAX_ROWS);
-        let search = Search::new(Arc::clone(&request.app), topic, filter, ranges, count);
+        let search = Search::new(&request, topic, filter, ranges, count);
         Ok(RunningSearch { request, search, deadline: Instant::now() + MAX_TIME, found: 0 })
     }
 
@@ -133,6 +134,7 @@ impl RunningSearch {
             scanned_offsets: self.search.scanned(),
             total_offsets: self.search.total,
             next: before.map(|ends| self.request.query_with("before", &ends.join("."))),
+            registry_failure: self.search.decoder.failure().map(str::to_owned),
             is_last,
             error: None,
         })

@@ -1,16 +1,16 @@
 //! The records of a partition: keys, values, headers, markers, and the outcome of their transactions.
 
+use crate::decoder::RecordDecoder;
 use crate::error::HttpError;
 use crate::format::moment;
 use crate::layout::Layout;
-use crate::record::{DEFAULT_SHOWN, MAX_DECOMPRESSED, RecordRow, http_error, offset_of, unreadable};
+use crate::record::{DEFAULT_SHOWN, MAX_DECOMPRESSED, RecordRow, http_error, offset_of};
 use crate::request::PageRequest;
-use crate::respond::download;
 use crate::shard::records::{self, RecordQuery, RecordRange};
 use askama::Template;
-use axum::response::Response;
 use ottla_wire::batch::{BatchError, BatchHeader, RecordSet, split};
 use serde::Serialize;
+use std::time::{Duration, Instant};
 
 /// Rows that are shown by default, and at most.
 const DEFAULT_ROWS: usize = 50;
@@ -19,6 +19,8 @@ const MAX_ROWS: usize = 500;
 const MAX_BYTES: u64 = 1 << 20;
 /// The most bytes of keys, and of values, that a page shows.
 const MAX_SHOWN: usize = 4 << 20;
+/// A page ends early when decoding its records has taken this long.
+const MAX_TIME: Duration = Duration::from_secs(10);
 
 /// Records of a partition.
 #[derive(Template, Serialize)]
@@ -51,7 +53,13 @@ pub(crate) async fn records(request: PageRequest) -> Result<RecordsPage, HttpErr
     let query = RecordQuery { topic: topic.clone(), partition, offset, count, max_bytes: MAX_BYTES };
     let range = records::read(&request.app.broker, query).await;
     let range = range.map_err(|error| http_error(error, &topic, partition))?;
-    let records = Rows { range: &range, count, shown, rows: Vec::new() }.read();
+    let decoder = request.decoder(&topic);
+    let read = move || {
+        let deadline = Instant::now() + MAX_TIME;
+        let rows = Rows { range: &range, count, shown, decoder, deadline, rows: Vec::new() }.read();
+        (rows, range)
+    };
+    let (records, range) = request.app.in_background(read).await?;
     let next_offset = records.last().map_or(range.high_watermark, |row| row.offset + 1);
     Ok(RecordsPage {
         layout: request.layout(format!("Topic {topic}, partition {partition}"), "Topics"),
@@ -67,29 +75,6 @@ pub(crate) async fn records(request: PageRequest) -> Result<RecordsPage, HttpErr
     })
 }
 
-/// The whole key or value of a record, as a file.
-pub(crate) async fn download_field(request: PageRequest) -> Result<Response, HttpError> {
-    let [topic, partition, offset, field] =
-        ["topic", "partition", "offset", "field"].map(|name| request.path_param(name));
-    let missing =
-        || HttpError::not_found(format!("there is no {field} at offset {offset} of {topic}-{partition}"));
-    let (Ok(partition), Ok(offset), "key" | "value") = (partition.parse(), offset.parse::<i64>(), field)
-    else {
-        return Err(missing());
-    };
-    let query =
-        RecordQuery { topic: topic.to_owned(), partition, offset: Some(offset), count: 1, max_bytes: 1 };
-    let range = records::read(&request.app.broker, query).await;
-    let range = range.map_err(|error| http_error(error, topic, partition))?;
-    // The first batch may begin with deleted records.
-    let batch = range.chunks.iter().flat_map(split).next().filter(|_| offset >= range.start);
-    let batch = batch.ok_or_else(missing)?.map_err(unreadable)?;
-    let set = batch.records(MAX_DECOMPRESSED).map_err(unreadable)?;
-    let record = set.iter().map_while(Result::ok).find(|record| offset_of(batch.header(), record) == offset);
-    let bytes = record.and_then(|record| if field == "key" { record.key } else { record.value });
-    Ok(download(&format!("{topic}-{partition}-{offset}.{field}"), bytes.ok_or_else(missing)?.to_vec()))
-}
-
 /// Builds the rows of a page from the batches that were read.
 struct Rows<'a> {
     range: &'a RecordRange,
@@ -97,6 +82,8 @@ struct Rows<'a> {
     count: usize,
     /// The most bytes of a key or value.
     shown: usize,
+    decoder: RecordDecoder,
+    deadline: Instant,
     rows: Vec<RecordRow>,
 }
 
@@ -105,7 +92,7 @@ impl Rows<'_> {
     fn read(mut self) -> Vec<RecordRow> {
         let mut remaining = MAX_DECOMPRESSED;
         for batch in self.range.chunks.iter().flat_map(split) {
-            if self.rows.len() >= self.count {
+            if self.is_full() {
                 break;
             }
             let batch = match batch {
@@ -136,11 +123,16 @@ impl Rows<'_> {
         for record in set.iter() {
             let record = record?;
             let offset = offset_of(header, &record);
-            if self.rows.len() < self.count && offset >= self.range.offset {
-                self.rows.push(RecordRow::new(self.range, header, &record, self.shown));
+            if offset >= self.range.offset && !self.is_full() {
+                let row = RecordRow::new(self.range, header, &record, self.shown);
+                self.rows.push(row.decoded(&record, &mut self.decoder, self.shown));
             }
         }
         Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        self.rows.len() >= self.count || !self.rows.is_empty() && Instant::now() >= self.deadline
     }
 }
 

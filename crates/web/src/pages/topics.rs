@@ -8,9 +8,16 @@ use crate::layout::Layout;
 use crate::request::PageRequest;
 use crate::shard::lag::{self, GroupLag};
 use crate::shard::topics::{self, PartitionRow, ProducerRow, TopicRow};
+use crate::subject;
 use askama::Template;
+use ottla_broker::registry::Visibility;
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// The longest wait for the subjects of a topic. A replica without a leader shows the page without them.
+const SUBJECTS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The list of topics.
 #[derive(Template, Serialize)]
@@ -72,6 +79,9 @@ pub(crate) struct TopicPage {
     id: String,
     /// The settings of this topic.
     configs: BTreeMap<String, String>,
+    /// The subjects that are named after the topic.
+    subjects: Vec<String>,
+    subjects_left_out: usize,
     partitions: Vec<PartitionRow>,
     partitions_left_out: usize,
     producers: Vec<ProducerRow>,
@@ -104,7 +114,10 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
     };
     consumers.retain(|group| request.user.sees_group(&group.id));
     let (consumers, consumers_left_out) = super::truncate(consumers);
+    let (subjects, subjects_left_out) = super::truncate(subjects(&request, &name).await);
     Ok(TopicPage {
+        subjects,
+        subjects_left_out,
         consumers,
         consumers_left_out,
         charts: chart::draw(&request.app.history, Subject::Topic(&name), charts),
@@ -117,4 +130,12 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
         producers,
         producers_left_out,
     })
+}
+
+async fn subjects(request: &PageRequest, topic: &str) -> Vec<String> {
+    let registry = request.app.registry();
+    let subjects = timeout(SUBJECTS_TIMEOUT, subject::of_topic(&registry, topic, Visibility::Live)).await;
+    let mut subjects = subjects.ok().and_then(Result::ok).unwrap_or_default();
+    subjects.retain(|subject| request.user.sees_subject(subject));
+    subjects
 }

@@ -6,9 +6,9 @@ use ottla_wire::tables::Direction;
 use std::fmt::Write;
 
 /// The most bytes that a grid shows.
-const MAX_BYTES: usize = 4096;
+pub(crate) const MAX_BYTES: usize = 4096;
 /// The most nodes that a tree shows.
-const MAX_NODES: usize = 4000;
+pub(crate) const MAX_NODES: usize = 4000;
 
 /// The rows of a frame.
 #[derive(Clone, Debug)]
@@ -67,7 +67,7 @@ impl FrameView {
     pub(crate) fn new(id: impl Into<String>, explained: &Explanation) -> FrameView {
         let cells = grid::cells(explained, 0);
         let shown = cells.get(..MAX_BYTES).unwrap_or(&cells);
-        let rows = shown.chunks(ROW).enumerate().map(|(row, cells)| byte_row(row * ROW, cells)).collect();
+        let rows = byte_rows(shown.iter().enumerate().map(byte_cell).collect());
         let nodes: Vec<NodeRow> = explained
             .rows()
             .into_iter()
@@ -107,14 +107,17 @@ fn about(explained: &Explanation, id: usize) -> String {
     text
 }
 
-fn byte_row(at: usize, cells: &[grid::Cell]) -> ByteRow {
-    let cell = |(place, cell): (usize, &grid::Cell)| ByteCell {
-        at: at + place,
-        hex: format!("{:02x}", cell.byte),
-        class: class(cell.region),
-        node: cell.node,
+fn byte_cell((at, cell): (usize, &grid::Cell)) -> ByteCell {
+    ByteCell { at, hex: format!("{:02x}", cell.byte), class: class(cell.region), node: cell.node }
+}
+
+/// The rows of a grid with these bytes, from the first on.
+pub(crate) fn byte_rows(cells: Vec<ByteCell>) -> Vec<ByteRow> {
+    let row = |(index, cells): (usize, &[ByteCell])| ByteRow {
+        at: format!("{:04X}", index * ROW),
+        cells: cells.to_vec(),
     };
-    ByteRow { at: format!("{at:04X}"), cells: cells.iter().enumerate().map(cell).collect() }
+    cells.chunks(ROW).enumerate().map(row).collect()
 }
 
 fn class(region: Region) -> &'static str {

@@ -11,7 +11,7 @@ use ottla_types::acl::Operation;
 use ottla_types::{Millis, TopicId, TopicPartition};
 use ottla_wire::Uuid;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A topic in the list of topics.
 #[derive(Serialize)]
@@ -83,6 +83,14 @@ pub(crate) async fn list(broker: &Context, filter: String) -> Result<Vec<TopicRo
 /// One topic; none if no topic has the name.
 pub(crate) async fn find(broker: &Context, name: String) -> Result<Option<TopicDetail>, HostGone> {
     broker.host().read(move |shard, now| TopicDetail::of(shard, now, &name)).await
+}
+
+/// Those of these topics that exist.
+pub(crate) async fn existing(broker: &Context, names: BTreeSet<String>) -> Result<Vec<String>, HostGone> {
+    let existing = move |shard: &Shard, _| {
+        names.into_iter().filter(|name| shard.catalog().topic_named(name).is_some()).collect()
+    };
+    broker.host().read(existing).await
 }
 
 /// The name of the topic that a partition belongs to.

@@ -107,7 +107,7 @@ fn address(route: &Route, name: &str) -> String {
     let path = parameters.iter().fold(route.path.clone(), |path, (from, to)| path.replace(from, to));
     assert!(!path.contains('{'), "give the parameter of {path} a value");
     let key = if path.starts_with("/actions/") { "&key=retention.ms" } else { "" };
-    format!("{path}?topic={name}&group={name}&id={name}{key}")
+    format!("{path}?topic={name}&group={name}&id={name}&subject={name}-value{key}")
 }
 
 /// The forms that a route accepts from a user with the right on what is hidden.
@@ -158,7 +158,7 @@ fn these_routes_and_no_others_need_no_right() {
     );
     assert_eq!(
         paths(|right| right == Right::Filtered),
-        "/ /api/v1/ /topics /api/v1/topics /groups /api/v1/groups /transactions /api/v1/transactions"
+        "/ /api/v1/ /topics /api/v1/topics /schemas /api/v1/schemas /groups /api/v1/groups /transactions /api/v1/transactions"
     );
 }
 
