@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import axe from "axe-core";
+import { findFaults } from "./faults.mjs";
 import { check, startBroker } from "./harness.mjs";
 import { openShop, order } from "./shop.mjs";
 
@@ -186,19 +187,6 @@ await check("--http-read-only and reading without a login switch changes off", {
     assert.equal((await page.goto(`${url}/actions/create-topic`)).status(), 403);
   }
 });
-
-// Run in the page.
-async function findFaults() {
-  const { violations } = await window.axe.run({ preload: false, resultTypes: ["violations"] });
-  const faults = violations.map(({ id, nodes }) => `${id} in ${nodes[0].html.slice(0, 100)}`);
-  for (const box of document.querySelectorAll("html, .cards, .messages")) {
-    if (box.scrollWidth > box.clientWidth) faults.push(`${box.className || "the page"} is too wide`);
-  }
-  if (document.querySelector(".cards td:not([data-label])")) faults.push("a cell has no label for phones");
-  const [field, button] = ["input", "button"].map((name) => document.querySelector(`[role=search] ${name}`)?.getBoundingClientRect());
-  if (field && button.top < field.bottom && button.bottom !== field.bottom) faults.push("a button is not level with its field");
-  return faults;
-}
 
 // Run in the page.
 function shell() {

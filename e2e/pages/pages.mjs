@@ -3,6 +3,7 @@ import { finish } from "./harness.mjs";
 
 await import("./reference.mjs");
 await import("./console.mjs");
+await import("./schemas.mjs");
 await import("./logins.mjs");
 await import("./administration.mjs");
 await finish();
