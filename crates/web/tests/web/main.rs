@@ -18,6 +18,7 @@ mod logins;
 mod messages;
 mod pages;
 mod registered;
+mod registry;
 mod rights;
 mod secured;
 mod subjects;
