@@ -7,6 +7,7 @@
 mod broker;
 mod clients;
 mod process;
+mod registry;
 mod security;
 mod topics_and_groups;
 
@@ -104,6 +105,7 @@ impl Collector for Scrape {
         clients::write(self.app.broker.telemetry(), &mut encoder)?;
         process::write(&mut encoder)?;
         let Some(shard) = &self.shard else { return Ok(()) };
+        registry::write(shard.registry, &mut encoder)?;
         let leader = self.app.broker.nodes().into_iter().find(|node| node.internal.is_some());
         let leader_id = leader.map_or(self.app.broker.node_id(), |node| node.id);
         topics_and_groups::replicas(shard, leader_id, &mut encoder)?;

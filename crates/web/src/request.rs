@@ -74,12 +74,6 @@ impl PageRequest {
     /// 403, with the operation that the user lacks. It does not tell whether the resource exists.
     pub(crate) fn require(&self, right: Right, name: &str) -> Result<(), HttpError> {
         let user = &self.user;
-        if right == Right::Subject && !user.sees_subject(name) {
-            let principal = user.local.principal();
-            let why =
-                format!("{principal} lacks the right to read the subject {name:?}; an ACL can grant it");
-            return Err(HttpError::new(StatusCode::FORBIDDEN, why));
-        }
         let (operations, resource) = user.needs(&right, name);
         let is_allowed = |operation| match user.admission {
             Admission::LoggedIn => user.local.allows(operation, resource),

@@ -1,10 +1,11 @@
 //! Subjects of the schema registry: what their names say, and which of them belong to a topic.
 //!
-//! Serializers name a subject `TOPIC-key`, `TOPIC-value` or `TOPIC-RECORD`, where the name of a record has no hyphen.
+//! Serializers name a subject `TOPIC-key`, `TOPIC-value` or `TOPIC-RECORD`, and rights follow the same rule.
 //! Outside of the default context, a name begins with `:.CONTEXT:`.
 
 use crate::format::url_encode;
 use ottla_broker::registry::{Registry, RegistryError, SubjectFilter, Visibility};
+use ottla_broker::{Resource, SubjectRight};
 
 /// The prefix that selects the subjects of all contexts.
 pub(crate) const ALL_CONTEXTS: &str = ":*:";
@@ -17,7 +18,8 @@ pub(crate) fn split_context(subject: &str) -> (&str, &str) {
 
 /// The topic that a subject belongs to, and the remainder of its name: `key`, `value` or the name of a record.
 pub(crate) fn split_topic(subject: &str) -> Option<(&str, &str)> {
-    split_context(subject).1.rsplit_once('-')
+    let (_, Resource::Topic(topic)) = SubjectRight::Read.acl(subject) else { return None };
+    Some((topic, split_context(subject).1.strip_prefix(topic)?.strip_prefix('-')?))
 }
 
 /// The subjects that belong to a topic, in all contexts.
@@ -47,6 +49,6 @@ mod tests {
         assert_eq!([split_context("a:.b:"), split_context(":.a")], [("", "a:.b:"), ("", ":.a")]);
         assert_eq!(split_topic(":.eu:orders-eu-value"), Some(("orders-eu", "value")));
         assert_eq!(split_topic("orders-shop.Order"), Some(("orders", "shop.Order")));
-        assert_eq!(split_topic(":.eu-west:shop.Order"), None);
+        assert_eq!([split_topic(":.eu-west:shop.Order"), split_topic("orders-archive")], [None, None]);
     }
 }

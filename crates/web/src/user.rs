@@ -31,7 +31,7 @@ pub enum Right {
     Group(&'static str, &'static [Operation]),
     /// All these operations on the transactional id that the parameter `id` names.
     TransactionalId(&'static [Operation]),
-    /// The right to read the subject that the parameter `subject` names.
+    /// DESCRIBE on the topic of the subject that the parameter `subject` names, which is the right to read the subject.
     Subject,
     /// CREATE on the cluster or on some topic.
     CreateTopics,
@@ -138,8 +138,7 @@ impl User {
         let is_reader = self.admission == Admission::AnonymousReader;
         match right {
             Right::Public | Right::Login | Right::Filtered | Right::InForm => (&[], Resource::Cluster),
-            // Callers ask `sees_subject`, because no single resource decides.
-            Right::Subject => (&[], Resource::Cluster),
+            Right::Subject => (&[Operation::Describe], SubjectRight::Read.acl(name).1),
             Right::Metrics => (&[Operation::Describe], Resource::Cluster),
             Right::Cluster(operation) => (std::slice::from_ref(operation), Resource::Cluster),
             Right::Topic(operations) => (operations, Resource::Topic(name)),
@@ -159,7 +158,6 @@ impl User {
         self.page_rights.get(path).is_none_or(|right| {
             let (operations, resource) = self.needs(right, name);
             operations.iter().all(|operation| self.may(*operation, resource))
-                && (*right != Right::Subject || self.sees_subject(name))
         })
     }
 }

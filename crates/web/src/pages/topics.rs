@@ -13,11 +13,6 @@ use askama::Template;
 use ottla_broker::registry::Visibility;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::time::Duration;
-use tokio::time::timeout;
-
-/// The longest wait for the subjects of a topic. A replica without a leader shows the page without them.
-const SUBJECTS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The list of topics.
 #[derive(Template, Serialize)]
@@ -100,7 +95,10 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
     let (partitions, partitions_left_out) = super::truncate(topic.partitions);
     let (producers, producers_left_out) = super::truncate(topic.producers);
     let mut consumers = lag::of_all_groups(&request.app.broker).await?;
+    let mut subjects =
+        subject::of_topic(&request.app.registry().unsettled(), &name, Visibility::Live).await?;
     request.app.broker.host().settled().await?;
+    subjects.retain(|subject| request.user.sees_subject(subject));
     consumers.retain_mut(|group| {
         group.topics.retain(|one| one.topic == name);
         !group.topics.is_empty()
@@ -114,7 +112,7 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
     };
     consumers.retain(|group| request.user.sees_group(&group.id));
     let (consumers, consumers_left_out) = super::truncate(consumers);
-    let (subjects, subjects_left_out) = super::truncate(subjects(&request, &name).await);
+    let (subjects, subjects_left_out) = super::truncate(subjects);
     Ok(TopicPage {
         subjects,
         subjects_left_out,
@@ -130,12 +128,4 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
         producers,
         producers_left_out,
     })
-}
-
-async fn subjects(request: &PageRequest, topic: &str) -> Vec<String> {
-    let registry = request.app.registry();
-    let subjects = timeout(SUBJECTS_TIMEOUT, subject::of_topic(&registry, topic, Visibility::Live)).await;
-    let mut subjects = subjects.ok().and_then(Result::ok).unwrap_or_default();
-    subjects.retain(|subject| request.user.sees_subject(subject));
-    subjects
 }

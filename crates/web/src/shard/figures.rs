@@ -7,6 +7,7 @@ use super::topics::partitions;
 use ottla_broker::Context;
 use ottla_broker::host::HostGone;
 use ottla_core::groups::GroupState;
+use ottla_core::registry::RegistryCounts;
 use ottla_core::{Shard, StateBytes};
 use ottla_types::{Millis, TopicId};
 use std::sync::Arc;
@@ -54,6 +55,7 @@ pub(crate) struct ShardFigures {
     pub(crate) memory_limit_bytes: u64,
     pub(crate) memory_refusals: u64,
     pub(crate) acls: usize,
+    pub(crate) registry: RegistryCounts,
     pub(crate) delegation_tokens: usize,
     /// Topics, partitions, groups and offsets beyond [`MAX_SERIES`].
     pub(crate) left_out: usize,
@@ -129,6 +131,7 @@ impl ShardFigures {
             memory_limit_bytes: shard.catalog().settings().memory.limit,
             memory_refusals: shard.memory_refusals(),
             acls: shard.acls().all().count(),
+            registry: shard.registry().counts(),
             delegation_tokens: shard.delegation_tokens().all().count(),
             ..ShardFigures::default()
         }

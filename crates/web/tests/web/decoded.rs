@@ -204,10 +204,14 @@ async fn a_search_continues_within_a_batch_that_has_more_records_than_a_step_dec
     let world = world_with_topic().await;
     let schema = register_avro(&world, "letters-value", "\"long\"").await;
     send(&world, (0..20_000).map(|number| with_value(framed(&schema, &avro_long(number)))).collect()).await;
-    assert_eq!(world.json("/topics/letters/0?count=1").await["records"][0]["batch"], 0);
+    let last_batch = world.json("/topics/letters/0?count=1").await["records"][0]["batch"].take();
+    assert_eq!(world.json("/topics/letters/0/17000").await["record"]["batch"], 0);
+    // The last records of the first batch that one step can decode begin at this offset.
+    let boundary = last_batch.as_i64().unwrap() - 16_384;
+    let digits = (boundary / 10).to_string();
     let expected: Vec<i64> =
-        (0..20_000_i64).rev().filter(|number| number.to_string().contains("361")).collect();
-    assert_eq!(found(&world, "value=361").await, expected);
+        (0..20_000_i64).rev().filter(|number| number.to_string().contains(&digits)).collect();
+    assert_eq!(found(&world, &format!("value={digits}")).await, expected);
 }
 
 #[tokio::test]

@@ -36,7 +36,7 @@ async fn subjects_are_listed_with_their_settings() {
     registry(&world).delete_subject("old", Deletion::Soft).await.unwrap();
     set_level(&world, "letters-value", Compatibility::Full).await;
     registry(&world).set_mode("letters-value", Mode::ReadOnly, false).await.unwrap();
-    let expected = json!({"name": "letters-value", "type": "AVRO", "id": 2, "latest_version": 2, "versions": 2,
+    let expected = json!({"name": "letters-value", "alias_of": null, "type": "AVRO", "id": 2, "latest_version": 2, "versions": 2,
         "compatibility": "FULL", "mode": "READONLY", "deleted": false});
     assert_eq!(world.json("/schemas?q=ters").await["subjects"], json!([expected]));
     assert_eq!(world.json("/schemas").await["subjects"].as_array().unwrap().len(), 2);
@@ -46,9 +46,10 @@ async fn subjects_are_listed_with_their_settings() {
     assert!(world.page("/schema?subject=%3A.staging%3Aparcels-value").await.contains("message Parcel {\n"));
     assert!(world.page("/schema?subject=old").await.contains("Version 1 is soft-deleted"));
     let figures = ["subjects", "versions", "schemas"].map(|name| format!("ottla_registry_{name}"));
-    for (series, count) in figures.iter().zip([3.0, 4.0, 3.0]) {
+    for (series, count) in figures.iter().zip([2.0, 3.0, 3.0]) {
         assert_eq!(world.metric(series).await, count, "{series}");
     }
+    assert!(world.metric("ottla_state_bytes{of=\"schemas\"}").await > 0.0);
 }
 
 #[tokio::test]
@@ -155,6 +156,7 @@ async fn a_user_sees_only_the_subjects_that_it_may_read() {
         register_avro(&world, &format!("{topic}-value"), LETTER).await;
     }
     register_bundle(&world, "classified-key", 1).await;
+    register_avro(&world, "letters-key", "\"string\"").await;
     let alias = SubjectConfig { alias: Some("classified-key".to_owned()), ..Default::default() };
     registry(&world).set_config("letters-key", alias).await.unwrap();
     add_acls(&world, [acl(Describe, Topic, "letters")]).await;
@@ -167,6 +169,6 @@ async fn a_user_sees_only_the_subjects_that_it_may_read() {
     }
     for path in ["/schema", "/schema/diff"] {
         assert_eq!(alice.status(&format!("{path}?subject=classified-key")).await, 403);
-        assert!(!alice.get(&format!("{path}?subject=letters-key")).await.text.contains("Bundle"));
+        assert_eq!(alice.status(&format!("{path}?subject=letters-key")).await, 403);
     }
 }

@@ -36,6 +36,8 @@ pub(crate) struct SubjectsPage {
 #[derive(Serialize)]
 struct SubjectRow {
     name: String,
+    /// The subject that the row describes, if the name has become its alias.
+    alias_of: Option<String>,
     /// That of the latest version, as is the id.
     #[serde(rename = "type")]
     schema_type: &'static str,
@@ -68,6 +70,7 @@ pub(crate) async fn subjects(request: PageRequest) -> Result<SubjectsPage, HttpE
     let mut subjects = Vec::new();
     for row in join_all(names.into_iter().map(|name| SubjectRow::read(&registry, name, visibility))).await {
         match row {
+            Ok(row) if row.alias_of.as_ref().is_some_and(|other| !request.user.sees_subject(other)) => {}
             Ok(row) => subjects.push(row),
             // A client has deleted the subject since it was listed.
             Err(error) if error.status == StatusCode::NOT_FOUND => {}
@@ -98,9 +101,10 @@ impl SubjectRow {
             id: latest.schema.id.0,
             latest_version: latest.version,
             versions: registry.versions(&name, visibility).await?.len(),
-            compatibility: level(registry, &name).await?.name(),
-            mode: registry.mode(&name, true).await?.name(),
+            compatibility: level(registry, &latest.subject).await?.name(),
+            mode: registry.mode(&latest.subject, true).await?.name(),
             deleted: latest.is_deleted,
+            alias_of: (latest.subject != name).then_some(latest.subject),
             name,
         })
     }
