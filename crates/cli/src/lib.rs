@@ -10,6 +10,7 @@ mod commands;
 mod connection;
 mod demo;
 mod failure;
+mod json_text;
 mod output;
 mod protocol;
 mod records;

@@ -1,9 +1,8 @@
 //! Formats records: by patterns like those of kcat, and as JSON.
 
-mod pretty;
-
 use crate::arguments::position::time_text;
 use crate::output::out::hex;
+use crate::output::pretty;
 use ottla_client::{ConsumedRecord, Header};
 use ottla_wire::explain::escape_line;
 use serde_json::{Value, json};

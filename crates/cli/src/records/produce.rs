@@ -5,7 +5,6 @@ mod encoding;
 mod input;
 mod json_record;
 mod json_stream;
-mod json_text;
 
 use super::format::unescape;
 use crate::arguments::position::{parse_duration_ms, parse_time};

@@ -1,6 +1,6 @@
 //! A record from a JSON object, as `ottla consume -o json`, `kcat -J` and `rpk topic consume` print it.
 
-use super::json_text::{JsonText, compact};
+use crate::json_text::{JsonText, compact};
 use bytes::Bytes;
 use ottla_client::{Header, Record};
 

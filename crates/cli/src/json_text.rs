@@ -7,7 +7,7 @@ use std::fmt;
 
 /// One valid JSON value, without blanks between its tokens.
 #[derive(Clone, Copy)]
-pub(super) struct JsonText<'a>(pub(super) &'a [u8]);
+pub(crate) struct JsonText<'a>(pub(super) &'a [u8]);
 
 /// Each byte of valid JSON, and whether it is outside of all strings.
 fn scan(json: &[u8]) -> impl Iterator<Item = (u8, bool)> {
@@ -21,7 +21,7 @@ fn scan(json: &[u8]) -> impl Iterator<Item = (u8, bool)> {
 }
 
 /// Valid JSON without the blanks between its tokens.
-pub(super) fn compact(json: &[u8]) -> Vec<u8> {
+pub(crate) fn compact(json: &[u8]) -> Vec<u8> {
     scan(json)
         .filter(|(byte, is_outside)| !(*is_outside && byte.is_ascii_whitespace()))
         .map(|(byte, _)| byte)
@@ -29,28 +29,28 @@ pub(super) fn compact(json: &[u8]) -> Vec<u8> {
 }
 
 impl<'a> JsonText<'a> {
-    pub(super) fn is_null(self) -> bool {
+    pub(crate) fn is_null(self) -> bool {
         self.0 == b"null"
     }
 
-    pub(super) fn integer(self) -> Option<i64> {
+    pub(crate) fn integer(self) -> Option<i64> {
         str::from_utf8(self.0).ok()?.parse().ok()
     }
 
     /// The content of a string, which need not be UTF-8.
-    pub(super) fn string(self) -> Option<Vec<u8>> {
+    pub(crate) fn string(self) -> Option<Vec<u8>> {
         serde_json::Deserializer::from_slice(self.0).deserialize_bytes(StringBytes).ok()
     }
 
-    pub(super) fn text(self) -> Option<String> {
+    pub(crate) fn text(self) -> Option<String> {
         String::from_utf8(self.string()?).ok()
     }
 
-    pub(super) fn elements(self) -> Option<Vec<JsonText<'a>>> {
+    pub(crate) fn elements(self) -> Option<Vec<JsonText<'a>>> {
         self.children(b"[")
     }
 
-    pub(super) fn members(self) -> Option<Vec<(String, JsonText<'a>)>> {
+    pub(crate) fn members(self) -> Option<Vec<(String, JsonText<'a>)>> {
         let children = self.children(b"{")?;
         children.as_chunks().0.iter().map(|[name, value]| Some((name.text()?, *value))).collect()
     }

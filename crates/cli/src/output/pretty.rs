@@ -1,11 +1,11 @@
 //! Indents JSON values. It works on the text: parsing and printing would round large numbers and drop repeated keys.
 
-use crate::output::terminal::escape_json;
+use super::terminal::escape_json;
 use clap::builder::styling::{AnsiColor, Style};
 use serde_json::Value;
 
 /// The indented text, safe for a terminal; none if the bytes are not JSON.
-pub(super) fn indent(bytes: &[u8], colour: bool) -> Option<String> {
+pub(crate) fn indent(bytes: &[u8], colour: bool) -> Option<String> {
     // This also limits the depth.
     serde_json::from_slice::<Value>(bytes).ok()?;
     let mut rest = std::str::from_utf8(bytes).ok()?.trim_ascii();
