@@ -2,7 +2,7 @@
 
 mod manual;
 
-use crate::admin::{acl, cluster, group, health, quota, top, topic, txn, user};
+use crate::admin::{acl, cluster, group, health, quota, schema, top, topic, txn, user};
 use crate::failure::Failure;
 use crate::output::out::Out;
 use crate::output::terminal::say;
@@ -50,6 +50,8 @@ enum Command {
     Topic(topic::Topic),
     Produce(Box<produce::Produce>),
     Consume(Box<consume::Consume>),
+    #[command(visible_alias = "schemas")]
+    Schema(Box<schema::SchemaCommand>),
     #[command(visible_alias = "groups")]
     Group(group::Group),
     #[command(visible_alias = "transactions")]
@@ -141,6 +143,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Topic(command) => command.run(out).await,
             Command::Produce(command) => command.run(out).await,
             Command::Consume(command) => command.run(out).await,
+            Command::Schema(command) => command.run(out).await,
             Command::Group(command) => command.run(out).await,
             Command::Txn(command) => command.run(out).await,
             Command::Cluster(command) => command.run(out).await,

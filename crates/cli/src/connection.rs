@@ -9,7 +9,7 @@ use crate::failure::Failure;
 use crate::output::out::OutputFlags;
 use crate::output::terminal::say;
 use clap::Args;
-use ottla_client::{Client, Options, Outage, Security};
+use ottla_client::{Client, Options, Outage, Properties, Security};
 use std::time::Duration;
 
 /// The cluster, and the form of the output.
@@ -37,24 +37,57 @@ pub(crate) struct Connect {
 
 pub(crate) const DEFAULT_TIMEOUT_SECONDS: u32 = 30;
 
+/// The flags for a cluster, with their files read. A file may be a pipe, so a command reads them once.
+#[derive(Clone)]
+pub(crate) struct ClusterAccess {
+    /// The bootstrap servers, separated by commas.
+    pub(crate) addresses: String,
+    pub(crate) properties: Properties,
+    pub(crate) timeout_seconds: u32,
+}
+
 impl Connect {
     pub(crate) async fn client(&self) -> Result<Client, Failure> {
-        let request_seconds = if self.timeout == 0 { DEFAULT_TIMEOUT_SECONDS } else { self.timeout };
+        self.access()?.client().await
+    }
+
+    pub(crate) fn access(&self) -> Result<ClusterAccess, Failure> {
         let mut properties = self.security.properties()?;
         let addresses = bootstrap::addresses(self.bootstrap_server.as_deref(), &mut properties)?;
-        let options = Options {
-            client_id: properties.get("client.id").map_or("ottla-cli", String::as_str).to_owned(),
-            request_timeout: Duration::from_secs(request_seconds.into()),
-            // Some retries are part of normal operation, such as those for a topic that is being created.
-            patience: Duration::from_secs(self.timeout.max(1).into()),
-            security: Security::from_properties(&properties)?,
-            wait_for_broker: (self.timeout > 0).then_some(report_outage),
-        };
-        Ok(Client::connect_with(&addresses, options).await?)
+        Ok(ClusterAccess { addresses, properties, timeout_seconds: self.timeout })
     }
 
     pub(crate) fn is_json(&self) -> bool {
         self.output.is_json()
+    }
+}
+
+impl ClusterAccess {
+    pub(crate) async fn client(&self) -> Result<Client, Failure> {
+        let options = Options {
+            client_id: self.properties.get("client.id").map_or("ottla-cli", String::as_str).to_owned(),
+            request_timeout: self.request_timeout(),
+            // Some retries are part of normal operation, such as those for a topic that is being created.
+            patience: Duration::from_secs(self.timeout_seconds.max(1).into()),
+            security: Security::from_properties(&self.properties)?,
+            wait_for_broker: (self.timeout_seconds > 0).then_some(report_outage),
+        };
+        Ok(Client::connect_with(&self.addresses, options).await?)
+    }
+
+    pub(crate) fn request_timeout(&self) -> Duration {
+        let seconds = if self.timeout_seconds == 0 { DEFAULT_TIMEOUT_SECONDS } else { self.timeout_seconds };
+        Duration::from_secs(seconds.into())
+    }
+
+    /// The same without SASL.
+    pub(crate) fn without_login(&self) -> Result<ClusterAccess, Failure> {
+        let (has_tls, _) = Security::protocol(&self.properties)?;
+        let mut access = self.clone();
+        access
+            .properties
+            .insert("security.protocol".to_owned(), if has_tls { "SSL" } else { "PLAINTEXT" }.to_owned());
+        Ok(access)
     }
 }
 

@@ -84,6 +84,16 @@ impl Failure {
         }
     }
 
+    /// Says in front where it happened.
+    pub(crate) fn within(self, place: &str) -> Failure {
+        Failure { what: format!("{place}: {}", self.what), ..self }
+    }
+
+    /// What failed, without the remedy and the full stop.
+    pub(crate) fn what(&self) -> &str {
+        self.what.trim_end_matches('.')
+    }
+
     /// Leaves out the error code, for a failure that is only a warning.
     pub(crate) fn without_code(self) -> Failure {
         Failure { code: None, ..self }
@@ -102,7 +112,7 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.what.trim_end_matches('.'))?;
+        f.write_str(self.what())?;
         match &self.remedy {
             Some(remedy) => write!(f, ". {remedy}")?,
             None => f.write_str(".")?,

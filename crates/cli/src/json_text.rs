@@ -28,6 +28,12 @@ pub(crate) fn compact(json: &[u8]) -> Vec<u8> {
         .collect()
 }
 
+/// The text of an object that has members, with one more. `name` needs no escapes, and `value` is JSON.
+pub(crate) fn with_member(mut object: String, name: &str, value: &str) -> String {
+    object.pop();
+    object + &format!(",\"{name}\":{value}}}")
+}
+
 impl<'a> JsonText<'a> {
     pub(crate) fn is_null(self) -> bool {
         self.0 == b"null"

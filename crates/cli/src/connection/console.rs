@@ -33,19 +33,16 @@ impl Console {
         let root = Url::parse(&root).ok().filter(|url| ["http", "https"].contains(&url.scheme()));
         let root =
             root.ok_or_else(|| Failure::usage(format!("--http {address}: expected HOST:PORT or a URL")))?;
-        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-        let builder = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
-        let builder = match root.scheme() {
-            "https" => builder.tls_backend_preconfigured(tls_config(properties)?),
-            // The system may have no roots, and none are needed.
-            _ => builder.tls_certs_only([]),
-        };
         Ok(Console {
-            client: builder.timeout(timeout).build().map_err(|error| Failure::new(root_cause(&error)))?,
+            client: http_client((root.scheme() == "https").then_some(properties), timeout)?,
             security: Security::from_properties(properties)?,
             may_log_in: has_scheme || has_tls || is_loopback(&root),
             root,
         })
+    }
+
+    pub(crate) fn root(&self) -> &Url {
+        &self.root
     }
 
     /// The JSON of a page.
@@ -111,6 +108,28 @@ impl Console {
     }
 }
 
+/// Port 9080 of the first of the bootstrap servers. With another Kafka port, that would probably belong to another
+/// broker.
+pub(crate) fn default_address(brokers: &str) -> Option<String> {
+    let first = brokers.split(',').next()?;
+    let host = first.strip_suffix(":9092").or((!first.contains(':')).then_some(first))?;
+    Some(format!("{host}:9080"))
+}
+
+/// A client that uses no proxy and follows no redirect. `tls` has the properties for HTTPS.
+pub(crate) fn http_client(tls: Option<&Properties>, timeout: Duration) -> Result<reqwest::Client, Failure> {
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+    let builder = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
+    let builder = match tls {
+        Some(properties) => builder.tls_backend_preconfigured(tls_config(properties)?),
+        // The system may have no roots, and none are needed.
+        None => builder.tls_certs_only([]),
+    };
+    // A connection that times out first is known to have carried no request.
+    let builder = builder.connect_timeout(timeout / 2).timeout(timeout);
+    builder.build().map_err(|error| Failure::new(root_cause(&error)))
+}
+
 /// The trust and the certificate of the properties, also if they use no TLS for Kafka's protocol.
 fn tls_config(properties: &Properties) -> Result<ClientConfig, Failure> {
     let mut properties = properties.clone();
@@ -119,19 +138,20 @@ fn tls_config(properties: &Properties) -> Result<ClientConfig, Failure> {
     config.as_deref().cloned().ok_or_else(|| Failure::new("TLS is not configured"))
 }
 
-fn is_loopback(url: &Url) -> bool {
+pub(crate) fn is_loopback(url: &Url) -> bool {
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
-fn asks_for_login(response: &Response) -> bool {
+/// Whether the server is Ottla, and wants a login.
+pub(crate) fn asks_for_login(response: &Response) -> bool {
     let mut challenges = response.headers().get_all(WWW_AUTHENTICATE).iter();
     response.status() == StatusCode::UNAUTHORIZED
         && challenges.any(|challenge| challenge.to_str().is_ok_and(|text| text.contains(REALM)))
 }
 
 /// The innermost cause. The outer ones say only that a request failed.
-fn root_cause(error: &(dyn Error + 'static)) -> String {
+pub(crate) fn root_cause(error: &(dyn Error + 'static)) -> String {
     std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error).to_string()
 }
 

@@ -120,7 +120,12 @@ impl Out {
 
     /// Prints a JSON document as one line.
     pub(crate) fn json_line(&mut self, value: &Value) -> io::Result<()> {
-        writeln!(self.to, "{}", escape_json(&value.to_string()))
+        self.json_text(&value.to_string())
+    }
+
+    /// Prints text that is JSON, and a line end.
+    pub(crate) fn json_text(&mut self, text: &str) -> io::Result<()> {
+        writeln!(self.to, "{}", escape_json(text))
     }
 
     /// Prints rows below their headings, columns aligned.

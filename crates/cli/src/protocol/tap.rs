@@ -1,16 +1,21 @@
 //! `ottla tap`: prints the frames that pass the proxy of `ottla-tap`.
 
+mod backlog;
 mod capture;
 pub(super) mod filter;
 pub(super) mod inspect;
 pub(super) mod print;
+mod records;
 mod summary;
 
+use crate::connection::ClusterAccess;
 use crate::connection::security::{TlsFlags, read_bytes, read_password};
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
 use crate::output::terminal::say;
+use crate::registry::locator::RegistryFlags;
 use crate::signals::stop_signal;
+use backlog::Backlog;
 use capture::Capture;
 use clap::Args;
 use filter::{Filter, Filters};
@@ -19,15 +24,22 @@ use ottla_client::{Properties, Security};
 use ottla_tap::{Event, RelayedFrame, Tap as Proxy, TlsOptions, listener_config_with_password};
 use ottla_wire::tables::TableSet;
 use print::FramePrinter;
+use records::RecordWorker;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use summary::Summary;
 use tokio::sync::mpsc::Receiver;
+
+/// How long the frames that are not yet printed at the end may wait for their records.
+const LAST_WAIT: Duration = Duration::from_secs(3);
 
 /// Relay frames between clients and a cluster, and show them.
 ///
 /// Point clients at the address of --listen. In responses that name brokers, each address is replaced by that of the
 /// tap, with the next free port for each further broker, so that all connections go through the tap. Everything else is
 /// relayed as it is. Frames are shown as they were received. Ctrl-C ends it with a table of counts.
+///
+/// Records that have a schema of a registry are shown as JSON below their frame.
 #[derive(Args)]
 pub(crate) struct Tap {
     /// Address that clients connect to; port 0 takes a free port. Further brokers get the next free ports.
@@ -46,6 +58,11 @@ pub(crate) struct Tap {
     /// Show the bytes of each frame in hexadecimal, its size in front included.
     #[arg(long)]
     bytes: bool,
+    /// Do not decode records, and make no request to a schema registry.
+    #[arg(long, conflicts_with = "registry")]
+    raw: bool,
+    #[command(flatten)]
+    registry: RegistryFlags,
     #[command(flatten)]
     output: OutputFlags,
     /// Also write the frames to a capture file for Wireshark and `ottla decode`.
@@ -69,6 +86,7 @@ struct Session<'a> {
     out: &'a mut Out,
     filters: Filters,
     inspector: Inspector,
+    backlog: Backlog,
     printer: FramePrinter,
     summary: Summary,
     /// The capture file, and its path for error messages.
@@ -80,6 +98,7 @@ impl Tap {
         out.fail_when_closed();
         let properties = self.cluster_tls.properties()?;
         let tls = self.tls(&properties)?;
+        let worker = if self.raw { None } else { Some(self.record_worker(&properties)?) };
         let has_identity =
             tls.cluster.as_ref().is_some_and(|config| config.client_auth_cert_resolver.has_certs());
         let capture = match self.pcapng {
@@ -102,6 +121,7 @@ impl Tap {
             out,
             filters: Filters::new(self.filter),
             inspector: Inspector::new(TableSet::built_in(), self.tree),
+            backlog: Backlog::new(worker),
             printer,
             summary: Summary::default(),
             capture,
@@ -111,7 +131,15 @@ impl Tap {
             () = stop_signal() => {}
         }
         drop(tap);
+        session.print_backlog().await?;
         session.end(self.output.is_json())
+    }
+
+    fn record_worker(&self, properties: &Properties) -> Result<RecordWorker, Failure> {
+        let cluster =
+            ClusterAccess { addresses: self.to.clone(), properties: properties.clone(), timeout_seconds: 0 };
+        RecordWorker::start(self.registry.locator(&cluster.without_login()?)?)
+            .map_err(|error| Failure::new(format!("cannot start: {error}")))
     }
 
     fn tls(&self, properties: &Properties) -> Result<TlsOptions, Failure> {
@@ -131,19 +159,37 @@ impl Tap {
 
 impl Session<'_> {
     async fn follow(&mut self, mut events: Receiver<Event>) -> Result<(), Failure> {
-        while let Some(event) = events.recv().await {
-            self.event(event)?;
+        loop {
+            tokio::select! {
+                biased;
+                Some((frame, inspection)) = self.backlog.next() => self.printer.frame(self.out, &frame, &inspection)?,
+                event = events.recv() => match event {
+                    Some(event) => self.event(event)?,
+                    None => return Ok(()),
+                },
+            }
             if events.is_empty() {
                 self.out.flush()?;
                 self.captured(Capture::flush)?;
             }
         }
-        Ok(())
+    }
+
+    async fn print_backlog(&mut self) -> Result<(), Failure> {
+        let deadline = tokio::time::Instant::now() + LAST_WAIT;
+        loop {
+            let next = tokio::time::timeout_at(deadline, self.backlog.next()).await;
+            let Some((frame, inspection)) = next.unwrap_or_else(|_| self.backlog.next_without_waiting())
+            else {
+                return Ok(());
+            };
+            self.printer.frame(self.out, &frame, &inspection)?;
+        }
     }
 
     fn event(&mut self, event: Event) -> Result<(), Failure> {
         match event {
-            Event::Frame(frame) => self.frame(&frame)?,
+            Event::Frame(frame) => self.frame(frame)?,
             Event::ConnectionOpened { connection, client, local, .. } => {
                 self.captured(|capture| {
                     capture.opened(connection, client, local);
@@ -161,18 +207,19 @@ impl Session<'_> {
         Ok(())
     }
 
-    fn frame(&mut self, frame: &RelayedFrame) -> Result<(), Failure> {
-        let may_fit = self.filters.may_fit(frame);
-        if !may_fit && !inspect::names_topics(frame) {
+    fn frame(&mut self, frame: RelayedFrame) -> Result<(), Failure> {
+        let may_fit = self.filters.may_fit(&frame);
+        if !may_fit && !inspect::names_topics(&frame) {
             return Ok(());
         }
-        let inspection = self.inspector.inspect(frame);
-        if !may_fit || !self.filters.fits(frame, &inspection.topics) {
+        let inspection = self.inspector.inspect(&frame);
+        if !may_fit || !self.filters.fits(&frame, &inspection.topics) {
             return Ok(());
         }
-        self.summary.count(frame, &inspection);
-        self.captured(|capture| capture.frame(frame))?;
-        Ok(self.printer.frame(self.out, frame, &inspection)?)
+        self.summary.count(&frame, &inspection);
+        self.captured(|capture| capture.frame(&frame))?;
+        self.backlog.push(frame, inspection);
+        Ok(())
     }
 
     /// Calls `act` with the capture file, if there is one.

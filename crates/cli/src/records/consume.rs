@@ -4,14 +4,18 @@ mod console_flags;
 mod filter;
 mod held_back;
 mod range;
+mod selector;
 
 use super::format::{self, Pattern, Rendering};
 use crate::arguments::lookup::{PartitionFlag, TopicSelection};
 use crate::arguments::position::Position;
-use crate::connection::Connect;
+use crate::connection::{ClusterAccess, Connect};
 use crate::failure::Failure;
 use crate::output::out::{Out, wants_colour};
+use crate::output::pretty;
 use crate::output::terminal::say;
+use crate::registry::decoder::{DecodedRecord, Decoder, RecordPart};
+use crate::registry::locator::{Need, RegistryFlags};
 use crate::signals::stop_signal;
 use clap::{Args, ValueEnum};
 use console_flags::{ConsoleFlags, ConsoleFormat};
@@ -19,6 +23,7 @@ use filter::RecordFilter;
 use held_back::Partitions;
 use ottla_client::{Client, ConsumedRecord, GroupConsumer, GroupOffset, GroupOptions, Isolation, Topic};
 use range::RangeReader;
+use selector::Selector;
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal};
 use std::time::{Duration, Instant};
@@ -34,6 +39,9 @@ const LEAVE_WAIT: Duration = Duration::from_secs(2);
 ///
 /// Ends with Ctrl-C, after --count records, at --until, or with --exit-at-end. A terminal gets control
 /// characters of records escaped; a pipe or file gets the bytes as they are.
+///
+/// Keys and values with a schema of a registry are printed as JSON on a terminal, and with --decode, --registry or
+/// --pretty. JSON output has them in the fields key_decoded and value_decoded.
 #[derive(Args)]
 #[command(mut_arg("command_config", |flag| flag.alias("consumer.config")))]
 #[command(mut_arg("topics", |names| names.required(false).required_unless_present_any(["topic", "include"])))]
@@ -72,7 +80,8 @@ pub(crate) struct Consume {
     #[arg(short, long)]
     exit_at_end: bool,
     /// Print each record by this pattern: %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T
-    /// timestamp, %d date and time, %K and %S sizes of key and value; \n, \t and \xNN as usual.
+    /// timestamp, %d date and time, %K and %S sizes of key and value, %V and %v their subject and version; \n, \t and
+    /// \xNN as usual.
     #[arg(short, long, value_name = "PATTERN", default_value = format::DEFAULT)]
     format: Pattern,
     /// Indent values that are JSON; other values are printed as they are.
@@ -81,6 +90,14 @@ pub(crate) struct Consume {
     /// Print keys, values and header values in hexadecimal.
     #[arg(long)]
     hex: bool,
+    /// Print keys and values that have a schema as JSON, also into a pipe or file.
+    #[arg(long, conflicts_with_all = ["hex", "raw"])]
+    decode: bool,
+    /// Print neither the JSON of keys and values that have a schema, nor hex dumps. Filters still see the JSON.
+    #[arg(long)]
+    raw: bool,
+    #[command(flatten)]
+    registry: RegistryFlags,
     #[command(flatten)]
     filter: RecordFilter,
     #[command(flatten)]
@@ -113,14 +130,16 @@ impl Consume {
         if let Some(name) = self.console.topic.as_ref().or(self.console.include.as_ref()) {
             self.selection = TopicSelection::one(name, self.console.include.is_some());
         }
-        let client = self.connect.client().await?;
+        let cluster = self.connect.access()?;
+        let mut selector = self.selector(&cluster)?;
+        let client = cluster.client().await?;
         let topics = self.selection.resolve(&client).await?;
         let mut reader = match &self.group {
             Some(group) => self.member(&client, group, &topics)?,
-            None => self.alone(&client, &topics).await?,
+            None => self.alone(&client, &topics, &mut selector).await?,
         };
         let read = tokio::select! {
-            read = self.read(&client, &mut reader, out) => Some(read),
+            read = self.read(&client, &mut reader, &mut selector, out) => Some(read),
             _ = tokio::signal::ctrl_c() => None,
             // Only a member has work to do on SIGTERM.
             () = stop_signal(), if self.group.is_some() => None,
@@ -132,6 +151,43 @@ impl Consume {
             (Reader::Member(member), _) => drop(tokio::time::timeout(LEAVE_WAIT, member.leave()).await),
         }
         read.unwrap_or(Ok(()))
+    }
+
+    fn rendering(&self) -> Rendering {
+        // A terminal acts on control characters; a program that reads a pipe gets the bytes as they are.
+        let is_terminal = io::stdout().is_terminal();
+        let is_for_people = !self.raw && !self.hex;
+        let asks_for_json = self.decode || self.pretty || self.registry.has_url() || self.connect.is_json();
+        let prints_only_values =
+            self.console_format.is_none() && format::DEFAULT.parse().as_ref() == Ok(&self.format);
+        Rendering {
+            escape: is_terminal,
+            hex: self.hex,
+            pretty: self.pretty,
+            colour: wants_colour(),
+            decoded: is_for_people && (is_terminal || asks_for_json),
+            annotated: is_for_people && is_terminal && prints_only_values,
+        }
+    }
+
+    fn selector(&self, cluster: &ClusterAccess) -> Result<Selector<'_>, Failure> {
+        let locator = self.registry.locator(cluster)?;
+        let mut parts = vec![RecordPart::Key, RecordPart::Value];
+        // A filter that misses records must not look like one that found none.
+        let need = match self.decode || locator.has_url() {
+            true if parts.iter().any(|part| self.filter.reads(*part)) => Need::Required,
+            true => Need::Preferred,
+            false => Need::Optional,
+        };
+        let prints = |part| match &self.console_format {
+            Some(console) => console.prints(part),
+            None => self.connect.is_json() || self.format.prints(part),
+        };
+        let prints_json = |part| self.rendering().decoded && prints(part);
+        parts.retain(|part| {
+            self.filter.reads(*part) || self.format.prints_schema(*part) || prints_json(*part)
+        });
+        Ok(Selector { filter: &self.filter, decoder: Decoder::new(locator, need), parts })
     }
 
     fn isolation(&self) -> Isolation {
@@ -151,7 +207,12 @@ impl Consume {
         Ok(Reader::Member(GroupConsumer::new(client, options)))
     }
 
-    async fn alone(&self, client: &Client, topics: &[Topic]) -> Result<Reader, Failure> {
+    async fn alone(
+        &self,
+        client: &Client,
+        topics: &[Topic],
+        selector: &mut Selector<'_>,
+    ) -> Result<Reader, Failure> {
         let isolation = self.isolation();
         let mut reader = RangeReader::new(client, isolation);
         let mut scanner = RangeReader::new(client, isolation);
@@ -165,8 +226,7 @@ impl Consume {
                 let mut start = from.offset;
                 let end = until.clamped();
                 if let Some(count) = self.last {
-                    start =
-                        scanner.find_last((name, from.partition), start..end, count, &self.filter).await?;
+                    start = scanner.find_last((name, from.partition), start..end, count, selector).await?;
                 }
                 reader.add(name, from.partition, start, self.until.map(|_| end));
                 if until.offset >= until.end {
@@ -177,10 +237,14 @@ impl Consume {
         Ok(Reader::Alone(reader, to_end))
     }
 
-    async fn read(&self, client: &Client, reader: &mut Reader, out: &mut Out) -> Result<(), Failure> {
-        // A terminal acts on control characters; a program that reads a pipe gets the bytes as they are.
-        let escape = io::stdout().is_terminal();
-        let rendering = Rendering { escape, hex: self.hex, pretty: self.pretty, colour: wants_colour() };
+    async fn read(
+        &self,
+        client: &Client,
+        reader: &mut Reader,
+        selector: &mut Selector<'_>,
+        out: &mut Out,
+    ) -> Result<(), Failure> {
+        let rendering = self.rendering();
         let ends = self.exit_at_end || self.until.is_some();
         let idle_limit = self.console.timeout_ms.map_or(Duration::MAX, Duration::from_millis);
         let wait = if ends { SHORT_WAIT } else { WAIT.min(idle_limit).max(SHORT_WAIT) };
@@ -197,8 +261,8 @@ impl Consume {
                 && let Some(record) = records.get(handled)
             {
                 handled += 1;
-                if self.filter.accepts(record) {
-                    self.print(record, rendering, out)?;
+                if let Some(decoded) = selector.select(record).await? {
+                    self.print(record, &decoded, rendering, out)?;
                     remaining -= 1;
                 }
             }
@@ -250,16 +314,24 @@ impl Consume {
         }
     }
 
-    fn print(&self, record: &ConsumedRecord, rendering: Rendering, out: &mut Out) -> io::Result<()> {
+    fn print(
+        &self,
+        record: &ConsumedRecord,
+        decoded: &DecodedRecord,
+        rendering: Rendering,
+        out: &mut Out,
+    ) -> io::Result<()> {
         if let Some(console) = &self.console_format {
             let pattern: Pattern = console.pattern(record).parse().map_err(io::Error::other)?;
-            return out.raw(&pattern.print(record, rendering));
+            return out.raw(&pattern.print(record, decoded, rendering));
         }
-        match self.connect.is_json() {
-            true if self.pretty => out.json(&format::json(record, self.hex)),
-            true => out.json_line(&format::json(record, self.hex)),
-            false => out.raw(&self.format.print(record, rendering)),
+        if !self.connect.is_json() {
+            return out.raw(&self.format.print(record, decoded, rendering));
         }
+        let object = format::json(record, self.hex);
+        let text = if rendering.decoded { decoded.add_to(&object) } else { object.to_string() };
+        let indented = self.pretty.then(|| pretty::indent(text.as_bytes(), false)).flatten();
+        out.json_text(&indented.unwrap_or(text))
     }
 }
 

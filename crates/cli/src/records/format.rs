@@ -1,9 +1,13 @@
 //! Formats records: by patterns like those of kcat, and as JSON.
 
 use crate::arguments::position::time_text;
-use crate::output::out::hex;
+use crate::output::out::{counted, hex};
 use crate::output::pretty;
+use crate::output::terminal::escape_json;
+use crate::registry::decoder::{DecodedRecord, RecordPart};
+use clap::builder::styling::Style;
 use ottla_client::{ConsumedRecord, Header};
+use ottla_microscope::hex_dump::hex_dump;
 use ottla_wire::explain::escape_line;
 use serde_json::{Value, json};
 
@@ -24,6 +28,7 @@ enum Part {
     Date,
     KeySize,
     ValueSize,
+    Schema(RecordPart),
 }
 
 /// How the bytes of a record are printed.
@@ -37,7 +42,14 @@ pub(super) struct Rendering {
     pub(super) pretty: bool,
     /// Colour indented JSON.
     pub(super) colour: bool,
+    /// Print keys and values that have a schema as JSON.
+    pub(super) decoded: bool,
+    /// Print the subject and version after a decoded value, and a binary value as a hex dump.
+    pub(super) annotated: bool,
 }
+
+/// The hex dump of a longer value is cut.
+const LONGEST_DUMP_BYTES: usize = 4096;
 
 /// The default pattern: value and line end.
 pub(super) const DEFAULT: &str = "%s\\n";
@@ -45,7 +57,7 @@ pub(super) const DEFAULT: &str = "%s\\n";
 impl std::str::FromStr for Pattern {
     type Err = String;
 
-    /// `%t %p %o %k %s %h %T %d %K %S %%`, and `\n \t \r \\ \0 \xNN`.
+    /// `%t %p %o %k %s %h %T %d %K %S %v %V %%`, and `\n \t \r \\ \0 \xNN`.
     fn from_str(text: &str) -> Result<Pattern, String> {
         let mut parts = Vec::new();
         let mut plain = Vec::new();
@@ -84,9 +96,13 @@ fn part(letter: Option<char>) -> Result<Part, String> {
         Some('d') => Part::Date,
         Some('K') => Part::KeySize,
         Some('S') => Part::ValueSize,
+        Some('v') => Part::Schema(RecordPart::Value),
+        Some('V') => Part::Schema(RecordPart::Key),
         Some('%') => Part::Text(b"%".to_vec()),
         Some(other) => {
-            return Err(format!("%{other} is not known; there are %t %p %o %k %s %h %T %d %K %S and %%"));
+            return Err(format!(
+                "%{other} is not known; there are %t %p %o %k %s %h %T %d %K %S %v %V and %%"
+            ));
         }
         None => return Err("the pattern ends with %; write %% for a percent sign".to_owned()),
     })
@@ -125,43 +141,48 @@ fn escaped(rest: &mut std::str::Chars<'_>) -> Result<u8, String> {
 }
 
 impl Pattern {
-    /// The record as bytes. A missing key or value is empty.
-    pub(super) fn print(&self, record: &ConsumedRecord, rendering: Rendering) -> Vec<u8> {
+    /// Whether it prints the content of a key or value.
+    pub(super) fn prints(&self, part: RecordPart) -> bool {
+        self.0.contains(if part == RecordPart::Key { &Part::Key } else { &Part::Value })
+    }
+
+    /// Whether it prints the subject and version of a key or value.
+    pub(super) fn prints_schema(&self, part: RecordPart) -> bool {
+        self.0.contains(&Part::Schema(part))
+    }
+
+    /// The record as bytes. A missing key, value or schema is empty.
+    pub(super) fn print(
+        &self,
+        record: &ConsumedRecord,
+        decoded: &DecodedRecord,
+        rendering: Rendering,
+    ) -> Vec<u8> {
         let key = record.key.as_deref();
         let value = record.value.as_deref();
         let size = |bytes: Option<&[u8]>| bytes.map_or("-1".to_owned(), |bytes| bytes.len().to_string());
         let mut out = Vec::new();
         for part in &self.0 {
-            let part: Vec<u8> = match part {
-                Part::Text(text) => {
-                    out.extend(text);
-                    continue;
-                }
-                Part::Topic => record.topic.as_bytes().to_vec(),
+            out.extend(match part {
+                Part::Text(text) => text.clone(),
+                Part::Topic => rendering.escape(record.topic.as_bytes().to_vec()),
                 Part::Partition => record.partition.to_string().into(),
                 Part::Offset => record.offset.to_string().into(),
                 Part::Timestamp => record.timestamp.to_string().into(),
                 Part::Date => time_text(record.timestamp).into(),
                 Part::KeySize => size(key).into(),
                 Part::ValueSize => size(value).into(),
-                Part::Key => rendering.encode(key),
-                Part::Value => match value
-                    .filter(|_| rendering.pretty)
-                    .and_then(|value| pretty::indent(value, rendering.colour))
-                {
-                    Some(text) => {
-                        out.extend(text.as_bytes());
-                        continue;
-                    }
-                    None => rendering.encode(value),
+                Part::Key => match decoded.json(RecordPart::Key).filter(|_| rendering.decoded) {
+                    Some(json) => escape_json(json).into(),
+                    None => rendering.escape(rendering.encode(key)),
                 },
-                Part::Headers => headers(&record.headers, rendering),
-            };
-            if rendering.escape {
-                out.extend(escape_line(&String::from_utf8_lossy(&part)).as_bytes());
-            } else {
-                out.extend(part);
-            }
+                Part::Value => rendering.value(value, decoded),
+                Part::Headers => rendering.escape(headers(&record.headers, rendering)),
+                Part::Schema(part) => decoded
+                    .part(*part)
+                    .map(|part| escape_line(&part.label).as_bytes().to_vec())
+                    .unwrap_or_default(),
+            });
         }
         out
     }
@@ -171,6 +192,39 @@ impl Rendering {
     fn encode(self, bytes: Option<&[u8]>) -> Vec<u8> {
         let bytes = bytes.unwrap_or_default();
         if self.hex { hex(bytes).into() } else { bytes.to_vec() }
+    }
+
+    fn escape(self, bytes: Vec<u8>) -> Vec<u8> {
+        if self.escape { escape_line(&String::from_utf8_lossy(&bytes)).as_bytes().to_vec() } else { bytes }
+    }
+
+    fn value(self, value: Option<&[u8]>, decoded: &DecodedRecord) -> Vec<u8> {
+        let indent = |bytes: &[u8]| self.pretty.then(|| pretty::indent(bytes, self.colour)).flatten();
+        if let Some(part) = decoded.value.as_ref().filter(|_| self.decoded)
+            && let Ok(json) = &part.json
+        {
+            let mut text = indent(json.as_bytes()).unwrap_or_else(|| escape_json(json));
+            if self.annotated {
+                let style = if self.colour { Style::new().dimmed() } else { Style::new() };
+                text += &format!("  {style}({}){style:#}", escape_line(&part.label));
+            }
+            return text.into();
+        }
+        match value {
+            Some(bytes) if self.annotated && (bytes.contains(&0) || str::from_utf8(bytes).is_err()) => {
+                dump(bytes).into()
+            }
+            _ => value.and_then(indent).map_or_else(|| self.escape(self.encode(value)), String::into_bytes),
+        }
+    }
+}
+
+/// A hex dump without its last line end.
+fn dump(bytes: &[u8]) -> String {
+    let (shown, rest) = bytes.split_at(bytes.len().min(LONGEST_DUMP_BYTES));
+    match (hex_dump(shown), rest.len()) {
+        (lines, 0) => lines.trim_end().to_owned(),
+        (lines, more) => format!("{lines}and {}; --hex prints all", counted(more, "more byte")),
     }
 }
 
@@ -214,6 +268,7 @@ pub(crate) fn bytes(bytes: Option<&[u8]>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::registry::decoder::DecodedPart;
     use proptest::prelude::*;
 
     fn record() -> ConsumedRecord {
@@ -229,7 +284,12 @@ mod tests {
     }
 
     fn print(pattern: &str) -> String {
-        String::from_utf8(pattern.parse::<Pattern>().unwrap().print(&record(), Rendering::default())).unwrap()
+        String::from_utf8(pattern.parse::<Pattern>().unwrap().print(
+            &record(),
+            &DecodedRecord::default(),
+            Rendering::default(),
+        ))
+        .unwrap()
     }
 
     #[test]
@@ -247,11 +307,37 @@ mod tests {
         odd.key = Some("\u{1b}[2J".into());
         odd.value = Some("v\nforged \u{202e}".into());
         let pattern = r"%k %s\n".parse::<Pattern>().unwrap();
-        let shown =
-            String::from_utf8(pattern.print(&odd, Rendering { escape: true, ..Rendering::default() }))
-                .unwrap();
+        let shown = String::from_utf8(pattern.print(
+            &odd,
+            &DecodedRecord::default(),
+            Rendering { escape: true, ..Rendering::default() },
+        ))
+        .unwrap();
         assert_eq!(shown, "\\u{1b}[2J v\\nforged \\u{202e}\n");
-        assert_eq!(pattern.print(&odd, Rendering::default()), "\u{1b}[2J v\nforged \u{202e}\n".as_bytes());
+        assert_eq!(
+            pattern.print(&odd, &DecodedRecord::default(), Rendering::default()),
+            "\u{1b}[2J v\nforged \u{202e}\n".as_bytes()
+        );
+    }
+
+    #[test]
+    fn a_terminal_gets_the_subject_of_a_decoded_value_and_a_dump_of_other_bytes() {
+        let terminal = Rendering { escape: true, decoded: true, annotated: true, ..Rendering::default() };
+        let print = |value: &[u8], json: Option<Result<&str, &str>>| {
+            let record = ConsumedRecord { value: Some(value.to_vec().into()), ..record() };
+            let json = json.map(|json| json.map(str::to_owned).map_err(str::to_owned));
+            let value =
+                json.map(|json| DecodedPart { label: "t\u{1b}:2".to_owned(), schema: Value::Null, json });
+            let decoded = DecodedRecord { key: None, value };
+            String::from_utf8(DEFAULT.parse::<Pattern>().unwrap().print(&record, &decoded, terminal)).unwrap()
+        };
+        assert_eq!(print(b"\0\0\0\0\x01a", Some(Ok("\"\u{202e}\""))), "\"\\u202e\"  (t\\u{1b}:2)\n");
+        for json in [None, Some(Err("too short"))] {
+            let shown = print(b"\0\xffab", json);
+            assert!(shown.starts_with("00000000  00 ff 61 62 ") && shown.contains("|..ab|\n"), "{shown}");
+        }
+        assert_eq!(print("é\x1b".as_bytes(), None), "é\\u{1b}\n");
+        assert!(print(&[0; 5000], None).ends_with("|\nand 904 more bytes; --hex prints all\n"));
     }
 
     #[test]
@@ -283,7 +369,7 @@ mod tests {
         #[test]
         fn no_pattern_makes_it_panic(text in ".{0,20}") {
             if let Ok(pattern) = text.parse::<Pattern>() {
-                pattern.print(&record(), Rendering { escape: true, ..Rendering::default() });
+                pattern.print(&record(), &DecodedRecord::default(), Rendering { escape: true, ..Rendering::default() });
             }
         }
     }

@@ -5,6 +5,7 @@ mod encoding;
 mod input;
 mod json_record;
 mod json_stream;
+mod serializer;
 
 use super::format::unescape;
 use crate::arguments::position::{parse_duration_ms, parse_time};
@@ -23,6 +24,7 @@ use input::{Chunk, Input, Split};
 use ottla_client::{Client, Compression, Producer, ProducerOptions, Record, RecordMetadata};
 use ottla_wire::ErrorCode;
 use serde_json::json;
+use serializer::{SchemaFlags, Serializers};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::{self, IsTerminal};
@@ -33,6 +35,8 @@ use std::time::Duration;
 const RECORDS_AT_ONCE: usize = 5_000;
 
 /// Send lines from standard input or from files, each as one record.
+///
+/// With --schema each value is JSON, and is sent in the encoding of that schema, with its id in front.
 ///
 /// Every record is acknowledged by all replicas before the command ends, and retries do not duplicate records. With a
 /// transactional id all lines are one transaction: it commits when the input ends, and aborts if the command fails.
@@ -97,7 +101,11 @@ pub(crate) struct Produce {
     #[arg(short, long)]
     verbose: bool,
     #[command(flatten)]
+    schemas: SchemaFlags,
+    #[command(flatten)]
     console: ConsoleFlags,
+    #[arg(skip)]
+    serializers: Serializers,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -123,8 +131,11 @@ impl Produce {
         self.key_delimiter = self.console.key_delimiter()?.or(self.key_delimiter);
         self.check_flags()?;
         let key = self.fixed_key()?;
-        let input = Input::new(&self.file, self.split(), self.exact || self.input == InputForm::Whole)?;
-        let client = self.connect.client().await?;
+        let is_exact = self.exact || (self.input == InputForm::Whole && !self.schemas.has_value_schema());
+        let input = Input::new(&self.file, self.split(), is_exact)?;
+        let cluster = self.connect.access()?;
+        let client = cluster.client().await?;
+        self.serializers = self.schemas.load(&cluster).await?;
         self.prepare_topic(&client).await?;
         let options = ProducerOptions {
             transactional_id: self.transactional_id.clone(),
@@ -219,6 +230,9 @@ impl Produce {
             let parsed = batch.drain(..).try_for_each(|chunk| {
                 let Chunk { content, source, number, input_bytes } = chunk?;
                 bytes += input_bytes;
+                if self.is_blank_line(&content) {
+                    return Ok(());
+                }
                 let wrong = |why| Failure::new(format!("{source}, line {number}: {why}"));
                 records.push(self.record(content, key.clone()).map_err(wrong)?);
                 Ok::<(), Failure>(())
@@ -251,14 +265,24 @@ impl Produce {
         Ok(out.flush()?)
     }
 
+    /// Whether this is an empty line between lines of JSON, and no tombstone.
+    fn is_blank_line(&self, line: &[u8]) -> bool {
+        let is_tombstone = self.tombstones && line.is_empty();
+        self.schemas.has_value_schema()
+            && self.input == InputForm::Text
+            && line.trim_ascii().is_empty()
+            && !is_tombstone
+    }
+
     /// The partition and the record of one line. Flags override the fields of a JSON object, and add to its headers.
     fn record(&self, line: Bytes, key: Option<Bytes>) -> Result<(Option<i32>, Record), String> {
         let (partition, mut record) = match self.input {
-            InputForm::Json => json_record::parse(&line, self.tombstones)?,
+            InputForm::Json => json_record::parse(&line, self.tombstones, &self.serializers.parts())?,
             InputForm::Text | InputForm::Whole => (None, self.split_key(line)),
         };
         record.key = key.or(record.key);
         record.value.take_if(|value| self.tombstones && value.is_empty());
+        self.serializers.encode(&mut record)?;
         record.timestamp = self.timestamp.or(record.timestamp);
         record
             .headers

@@ -1,5 +1,6 @@
 //! Inspects frames for what their line shows: errors, topics, faults.
 
+use super::records::{FrameRecords, PartitionBatches};
 use ottla_tap::RelayedFrame;
 use ottla_wire::explain::{self, Explanation, Options, Value};
 use ottla_wire::tables::{StructTable, TableSet, Type};
@@ -20,6 +21,10 @@ pub(in crate::protocol) struct Inspection {
     pub(in crate::protocol) faults: Vec<String>,
     /// The whole frame as a tree, if requested.
     pub(in crate::protocol) tree: Option<String>,
+    /// The record batches of each partition.
+    pub(in crate::protocol) batches: Vec<PartitionBatches>,
+    /// The records that have a schema. The tap adds them later.
+    pub(in crate::protocol) records: FrameRecords,
 }
 
 /// True if a frame can have names and ids of topics, by which later frames with ids alone are understood.
@@ -71,7 +76,7 @@ impl Inspector {
         inspection
     }
 
-    /// Collects topics, and remembers name and id of a topic that are in one struct.
+    /// Collects topics and their batches, and remembers name and id of a topic that are in one struct.
     fn topics(
         &mut self,
         explained: &Explanation,
@@ -85,11 +90,14 @@ impl Inspector {
             .or_insert_with(|| topic_fields(self.tables, key, is_request));
         let names = &mut self.options.topics;
         let mut last: Option<(u8, String)> = None;
+        let mut topic = None;
+        let mut partition = -1;
         for node in explained.nodes() {
             match node.value {
                 Value::Text { .. } if fields.contains(node.name) => {
                     let name = String::from_utf8_lossy(explained.content(node)).into_owned();
                     last = Some((node.depth, name.clone()));
+                    topic = Some(name.clone());
                     inspection.topics.insert(name);
                 }
                 Value::Uuid if node.name == "TopicId" => {
@@ -101,9 +109,17 @@ impl Inspector {
                                 names.insert(id, name.clone());
                             }
                         }
-                        _ => inspection.topics.extend(names.get(&id).cloned()),
+                        _ => {
+                            topic = names.get(&id).cloned();
+                            inspection.topics.extend(topic.clone());
+                        }
                     }
                     last = None;
+                }
+                Value::Int(index) if matches!(node.name, "Index" | "PartitionIndex") => partition = index,
+                Value::Bytes { length: 1.., .. } if node.name == "Records" => {
+                    let batches = explained.source(node.source).slice_ref(explained.content(node));
+                    inspection.batches.push(PartitionBatches { topic: topic.clone(), partition, batches });
                 }
                 _ => {}
             }

@@ -1,7 +1,10 @@
 //! Prints a frame as a line, as a line with a tree below it, or as a JSON object.
 
 use super::inspect::Inspection;
-use crate::output::out::{Out, hex};
+use super::records::{FrameRecord, FrameRecords};
+use crate::json_text::with_member;
+use crate::output::out::{Out, counted, hex};
+use crate::registry::decoder::RecordPart;
 use jiff::Timestamp;
 use ottla_tap::RelayedFrame;
 use ottla_wire::ErrorCode;
@@ -35,7 +38,7 @@ impl FramePrinter {
             if self.bytes {
                 object["hex"] = Value::String(hex(&frame.bytes));
             }
-            return out.json_line(&object);
+            return out.json_text(&with_records(object, &inspection.records));
         }
         if std::mem::take(&mut self.heading) {
             out.line(
@@ -43,6 +46,11 @@ impl FramePrinter {
             )?;
         }
         out.line(line(frame, inspection))?;
+        let FrameRecords { records, omitted } = &inspection.records;
+        records.iter().try_for_each(|record| out.line(record_line(record)))?;
+        if *omitted > 0 {
+            out.line(format!("    and {}", counted(*omitted, "more record")))?;
+        }
         if self.bytes {
             out.line(hex(&frame.bytes))?;
         }
@@ -76,6 +84,32 @@ fn line(frame: &RelayedFrame, inspection: &Inspection) -> String {
         line.push_str(&word);
     }
     line
+}
+
+fn record_line(record: &FrameRecord) -> String {
+    let offset = record.offset.map(|offset| format!("@{offset}")).unwrap_or_default();
+    let mut line = format!("    {}[{}]{offset}", record.topic.as_deref().unwrap_or("?"), record.partition);
+    for part in [RecordPart::Key, RecordPart::Value] {
+        let Some(decoded) = record.decoded.part(part) else { continue };
+        let content = decoded.json.clone().unwrap_or_else(|why| format!("does not fit: {why}"));
+        line += &format!("  {} {content} ({})", part.name(), decoded.label);
+    }
+    line
+}
+
+/// The text of a frame's object, with the records that have a schema.
+fn with_records(mut object: Value, found: &FrameRecords) -> String {
+    if found.records.is_empty() {
+        return object.to_string();
+    }
+    object["records_omitted"] = found.omitted.into();
+    let one = |record: &FrameRecord| {
+        record
+            .decoded
+            .add_to(&json!({ "topic": record.topic, "partition": record.partition, "offset": record.offset }))
+    };
+    let records: Vec<String> = found.records.iter().map(one).collect();
+    with_member(object.to_string(), "records", &format!("[{}]", records.join(",")))
 }
 
 fn api(key: i16, name: &str, version: i16) -> String {

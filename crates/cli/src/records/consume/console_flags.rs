@@ -2,6 +2,7 @@
 
 use crate::arguments::name_and_value;
 use crate::failure::Failure;
+use crate::registry::decoder::RecordPart;
 use clap::Args;
 use ottla_client::ConsumedRecord;
 
@@ -61,6 +62,11 @@ impl ConsoleFlags {
 }
 
 impl ConsoleFormat {
+    pub(super) fn prints(&self, part: RecordPart) -> bool {
+        let [_, _, key, value] = self.prints;
+        if part == RecordPart::Key { key } else { value }
+    }
+
     /// The same as a pattern of `--format`, for this record: Kafka prints `null` for a missing key or value.
     pub(super) fn pattern(&self, record: &ConsumedRecord) -> String {
         let literal = |text: &str| text.replace('\\', r"\\").replace('%', "%%");

@@ -1,7 +1,8 @@
 //! Reads ranges of partitions without a group, and finds where the last records of a partition begin.
 
 use super::SHORT_WAIT;
-use super::filter::RecordFilter;
+use super::selector::Selector;
+use crate::failure::Failure;
 use ottla_client::{Client, ClientError, ConsumedRecord, Consumer, Isolation};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -57,8 +58,8 @@ impl RangeReader {
         (topic, partition): (&str, i32),
         mut range: Range<i64>,
         count: u32,
-        filter: &RecordFilter,
-    ) -> Result<i64, ClientError> {
+        selector: &mut Selector<'_>,
+    ) -> Result<i64, Failure> {
         let mut first = range.end;
         let mut missing = count as usize;
         let mut window = i64::from(count);
@@ -68,10 +69,9 @@ impl RangeReader {
             self.add(topic, partition, start, Some(range.end));
             let mut offsets = Vec::new();
             while !self.at_end() {
-                let records = self.poll(SHORT_WAIT).await?;
-                offsets.extend(
-                    records.iter().filter(|record| filter.accepts(record)).map(|record| record.offset),
-                );
+                for record in self.poll(SHORT_WAIT).await? {
+                    offsets.extend(selector.select(&record).await?.map(|_| record.offset));
+                }
             }
             first = offsets.get(offsets.len().saturating_sub(missing)).copied().unwrap_or(first);
             missing = missing.saturating_sub(offsets.len());

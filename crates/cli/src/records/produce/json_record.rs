@@ -1,14 +1,23 @@
 //! A record from a JSON object, as `ottla consume -o json`, `kcat -J` and `rpk topic consume` print it.
 
 use crate::json_text::{JsonText, compact};
+use crate::registry::decoder::RecordPart;
 use bytes::Bytes;
 use ottla_client::{Header, Record};
 
 /// Fields that say where a record was read. They are ignored.
 const ORIGIN_FIELDS: [&str; 4] = ["topic", "offset", "broker", "tstype"];
+/// Fields that say what a schema made of the key and the value. They do not change the bytes.
+const SCHEMA_FIELDS: [&str; 6] =
+    ["key_schema", "key_decoded", "key_error", "value_schema", "value_decoded", "value_error"];
 
 /// The partition and the record of one valid JSON object. With `tombstones`, a consumed record may lack its value.
-pub(super) fn parse(object: &[u8], tombstones: bool) -> Result<(Option<i32>, Record), String> {
+/// The parts in `with_schema` become the JSON that their schema is to encode.
+pub(super) fn parse(
+    object: &[u8],
+    tombstones: bool,
+    with_schema: &[RecordPart],
+) -> Result<(Option<i32>, Record), String> {
     let object = compact(object);
     let members = JsonText(&object).members().ok_or("a name is not UTF-8; save the input as UTF-8")?;
     let has = |field: &str| members.iter().any(|(name, _)| name == field);
@@ -33,6 +42,12 @@ pub(super) fn parse(object: &[u8], tombstones: bool) -> Result<(Option<i32>, Rec
         };
         match field {
             _ if fields.contains(&field) => return Err(format!("the object has two fields for {field:?}")),
+            "key" if with_schema.contains(&RecordPart::Key) => {
+                record.key = document(&members, "key_decoded", *value)
+            }
+            "value" if with_schema.contains(&RecordPart::Value) => {
+                record.value = document(&members, "value_decoded", *value)
+            }
             "key" => record.key = content()?,
             "value" => record.value = content()?,
             "headers" | "timestamp" | "partition" if value.is_null() => {}
@@ -49,7 +64,7 @@ pub(super) fn parse(object: &[u8], tombstones: bool) -> Result<(Option<i32>, Rec
                 partition =
                     Some(number.filter(|number| *number >= 0).ok_or_else(|| wrong("a number from 0 on"))?);
             }
-            _ if ORIGIN_FIELDS.contains(&field) => {}
+            _ if ORIGIN_FIELDS.contains(&field) || SCHEMA_FIELDS.contains(&field) => {}
             _ => {
                 return Err(format!(
                     "unknown field {name:?}; expected key, value, headers, timestamp or partition. \
@@ -66,6 +81,20 @@ pub(super) fn parse(object: &[u8], tombstones: bool) -> Result<(Option<i32>, Rec
             Err(r#""value" is missing; if the record is a tombstone, add --tombstones"#.to_owned())
         }
         _ => Ok((partition, record)),
+    }
+}
+
+/// The JSON of a key or value: the member `decoded` if there is one, else the object or array within a string, as
+/// consumers print plain JSON, else the value itself. None for null.
+fn document(members: &[(String, JsonText<'_>)], decoded: &str, value: JsonText<'_>) -> Option<Bytes> {
+    if let Some((_, json)) = members.iter().find(|(name, _)| name == decoded).filter(|_| !value.is_null()) {
+        return Some(Bytes::copy_from_slice(json.0));
+    }
+    match value.string().filter(|_| value.0.starts_with(b"\"")) {
+        Some(content) if matches!(content.trim_ascii_start().first(), None | Some(b'{' | b'[')) => {
+            Some(content.into())
+        }
+        _ => (!value.is_null()).then(|| Bytes::copy_from_slice(value.0)),
     }
 }
 
@@ -140,7 +169,7 @@ mod tests {
             (r#"{"partition":-1}"#, "\"partition\" must"),
             (r#"{"partition":4294967296}"#, "\"partition\" must"),
         ] {
-            let error = parse(line.as_bytes(), false).unwrap_err();
+            let error = parse(line.as_bytes(), false, &[]).unwrap_err();
             assert!(error.contains(expected), "{line}: {error}");
         }
     }

@@ -1,0 +1,156 @@
+//! `ottla schema register` and `ottla schema check`: a file as the next version of a subject.
+
+use super::file::{FileFlags, SchemaFile};
+use crate::failure::Failure;
+use crate::output::out::Out;
+use crate::output::terminal::say;
+use crate::registry::client::{RegistryClient, RegistryError, Request, code};
+use crate::registry::subject::{VersionName, subject};
+use clap::Args;
+use reqwest::Method;
+use serde::Deserialize;
+use serde_json::json;
+use std::path::PathBuf;
+
+/// Register a schema as the next version of a subject. A schema that the subject has already changes nothing.
+#[derive(Args)]
+pub(super) struct Register {
+    /// The subject, such as orders-value for the values of the topic orders.
+    #[arg(value_parser = subject)]
+    subject: String,
+    /// The file with the schema [default: standard input]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    flags: FileFlags,
+    /// Have the registry sort what has no meaningful order, so that such differences make no new version.
+    #[arg(long)]
+    normalize: bool,
+    /// In the mode IMPORT: the id that the schema gets.
+    #[arg(long, value_name = "N")]
+    id: Option<u32>,
+    /// In the mode IMPORT: the version that the schema gets.
+    #[arg(long, value_name = "N", requires = "id")]
+    version: Option<u32>,
+}
+
+/// Check that a subject would accept a schema: exit status 0, else 3 and the reasons.
+#[derive(Args)]
+pub(super) struct Check {
+    /// The subject. With a version, the schema is compared only with that one.
+    #[arg(value_name = "SUBJECT[:VERSION]")]
+    name: VersionName,
+    /// The file with the schema [default: standard input]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    flags: FileFlags,
+}
+
+/// The answer to a registration or a lookup.
+#[derive(Deserialize)]
+struct Registration {
+    id: u32,
+    /// Older registries answer a registration only with the id.
+    version: Option<u32>,
+}
+
+#[derive(Deserialize)]
+struct Verdict {
+    is_compatible: bool,
+    messages: Option<Vec<String>>,
+}
+
+impl Register {
+    pub(super) async fn run(self, client: &RegistryClient, json: bool, out: &mut Out) -> Result<(), Failure> {
+        let subject = &self.subject;
+        let file = self.flags.load(self.file.as_deref(), client).await?;
+        let post = |path: &[&str]| Request::new(Method::POST, path).flag("normalize", self.normalize);
+        let look_up = async || {
+            client.try_call::<Registration>(post(&["subjects", subject]).body(&file.body.to_json())).await
+        };
+        let before = look_up().await?;
+        let mut body = file.body.to_json();
+        for (name, number) in [("id", self.id), ("version", self.version)] {
+            number.into_iter().for_each(|number| body[name] = number.into());
+        }
+        let registered = client.call(post(&["subjects", subject, "versions"]).body(&body)).await;
+        let Registration { id, mut version } = registered.map_err(|error| refusal(error, &file, subject))?;
+        if version.is_none() {
+            version = look_up().await?.and_then(|found| found.version);
+        }
+        let is_new = before.is_none_or(|before| before.id != id || before.version != version);
+        if json {
+            return Ok(
+                out.json(&json!({ "subject": subject, "version": version, "id": id, "created": is_new }))?
+            );
+        }
+        let version = version.map(|number| format!(" version {number}")).unwrap_or_default();
+        let outcome = if is_new { "registered" } else { "exists already" };
+        Ok(out.line(format!("subject {subject}{version} {outcome}, id {id}"))?)
+    }
+}
+
+impl Check {
+    pub(super) async fn run(self, client: &RegistryClient, json: bool, out: &mut Out) -> Result<(), Failure> {
+        let subject = &self.name.subject;
+        let file = self.flags.load(self.file.as_deref(), client).await?;
+        let Verdict { is_compatible, messages } = self.verdict(client, &file).await?;
+        let reasons = messages.unwrap_or_default();
+        if json {
+            out.json(&json!({ "subject": subject, "compatible": is_compatible, "reasons": reasons }))?;
+        } else if is_compatible {
+            out.line(format!("{} is compatible with subject {subject}", file.name))?;
+        } else {
+            reasons.iter().try_for_each(|reason| out.line(reason))?;
+        }
+        if is_compatible {
+            return Ok(());
+        }
+        Err(Failure::faults(format!("{} is not compatible with subject {subject:?}", file.name))
+            .remedy(format!("`ottla schema compatibility {subject}` shows and sets the level that applies.")))
+    }
+
+    async fn verdict(&self, client: &RegistryClient, file: &SchemaFile) -> Result<Verdict, Failure> {
+        let subject = &self.name.subject;
+        let ask = async |version: Option<&str>| {
+            let path: Vec<&str> =
+                ["compatibility", "subjects", subject, "versions"].into_iter().chain(version).collect();
+            client
+                .call(Request::new(Method::POST, &path).flag("verbose", true).body(&file.body.to_json()))
+                .await
+        };
+        if let Some(version) = self.name.version {
+            client.named_version(&self.name, false).await?;
+            return ask(Some(&version.to_string())).await.map_err(|error| refusal(error, file, subject));
+        }
+        // Registries differ in their answer for a subject without versions, and its name may be a typo.
+        match client.call::<Vec<i32>>(Request::get(&["subjects", subject, "versions"])).await {
+            Err(error) if error.code() == Some(code::NO_SUBJECT) => {
+                let failure = client.explain(subject, error).await;
+                say(failure.also("Any valid schema can be its first version.").to_string());
+            }
+            result => drop(result?),
+        }
+        let verdict = match ask(None).await {
+            Err(error) if error.code() == Some(code::NO_SUBJECT) => {
+                let parsed = client.parse(&file.body, subject).await;
+                parsed.map(|_| Verdict { is_compatible: true, messages: None })
+            }
+            // Older registries have only the route with a version.
+            Err(error) if matches!(error.code(), Some(404 | 405)) => ask(Some("latest")).await,
+            verdict => verdict,
+        };
+        verdict.map_err(|error| refusal(error, file, subject))
+    }
+}
+
+fn refusal(error: RegistryError, file: &SchemaFile, subject: &str) -> Failure {
+    match error.code() {
+        Some(code::INCOMPATIBLE) => Failure::from(error)
+            .within(&file.name)
+            .remedy(format!("`ottla schema compatibility {subject}` shows and sets the level that applies.")),
+        Some(code::INVALID_SCHEMA) => {
+            Failure::from(error).within(&format!("{} as {}", file.name, file.body.type_name()))
+        }
+        _ => error.into(),
+    }
+}

@@ -1,0 +1,160 @@
+//! `--schema` and `--key-schema`: turns JSON into the bytes that Confluent's serializers write.
+
+use crate::connection::ClusterAccess;
+use crate::failure::Failure;
+use crate::json_text::compact;
+use crate::output::terminal::say;
+use crate::registry::client::RegistryClient;
+use crate::registry::decoder::RecordPart;
+use crate::registry::locator::{Need, RegistryFlags};
+use crate::registry::subject::VersionName;
+use bytes::Bytes;
+use clap::Args;
+use ottla_client::Record;
+use ottla_formats::Schema;
+use ottla_formats::framing::frame;
+use ottla_types::registry::{SchemaId, SchemaType};
+use serde_json::Value;
+
+#[derive(Args)]
+pub(super) struct SchemaFlags {
+    /// The values are JSON; encode them with this schema, by default with the latest version.
+    #[arg(long, value_name = "SUBJECT[:VERSION]", help_heading = "Schema registry")]
+    #[arg(visible_alias = "value-schema")]
+    schema: Option<VersionName>,
+    /// The same for the keys. A key that is a string needs no quotes.
+    #[arg(long, value_name = "SUBJECT[:VERSION]", help_heading = "Schema registry")]
+    key_schema: Option<VersionName>,
+    /// The Protobuf message of the values, such as shop.Order [default: the first of the schema]
+    #[arg(long, value_name = "NAME", requires = "schema", help_heading = "Schema registry")]
+    message: Option<String>,
+    /// The same for the keys.
+    #[arg(long, value_name = "NAME", requires = "key_schema", help_heading = "Schema registry")]
+    key_message: Option<String>,
+    #[command(flatten)]
+    registry: RegistryFlags,
+}
+
+/// A serializer for each part of a record that has a schema.
+#[derive(Default)]
+pub(super) struct Serializers(Vec<Serializer>);
+
+struct Serializer {
+    part: RecordPart,
+    /// `SUBJECT:VERSION`.
+    label: String,
+    id: SchemaId,
+    schema: Schema,
+    message: Option<String>,
+}
+
+impl SchemaFlags {
+    pub(super) fn has_value_schema(&self) -> bool {
+        self.schema.is_some()
+    }
+
+    /// Fetches the schemas.
+    pub(super) async fn load(&self, cluster: &ClusterAccess) -> Result<Serializers, Failure> {
+        let mut serializers = Vec::new();
+        if self.schema.is_none() && self.key_schema.is_none() {
+            if self.registry.has_url() {
+                say(
+                    "without --schema or --key-schema the registry is not used, and the input is sent as it is",
+                );
+            }
+            return Ok(Serializers(serializers));
+        }
+        let client = self.registry.locator(cluster)?.connect(Need::Required).await?;
+        if let Some(name) = &self.key_schema {
+            serializers
+                .push(Serializer::load(&client, RecordPart::Key, name, self.key_message.clone()).await?);
+        }
+        if let Some(name) = &self.schema {
+            serializers.push(Serializer::load(&client, RecordPart::Value, name, self.message.clone()).await?);
+        }
+        Ok(Serializers(serializers))
+    }
+}
+
+impl Serializers {
+    pub(super) fn parts(&self) -> Vec<RecordPart> {
+        self.0.iter().map(|serializer| serializer.part).collect()
+    }
+
+    /// Replaces the JSON of a record. A null key or value stays null.
+    pub(super) fn encode(&self, record: &mut Record) -> Result<(), String> {
+        for serializer in &self.0 {
+            let part = serializer.part;
+            let Some(bytes) = (if part == RecordPart::Key { &mut record.key } else { &mut record.value })
+            else {
+                continue;
+            };
+            *bytes = serializer.encode(bytes)?;
+            // Deserializers would prefer the header of a copied record to the new id.
+            record.headers.retain(|(name, _)| name != part.header());
+        }
+        Ok(())
+    }
+}
+
+impl Serializer {
+    async fn load(
+        client: &RegistryClient,
+        part: RecordPart,
+        name: &VersionName,
+        message: Option<String>,
+    ) -> Result<Serializer, Failure> {
+        let version = client.named_version(name, false).await?;
+        let label = format!("{}:{}", version.subject, version.version);
+        let schema = client.parse(&version.body, &version.subject).await;
+        let schema = schema.map_err(|error| Failure::from(error).within(&format!("schema {label}")))?;
+        if message.is_some() && schema.schema_type() != SchemaType::Protobuf {
+            return Err(Failure::usage(format!(
+                "{label} is {}, and only Protobuf has messages",
+                schema.schema_type()
+            )));
+        }
+        Ok(Serializer { part, label, id: SchemaId(version.id), schema, message })
+    }
+
+    fn encode(&self, json: &[u8]) -> Result<Bytes, String> {
+        let mut payload = self.payload(json);
+        let is_bare = !matches!(json.trim_ascii_start().first(), Some(b'{' | b'[' | b'"'));
+        if payload.is_err()
+            && is_bare
+            && (self.part == RecordPart::Key || json.is_empty())
+            && let Ok(text) = str::from_utf8(json)
+        {
+            payload = self.payload(Value::from(text).to_string().as_bytes()).or(payload);
+        }
+        Ok(frame(self.id, &payload?).into())
+    }
+
+    fn payload(&self, json: &[u8]) -> Result<Vec<u8>, String> {
+        let name = self.part.name();
+        let value: Value = serde_json::from_slice(json).map_err(|error| not_json(name, json, &error))?;
+        let payload = match self.schema.schema_type() {
+            // JSON is sent as it is written, because the parser has rounded large numbers.
+            SchemaType::Json => self.schema.validate(json).map(|()| compact(json)),
+            SchemaType::Avro | SchemaType::Protobuf => self.schema.encode(&value, self.message.as_deref()),
+        };
+        payload.map_err(|error| format!("the {name} does not fit {}: {error}", self.label))
+    }
+}
+
+fn not_json(name: &str, json: &[u8], error: &serde_json::Error) -> String {
+    if str::from_utf8(json).is_err() {
+        return format!("the {name} is not UTF-8; save the input as UTF-8");
+    }
+    // The parser counts lines from the start of the key or value.
+    let text = error.to_string();
+    let cause = text.split(" at line ").next().unwrap_or_default();
+    match error.line() {
+        _ if json.is_empty() => format!("the {name} is empty; --tombstones sends an empty value as null"),
+        1 if error.is_eof() => format!(
+            "the {name} is not complete JSON. Write each on one line, as `jq -c` does, or send one with --input whole"
+        ),
+        1 => format!("the {name} is not JSON: {cause} at its byte {}", error.column()),
+        line => format!("the {name} is not JSON: {cause} on its line {line}"),
+    }
+}

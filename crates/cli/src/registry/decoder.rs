@@ -1,0 +1,307 @@
+//! Turns keys and values that name a schema into JSON.
+//!
+//! Any bytes may look as if they named a schema, and the registry may be down. Then the bytes stay as they are, the
+//! number of requests is limited, and each kind of problem is reported once.
+
+mod cache;
+
+use super::client::{ErrorKind, RegistryClient, RegistryError, Request};
+use super::locator::{Locator, Need};
+use super::schemas::SchemaBody;
+use crate::failure::Failure;
+use crate::json_text::{compact, with_member};
+use crate::output::terminal::say;
+use cache::{CachedSchema, Lookups, SchemaCache};
+use ottla_formats::framing::{self, SchemaKey};
+use ottla_types::registry::{SchemaId, SchemaType};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+/// How long no request is made after the registry has failed.
+const OUTAGE_PAUSE: Duration = Duration::from_secs(30);
+
+/// The key or the value of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RecordPart {
+    Key,
+    Value,
+}
+
+/// A key or a value whose schema the registry has.
+#[derive(Clone, Debug)]
+pub(crate) struct DecodedPart {
+    /// `SUBJECT:VERSION`, or the id if no subject has the schema.
+    pub(crate) label: String,
+    /// Subject, version, id and type.
+    pub(crate) schema: Value,
+    /// JSON text on one line, or why the bytes are no value of the schema.
+    pub(crate) json: Result<String, String>,
+}
+
+/// What the schemas say about a record.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DecodedRecord {
+    pub(crate) key: Option<DecodedPart>,
+    pub(crate) value: Option<DecodedPart>,
+}
+
+/// Decodes records. It makes its first request when it meets the first schema id.
+pub(crate) struct Decoder {
+    locator: Locator,
+    need: Need,
+    state: State,
+    schemas: SchemaCache,
+    lookups: Lookups,
+    reported: BTreeSet<Problem>,
+}
+
+enum State {
+    NotConnected,
+    /// With the time before which no request is made.
+    Connected(Rc<RegistryClient>, Instant),
+    /// There is no registry, or it refuses the login.
+    Off,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Problem {
+    Registry,
+    Schema,
+    Payload,
+    TooManyIds,
+}
+
+#[derive(Deserialize)]
+struct Usage {
+    subject: String,
+    version: i32,
+}
+
+#[derive(Deserialize)]
+struct ContextId {
+    id: i32,
+    context: Option<String>,
+}
+
+impl RecordPart {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            RecordPart::Key => "key",
+            RecordPart::Value => "value",
+        }
+    }
+
+    /// The header that may name its schema.
+    pub(crate) fn header(self) -> &'static str {
+        match self {
+            RecordPart::Key => framing::KEY_HEADER,
+            RecordPart::Value => framing::VALUE_HEADER,
+        }
+    }
+}
+
+impl DecodedRecord {
+    pub(crate) fn part(&self, part: RecordPart) -> Option<&DecodedPart> {
+        if part == RecordPart::Key { self.key.as_ref() } else { self.value.as_ref() }
+    }
+
+    pub(crate) fn json(&self, part: RecordPart) -> Option<&str> {
+        self.part(part)?.json.as_deref().ok()
+    }
+
+    /// The text of `object` with `value_schema`, `value_decoded` or `value_error`, and the same for the key.
+    pub(crate) fn add_to(&self, object: &Value) -> String {
+        let mut text = object.to_string();
+        for part in [RecordPart::Key, RecordPart::Value] {
+            let Some(decoded) = self.part(part) else { continue };
+            let name = part.name();
+            text = with_member(text, &format!("{name}_schema"), &decoded.schema.to_string());
+            text = match &decoded.json {
+                Ok(json) => with_member(text, &format!("{name}_decoded"), json),
+                Err(why) => with_member(text, &format!("{name}_error"), &json!(why).to_string()),
+            };
+        }
+        text
+    }
+}
+
+impl Decoder {
+    pub(crate) fn new(locator: Locator, need: Need) -> Decoder {
+        Decoder {
+            locator,
+            need,
+            state: State::NotConnected,
+            schemas: SchemaCache::default(),
+            lookups: Lookups::default(),
+            reported: BTreeSet::new(),
+        }
+    }
+
+    /// None if the bytes have no known schema. `header` is the last header [`RecordPart::header`] of the record.
+    /// Fails only if the registry is required and cannot be used.
+    pub(crate) async fn decode(
+        &mut self,
+        topic: &str,
+        part: RecordPart,
+        bytes: &[u8],
+        header: Option<&[u8]>,
+    ) -> Result<Option<DecodedPart>, Failure> {
+        let Some(framed) = framing::unframe(bytes, header) else { return Ok(None) };
+        // Small big-endian numbers begin with five zeros.
+        if matches!(framed.key, SchemaKey::Id(SchemaId(..=0))) {
+            return Ok(None);
+        }
+        let cached = match self.schemas.get(framed.key) {
+            Some(cached) => cached,
+            None => self.look_up(framed.key, topic, part).await?,
+        };
+        let Some(cached) = cached else { return Ok(None) };
+        let usage = cached.usage(topic, part.name());
+        let label =
+            usage.map_or_else(|| framed.key.to_string(), |(subject, version)| format!("{subject}:{version}"));
+        let json = to_json(&cached, &framed.payload);
+        if let Err(why) = &json {
+            let name = part.name();
+            self.report(Problem::Payload, || {
+                format!("a {name} of topic {topic:?} does not fit its schema {label}: {why}")
+            });
+        }
+        let schema = json!({
+            "subject": usage.map(|(subject, _)| subject),
+            "version": usage.map(|(_, version)| version),
+            "id": cached.id,
+            "type": cached.schema.schema_type().name(),
+        });
+        Ok(Some(DecodedPart { label, schema, json }))
+    }
+
+    async fn look_up(
+        &mut self,
+        key: SchemaKey,
+        topic: &str,
+        part: RecordPart,
+    ) -> Result<Option<Rc<CachedSchema>>, Failure> {
+        let place = format!("a {} of topic {topic:?} seems to have the schema with {key}", part.name());
+        let Some(client) = self.client(&place).await? else { return Ok(None) };
+        let subject = format!("{topic}-{}", part.name());
+        if !self.lookups.allows(&subject, key) {
+            self.report(Problem::TooManyIds, || {
+                format!(
+                    "many {}s of topic {topic:?} name no known schema, so few others are looked up",
+                    part.name()
+                )
+            });
+            return Ok(None);
+        }
+        match fetch(&client, key).await {
+            Ok(schema) => return Ok(self.schemas.insert(key, Some(schema))),
+            Err(error) if error.code().is_some() => {
+                self.schemas.insert(key, None);
+                self.lookups.count_miss(&subject, async || keys_of_topic(&client, topic).await).await;
+                self.report(Problem::Schema, || format!("{place}: {}", Failure::from(error).what()));
+            }
+            Err(error) => {
+                self.state = match error.kind {
+                    ErrorKind::Login => State::Off,
+                    _ => State::Connected(client, Instant::now() + OUTAGE_PAUSE),
+                };
+                self.fail(&place, error.into())?;
+            }
+        }
+        Ok(None)
+    }
+
+    /// None while no request may be made.
+    async fn client(&mut self, place: &str) -> Result<Option<Rc<RegistryClient>>, Failure> {
+        if matches!(self.state, State::NotConnected) {
+            self.state = State::Off;
+            match self.locator.connect(self.need).await {
+                Ok(client) => self.state = State::Connected(Rc::new(client), Instant::now()),
+                Err(failure) => self.fail(place, failure)?,
+            }
+        }
+        Ok(match &self.state {
+            State::Connected(client, paused_until) if *paused_until <= Instant::now() => {
+                Some(Rc::clone(client))
+            }
+            _ => None,
+        })
+    }
+
+    fn fail(&mut self, place: &str, failure: Failure) -> Result<(), Failure> {
+        if self.need == Need::Required {
+            return Err(failure);
+        }
+        if self.reported.insert(Problem::Registry) {
+            say(failure.without_code().within(&format!("{place}, and is not decoded")).to_string());
+        }
+        Ok(())
+    }
+
+    fn report(&mut self, problem: Problem, sentence: impl FnOnce() -> String) {
+        if self.reported.insert(problem) {
+            say(format!("{}. Such records are not decoded, and are not reported again.", sentence()));
+        }
+    }
+}
+
+fn to_json(cached: &CachedSchema, payload: &[u8]) -> Result<String, String> {
+    // JSON stays as it is written, because a parser would round large numbers.
+    if cached.schema.schema_type() == SchemaType::Json
+        && serde_json::from_slice::<IgnoredAny>(payload).is_ok()
+        && let Ok(text) = String::from_utf8(compact(payload))
+    {
+        return Ok(text);
+    }
+    cached.schema.decode(payload).map(|value| value.to_string()).map_err(|error| error.to_string())
+}
+
+async fn fetch(client: &RegistryClient, key: SchemaKey) -> Result<CachedSchema, RegistryError> {
+    let (body, place): (SchemaBody, _) = match key {
+        SchemaKey::Id(id) => {
+            let body = client.call(Request::get(&["schemas", "ids", &id.to_string()])).await?;
+            (body, Some(ContextId { id: id.0, context: None }))
+        }
+        SchemaKey::Guid(guid) => {
+            let guid = guid.to_string();
+            let body = client.call(Request::get(&["schemas", "guids", &guid])).await?;
+            let ids: Option<Vec<ContextId>> =
+                client.try_call(Request::get(&["schemas", "guids", &guid, "ids"])).await?;
+            (body, ids.into_iter().flatten().next())
+        }
+    };
+    let versions = match &place {
+        Some(place) => usages(client, place).await?,
+        None => BTreeMap::new(),
+    };
+    let schema = client.parse(&body, versions.keys().next().map_or("", String::as_str)).await?;
+    Ok(CachedSchema { id: place.map(|place| place.id), schema, versions })
+}
+
+/// The highest version of each subject that has an id. Deleted versions count if there are no others.
+async fn usages(client: &RegistryClient, place: &ContextId) -> Result<BTreeMap<String, i32>, RegistryError> {
+    let mut usages: Vec<Usage> = Vec::new();
+    for with_deleted in [false, true] {
+        let mut request = Request::get(&["schemas", "ids", &place.id.to_string(), "versions"]);
+        if let Some(context) = place.context.as_ref().filter(|context| *context != ".") {
+            request = request.query("subject", &format!(":{context}:"));
+        }
+        usages = client.try_call(request.flag("deleted", with_deleted)).await?.unwrap_or_default();
+        if !usages.is_empty() {
+            break;
+        }
+    }
+    usages.sort_by_key(|usage| usage.version);
+    Ok(usages.into_iter().map(|usage| (usage.subject, usage.version)).collect())
+}
+
+/// The ids of the subjects whose names begin with that of a topic; none if the registry does not list them.
+async fn keys_of_topic(client: &RegistryClient, topic: &str) -> BTreeSet<SchemaKey> {
+    let request = Request::get(&["schemas"]).query("subjectPrefix", topic).flag("deleted", true);
+    let schemas: Vec<ContextId> = client.call(request).await.unwrap_or_default();
+    schemas.into_iter().map(|schema| SchemaKey::Id(SchemaId(schema.id))).collect()
+}
