@@ -10,6 +10,7 @@ mod connection;
 mod groups;
 mod operating;
 mod records;
+mod registry;
 mod systemd;
 mod usability;
 mod user_text;
@@ -96,6 +97,8 @@ fn command(bootstrap: &str, line: &str) -> Command {
     command
         .args(line.split(' '))
         .env("OTTLA_BOOTSTRAP_SERVER", bootstrap)
+        .env_remove("OTTLA_REGISTRY_URL")
+        .env_remove("OTTLA_HTTP")
         .env_remove("CLICOLOR_FORCE")
         .env_remove("NO_COLOR");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());

@@ -131,6 +131,9 @@ fn workspace() -> TempDir {
     let workspace = tempfile::tempdir().unwrap();
     let write = |name: &str, content: &[u8]| fs::write(workspace.path().join(name), content).unwrap();
     write("password", b"admin");
+    write("1.avsc", br#""int""#);
+    write("2.avsc", br#""long""#);
+    write("number", b"7");
     write("request.hex", b"00000013000c000400000000ffff000100000000010000");
     write("client.properties", LOGIN.as_bytes());
     fs::create_dir(workspace.path().join("stopped")).unwrap();
