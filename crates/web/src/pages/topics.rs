@@ -8,7 +8,9 @@ use crate::layout::Layout;
 use crate::request::PageRequest;
 use crate::shard::lag::{self, GroupLag};
 use crate::shard::topics::{self, PartitionRow, ProducerRow, TopicRow};
+use crate::subject;
 use askama::Template;
+use ottla_broker::registry::Visibility;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -72,6 +74,9 @@ pub(crate) struct TopicPage {
     id: String,
     /// The settings of this topic.
     configs: BTreeMap<String, String>,
+    /// The subjects that are named after the topic.
+    subjects: Vec<String>,
+    subjects_left_out: usize,
     partitions: Vec<PartitionRow>,
     partitions_left_out: usize,
     producers: Vec<ProducerRow>,
@@ -90,7 +95,10 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
     let (partitions, partitions_left_out) = super::truncate(topic.partitions);
     let (producers, producers_left_out) = super::truncate(topic.producers);
     let mut consumers = lag::of_all_groups(&request.app.broker).await?;
+    let mut subjects =
+        subject::of_topic(&request.app.registry().unsettled(), &name, Visibility::Live).await?;
     request.app.broker.host().settled().await?;
+    subjects.retain(|subject| request.user.sees_subject(subject));
     consumers.retain_mut(|group| {
         group.topics.retain(|one| one.topic == name);
         !group.topics.is_empty()
@@ -104,7 +112,10 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
     };
     consumers.retain(|group| request.user.sees_group(&group.id));
     let (consumers, consumers_left_out) = super::truncate(consumers);
+    let (subjects, subjects_left_out) = super::truncate(subjects);
     Ok(TopicPage {
+        subjects,
+        subjects_left_out,
         consumers,
         consumers_left_out,
         charts: chart::draw(&request.app.history, Subject::Topic(&name), charts),
