@@ -8,12 +8,13 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+pub mod apicurio;
 pub(crate) mod cluster;
 pub(crate) mod command_line;
 pub mod kafka;
 pub mod ottla;
 pub(crate) mod secured;
-mod store;
+pub(crate) mod store;
 
 /// The broker that a node runs.
 #[derive(Clone)]
@@ -92,7 +93,7 @@ pub struct Node {
     guard: Option<Guard>,
     /// The length of the log when the process started, in bytes.
     log_start: usize,
-    _reserved: ReservedPort,
+    reserved: Vec<ReservedPort>,
 }
 
 impl Node {
@@ -113,7 +114,7 @@ impl Node {
             folder,
             guard: None,
             log_start: 0,
-            _reserved: reserved,
+            reserved: vec![reserved],
         })
     }
 
@@ -127,6 +128,14 @@ impl Node {
         let port = ReservedPort::new()?;
         let number = port.number;
         self.listeners.push(Listener { name: name.to_owned(), protocol, port, advertised: None });
+        Ok(number)
+    }
+
+    /// Returns a port for a flag such as `--registry`. It stays free between the starts of this node.
+    pub fn reserve_port(&mut self) -> Result<u16, String> {
+        let port = ReservedPort::new()?;
+        let number = port.number;
+        self.reserved.push(port);
         Ok(number)
     }
 

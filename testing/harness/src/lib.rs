@@ -17,6 +17,8 @@ mod planted;
 pub mod process;
 mod program;
 pub mod raw;
+mod registry;
+pub mod rest;
 mod settings;
 mod sim;
 mod streams;
@@ -57,6 +59,8 @@ pub enum Driver {
     Faults(faults::Options),
     /// Prove a Kafka Streams application exactly-once under `kill -9` of the broker and of its instances.
     Streams(streams::Options),
+    /// Run stock serializers against the schema registry under `kill -9`, or compare it with Apicurio.
+    Registry(registry::Options),
     /// Simulate the whole broker on virtual clock, network and disk, seed by seed.
     Sim(sim::Options),
 }
@@ -79,6 +83,7 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Tls(options) => tls::run(&options),
         Driver::Faults(options) => faults::run(&options),
         Driver::Streams(options) => streams::run(&options),
+        Driver::Registry(options) => registry::run(&options),
         Driver::Sim(options) => sim::run(&options),
     }
 }

@@ -5,6 +5,7 @@ use crate::{files, process};
 use serde::Deserialize;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 /// A program is killed after this time and its scenario has failed.
@@ -25,6 +26,9 @@ pub(crate) struct Client {
     #[serde(default)]
     build: Vec<Vec<String>>,
     run: Vec<String>,
+    /// The folder of its table, relative to the root.
+    #[serde(skip)]
+    home: PathBuf,
 }
 
 #[derive(Deserialize)]
@@ -70,7 +74,12 @@ pub(crate) struct Task<'a> {
 
 /// Reads e2e/clients.toml and keeps the clients asked for; all of them when none is named.
 pub(crate) fn load(names: &[String]) -> Result<Vec<Client>, String> {
-    let path = process::root().join("e2e/clients.toml");
+    load_from("e2e", names)
+}
+
+/// Like [`load`], for the `clients.toml` in a folder of the repository.
+pub(crate) fn load_from(home: &str, names: &[String]) -> Result<Vec<Client>, String> {
+    let path = process::root().join(home).join("clients.toml");
     let text = files::read(&path)?;
     let table: Table = toml::from_str(&text).map_err(|e| format!("{}: {e}", path.display()))?;
     let known: Vec<_> = table.client.iter().map(|c| c.name.clone()).collect();
@@ -78,7 +87,7 @@ pub(crate) fn load(names: &[String]) -> Result<Vec<Client>, String> {
         return Err(format!("no client {name}; there are {}", known.join(", ")));
     }
     let wanted = |client: &Client| names.is_empty() || names.contains(&client.name);
-    Ok(table.client.into_iter().filter(wanted).collect())
+    Ok(table.client.into_iter().filter(wanted).map(|client| Client { home: home.into(), ..client }).collect())
 }
 
 /// Installs and builds the client of this name.
@@ -86,22 +95,22 @@ pub fn prepare(name: &str) -> Result<(), String> {
     load(&[name.to_owned()])?.iter().try_for_each(Client::prepare)
 }
 
-fn cache() -> PathBuf {
-    process::root().join("target/e2e")
-}
-
 impl Client {
+    fn cache(&self) -> PathBuf {
+        process::root().join("target").join(&self.home)
+    }
+
     fn folder(&self) -> PathBuf {
-        process::root().join("e2e/clients").join(&self.name)
+        process::root().join(&self.home).join("clients").join(&self.name)
     }
 
     fn out(&self) -> PathBuf {
-        cache().join(&self.name)
+        self.cache().join(&self.name)
     }
 
     fn words(&self, words: &[String]) -> Vec<String> {
         let out = self.out().display().to_string();
-        let cache = cache().display().to_string();
+        let cache = self.cache().display().to_string();
         let fill = |word: &String| word.replace("{out}", &out).replace("{cache}", &cache);
         words.iter().map(fill).collect()
     }
@@ -148,8 +157,13 @@ impl Client {
         }
     }
 
+    /// The command of its program, without the arguments of a task.
+    pub(crate) fn command(&self) -> Result<Command, String> {
+        process::command(&self.folder(), &self.words(&self.run))
+    }
+
     fn launch(&self, task: &Task) -> Result<process::Output, String> {
-        let mut command = process::command(&self.folder(), &self.words(&self.run))?;
+        let mut command = self.command()?;
         command.args([task.bootstrap, task.scenario, task.run_id]);
         match task.control {
             Some(port) => command.env("E2E_PROXY_CONTROL", format!("127.0.0.1:{port}")),
@@ -191,7 +205,7 @@ mod tests {
     use super::*;
 
     fn judged(script: &str) -> Verdict {
-        let mut command = std::process::Command::new("sh");
+        let mut command = Command::new("sh");
         command.args(["-c", script]);
         judge(&process::capture(&mut command, LIMIT).unwrap())
     }

@@ -1,6 +1,7 @@
 //! Three nodes on one bucket. Each reaches the store through a relay that can hold its bytes back.
 //! As replicas, two of them write every batch to a data object, and one sends small batches to the leader.
 
+use crate::launch::cluster::announcement;
 use crate::launch::{self, Node, Program, Storage};
 use crate::process::{self, Guard};
 use std::io::{Read, Write};
@@ -65,10 +66,8 @@ impl Cluster {
         self.nodes().iter().map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
     }
 
-    /// The running node that has announced the highest epoch.
     fn leader(&self) -> Option<usize> {
-        let epochs = self.nodes().iter().enumerate().filter_map(|(index, node)| Some((epoch(node)?, index)));
-        epochs.max().map(|(_, index)| index)
+        launch::cluster::leader(self.nodes())
     }
 
     /// In turn: kills the leader, stops the leader (SIGTERM), and kills a replica; during a takeover any node. Returns
@@ -185,17 +184,6 @@ impl Cluster {
             self.has_written_data_objects || self.processes.store.has_data_objects();
         self.processes.nodes.iter_mut().try_for_each(Node::check)
     }
-}
-
-/// The last line "Ottla serves on …" of a running process.
-fn announcement(node: &Node) -> Option<String> {
-    node.process()?;
-    node.output().lines().rfind(|line| line.starts_with("Ottla serves")).map(str::to_owned)
-}
-
-/// The epoch that the process leads.
-fn epoch(node: &Node) -> Option<u32> {
-    announcement(node)?.split_once(", epoch ")?.1.split(',').next()?.parse().ok()
 }
 
 /// Returns the relay's port. Requests that were held back still arrive, even if their sender has given up.

@@ -11,8 +11,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-const USER: &str = "e2e";
-const PASSWORD: &str = "e2e-secret";
+pub(crate) const USER: &str = "e2e";
+pub(crate) const PASSWORD: &str = "e2e-secret";
 
 /// How clients authenticate.
 #[derive(Clone, Copy)]
