@@ -112,6 +112,7 @@ pub(crate) const WRITTEN: Figure =
     Figure::new("bytes written / produced", 2, Quotient("written", "bytes"), 1.0);
 pub(crate) const RESIDENT: Figure = Figure::new("resident memory, MiB", 1, Number("resident"), 1.0);
 pub(crate) const START: Figure = Figure::new("start, ms", 1, Number("start"), 1.0);
+pub(crate) const ADDED_START: Figure = Figure::new("added to the start, ms", 1, Number("added_start"), 1.0);
 pub(crate) const START_BY_SCAN: Figure =
     Figure::new("start / raw scan", 2, Quotient("start", "scan_ms"), 1.0);
 pub(crate) const READ_BY_SCAN: Figure = Figure::new("rate / raw scan", 2, Number("by_scan"), 1.0);
@@ -143,6 +144,7 @@ pub(crate) const COLUMNS: &[Figure] = &[
     Figure::new("compaction and deletion, s", 1, Number("compaction"), 1.0),
     Figure::new("disk at the end, MiB", 0, Number("disk"), 1.0),
     START,
+    ADDED_START,
     RESIDENT,
     Figure::new("program, MiB", 1, Number("program"), 1.0),
     Figure::new("raw scan, ms", 1, Number("scan_ms"), 1.0),

@@ -18,6 +18,7 @@ mod fetch;
 mod plain_file;
 mod probe;
 mod produce;
+pub(crate) mod registry;
 pub(crate) mod start;
 pub(crate) mod transactions;
 
@@ -92,6 +93,7 @@ pub(crate) fn run(
         Work::Commands => commands::compare(broker, pace.data_bytes),
         Work::Transactions(transactions) => workers.measure(transactions, broker, pace),
         Work::Start(_) => Err("a start is not measured on a broker that runs".to_owned()),
+        Work::Registry(_) => Err("a registry has processes of its own".to_owned()),
     }
 }
 

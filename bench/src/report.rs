@@ -44,7 +44,8 @@ fn measured(scenario: &Scenario) -> impl Iterator<Item = &Case> {
 
 pub(crate) fn text(scenario: &Scenario, results: &Results) -> String {
     let sides: BTreeSet<Side> = results.measurements.iter().map(|one| one.side).collect();
-    let java = results.java.iter().map(|java| format!(" Apache Kafka has 512 MiB of heap, on {java}."));
+    let program = if sides.contains(&Apicurio) { "Apicurio" } else { "Apache Kafka" };
+    let java = results.java.iter().map(|java| format!(" {program} has 512 MiB of heap, on {java}."));
     let parts = [
         format!("## {}\n\n    {}", scenario.title, results.command),
         scenario.method.to_owned(),

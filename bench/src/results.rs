@@ -14,7 +14,7 @@ pub(crate) struct Results {
     pub(crate) command: String,
     /// The cores that load and broker have shared.
     pub(crate) cores: usize,
-    /// The Java runtime of Apache Kafka, if that was measured.
+    /// The Java runtime of Apache Kafka or Apicurio, if one was measured.
     pub(crate) java: Option<String>,
     pub(crate) measurements: Vec<Measurement>,
 }

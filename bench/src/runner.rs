@@ -3,6 +3,7 @@
 
 use crate::brokers::{Broker, FLAGS, PROMPT_CLEANUP};
 use crate::figures::{REQUESTS, Sample};
+use crate::measure::registry::Registries;
 use crate::measure::start::Starts;
 use crate::measure::transactions::Workers;
 use crate::measure::{self, Pace};
@@ -36,6 +37,9 @@ pub(crate) struct Selection {
     /// The size of the data of `commands`, and half that of `fetch-large-batches`.
     #[arg(long, default_value_t = 1000)]
     megabytes: u64,
+    /// The size of `registry`: the versions at its start. The requests of a round are in proportion.
+    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..))]
+    versions: u32,
     /// Also measure this build of Ottla, as the sides other-disk and other-os.
     #[arg(long, value_name = "PROGRAM")]
     other: Option<PathBuf>,
@@ -94,6 +98,7 @@ impl Selection {
         text += &format!("cargo xtask bench {} --rounds {}", scenario.name, self.rounds(scenario));
         match scenario.cases[0].work {
             Work::Commands | Work::Readback => text += &format!(" --megabytes {}", self.megabytes),
+            Work::Registry(_) => text += &format!(" --versions {}", self.versions),
             Work::Start(_) | Work::ProduceWith { .. } => {}
             _ => text += &format!(" --seconds {}", self.millis(scenario) as f64 / 1e3),
         }
@@ -113,6 +118,7 @@ pub(crate) struct Runner<'a> {
     brokers: BTreeMap<Side, Broker>,
     workers: Workers,
     starts: Starts,
+    registries: Registries,
     started: Instant,
 }
 
@@ -138,6 +144,7 @@ impl<'a> Runner<'a> {
             brokers: BTreeMap::new(),
             workers: Workers::default(),
             starts: Starts::default(),
+            registries: Registries::default(),
             started: Instant::now(),
         })
     }
@@ -150,10 +157,10 @@ impl<'a> Runner<'a> {
         let mut results = Results {
             command: self.selection.command(scenario),
             cores: std::thread::available_parallelism().map_or(0, std::num::NonZero::get),
-            java: sides.iter().any(|side| side.is_kafka()).then(java_version),
+            java: sides.iter().any(|side| side.is_kafka() || *side == Side::Apicurio).then(java_version),
             measurements: Vec::new(),
         };
-        let shares_brokers = !matches!(cases[0].work, Work::Start(_));
+        let shares_brokers = !matches!(cases[0].work, Work::Start(_) | Work::Registry(_));
         for side in sides.into_iter().filter(|side| shares_brokers && !is_fresh(scenario, *side)) {
             if let Err(why) = self.start(side) {
                 eprintln!("bench: FAILED: {side} does not start: {why}");
@@ -168,6 +175,7 @@ impl<'a> Runner<'a> {
         self.brokers.retain(|side, _| side.is_kafka());
         self.workers = Workers::default();
         self.starts = Starts::default();
+        self.registries = Registries::default();
         Some(results)
     }
 
@@ -227,6 +235,9 @@ impl<'a> Runner<'a> {
         let other = self.selection.other.as_deref();
         if let Work::Start(start) = case.work {
             return self.starts.measure(start, side, other);
+        }
+        if let Work::Registry(work) = case.work {
+            return self.registries.measure(work, side, other, self.selection.versions);
         }
         if is_fresh(scenario, side) {
             let mut broker = Broker::start(side, other, &[PROMPT_CLEANUP, case.properties].concat())?;

@@ -8,6 +8,7 @@ mod fetch;
 mod latency;
 mod partitions;
 mod produce;
+mod registry;
 mod security;
 mod start;
 mod transactions;
@@ -17,6 +18,7 @@ pub(crate) fn all() -> Vec<Scenario> {
     vec![
         start::start(),
         start::restart(),
+        registry::registry(),
         produce::small_records(),
         produce::batches(),
         produce::keyed(),

@@ -44,6 +44,10 @@ pub(crate) enum Side {
     SinkCold,
     /// A sink that syncs the requests of transactions and sends empty answers
     SinkTransactions,
+    /// Apicurio Registry with its default store, a database in memory that is not durable
+    Apicurio,
+    /// A sink that answers each HTTP request with the same schema
+    SinkHttp,
 }
 
 impl Side {
@@ -68,8 +72,8 @@ impl Side {
     }
 
     pub(crate) fn is_sink(self) -> bool {
-        use Side::{Sink, SinkCold, SinkDiscard, SinkFile, SinkTransactions};
-        matches!(self, Sink | SinkDiscard | SinkFile | SinkCold | SinkTransactions)
+        use Side::{Sink, SinkCold, SinkDiscard, SinkFile, SinkHttp, SinkTransactions};
+        matches!(self, Sink | SinkDiscard | SinkFile | SinkCold | SinkTransactions | SinkHttp)
     }
 
     pub(crate) fn is_kafka(self) -> bool {

@@ -47,6 +47,8 @@ pub(crate) enum Work {
     Transactions(Transactions),
     /// Start a process, which no other case shares.
     Start(Start),
+    /// Requests to a schema registry, whose processes no other work shares.
+    Registry(RegistryWork),
 }
 
 impl Work {
@@ -135,6 +137,17 @@ pub(crate) struct Transactions {
     pub(crate) version: u8,
     pub(crate) producers: u32,
     pub(crate) records: u32,
+}
+
+/// What a schema registry does.
+#[derive(Clone, Copy)]
+pub(crate) enum RegistryWork {
+    /// Registrations and look-ups in turn.
+    WarmUp,
+    Register,
+    LookUp,
+    /// Start with many versions after `kill -9`.
+    Start,
 }
 
 /// The end of the measured time, and the data with which a broker starts.

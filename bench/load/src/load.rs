@@ -7,6 +7,7 @@ mod histogram;
 mod link;
 mod procstat;
 mod produce;
+mod registry;
 mod settings;
 mod setup;
 mod single;
@@ -27,6 +28,11 @@ pub(crate) fn fetch(words: &[&str]) -> Result<(), String> {
 /// Sends record after record, each when a consumer has the one before.
 pub(crate) fn single(words: &[&str]) -> Result<(), String> {
     single::run(&Settings::parse(words)?)
+}
+
+/// Registers schemas, or looks them up by id.
+pub(crate) fn registry(words: &[&str]) -> Result<(), String> {
+    registry::run(&Settings::parse(words)?)
 }
 
 /// Creates a topic, fills it with keyed records, compacts it, or deletes it.

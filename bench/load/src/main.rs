@@ -3,11 +3,12 @@
 //!
 //! `ottla-bench worker` reads cells of transactions from stdin (e2e/bench/txn/README.md says how), `ottla-bench null
 //! PORT FILE` is the broker for them. `produce`, `fetch`, `single` and `topic` receive a cell as NAME=VALUE words;
-//! `sink` is the broker for those.
+//! `sink` is the broker for those. `registry` is the load of a schema registry, and `http-sink` its sink.
 
 use std::process::ExitCode;
 
 mod connection;
+mod http;
 mod load;
 #[cfg(target_os = "linux")]
 mod memory;
@@ -32,12 +33,14 @@ fn main() -> ExitCode {
         ["fetch", ref words @ ..] => load::fetch(words),
         ["single", ref words @ ..] => load::single(words),
         ["topic", ref words @ ..] => load::topic(words),
+        ["registry", ref words @ ..] => load::registry(words),
+        ["http-sink", port] => http::run_sink(port),
         #[cfg(target_os = "linux")]
         ["sink", port, folder, keep, reads] => sink::run(port, folder, keep, reads),
         #[cfg(not(target_os = "linux"))]
         ["null" | "sink", ..] => Err("the null brokers need Linux, for O_DIRECT and eventfd".to_owned()),
         _ => Err("usage: ottla-bench worker | topics HOST:PORT | null PORT FILE | produce|fetch|single|topic NAME=VALUE.. | \
-                  sink PORT FOLDER durable|discard memory|file|cold"
+                  sink PORT FOLDER durable|discard memory|file|cold | registry NAME=VALUE.. | http-sink PORT"
             .to_owned()),
     };
     match outcome {

@@ -25,7 +25,7 @@ pub(super) fn first_answer(broker: SocketAddr) -> Result<(), String> {
     retry(|| call(&mut connect(broker)?, &ApiVersionsRequest::default(), 0).map(drop))
 }
 
-fn retry(attempt: impl Fn() -> Result<(), String>) -> Result<(), String> {
+pub(super) fn retry(attempt: impl Fn() -> Result<(), String>) -> Result<(), String> {
     let deadline = Instant::now() + Duration::from_secs(60);
     while let Err(why) = attempt() {
         if Instant::now() >= deadline {
