@@ -11,7 +11,7 @@ use serde_json::json;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// The longest time for a takeover, and for a registry to answer after a start.
+/// The longest time for a start and for a takeover.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 pub(super) struct Deployment {
@@ -52,6 +52,7 @@ impl Deployment {
     fn new(nodes: Vec<Node>, store: Option<Store>) -> Result<Deployment, String> {
         let mut deployment = Deployment { nodes, endpoints: Vec::new(), secured: None, store };
         for index in 0..deployment.nodes.len() {
+            deployment.nodes[index].start_limit = TIMEOUT;
             deployment.nodes[index].set([("group.initial.rebalance.delay.ms", 0)]);
             deployment.add_endpoint(index, "--registry", "")?;
         }
@@ -84,15 +85,26 @@ impl Deployment {
         if self.secured.is_some() { url.replace("http:", "https:") } else { url.clone() }
     }
 
-    /// Ends the leader with `kill -9`, waits for the takeover if there are other nodes, and starts it again.
+    /// [`Deployment::kill_leader`] and [`Deployment::recover`].
     pub(super) fn crash(&mut self) -> Result<(), String> {
+        self.kill_leader()?;
+        self.recover()
+    }
+
+    /// Ends the leader, or the only node, with `kill -9`.
+    pub(super) fn kill_leader(&mut self) -> Result<(), String> {
         let victim = if self.store.is_some() { self.await_leader()? } else { 0 };
         self.check()?;
         self.nodes[victim].kill();
+        Ok(())
+    }
+
+    /// Waits for the takeover if there are other nodes, and then starts the killed node.
+    pub(super) fn recover(&mut self) -> Result<(), String> {
         if self.store.is_some() {
             self.await_leader()?;
         }
-        self.nodes[victim].start()?;
+        self.nodes.iter_mut().filter(|node| node.process().is_none()).try_for_each(Node::start)?;
         self.await_registry()
     }
 

@@ -30,6 +30,8 @@ struct Progress {
     acknowledged: AtomicUsize,
     /// Requests without a response, or with a status of 500 and above.
     failed: AtomicUsize,
+    /// The writers repeat what has failed, but begin nothing new. Otherwise a slow start would grow its own log.
+    is_paused: AtomicBool,
     is_over: AtomicBool,
 }
 
@@ -62,7 +64,10 @@ pub(super) fn run(deployment: &mut Deployment) -> Result<String, String> {
 fn kill_repeatedly(deployment: &mut Deployment, progress: &Progress) -> Result<(), String> {
     for _ in 0..KILLS {
         await_registrations(progress)?;
-        deployment.crash()?;
+        deployment.kill_leader()?;
+        progress.is_paused.store(true, Ordering::Relaxed);
+        deployment.recover()?;
+        progress.is_paused.store(false, Ordering::Relaxed);
     }
     await_registrations(progress)
 }
@@ -84,6 +89,10 @@ fn write(writer: usize, endpoints: &[Endpoint], progress: &Progress) -> Result<V
     let mut registrations = Vec::new();
     let mut endpoints = endpoints.iter().cycle().skip(writer);
     while !progress.is_over.load(Ordering::Relaxed) {
+        if progress.is_paused.load(Ordering::Relaxed) {
+            thread::sleep(Duration::from_millis(20));
+            continue;
+        }
         let number = registrations.len();
         let subject = format!("w{writer}_{}", number / VERSIONS_PER_SUBJECT);
         let body = avro_body(&subject, &format!("field{number}"), "long");
