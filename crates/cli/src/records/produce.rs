@@ -132,10 +132,14 @@ impl Produce {
         self.check_flags()?;
         let key = self.fixed_key()?;
         let is_exact = self.exact || (self.input == InputForm::Whole && !self.schemas.has_value_schema());
-        let input = Input::new(&self.file, self.split(), is_exact)?;
+        let mut input = Input::new(&self.file, self.split(), is_exact)?;
         let cluster = self.connect.access()?;
         let client = cluster.client().await?;
         self.serializers = self.schemas.load(&cluster).await?;
+        let has_only_values = self.key_delimiter.is_none() && !self.tombstones;
+        if has_only_values && matches!(input.split, Split::Lines) && self.serializers.values_are_objects() {
+            input.split = Split::Json(Bytes::new());
+        }
         self.prepare_topic(&client).await?;
         let options = ProducerOptions {
             transactional_id: self.transactional_id.clone(),

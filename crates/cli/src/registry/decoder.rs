@@ -4,20 +4,20 @@
 //! number of requests is limited, and each kind of problem is reported once.
 
 mod cache;
+mod requests;
 
-use super::client::{ErrorKind, RegistryClient, RegistryError, Request};
+use super::client::{ErrorKind, RegistryClient};
 use super::locator::{Locator, Need};
-use super::schemas::SchemaBody;
 use crate::failure::Failure;
 use crate::json_text::{compact, with_member};
 use crate::output::terminal::say;
-use cache::{CachedSchema, Lookups, SchemaCache};
+use cache::{CachedSchema, Lookup, Lookups, SchemaCache};
 use ottla_formats::framing::{self, SchemaKey};
 use ottla_types::registry::{SchemaId, SchemaType};
-use serde::Deserialize;
+use requests::{fetch, keys_of_topic};
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
@@ -73,18 +73,6 @@ enum Problem {
     Schema,
     Payload,
     TooManyIds,
-}
-
-#[derive(Deserialize)]
-struct Usage {
-    subject: String,
-    version: i32,
-}
-
-#[derive(Deserialize)]
-struct ContextId {
-    id: i32,
-    context: Option<String>,
 }
 
 impl RecordPart {
@@ -155,9 +143,10 @@ impl Decoder {
         if matches!(framed.key, SchemaKey::Id(SchemaId(..=0))) {
             return Ok(None);
         }
-        let cached = match self.schemas.get(framed.key) {
+        let lookup = Lookup { key: framed.key, subject: format!("{topic}-{}", part.name()) };
+        let cached = match self.schemas.get(&lookup) {
             Some(cached) => cached,
-            None => self.look_up(framed.key, topic, part).await?,
+            None => self.look_up(lookup, topic, part).await?,
         };
         let Some(cached) = cached else { return Ok(None) };
         let usage = cached.usage(topic, part.name());
@@ -181,14 +170,14 @@ impl Decoder {
 
     async fn look_up(
         &mut self,
-        key: SchemaKey,
+        lookup: Lookup,
         topic: &str,
         part: RecordPart,
     ) -> Result<Option<Rc<CachedSchema>>, Failure> {
-        let place = format!("a {} of topic {topic:?} seems to have the schema with {key}", part.name());
+        let place =
+            format!("a {} of topic {topic:?} seems to have the schema with {}", part.name(), lookup.key);
         let Some(client) = self.client(&place).await? else { return Ok(None) };
-        let subject = format!("{topic}-{}", part.name());
-        if !self.lookups.allows(&subject, key) {
+        if !self.lookups.allows(&lookup) {
             self.report(Problem::TooManyIds, || {
                 format!(
                     "many {}s of topic {topic:?} name no known schema, so few others are looked up",
@@ -197,11 +186,11 @@ impl Decoder {
             });
             return Ok(None);
         }
-        match fetch(&client, key).await {
-            Ok(schema) => return Ok(self.schemas.insert(key, Some(schema))),
+        match fetch(&client, &lookup).await {
+            Ok(schema) => return Ok(self.schemas.insert(lookup, Some(schema))),
             Err(error) if error.code().is_some() => {
-                self.schemas.insert(key, None);
-                self.lookups.count_miss(&subject, async || keys_of_topic(&client, topic).await).await;
+                self.lookups.count_miss(&lookup.subject, async || keys_of_topic(&client, topic).await).await;
+                self.schemas.insert(lookup, None);
                 self.report(Problem::Schema, || format!("{place}: {}", Failure::from(error).what()));
             }
             Err(error) => {
@@ -258,50 +247,4 @@ fn to_json(cached: &CachedSchema, payload: &[u8]) -> Result<String, String> {
         return Ok(text);
     }
     cached.schema.decode(payload).map(|value| value.to_string()).map_err(|error| error.to_string())
-}
-
-async fn fetch(client: &RegistryClient, key: SchemaKey) -> Result<CachedSchema, RegistryError> {
-    let (body, place): (SchemaBody, _) = match key {
-        SchemaKey::Id(id) => {
-            let body = client.call(Request::get(&["schemas", "ids", &id.to_string()])).await?;
-            (body, Some(ContextId { id: id.0, context: None }))
-        }
-        SchemaKey::Guid(guid) => {
-            let guid = guid.to_string();
-            let body = client.call(Request::get(&["schemas", "guids", &guid])).await?;
-            let ids: Option<Vec<ContextId>> =
-                client.try_call(Request::get(&["schemas", "guids", &guid, "ids"])).await?;
-            (body, ids.into_iter().flatten().next())
-        }
-    };
-    let versions = match &place {
-        Some(place) => usages(client, place).await?,
-        None => BTreeMap::new(),
-    };
-    let schema = client.parse(&body, versions.keys().next().map_or("", String::as_str)).await?;
-    Ok(CachedSchema { id: place.map(|place| place.id), schema, versions })
-}
-
-/// The highest version of each subject that has an id. Deleted versions count if there are no others.
-async fn usages(client: &RegistryClient, place: &ContextId) -> Result<BTreeMap<String, i32>, RegistryError> {
-    let mut usages: Vec<Usage> = Vec::new();
-    for with_deleted in [false, true] {
-        let mut request = Request::get(&["schemas", "ids", &place.id.to_string(), "versions"]);
-        if let Some(context) = place.context.as_ref().filter(|context| *context != ".") {
-            request = request.query("subject", &format!(":{context}:"));
-        }
-        usages = client.try_call(request.flag("deleted", with_deleted)).await?.unwrap_or_default();
-        if !usages.is_empty() {
-            break;
-        }
-    }
-    usages.sort_by_key(|usage| usage.version);
-    Ok(usages.into_iter().map(|usage| (usage.subject, usage.version)).collect())
-}
-
-/// The ids of the subjects whose names begin with that of a topic; none if the registry does not list them.
-async fn keys_of_topic(client: &RegistryClient, topic: &str) -> BTreeSet<SchemaKey> {
-    let request = Request::get(&["schemas"]).query("subjectPrefix", topic).flag("deleted", true);
-    let schemas: Vec<ContextId> = client.call(request).await.unwrap_or_default();
-    schemas.into_iter().map(|schema| SchemaKey::Id(SchemaId(schema.id))).collect()
 }

@@ -44,7 +44,7 @@ pub(super) struct Chunk {
 pub(super) struct Input {
     /// Empty for standard input.
     files: Vec<PathBuf>,
-    split: Split,
+    pub(super) split: Split,
     /// Text is not converted.
     is_exact: bool,
     /// None for a pipe or a terminal.

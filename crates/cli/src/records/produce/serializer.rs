@@ -16,6 +16,9 @@ use ottla_formats::framing::frame;
 use ottla_types::registry::{SchemaId, SchemaType};
 use serde_json::Value;
 
+/// From here on, a double may be the result of rounding another whole number.
+const EXACT_DOUBLES_END: f64 = (1_u64 << 53) as f64;
+
 #[derive(Args)]
 pub(super) struct SchemaFlags {
     /// The values are JSON; encode them with this schema, by default with the latest version.
@@ -46,6 +49,8 @@ struct Serializer {
     id: SchemaId,
     schema: Schema,
     message: Option<String>,
+    /// Whether each of its values is a JSON object.
+    takes_only_objects: bool,
 }
 
 impl SchemaFlags {
@@ -81,6 +86,11 @@ impl Serializers {
         self.0.iter().map(|serializer| serializer.part).collect()
     }
 
+    /// Whether each value must be a JSON object. Then an array in the input can only be a list of values.
+    pub(super) fn values_are_objects(&self) -> bool {
+        self.0.iter().any(|serializer| serializer.part == RecordPart::Value && serializer.takes_only_objects)
+    }
+
     /// Replaces the JSON of a record. A null key or value stays null.
     pub(super) fn encode(&self, record: &mut Record) -> Result<(), String> {
         for serializer in &self.0 {
@@ -114,7 +124,10 @@ impl Serializer {
                 schema.schema_type()
             )));
         }
-        Ok(Serializer { part, label, id: SchemaId(version.id), schema, message })
+        let document: Value = serde_json::from_str(&version.body.text).unwrap_or_default();
+        let takes_only_objects = schema.schema_type() == SchemaType::Protobuf
+            || matches!(document["type"].as_str(), Some("record" | "map" | "object"));
+        Ok(Serializer { part, label, id: SchemaId(version.id), schema, message, takes_only_objects })
     }
 
     fn encode(&self, json: &[u8]) -> Result<Bytes, String> {
@@ -136,9 +149,28 @@ impl Serializer {
         let payload = match self.schema.schema_type() {
             // JSON is sent as it is written, because the parser has rounded large numbers.
             SchemaType::Json => self.schema.validate(json).map(|()| compact(json)),
-            SchemaType::Avro | SchemaType::Protobuf => self.schema.encode(&value, self.message.as_deref()),
+            SchemaType::Avro | SchemaType::Protobuf => {
+                let encode = |value: &Value| self.schema.encode(value, self.message.as_deref());
+                // pandas and spreadsheets write 12 as 12.0. The first attempt keeps that a double in a union.
+                encode(&value).or_else(|_| encode(&with_whole_numbers(value)))
+            }
         };
         payload.map_err(|error| format!("the {name} does not fit {}: {error}", self.label))
+    }
+}
+
+fn with_whole_numbers(value: Value) -> Value {
+    match value {
+        Value::Array(elements) => elements.into_iter().map(with_whole_numbers).collect(),
+        Value::Object(members) => {
+            members.into_iter().map(|(name, value)| (name, with_whole_numbers(value))).collect()
+        }
+        other => match other.as_f64() {
+            Some(number) if number.fract() == 0.0 && number.abs() < EXACT_DOUBLES_END => {
+                Value::from(number as i64)
+            }
+            _ => other,
+        },
     }
 }
 

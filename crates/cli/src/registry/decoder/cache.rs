@@ -17,6 +17,14 @@ const FREE_MISSES: u32 = 20;
 /// The time between two failed lookups from then on.
 const MISS_INTERVAL: Duration = Duration::from_secs(1);
 
+/// How a record names its schema. Each context has its own ids, and the subject decides which one is meant.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Lookup {
+    pub(super) key: SchemaKey,
+    /// `TOPIC-key` or `TOPIC-value`.
+    pub(super) subject: String,
+}
+
 /// A schema of the registry.
 pub(super) struct CachedSchema {
     /// None if the registry knows it only by its GUID.
@@ -28,7 +36,7 @@ pub(super) struct CachedSchema {
 
 #[derive(Default)]
 pub(super) struct SchemaCache {
-    entries: BTreeMap<SchemaKey, Entry>,
+    entries: BTreeMap<Lookup, Entry>,
     bytes: usize,
 }
 
@@ -37,7 +45,7 @@ enum Entry {
     UnknownSince(Instant),
 }
 
-/// The failed lookups, by the default subject of the keys or the values in which the ids were found.
+/// The failed lookups, by their subject.
 #[derive(Default)]
 pub(super) struct Lookups(BTreeMap<String, Misses>);
 
@@ -61,8 +69,8 @@ impl CachedSchema {
 
 impl SchemaCache {
     /// None if the registry must be asked. The inner value is none if the registry has no such schema.
-    pub(super) fn get(&self, key: SchemaKey) -> Option<Option<Rc<CachedSchema>>> {
-        match self.entries.get(&key)? {
+    pub(super) fn get(&self, lookup: &Lookup) -> Option<Option<Rc<CachedSchema>>> {
+        match self.entries.get(lookup)? {
             Entry::Schema(schema) => Some(Some(Rc::clone(schema))),
             Entry::UnknownSince(time) => (time.elapsed() < UNKNOWN_LIFETIME).then_some(None),
         }
@@ -70,7 +78,7 @@ impl SchemaCache {
 
     pub(super) fn insert(
         &mut self,
-        key: SchemaKey,
+        lookup: Lookup,
         schema: Option<CachedSchema>,
     ) -> Option<Rc<CachedSchema>> {
         if self.bytes > LARGEST_CACHE_BYTES {
@@ -79,17 +87,19 @@ impl SchemaCache {
         let schema = schema.map(Rc::new);
         let content = |cached: &CachedSchema| cached.schema.memory() + cached.versions.len() * ENTRY_BYTES;
         self.bytes += ENTRY_BYTES + schema.as_deref().map_or(0, content);
-        self.entries
-            .insert(key, schema.clone().map_or_else(|| Entry::UnknownSince(Instant::now()), Entry::Schema));
+        self.entries.insert(
+            lookup,
+            schema.clone().map_or_else(|| Entry::UnknownSince(Instant::now()), Entry::Schema),
+        );
         schema
     }
 }
 
 impl Lookups {
-    pub(super) fn allows(&self, subject: &str, key: SchemaKey) -> bool {
-        self.0.get(subject).is_none_or(|misses| {
+    pub(super) fn allows(&self, lookup: &Lookup) -> bool {
+        self.0.get(&lookup.subject).is_none_or(|misses| {
             misses.count < FREE_MISSES
-                || misses.exempt.contains(&key)
+                || misses.exempt.contains(&lookup.key)
                 || misses.last.elapsed() >= MISS_INTERVAL
         })
     }

@@ -74,8 +74,36 @@ fn scripts_get_the_same_bytes_and_fields_as_without_a_registry() {
     assert_eq!(world.out("consume t -e --hex -f %s;", ""), values);
     assert!(world.err("produce t --schema t-value --message B", "").contains("only Protobuf"));
     assert!(world.err("produce t --schema t", "").contains(r#"Did you mean "t-value"?"#));
-    assert!(world.err("produce t --schema t-value", "{\n\"id\": 1}").contains("--input whole"));
-    world.out("produce t --schema t-value -i whole", "\u{feff}{\n\"id\": 1}");
+}
+
+#[test]
+fn values_may_be_indented_in_an_array_or_have_a_decimal_point() {
+    let world = World::with_order();
+    world.out("produce t --schema t-value", "{\n\"id\": 2}\n[\n  {\"id\": 3.0},\n  {\"id\": 4}\n]\n");
+    world.out("produce t --schema t-value -i whole", "\u{feff}{\n\"id\": 5}");
+    for wrong in ["6.5", "9007199254740993.0"] {
+        let error = world.err("produce t --schema t-value", &format!("\n{{\"id\":{wrong}}}"));
+        assert!(error.contains("line 2") && error.contains("field id"), "{error}");
+    }
+    world.out("schema register list -t avro", r#"{"type":"array","items":["long","double"]}"#);
+    world.out("produce t --schema list", "[1, 2.0]\n\n[]\n");
+    assert!(world.err("produce t --schema list", "[\n1]").contains("--input whole"));
+    let values = r#"{"id":1}{"id":2}{"id":3}{"id":4}{"id":5}[1,2.0][]"#;
+    assert_eq!(world.out("consume t -e --decode -f %s", ""), values);
+}
+
+#[test]
+fn an_id_belongs_to_the_context_that_has_the_subject_of_the_topic() {
+    let world = World::with_order();
+    world.out("topic create u", "");
+    world.out("schema register :.test:u-value", r#""int""#);
+    world.out("produce u --schema :.test:u-value", "1");
+    assert_eq!(world.out("consume t u -e --hex", ""), "000000000102\n".repeat(2));
+    let decoded = world.out("consume t u -e --decode -f %v=%s\\n", "");
+    assert!(
+        decoded.contains("t-value:1={\"id\":1}\n") && decoded.contains(":.test:u-value:1=1\n"),
+        "{decoded}"
+    );
 }
 
 #[test]
@@ -142,13 +170,13 @@ fn bytes_that_only_look_framed_cause_few_requests_and_warnings() {
     world.out("consume t -e --hex", "");
     assert_eq!(registry.take_heads(), Vec::<String>::new());
     assert_eq!(world.run("consume t -e -o json", "").err.lines().count(), 1);
-    assert_eq!(registry.take_heads().len(), 1);
+    assert_eq!(registry.take_heads().len(), 2, "one with the subject, and one without");
 
     world.produce_hex((1000..3000).map(|id| format!("00{id:08x}02")));
     world.produce_hex(["0000000001ff", "0000000001ff", "000000000102"]);
     let started = std::time::Instant::now();
     let ended = world.run("consume t -e -o json", "");
-    assert!(registry.take_heads().len() <= 25 + started.elapsed().as_secs() as usize);
+    assert!(registry.take_heads().len() <= 2 * (25 + started.elapsed().as_secs() as usize));
     assert_eq!(
         (ended.status, ended.err.lines().count(), ended.out.lines().count()),
         (0, 3, 2057),

@@ -76,7 +76,7 @@ async fn the_traffic_passes_while_the_registry_does_not_answer() {
         assert_eq!(frame["records"][0]["value_decoded"], json!({ "id": 2 }), "{frame}");
         count +=
             frame["records"].as_array().unwrap().len() as u64 + frame["records_omitted"].as_u64().unwrap();
-        if count == 8 * 101 {
+        if count == 101 {
             break;
         }
     }
