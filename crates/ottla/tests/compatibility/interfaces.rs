@@ -2,7 +2,7 @@
 //! released. The test collects the same lines from this build, and none may be missing.
 
 use crate::fixture::{FIRST, Medium, Storage};
-use crate::program::{Program, Server};
+use crate::program::{Program, Server, http_request};
 use crate::script::Player;
 use crate::session::Session;
 use crate::{files, here};
@@ -47,8 +47,8 @@ fn collect(program: &Program) -> Lines {
             serde_json::from_str(&program.output(&[&["config", "--json"], flags].concat())).unwrap();
         lines.extend(keys.iter().map(|key| format!("key {scope} {}", key["name"].as_str().unwrap())));
     }
-    let failures =
-        ["folder", "unsecured folder", "bucket"].map(|section| add_probes(program, section, &mut lines));
+    let failures = ["folder", "unsecured folder", "bucket", "registry"]
+        .map(|section| add_probes(program, section, &mut lines));
     assert!(failures.iter().all(Vec::is_empty), "probes fail: {failures:#?}");
     lines
 }
@@ -144,6 +144,11 @@ fn workspace() -> TempDir {
 fn run_probe(program: &Program, server: &Server, workspace: &Path, probe: &str) -> Result<String, String> {
     let (kind, rest) = probe.split_once(' ').unwrap();
     let arguments = match kind {
+        _ if rest.starts_with("/registry") => {
+            let (path, body) = rest.split_once(' ').unwrap_or((rest, ""));
+            let (status, body) = http_request(server.http, kind, path, body);
+            return if status < 300 { Ok(body) } else { Err(format!("{status} {body}")) };
+        }
         "GET" | "POST" => {
             return match server.request(kind, rest) {
                 (..400, body) => Ok(body),
