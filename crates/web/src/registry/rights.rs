@@ -161,6 +161,32 @@ impl Call {
         Ok(())
     }
 
+    /// Whether the user may see why a schema is incompatible with the subject. The reasons quote its versions, and the
+    /// schemas that those use.
+    pub(super) async fn may_read_reasons(&self) -> Result<bool, ApiError> {
+        if self.limited_user().is_none() {
+            return Ok(true);
+        }
+        let numbers = unless_refused(self.registry().versions(self.subject(), Visibility::All).await)?;
+        let mut pending: Vec<_> =
+            numbers.into_iter().flatten().map(|number| (self.subject().to_owned(), number)).collect();
+        let mut seen = BTreeSet::new();
+        // The read above has waited for all of these versions.
+        let registry = self.registry().unsettled();
+        while let Some((subject, number)) = pending.pop() {
+            if !self.may_read(&subject) && !self.inherits_read(&subject) {
+                return Ok(false);
+            }
+            let found = registry.version(&subject, VersionChoice::Number(number), Visibility::All).await;
+            if let Some(SubjectVersion { schema, .. }) = unless_refused(found)? {
+                let next = resolve(&schema.context, &schema.body.references);
+                pending.extend(next.filter(|name| seen.insert(name.clone())));
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(true)
+    }
+
     /// Refuses a user who may read no subject that has this schema. `hint` is the subject that the client expects.
     pub(super) async fn require_schema(
         &self,

@@ -11,6 +11,9 @@ use ottla_broker::registry::{
 use ottla_formats::framing::SchemaKey;
 use serde_json::{Value, json};
 
+/// Stands for the reasons of an incompatibility.
+const HIDDEN_REASONS: &str = "the schema is incompatible with the subject; the reasons would show a schema that this user may not read";
+
 pub(super) async fn subjects(call: Call) -> Outcome {
     let _turn = call.memory().listings.reserve(1).await?;
     let mut names = call.registry().subjects(&call.query.filter(&call.target, ALL_CONTEXTS)).await?;
@@ -98,7 +101,14 @@ pub(super) async fn register(mut call: Call) -> Outcome {
         Some(existing) => existing,
         None => {
             call.require(SubjectRight::Write, subject)?;
-            call.registry().register(subject, request).await?
+            match call.registry().register(subject, request).await {
+                Err(error)
+                    if error.code == RegistryCode::Incompatible && !call.may_read_reasons().await? =>
+                {
+                    return Err(ApiError::of(error.code, HIDDEN_REASONS));
+                }
+                registered => registered?,
+            }
         }
     };
     Ok(answer::small(&json!({"id": schema.id.0, "version": version, "guid": schema.guid.to_string()})))
@@ -120,10 +130,13 @@ pub(super) async fn check(mut call: Call) -> Outcome {
     call.require(SubjectRight::Read, call.subject())?;
     let request = call.take_registration()?;
     call.require_references(&request.body.references).await?;
-    let messages = call.registry().check(call.subject(), request, call.target.version).await?;
+    let mut messages = call.registry().check(call.subject(), request, call.target.version).await?;
     let is_compatible = messages.is_empty();
     if !call.query.is_true("verbose") {
         return Ok(answer::small(&json!({"is_compatible": is_compatible})));
+    }
+    if !is_compatible && !call.may_read_reasons().await? {
+        messages = vec![HIDDEN_REASONS.to_owned()];
     }
     answer::one(call.memory(), answer::Verdict { is_compatible, messages }).await
 }

@@ -134,10 +134,11 @@ async fn a_body_beyond_a_limit_is_refused() {
 async fn an_answer_that_is_not_read_gives_its_memory_to_the_next() {
     let world = World::new().await;
     let api = Api::at_own_address(&world);
-    let large = json!({"type": "enum", "name": "E", "doc": "x".repeat(3 << 20), "symbols": ["A"]});
+    let large = json!({"type": "enum", "name": "E", "doc": "x".repeat(3 << 19), "symbols": ["A"]});
     api.register("s", &avro(&large)).await;
     let mut unread = Vec::new();
-    for _ in 0..2 {
+    // Each reserves twice its size, so five leave no room for a sixth.
+    for _ in 0..5 {
         let request = Request::builder().uri("/schemas/ids/1").body(Body::empty()).unwrap();
         unread.push(api.router.clone().oneshot(request).await.unwrap());
     }

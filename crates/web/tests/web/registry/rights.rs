@@ -247,3 +247,27 @@ async fn the_imports_of_a_readable_schema_are_readable_unless_an_acl_denies_them
     add_acls(&world, [AclCreation { permission_type: DENY, ..acl(Describe, Topic, "money.avsc") }]).await;
     assert_eq!(alice.code_of("GET /subjects/money.avsc/versions/1").await, 40301);
 }
+
+#[tokio::test]
+async fn the_reasons_of_an_incompatibility_do_not_quote_a_hidden_reference() {
+    let (world, admin, alice) = start(&[(Write, "orders")]).await;
+    let kind = |symbol| json!({"type": "enum", "name": "Kind", "symbols": [symbol]});
+    admin.register("kinds-value", &avro(&kind(HIDDEN))).await;
+    admin.register("orders-value", &referring("Order", "Kind", "kinds-value")).await;
+    let guess =
+        avro(&json!({"type": "record", "name": "Order", "fields": [{"name": "inner", "type": kind("A")}]}));
+    for is_allowed in [false, true] {
+        for (path, expected) in
+            [("/compatibility/subjects/orders-value", 200), ("/subjects/orders-value", 409)]
+        {
+            let answer = alice.send(&format!("POST {path}/versions?verbose=true"), &guess).await;
+            assert_eq!(
+                (code(&answer), answer.text.contains(HIDDEN)),
+                (expected, is_allowed),
+                "{}",
+                answer.text
+            );
+        }
+        add_acls(&world, [acl(Describe, Topic, "kinds")]).await;
+    }
+}

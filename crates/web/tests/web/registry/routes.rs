@@ -193,7 +193,7 @@ async fn an_import_keeps_its_id_version_and_guid() {
     let api = Api::at_own_address(&world);
     api.register("s", &record("R", &[])).await;
     let import = json!({"mode": "IMPORT"});
-    for path in ["/mode", "/mode/s"] {
+    for path in ["/mode/s", "/mode"] {
         assert_eq!(api.code(&format!("PUT {path}?force=False"), &import).await, 42205);
         assert_eq!(api.ok(&format!("PUT {path}?force=True"), &import).await, import);
         assert_eq!(api.get(path).await, import);
