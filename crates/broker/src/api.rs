@@ -89,7 +89,7 @@ pub(crate) use dispatch::Dispatch;
 pub use dispatch::{LocalRequestError, answer_locally};
 
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::host::randomness::NoRandomness;
 use crate::net::ResponseCharge;
 use crate::quota::Mutations;
@@ -146,9 +146,9 @@ impl<T: Response> From<Result<Outcome<T>, AnswerError>> for Outcome<T> {
 /// Why a request gets no response. None of it is an error of the client.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AnswerError {
-    /// The host is gone.
+    /// The host gives no answer.
     #[error(transparent)]
-    Gone(#[from] HostGone),
+    Host(#[from] HostError),
     /// No id can be drawn.
     #[error(transparent)]
     NoRandomness(#[from] NoRandomness),

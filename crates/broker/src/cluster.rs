@@ -13,7 +13,7 @@ mod settings;
 pub use settings::shared_settings;
 
 use crate::context::{Context, Role};
-use crate::host::{Host, HostGone};
+use crate::host::{Host, HostError};
 use crate::observe::log_limit::LogLimit;
 use crate::peers::forwarding::LeaderRoute;
 use crate::peers::network::{ClusterKey, PeerListener};
@@ -106,7 +106,7 @@ impl Membership {
             .await
             .ok()
             .and_then(|id| *id)
-            .ok_or_else(|| io::Error::other(HostGone))?;
+            .ok_or_else(|| io::Error::other(HostError::Gone))?;
         Ok(Membership { node_id, role: Role::Replica(route), listener: None, tasks, stop, is_isolated })
     }
 

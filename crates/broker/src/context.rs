@@ -16,7 +16,7 @@ pub(crate) use topic_ids::{random_topic_id, to_topic_id, to_uuid};
 use crate::fetch::fetch_session::FetchSessions;
 use crate::fetch::reading::RecordReader;
 use crate::fetch::share_session::ShareSessions;
-use crate::host::{Host, HostGone, stored};
+use crate::host::{Host, HostError, stored};
 use crate::net::{RequestBudget, ResponseBudget};
 use crate::observe::loggers::Loggers;
 use crate::observe::trace::{Notes, Trace};
@@ -117,7 +117,7 @@ impl Context {
     ///
     /// # Errors
     /// The host is gone.
-    pub async fn new(host: Host, reader: LogReader, options: ContextOptions) -> Result<Context, HostGone> {
+    pub async fn new(host: Host, reader: LogReader, options: ContextOptions) -> Result<Context, HostError> {
         let identity = host.read(|shard, _| {
             let cluster_id = shard.cluster_id().unwrap_or_default().to_owned();
             (cluster_id, shard.catalog().given_settings().clone())

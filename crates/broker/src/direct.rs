@@ -16,7 +16,7 @@ pub use user::LocalUser;
 
 use crate::context::{Context, random_topic_id};
 use crate::fetch::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError};
-use crate::host::HostGone;
+use crate::host::HostError;
 use ottla_core::catalog::{CreateTopics, NewTopic, TopicError};
 use ottla_core::partitions::Isolation;
 use ottla_types::{Offset, TopicPartition};
@@ -55,8 +55,8 @@ pub enum DirectError {
     Broker(String),
 }
 
-impl From<HostGone> for DirectError {
-    fn from(gone: HostGone) -> DirectError {
+impl From<HostError> for DirectError {
+    fn from(gone: HostError) -> DirectError {
         failure(gone)
     }
 }

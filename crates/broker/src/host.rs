@@ -67,12 +67,16 @@ use std::sync::Arc;
 use submission::{ProduceSubmission, Submission, Submitted};
 use tokio::sync::oneshot;
 
-/// The host gives no answer: it has stopped, its log failed, or the log refused a record of this question because the
-/// disk is full to the last byte or the record is larger than a log can hold. In the last case the host continues, and
-/// another try may succeed.
+/// Why the host gives no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the shard gives no answer: it stops, its log has failed, or has no room for what was asked")]
-pub struct HostGone;
+pub enum HostError {
+    /// The host has ended, or does not write the log.
+    #[error("the shard gives no answer: it stops, or its log has failed")]
+    Gone,
+    /// The log has refused a record of this command. The host continues, and another try may succeed.
+    #[error("the log has no room for the change: the disk is full, or the record is too large")]
+    RecordRefused,
+}
 
 /// The disk has no room for more data; what frees room, and what ends transactions, is still accepted. A Produce that
 /// refers to a closed data object is refused in the same way.
@@ -155,11 +159,11 @@ impl Host {
     /// Submits a command to the core. Its reply arrives when everything that the reply rests on is durable.
     ///
     /// # Errors
-    /// The host is gone.
-    pub async fn submit<C: Command>(&self, command: C) -> Result<C::Reply, HostGone> {
+    /// The host is gone, or the log refuses a record.
+    pub async fn submit<C: Command>(&self, command: C) -> Result<C::Reply, HostError> {
         let (caller, reply) = oneshot::channel();
         self.send(Message::Submit(Box::new(Submitted { command, caller }), self.asked()))?;
-        reply.await.map_err(|_| HostGone)
+        reply.await.map_err(|_| HostError::Gone)?
     }
 
     /// Submits a command whose reply is not needed. A host that is gone ignores it.
@@ -172,8 +176,8 @@ impl Host {
     /// [`NoRoom`] when the disk is full.
     ///
     /// # Errors
-    /// The host is gone.
-    pub async fn produce(&self, produce: Produce) -> Result<Result<ProduceOutcome, NoRoom>, HostGone> {
+    /// The host is gone, or the log refuses a record.
+    pub async fn produce(&self, produce: Produce) -> Result<Result<ProduceOutcome, NoRoom>, HostError> {
         self.produce_behind(produce, None).await
     }
 
@@ -182,11 +186,11 @@ impl Host {
         &self,
         produce: Produce,
         unproven: Option<Arc<UnprovenDuplicates>>,
-    ) -> Result<Result<ProduceOutcome, NoRoom>, HostGone> {
+    ) -> Result<Result<ProduceOutcome, NoRoom>, HostError> {
         let (caller, outcome) = oneshot::channel();
         let submission = ProduceSubmission { produce, caller, unproven, traced: self.asked() };
         self.send(Message::Produce(Box::new(submission)))?;
-        outcome.await.map_err(|_| HostGone)
+        outcome.await.map_err(|_| HostError::Gone)?
     }
 
     /// Looks at the core; what was seen arrives when everything it rests on is durable.
@@ -196,7 +200,7 @@ impl Host {
     pub async fn read<R: Send + 'static>(
         &self,
         look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
-    ) -> Result<R, HostGone> {
+    ) -> Result<R, HostError> {
         self.read_as(Message::Read, look).await
     }
 
@@ -208,7 +212,7 @@ impl Host {
     pub async fn read_catalog<R: Send + 'static>(
         &self,
         look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
-    ) -> Result<R, HostGone> {
+    ) -> Result<R, HostError> {
         self.read_as(if self.replica().is_some() { Message::Read } else { Message::ReadCatalog }, look).await
     }
 
@@ -216,14 +220,14 @@ impl Host {
         &self,
         message: fn(ReadShard, TraceNotes) -> Message,
         look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
-    ) -> Result<R, HostGone> {
+    ) -> Result<R, HostError> {
         let (seen, arrived) = oneshot::channel();
         let look: ReadShard = Box::new(move |shard, now| {
             let result = look(shard, now);
             Box::new(move || drop(seen.send(result)))
         });
         self.send(message(look, self.asked()))?;
-        arrived.await.map_err(|_| HostGone)
+        arrived.await.map_err(|_| HostError::Gone)
     }
 
     /// Looks at the core without waiting for the disk: only for what lies below high watermarks, which is durable
@@ -234,7 +238,7 @@ impl Host {
     pub async fn peek<R: Send + 'static>(
         &self,
         look: impl FnOnce(&Shard, Millis, &mut Watchers) -> R + Send + 'static,
-    ) -> Result<R, HostGone> {
+    ) -> Result<R, HostError> {
         let (seen, arrived) = oneshot::channel();
         let traced = self.asked();
         self.send(Message::Peek(Box::new(move |shard, now, watchers| {
@@ -242,14 +246,14 @@ impl Host {
             reach(&traced, Stage::Judged);
             drop(seen.send(result));
         })))?;
-        arrived.await.map_err(|_| HostGone)
+        arrived.await.map_err(|_| HostError::Gone)
     }
 
     /// Waits until everything the log holds now is durable: after it, what was peeked at before may be sent to clients.
     ///
     /// # Errors
     /// The host is gone.
-    pub async fn settled(&self) -> Result<(), HostGone> {
+    pub async fn settled(&self) -> Result<(), HostError> {
         self.read(|_, _| ()).await
     }
 
@@ -258,10 +262,10 @@ impl Host {
     ///
     /// # Errors
     /// The host is gone.
-    pub async fn snapshot(&self) -> Result<(), HostGone> {
+    pub async fn snapshot(&self) -> Result<(), HostError> {
         let (done, written) = oneshot::channel();
         self.send(Message::Snapshot(done))?;
-        written.await.map_err(|_| HostGone)
+        written.await.map_err(|_| HostError::Gone)
     }
 
     /// The replica, if another node writes the log. A replica takes no commands.
@@ -304,7 +308,7 @@ impl Host {
         self.traced.clone()
     }
 
-    fn send(&self, message: Message) -> Result<(), HostGone> {
+    fn send(&self, message: Message) -> Result<(), HostError> {
         match &self.backend {
             Backend::Leader(leader) => leader.send(message),
             Backend::Replica(replica) => replica.handle(message),

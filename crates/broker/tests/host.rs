@@ -1,7 +1,7 @@
 //! The host releases no reply, of a write or of a read, before the state that it rests on is durable.
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
-use ottla_broker::host::{self, Host, HostGone, HostOptions, RunningHost, Snapshots};
+use ottla_broker::host::{self, Host, HostError, HostOptions, RunningHost, Snapshots};
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Server};
 use ottla_core::catalog::{CreateTopics, CreateTopicsReply, DeleteTopics, NewTopic, TopicRef};
 use ottla_core::config::Settings;
@@ -122,7 +122,7 @@ fn start_with(medium: Arc<dyn Medium>, log: Options) -> RunningHost {
     host::start(medium, options).unwrap()
 }
 
-fn create(host: &Host, name: &str) -> impl Future<Output = Result<CreateTopicsReply, HostGone>> + use<> {
+fn create(host: &Host, name: &str) -> impl Future<Output = Result<CreateTopicsReply, HostError>> + use<> {
     let (host, name) = (host.clone(), name.to_owned());
     let mut id = [0; 16];
     id[..name.len()].copy_from_slice(name.as_bytes());
@@ -178,7 +178,7 @@ async fn a_failed_sync_ends_the_host_without_an_answer() {
     for step in 1..=8 {
         medium.fail_at(medium.steps() + step, Fault::Error);
     }
-    assert_eq!(create(&started.host, "b").await, Err(HostGone));
+    assert_eq!(create(&started.host, "b").await, Err(HostError::Gone));
     let mut failure = started.failure.clone();
     let why = failure.wait_for(Option::is_some).await.unwrap().clone().unwrap();
     assert!(why.contains("segment"), "the message names the file: {why}");
@@ -345,12 +345,12 @@ async fn a_command_that_panics_ends_the_host_and_nobody_waits_for_ever() {
         let panics = tokio::spawn(async move { host.peek(|_, _, _| panic!("as planned")).await });
         match panics.await {
             Err(asker) => assert!(asker.is_panic()),
-            Ok(answer) => assert_eq!(answer, Err::<(), _>(HostGone)),
+            Ok(answer) => assert_eq!(answer, Err::<(), _>(HostError::Gone)),
         }
-        assert_eq!(started.host.peek(|_, _, _| ()).await, Err(HostGone));
+        assert_eq!(started.host.peek(|_, _, _| ()).await, Err(HostError::Gone));
         // The thread ends, by a panic if it was the one that ran the state machine.
         let _ = started.thread.join();
-        assert_eq!(started.host.read(|_, _| ()).await, Err(HostGone));
+        assert_eq!(started.host.read(|_, _| ()).await, Err(HostError::Gone));
     }
 }
 
@@ -358,7 +358,7 @@ async fn a_command_that_panics_ends_the_host_and_nobody_waits_for_ever() {
 async fn what_comes_after_a_stop_is_refused() {
     let started = start(Arc::new(MemoryMedium::new()));
     started.host.stop();
-    assert_eq!(started.host.read(|_, _| ()).await, Err(HostGone));
+    assert_eq!(started.host.read(|_, _| ()).await, Err(HostError::Gone));
     started.thread.join().unwrap();
 }
 

@@ -118,7 +118,7 @@ impl UserFolder {
         running.host.submit(AlterScram { changes }).await.map_err(|error| self.gone(error))
     }
 
-    fn gone(&self, error: ottla_broker::host::HostGone) -> StartError {
+    fn gone(&self, error: ottla_broker::host::HostError) -> StartError {
         StartError::Data { place: self.place.clone(), source: error.into() }
     }
 }

@@ -6,7 +6,7 @@ use crate::respond::{html, json};
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use ottla_broker::host::HostGone;
+use ottla_broker::host::HostError;
 use ottla_broker::registry::{RegistryCode, RegistryError};
 use serde::Serialize;
 
@@ -61,8 +61,8 @@ impl IntoResponse for HttpError {
     }
 }
 
-impl From<HostGone> for HttpError {
-    fn from(gone: HostGone) -> HttpError {
+impl From<HostError> for HttpError {
+    fn from(gone: HostError) -> HttpError {
         HttpError::new(StatusCode::SERVICE_UNAVAILABLE, format!("{gone}; /ready says more"))
     }
 }

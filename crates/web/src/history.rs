@@ -5,7 +5,7 @@ mod series;
 use crate::shard::lag::{self, GroupLag};
 use crate::shard::topics;
 use jiff::Timestamp;
-use ottla_broker::host::HostGone;
+use ottla_broker::host::HostError;
 use ottla_broker::{Context, HistogramView, Metrics};
 use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::TopicId;
@@ -62,7 +62,7 @@ struct State {
 
 impl History {
     /// Adds a sample. The first one only notes the counters.
-    pub(crate) async fn sample(&self, broker: &Context) -> Result<(), HostGone> {
+    pub(crate) async fn sample(&self, broker: &Context) -> Result<(), HostError> {
         let (topics, groups) = (topics::names(broker).await?, lag::of_all_groups(broker).await?);
         let mut state = self.lock();
         let elapsed = state.sampled.replace(Instant::now()).map(|previous| previous.elapsed());

@@ -58,7 +58,7 @@ pub(crate) fn http_error(error: ReadError, topic: &str, partition: i32) -> HttpE
         ReadError::NoPartition => {
             HttpError::not_found(format!("there is no partition {partition} of a topic named {topic:?}"))
         }
-        ReadError::HostGone(gone) => gone.into(),
+        ReadError::Host(gone) => gone.into(),
         ReadError::Io(error) => unreadable(error),
     }
 }

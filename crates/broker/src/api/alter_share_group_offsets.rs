@@ -3,7 +3,7 @@
 use super::common::acknowledgements::{ShareFailure, error_fields, invalid, topic_denied};
 use super::common::authorization::{GROUP_DENIED, Verdict, denied_text, take_denied};
 use crate::context::{Context, to_uuid};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::audit;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -49,7 +49,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: AlterShareGroupOffsetsRequest,
     _version: i16,
-) -> Result<AlterShareGroupOffsetsResponse, HostGone> {
+) -> Result<AlterShareGroupOffsetsResponse, HostError> {
     let look = ctx.host.peek(|shard, _, _| {
         let mut starts = Vec::new();
         let rows =

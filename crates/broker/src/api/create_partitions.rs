@@ -5,7 +5,7 @@ use super::common::authorization::{TOPIC_DENIED, Verdict, repeated, take_denied}
 use super::common::topic_error;
 use super::{AnswerError, named_once, take_over_quota};
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::audit;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -76,7 +76,7 @@ pub(crate) async fn answer(
 }
 
 /// How many partitions each topic would get; none for a topic that is unknown or does not grow.
-async fn added_partitions(ctx: &Context, topics: Vec<(String, i32)>) -> Result<Vec<i64>, HostGone> {
+async fn added_partitions(ctx: &Context, topics: Vec<(String, i32)>) -> Result<Vec<i64>, HostError> {
     let look = ctx.host.read(move |shard, _| {
         let added = |(name, count): (String, i32)| {
             let now =
@@ -92,7 +92,7 @@ async fn added_partitions(ctx: &Context, topics: Vec<(String, i32)>) -> Result<V
 async fn check_assignments(
     ctx: &Context,
     topic: &CreatePartitionsTopic,
-) -> Result<Result<(), TopicError>, HostGone> {
+) -> Result<Result<(), TopicError>, HostError> {
     let Some(assignments) = &topic.assignments else { return Ok(Ok(())) };
     let name = String::from(&topic.name);
     let look =

@@ -4,7 +4,7 @@ use super::alter_share_group_offsets::code;
 use super::common::acknowledgements::{ShareFailure, error_fields, topic_denied};
 use super::common::authorization::{GROUP_DENIED, Verdict, denied_text, take_denied};
 use crate::context::{Context, to_uuid};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::audit;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -46,7 +46,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: DeleteShareGroupOffsetsRequest,
     _version: i16,
-) -> Result<DeleteShareGroupOffsetsResponse, HostGone> {
+) -> Result<DeleteShareGroupOffsetsResponse, HostError> {
     let topics = request.topics.iter().map(|topic| String::from(&topic.topic_name)).collect();
     let command = DeleteShareOffsets { group_id: String::from(&request.group_id), topics };
     let ids = match ctx.host.submit(command).await? {

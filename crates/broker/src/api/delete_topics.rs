@@ -5,7 +5,7 @@ use super::common::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated,
 use super::common::topic_error;
 use super::{AnswerError, named_once, take_over_quota};
 use crate::context::{Context, to_topic_id, to_uuid};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::audit;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -135,7 +135,7 @@ pub(crate) async fn answer(
 }
 
 /// How many partitions each topic has; none if it is unknown.
-async fn partitions(ctx: &Context, topics: Vec<TopicRef>) -> Result<Vec<i64>, HostGone> {
+async fn partitions(ctx: &Context, topics: Vec<TopicRef>) -> Result<Vec<i64>, HostError> {
     let look = ctx.host.read(move |shard, _| {
         let count = |topic: &TopicRef| {
             let found = match topic {

@@ -3,7 +3,7 @@
 use super::common::acl_rows::{self, FilterError, NO_AUTHORIZER};
 use super::common::authorization::Verdict;
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::{Acl, Operation};
@@ -26,7 +26,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: DescribeAclsRequest,
     _version: i16,
-) -> Result<DescribeAclsResponse, HostGone> {
+) -> Result<DescribeAclsResponse, HostError> {
     if ctx.rights(session).is_unlimited() {
         return Ok(refused(ErrorCode::SECURITY_DISABLED, NO_AUTHORIZER));
     }

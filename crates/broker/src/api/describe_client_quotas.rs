@@ -3,7 +3,7 @@
 use super::common::authorization::{CLUSTER_DENIED, Verdict};
 use super::common::quota_entity::{IP, TYPES};
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::pieces::Piece;
@@ -34,7 +34,7 @@ pub(crate) async fn answer(
     _session: &Session,
     request: DescribeClientQuotasRequest,
     _version: i16,
-) -> Result<DescribeClientQuotasResponse, HostGone> {
+) -> Result<DescribeClientQuotasResponse, HostError> {
     let filter = match Filter::of(&request) {
         Ok(filter) => filter,
         Err(why) => return Ok(refused(why)),

@@ -2,7 +2,7 @@
 
 use super::common::token_caller;
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::{self, Pool};
@@ -20,7 +20,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: DescribeDelegationTokenRequest,
     version: i16,
-) -> Result<DescribeDelegationTokenResponse, HostGone> {
+) -> Result<DescribeDelegationTokenResponse, HostError> {
     let checked = token_caller::check_connection(ctx, session).and_then(|()| token_caller::check_on(ctx));
     if let Err(code) = checked {
         return Ok(DescribeDelegationTokenResponse { error_code: code.0, ..Default::default() });

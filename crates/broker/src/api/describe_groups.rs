@@ -3,7 +3,7 @@
 
 use super::common::authorization::{GROUP_DENIED, Verdict, take_denied};
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Shard;
@@ -32,7 +32,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: DescribeGroupsRequest,
     version: i16,
-) -> Result<DescribeGroupsResponse, HostGone> {
+) -> Result<DescribeGroupsResponse, HostError> {
     let find = |shard: &Shard, group_id: &Text| (group_id.clone(), shard.groups().describe(group_id));
     let views = ctx.rows().describe(request.groups, find, heap_bytes).await?;
     let shows_operations = request.include_authorized_operations;

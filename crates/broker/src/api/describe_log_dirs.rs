@@ -4,7 +4,7 @@
 use super::common::authorization::{CLUSTER_DENIED, Verdict};
 use super::common::partition_lists;
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::pieces::{Piece, by_keys};
@@ -41,7 +41,7 @@ pub(crate) async fn answer(
     _session: &Session,
     request: DescribeLogDirsRequest,
     _version: i16,
-) -> Result<DescribeLogDirsResponse, HostGone> {
+) -> Result<DescribeLogDirsResponse, HostError> {
     let rows = ctx.rows();
     let sizes = match request.topics {
         None => rows.scan(all_sizes).await?,

@@ -3,7 +3,7 @@
 
 use super::common::authorization::{CLUSTER_DENIED, Verdict};
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
@@ -34,7 +34,7 @@ pub(crate) async fn answer(
     _session: &Session,
     request: DescribeQuorumRequest,
     version: i16,
-) -> Result<DescribeQuorumResponse, HostGone> {
+) -> Result<DescribeQuorumResponse, HostError> {
     let now = ctx.host.read(|_, now| now.0).await?;
     let mut nodes = Vec::new();
     let mut topics = Vec::with_capacity(request.topics.len());

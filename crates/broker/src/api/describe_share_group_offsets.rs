@@ -2,7 +2,7 @@
 
 use super::common::authorization::{GROUP_DENIED, TOPIC_DENIED, denied_text};
 use crate::context::{Context, to_uuid};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::pieces::{Piece, by_keys};
@@ -29,7 +29,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: DescribeShareGroupOffsetsRequest,
     version: i16,
-) -> Result<DescribeShareGroupOffsetsResponse, HostGone> {
+) -> Result<DescribeShareGroupOffsetsResponse, HostError> {
     let rights = ctx.rights(session).for_request(ApiKey::DESCRIBE_SHARE_GROUP_OFFSETS, version);
     let (mut groups, mut partitions) = (Vec::new(), 0);
     for query in request.groups {
@@ -80,7 +80,7 @@ enum Row {
     Partition(PartitionRow),
 }
 
-async fn topics(ctx: &Context, query: GroupQuery) -> Result<Vec<TopicRow>, HostGone> {
+async fn topics(ctx: &Context, query: GroupQuery) -> Result<Vec<TopicRow>, HostError> {
     let reader = ctx.rows().unsettled();
     let group_id = query.group_id;
     let lists_all = query.topics.is_none();

@@ -2,7 +2,7 @@
 
 use super::common::authorization::Verdict;
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::pieces::Piece;
@@ -44,7 +44,7 @@ pub(crate) async fn answer(
     _session: &Session,
     request: DescribeUserScramCredentialsRequest,
     _version: i16,
-) -> Result<DescribeUserScramCredentialsResponse, HostGone> {
+) -> Result<DescribeUserScramCredentialsResponse, HostError> {
     let known: BTreeMap<_, _> = ctx.rows().scan(users).await?.into_iter().collect();
     let wanted: Vec<Text> = match request.users.filter(|users| !users.is_empty()) {
         Some(users) => users.into_iter().map(|user| user.name).collect(),

@@ -2,7 +2,7 @@
 
 use super::common::token_caller;
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::audit;
 use crate::session::Session;
 use ottla_core::delegation_tokens::ExpireToken;
@@ -15,7 +15,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: ExpireDelegationTokenRequest,
     _version: i16,
-) -> Result<ExpireDelegationTokenResponse, HostGone> {
+) -> Result<ExpireDelegationTokenResponse, HostError> {
     let (error_code, expiry_timestamp_ms) = token_caller::outcome(expire(ctx, session, &request).await?);
     Ok(ExpireDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() })
 }
@@ -24,7 +24,7 @@ async fn expire(
     ctx: &Context,
     session: &Session,
     request: &ExpireDelegationTokenRequest,
-) -> Result<Result<Millis, ErrorCode>, HostGone> {
+) -> Result<Result<Millis, ErrorCode>, HostError> {
     let id = match token_caller::find(ctx, session, &request.hmac) {
         Ok(id) => id,
         Err(code) => return Ok(Err(code)),

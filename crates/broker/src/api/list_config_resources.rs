@@ -4,7 +4,7 @@ use super::common::authorization::CLUSTER_DENIED;
 use super::common::authorization::Verdict;
 use super::common::config_rows::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::pieces::Piece;
@@ -35,7 +35,7 @@ pub(crate) async fn answer(
     _session: &Session,
     request: ListConfigResourcesRequest,
     version: i16,
-) -> Result<ListConfigResourcesResponse, HostGone> {
+) -> Result<ListConfigResourcesResponse, HostError> {
     let mut wanted = request.resource_types.to_vec();
     wanted.sort_unstable();
     wanted.dedup();
@@ -64,7 +64,7 @@ pub(crate) async fn answer(
 }
 
 /// The names in one table of configurations.
-async fn names(ctx: &Context, table: fn(&Catalog) -> &NamedConfigs) -> Result<Vec<Text>, HostGone> {
+async fn names(ctx: &Context, table: fn(&Catalog) -> &NamedConfigs) -> Result<Vec<Text>, HostError> {
     let scan = move |shard: &Shard, _: Millis, first: String, piece: &mut Piece<Text>| {
         let names =
             table(shard.catalog()).range((Bound::Included(first), Bound::Unbounded)).map(|(name, _)| name);

@@ -1,7 +1,7 @@
 //! ListGroups 0-5: all groups, or those in certain states and of certain types.
 
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::Resource;
 use crate::session::Session;
 use crate::work::pieces::Piece;
@@ -19,7 +19,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: ListGroupsRequest,
     _version: i16,
-) -> Result<ListGroupsResponse, HostGone> {
+) -> Result<ListGroupsResponse, HostError> {
     let types: BTreeSet<String> = request.types_filter.iter().map(|name| name.to_ascii_lowercase()).collect();
     let states: BTreeSet<String> =
         request.states_filter.iter().map(|name| name.trim().to_ascii_lowercase()).collect();

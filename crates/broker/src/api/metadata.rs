@@ -7,7 +7,7 @@ use super::common::authorization::{TopicChecks, Verdict, take_denied};
 use super::common::topic_error;
 use super::describe_cluster::visible_operations;
 use crate::context::{Context, random_topic_id, to_topic_id, to_uuid};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::peers::routing::{BrokerEndpoint, Brokers, FORMER_LEADER_TIME, FORMER_LEADER_TIME_WITHOUT_TOPICS};
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -161,7 +161,7 @@ async fn all(
     ctx: &Context,
     session: &Session,
     brokers: &Brokers,
-) -> Result<Vec<MetadataResponseTopic>, HostGone> {
+) -> Result<Vec<MetadataResponseTopic>, HostError> {
     let mut views = ctx.catalog_rows().topics(|topic| TopicView::from(topic)).await?;
     let rights = ctx.rights(session);
     views.retain(|topic| rights.probes(Operation::Describe, Resource::Topic(&topic.name)));
@@ -173,7 +173,7 @@ async fn by_id(
     ctx: &Context,
     brokers: &Brokers,
     ids: Vec<TopicId>,
-) -> Result<Vec<MetadataResponseTopic>, HostGone> {
+) -> Result<Vec<MetadataResponseTopic>, HostError> {
     let find = |shard: &Shard, id: &TopicId| (*id, shard.catalog().topic(*id).map(TopicView::from));
     let heap_bytes =
         |(_, view): &(TopicId, Option<TopicView>)| view.as_ref().map_or(0, |view| view.name.len());
@@ -243,7 +243,10 @@ fn may_be_created(
 }
 
 /// The topics of these names that exist, and whether the broker is configured to create the others.
-async fn look_up(ctx: &Context, names: Vec<String>) -> Result<(BTreeMap<String, TopicView>, bool), HostGone> {
+async fn look_up(
+    ctx: &Context,
+    names: Vec<String>,
+) -> Result<(BTreeMap<String, TopicView>, bool), HostError> {
     let find = |shard: &Shard, name: &String| {
         (
             shard.catalog().topic_named(name).map(TopicView::from),

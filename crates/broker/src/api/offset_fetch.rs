@@ -5,7 +5,7 @@ mod query;
 
 use super::common::authorization::{GROUP_DENIED, TOPIC_DENIED, TopicChecks, Verdict, take_denied};
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_types::acl::Operation;
@@ -105,7 +105,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: OffsetFetchRequest,
     version: i16,
-) -> Result<OffsetFetchResponse, HostGone> {
+) -> Result<OffsetFetchResponse, HostError> {
     let require_stable = request.require_stable;
     let groups = if version < 8 { vec![the_only(request)] } else { request.groups };
     let query = Query { require_stable, by_id: version >= 10 };

@@ -7,7 +7,7 @@ use super::common::authorization::Verdict;
 use super::common::group_heartbeat;
 use super::common::subject::Reason;
 use crate::context::{Context, to_topic_id};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_types::TopicPartition;
@@ -32,7 +32,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: ShareAcknowledgeRequest,
     version: i16,
-) -> Result<ShareAcknowledgeResponse, HostGone> {
+) -> Result<ShareAcknowledgeResponse, HostError> {
     let epoch = request.share_session_epoch;
     let key = session_key(session, request.group_id.as_ref(), request.member_id.as_ref());
     let key = match key

@@ -3,7 +3,7 @@
 use super::common::authorization::Verdict;
 use super::common::group_description::{self, GroupDescription, list_bytes, text_bytes};
 use crate::context::{Context, to_uuid};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::Shard;
@@ -29,7 +29,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: ShareGroupDescribeRequest,
     _version: i16,
-) -> Result<ShareGroupDescribeResponse, HostGone> {
+) -> Result<ShareGroupDescribeResponse, HostError> {
     let groups =
         group_description::describe(ctx, session, request.group_ids, request.include_authorized_operations)
             .await?;

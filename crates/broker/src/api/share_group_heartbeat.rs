@@ -4,7 +4,7 @@ use super::common::authorization::Verdict;
 use super::common::group_heartbeat::{self, code, is_blank, is_share_member_id, sorted_names};
 use super::common::subject::Member;
 use crate::context::{Context, to_uuid};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::groups::share::ShareHeartbeat;
@@ -33,7 +33,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: ShareGroupHeartbeatRequest,
     _version: i16,
-) -> Result<ShareGroupHeartbeatResponse, HostGone> {
+) -> Result<ShareGroupHeartbeatResponse, HostError> {
     if let Some(why) = malformed(&request) {
         return Ok(refused(ErrorCode::INVALID_REQUEST, why));
     }

@@ -4,7 +4,7 @@
 use super::common::authorization::Verdict;
 use super::common::group_description::{self, GroupDescription, list_bytes, text_bytes};
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::groups::NamedPartitions;
@@ -35,7 +35,7 @@ pub(crate) async fn answer(
     session: &Session,
     request: StreamsGroupDescribeRequest,
     _version: i16,
-) -> Result<StreamsGroupDescribeResponse, HostGone> {
+) -> Result<StreamsGroupDescribeResponse, HostError> {
     let mut groups: Vec<DescribedGroup> =
         group_description::describe(ctx, session, request.group_ids, request.include_authorized_operations)
             .await?;

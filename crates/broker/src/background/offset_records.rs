@@ -1,7 +1,7 @@
 //! Kafka's records of `__consumer_offsets`: one for each committed offset, and one for each classic group.
 
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use bytes::Bytes;
 use ottla_core::Shard;
 use ottla_core::offsets::OffsetLookup;
@@ -22,7 +22,7 @@ const VALUE_VERSION: i16 = 3;
 const PIECE_BYTES: usize = 128 << 10;
 
 /// The values of the records of a group, by key. Offsets that are committed meanwhile may be missing.
-pub(super) async fn of_group(ctx: &Context, group: Text) -> Result<BTreeMap<Bytes, Bytes>, HostGone> {
+pub(super) async fn of_group(ctx: &Context, group: Text) -> Result<BTreeMap<Bytes, Bytes>, HostError> {
     let host = &ctx.host;
     let mut records = BTreeMap::new();
     let mut first = None;

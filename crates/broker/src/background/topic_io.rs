@@ -4,7 +4,7 @@ use crate::context::Context;
 use crate::fetch::reading::{PartitionRead, ReadBounds, ReadError};
 use crate::host::randomness::NoRandomness;
 use crate::host::stored::summary;
-use crate::host::{HostGone, NoRoom};
+use crate::host::{HostError, NoRoom};
 use ottla_core::catalog::TopicRef;
 use ottla_core::partitions::{Isolation, Produce, ProduceBatch};
 use ottla_core::transactions::TransactionCheck;
@@ -27,7 +27,7 @@ const LOG_RECORD_BYTES: u64 = 512;
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Interruption {
     #[error(transparent)]
-    Gone(#[from] HostGone),
+    Host(#[from] HostError),
     #[error(transparent)]
     NoRoom(#[from] NoRoom),
     #[error(transparent)]

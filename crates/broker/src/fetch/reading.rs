@@ -25,7 +25,7 @@ mod plan;
 pub(crate) use plan::{PartitionRead, ReadBounds, ReadError, TopicKey};
 
 use crate::host::stored::{self, StoredBatches};
-use crate::host::{Host, HostGone, Watch};
+use crate::host::{Host, HostError, Watch};
 use crate::net::{ResponseBudget, ResponseCharge};
 use crate::observe::metrics::count_as_wait;
 use bytes::Bytes;
@@ -110,7 +110,7 @@ impl RecordReader<'_> {
         reads: &Arc<Vec<PartitionRead>>,
         bounds: ReadBounds,
         deadline: Instant,
-    ) -> Result<(Vec<ReadResult>, ResponseCharge), HostGone> {
+    ) -> Result<(Vec<ReadResult>, ResponseCharge), HostError> {
         let mut waited_for = None;
         loop {
             let (mut plans, mut watch) = self.plan(reads, bounds, deadline).await?;
@@ -149,7 +149,7 @@ impl RecordReader<'_> {
         reads: &Arc<Vec<PartitionRead>>,
         bounds: ReadBounds,
         deadline: Instant,
-    ) -> Result<(Plans, Option<Watch>), HostGone> {
+    ) -> Result<(Plans, Option<Watch>), HostError> {
         let may_wait = Instant::now() < deadline && !reads.is_empty();
         // Records that do not fit into the budget are left for the next request.
         let bounds = ReadBounds { max_bytes: bounds.max_bytes.min(self.budget.most()), ..bounds };
@@ -180,7 +180,7 @@ impl RecordReader<'_> {
         reads: &Arc<Vec<PartitionRead>>,
         bounds: ReadBounds,
         may_wait: bool,
-    ) -> Result<(Plans, Option<Watch>), HostGone> {
+    ) -> Result<(Plans, Option<Watch>), HostError> {
         let mut planner = Planner::new(reads.len(), bounds);
         let mut watch = self.host.peek(|_, _, watchers| watchers.watch([])).await?.filter(|_| may_wait);
         for first in (0..reads.len()).step_by(PIECE_PARTITIONS) {
@@ -205,7 +205,7 @@ impl RecordReader<'_> {
         reads: &[PartitionRead],
         mut plans: Plans,
         isolation: Isolation,
-    ) -> Result<(Vec<ReadResult>, ResponseCharge), HostGone> {
+    ) -> Result<(Vec<ReadResult>, ResponseCharge), HostError> {
         let overhead = reads.len() as u64 * PARTITION_OVERHEAD;
         let charge = timeout(MAX_BUDGET_WAIT, self.budget.charge(plans.most() + overhead)).await;
         let is_postponed = charge.is_err();
@@ -243,7 +243,7 @@ impl RecordReader<'_> {
         mut plan: PartitionPlan,
         isolation: Isolation,
         until: Instant,
-    ) -> Result<ReadResult, HostGone> {
+    ) -> Result<ReadResult, HostError> {
         let mut from = read.from;
         let mut freed = 0;
         loop {

@@ -140,7 +140,7 @@ impl Machine {
         reach(&waiter.submission.traced, Stage::Judged);
         self.refused_batches.note(now, &self.shard, &waiter.submission.produce);
         // A caller that is gone needs no reply.
-        let _ = waiter.submission.caller.send(Err(NoRoom));
+        let _ = waiter.submission.caller.send(Ok(Err(NoRoom)));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::mailbox::Mailbox;
 use super::rewrite::Workers;
-use super::{HostGone, Message};
+use super::{HostError, Message};
 use ottla_store::CallerWriter;
 use std::sync::{Arc, OnceLock};
 use tokio::runtime::{Handle, Id};
@@ -29,7 +29,7 @@ impl Leader {
         }
     }
 
-    pub(super) fn send(&self, message: Message) -> Result<(), HostGone> {
+    pub(super) fn send(&self, message: Message) -> Result<(), HostError> {
         let is_own_thread = |id: &Id| Handle::try_current().is_ok_and(|current| current.id() == *id);
         match (&self.writer, &message) {
             (Some(writer), Message::Produce(_) | Message::Submit(..))

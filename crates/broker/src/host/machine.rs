@@ -403,7 +403,7 @@ impl Machine {
     /// Carries out the effects of a step in order: append and apply records, hold replies, wake readers.
     ///
     /// If the log refuses a record, for lack of room or for its size, the rest of its step is dropped: nothing
-    /// after it is appended, and callers of the step get no reply. The state is then the one after a
+    /// after it is appended, and callers of the step get an error. The state is then the one after a
     /// prefix of the step's records, as after a crash between them, and every such state is whole; the host continues.
     /// Inputs with data are not put to the core without room, so this strikes only when the half segment kept for small
     /// records is used up too.
@@ -415,7 +415,7 @@ impl Machine {
                 _ if self.failed => break,
                 Effect::Append(record) if !refused => refused = !self.append(&record),
                 Effect::Append(_) => {}
-                Effect::Reply(reply) if refused => drop(self.tickets.remove(&reply.ticket())),
+                Effect::Reply(reply) if refused => self.refuse_caller(reply.ticket()),
                 Effect::Reply(reply) => self.reply(reply),
                 Effect::Advanced(partition) => self.watchers.advanced(partition),
             }
@@ -424,8 +424,14 @@ impl Machine {
         if refused && !self.failed {
             self.refused = true;
             for ticket in self.shard.refused() {
-                self.tickets.remove(&ticket);
+                self.refuse_caller(ticket);
             }
+        }
+    }
+
+    fn refuse_caller(&mut self, ticket: TicketId) {
+        if let Some((pending, _)) = self.tickets.remove(&ticket) {
+            pending.refuse();
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::lock::{Machine, MachineLock};
 use super::sync::{Arc, AtomicUsize, Ordering};
-use super::{HostGone, Message};
+use super::{HostError, Message};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::Notify;
@@ -55,7 +55,7 @@ impl Inbox {
 
 impl Mailbox {
     /// Queues a message, and runs the state machine unless another thread does, or notifies the driver.
-    pub(super) fn send(&self, message: Message) -> Result<(), HostGone> {
+    pub(super) fn send(&self, message: Message) -> Result<(), HostError> {
         self.queue(message)?;
         match &self.wakeup {
             Wakeup::Driver(driver) => driver.notify_one(),
@@ -73,9 +73,9 @@ impl Mailbox {
         }
     }
 
-    fn queue(&self, message: Message) -> Result<(), HostGone> {
+    fn queue(&self, message: Message) -> Result<(), HostError> {
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        self.messages.send(message).map_err(|_| HostGone)
+        self.messages.send(message).map_err(|_| HostError::Gone)
     }
 }
 

@@ -11,7 +11,7 @@
 use super::clock::Clock;
 use super::live_settings::LiveSettings;
 use super::watch::Watchers;
-use super::{HostGone, Message, ReadShard};
+use super::{HostError, Message, ReadShard};
 use crate::Metrics;
 use ottla_core::{Effect, Effects, Input, RecordPosition, Shard};
 use ottla_store::{EntryRange, ReplayItem};
@@ -103,19 +103,19 @@ impl Replica {
         })
     }
 
-    pub(super) fn handle(&self, message: Message) -> Result<(), HostGone> {
+    pub(super) fn handle(&self, message: Message) -> Result<(), HostError> {
         match message {
             Message::Stop => self.change_news(|news| news.is_stopped = true),
             Message::Peek(look) => {
                 let mut state = self.state();
-                let State { shard, watchers, .. } = state.as_mut().ok_or(HostGone)?;
+                let State { shard, watchers, .. } = state.as_mut().ok_or(HostError::Gone)?;
                 look(shard, self.clock.now(), watchers);
             }
             Message::Read(look, _) => {
-                self.state().as_mut().ok_or(HostGone)?.unindexed.push_back(look);
+                self.state().as_mut().ok_or(HostError::Gone)?.unindexed.push_back(look);
                 self.needs_read_index.notify_one();
             }
-            _ => return Err(HostGone),
+            _ => return Err(HostError::Gone),
         }
         Ok(())
     }

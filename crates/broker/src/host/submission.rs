@@ -1,7 +1,7 @@
 //! Commands on their way to the state machine, and the callers that await their replies.
 
 use super::unproven_duplicates::UnprovenDuplicates;
-use super::{NoRoom, ProduceOutcome, TraceNotes, reach};
+use super::{HostError, NoRoom, ProduceOutcome, TraceNotes, reach};
 use crate::observe::trace::Stage;
 use ottla_core::partitions::{Produce, ProduceReply};
 use ottla_core::{Command, Input, Reply, Ticket, TicketId};
@@ -19,12 +19,15 @@ pub(super) trait Submission: Send {
 pub(super) trait Caller: Send {
     /// Sends the reply; a caller that is gone gets none.
     fn send(self: Box<Self>, reply: Reply);
+
+    /// Says that no reply comes.
+    fn fail(self: Box<Self>, error: HostError);
 }
 
 /// A command of one type with its caller.
 pub(super) struct Submitted<C: Command> {
     pub(super) command: C,
-    pub(super) caller: oneshot::Sender<C::Reply>,
+    pub(super) caller: oneshot::Sender<Result<C::Reply, HostError>>,
 }
 
 impl<C: Command> Submission for Submitted<C> {
@@ -37,20 +40,26 @@ impl<C: Command> Submission for Submitted<C> {
 
 struct CommandCaller<R> {
     ticket: Ticket<R>,
-    caller: oneshot::Sender<R>,
+    caller: oneshot::Sender<Result<R, HostError>>,
 }
 
 impl<R: Send + 'static> Caller for CommandCaller<R> {
     fn send(self: Box<Self>, reply: Reply) {
         if let Ok(reply) = self.ticket.open(reply) {
             // A caller that is gone needs no reply.
-            let _ = self.caller.send(reply);
+            let _ = self.caller.send(Ok(reply));
         }
+    }
+
+    fn fail(self: Box<Self>, error: HostError) {
+        let _ = self.caller.send(Err(error));
     }
 }
 
 /// Where the outcome of a Produce goes.
-pub(super) type ProduceCaller = oneshot::Sender<Result<ProduceOutcome, NoRoom>>;
+pub(super) type ProduceCaller = oneshot::Sender<ProduceAnswer>;
+/// The outcome of a Produce, unless it was not admitted or got no reply.
+pub(super) type ProduceAnswer = Result<Result<ProduceOutcome, NoRoom>, HostError>;
 
 /// A Produce with the caller that awaits its outcome.
 pub(super) struct ProduceSubmission {
@@ -78,9 +87,17 @@ impl Pending {
             Pending::Produce(ticket, caller, mute, _) => {
                 if let Ok(results) = ticket.open(reply) {
                     // A caller that is gone needs no reply.
-                    let _ = caller.send(Ok(ProduceOutcome { results, mute }));
+                    let _ = caller.send(Ok(Ok(ProduceOutcome { results, mute })));
                 }
             }
+        }
+    }
+
+    /// Tells the caller that the log has refused a record of its command.
+    pub(super) fn refuse(self) {
+        match self {
+            Pending::Command(caller) => caller.fail(HostError::RecordRefused),
+            Pending::Produce(_, caller, ..) => drop(caller.send(Err(HostError::RecordRefused))),
         }
     }
 }

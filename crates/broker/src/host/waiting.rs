@@ -65,12 +65,12 @@ impl WaitingProduces {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::host::{NoRoom, ProduceOutcome};
+    use crate::host::submission::ProduceAnswer;
     use ottla_core::partitions::Produce;
     use ottla_core::transactions::TransactionCheck;
     use tokio::sync::oneshot;
 
-    fn waiter(bytes: u64) -> (Waiter, oneshot::Receiver<Result<ProduceOutcome, NoRoom>>) {
+    fn waiter(bytes: u64) -> (Waiter, oneshot::Receiver<ProduceAnswer>) {
         let (caller, receiver) = oneshot::channel();
         let produce = Produce {
             is_internal: false,

@@ -4,7 +4,7 @@
 //! lock once for each piece of a few thousand rows. Each piece is charged before it is read. Commands run between the
 //! pieces, so only the rows of one piece show the same moment.
 
-use crate::host::{Host, HostGone};
+use crate::host::{Host, HostError};
 use crate::work::{self, SMALL_ANSWER, Work};
 use ottla_core::Shard;
 use ottla_core::catalog::Topic;
@@ -131,7 +131,7 @@ impl<'a> RowReader<'a> {
     async fn read<R: Send + 'static>(
         self,
         look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
-    ) -> Result<R, HostGone> {
+    ) -> Result<R, HostError> {
         match self.waits_for {
             Durable::Log => self.host.read(look).await,
             Durable::Catalog => self.host.read_catalog(look).await,
@@ -140,7 +140,7 @@ impl<'a> RowReader<'a> {
     }
 
     /// All rows of a scan.
-    pub(crate) async fn scan<C, R>(self, scan: impl Scan<C, R>) -> Result<Vec<R>, HostGone>
+    pub(crate) async fn scan<C, R>(self, scan: impl Scan<C, R>) -> Result<Vec<R>, HostError>
     where
         C: Default + Send + 'static,
         R: Send + 'static,
@@ -158,7 +158,7 @@ impl<'a> RowReader<'a> {
         self,
         scan: S,
         without_repeats: impl FnOnce() -> S,
-    ) -> Result<Vec<R>, HostGone>
+    ) -> Result<Vec<R>, HostError>
     where
         C: Default + Send + 'static,
         R: Send + 'static,
@@ -177,7 +177,7 @@ impl<'a> RowReader<'a> {
         keys: Vec<K>,
         row: impl Fn(&Shard, &K) -> R + Copy + Send + Sync + 'static,
         heap_bytes: fn(&R) -> usize,
-    ) -> Result<Vec<R>, HostGone>
+    ) -> Result<Vec<R>, HostError>
     where
         K: Ord + Clone + Send + Sync + 'static,
         R: Send + 'static,
@@ -189,7 +189,7 @@ impl<'a> RowReader<'a> {
     }
 
     /// A row for each topic, in the order of the names. A row owns a copy of the name at most.
-    pub(crate) async fn topics<R: Send + 'static>(self, row: fn(&Topic) -> R) -> Result<Vec<R>, HostGone> {
+    pub(crate) async fn topics<R: Send + 'static>(self, row: fn(&Topic) -> R) -> Result<Vec<R>, HostError> {
         self.scan(move |shard: &Shard, _: Millis, from: String, piece: &mut Piece<R>| {
             let topics = shard.catalog().topics_by_name_from(&from);
             let next = piece.fill(topics, |piece, topic| piece.push(row(topic), topic.name.len()));
@@ -198,7 +198,7 @@ impl<'a> RowReader<'a> {
         .await
     }
 
-    async fn small<C, R>(self, scan: Arc<impl Scan<C, R>>) -> Result<Option<Vec<R>>, HostGone>
+    async fn small<C, R>(self, scan: Arc<impl Scan<C, R>>) -> Result<Option<Vec<R>>, HostError>
     where
         C: Default + Send + 'static,
         R: Send + 'static,
@@ -213,7 +213,7 @@ impl<'a> RowReader<'a> {
         Ok(Some(piece.rows))
     }
 
-    async fn large<C, R>(self, scan: Arc<impl Scan<C, R>>) -> Result<Vec<R>, HostGone>
+    async fn large<C, R>(self, scan: Arc<impl Scan<C, R>>) -> Result<Vec<R>, HostError>
     where
         C: Default + Send + 'static,
         R: Send + 'static,

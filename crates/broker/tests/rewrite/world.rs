@@ -1,7 +1,7 @@
 //! A host that the test runs step by step, so small that it rewrites all the time, and the records it should hold.
 
 use bytes::Bytes;
-use ottla_broker::host::{self, DrivenHost, HostGone, HostOptions, NoRoom, ProduceOutcome, Snapshots};
+use ottla_broker::host::{self, DrivenHost, HostError, HostOptions, NoRoom, ProduceOutcome, Snapshots};
 use ottla_core::Command;
 use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicRef};
 use ottla_core::config::Settings;
@@ -28,7 +28,7 @@ pub(crate) const SEGMENT: u64 = 64 << 10;
 pub(crate) const BOUND: u64 = 4 * SEGMENT;
 
 pub(crate) type Owner = (ProducerId, ProducerEpoch);
-pub(crate) type Offer = Result<Result<ProduceOutcome, NoRoom>, HostGone>;
+pub(crate) type Offer = Result<Result<ProduceOutcome, NoRoom>, HostError>;
 
 /// The host, and the offsets and values of the records that it should hold.
 pub(crate) struct World {

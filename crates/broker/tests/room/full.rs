@@ -1,7 +1,7 @@
 //! A broker with a full disk refuses data but nothing else, loses nothing, and accepts data again once there is space.
 
 use crate::world::{BATCH, SEGMENT, World, until};
-use ottla_broker::host::{HostGone, NoRoom};
+use ottla_broker::host::{HostError, NoRoom};
 use ottla_store::testing::FaultMedium;
 use ottla_types::{ProducerEpoch, ProducerId};
 use std::collections::BTreeSet;
@@ -92,14 +92,14 @@ async fn t_170_t_261_a_disk_full_to_the_last_byte_answers_nothing_wrong_and_reco
             Err(refused) => break refused,
         }
     };
-    assert_eq!(refused, HostGone);
+    assert_eq!(refused, HostError::RecordRefused);
     // Half a segment of small records was accepted before.
     assert!(committed > 5, "only {committed} commits fitted");
     // The host continues: it reads, and has nothing of the refused commit.
     assert_eq!(*world.failure.borrow(), None);
     assert_eq!(world.read_all(1).await, acknowledged);
     assert_eq!(world.committed(1).await, Some(committed));
-    assert_eq!(world.commit(1, 1_000_000).await, Err(HostGone));
+    assert_eq!(world.commit(1, 1_000_000).await, Err(HostError::RecordRefused));
     world.medium.set_capacity(u64::MAX);
     until("room", async || world.commit(1, committed + 1).await.is_ok()).await;
     until("room", async || world.produce(1, None, 0).await.is_ok()).await;
@@ -113,7 +113,7 @@ async fn a_record_larger_than_the_log_takes_concerns_nobody_but_who_asked() {
     let world = World::start(FaultMedium::new(3));
     world.create(1, FOREVER).await;
     let id = "x".repeat(SEGMENT as usize);
-    assert_eq!(world.init(&id).await, Err(HostGone));
+    assert_eq!(world.init(&id).await, Err(HostError::RecordRefused));
     assert_eq!(*world.failure.borrow(), None);
     assert_eq!(world.produce(1, None, 0).await, Ok(0));
     assert!(world.init("id").await.is_ok());
@@ -125,7 +125,7 @@ async fn a_record_larger_than_the_log_takes_concerns_nobody_but_who_asked() {
 async fn t_22_a_producer_id_whose_reservation_was_refused_is_not_handed_out() {
     let (world, _) = full(4 * SEGMENT).await;
     while world.commit(1, 1).await.is_ok() {}
-    assert_eq!(world.init("a").await, Err(HostGone));
+    assert_eq!(world.init("a").await, Err(HostError::RecordRefused));
     world.medium.set_capacity(u64::MAX);
     until("room", async || world.commit(1, 1).await.is_ok()).await;
     let mut given = BTreeSet::from([world.init("a").await.unwrap().0]);

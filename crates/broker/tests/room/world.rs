@@ -1,6 +1,6 @@
 //! A host on a small disk, and the commands that the tests submit to it.
 
-use ottla_broker::host::{self, Host, HostGone, HostOptions, NoRoom, RunningHost, Snapshots};
+use ottla_broker::host::{self, Host, HostError, HostOptions, NoRoom, RunningHost, Snapshots};
 use ottla_core::Shard;
 use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicRef};
 use ottla_core::config::Settings;
@@ -131,7 +131,7 @@ impl World {
         Ok(outcome.results[0].clone().unwrap().base_offset.0)
     }
 
-    pub(crate) async fn init(&self, id: &str) -> Result<Owner, HostGone> {
+    pub(crate) async fn init(&self, id: &str) -> Result<Owner, HostError> {
         let transactional_id = Some(id.to_owned());
         let init = InitProducerId { transactional_id, timeout: Millis(600_000), given: None };
         Ok(self.host.submit(init).await?.unwrap())
@@ -149,7 +149,7 @@ impl World {
     }
 
     /// Commits an offset of a topic for a group.
-    pub(crate) async fn commit(&self, topic: u8, offset: i64) -> Result<(), HostGone> {
+    pub(crate) async fn commit(&self, topic: u8, offset: i64) -> Result<(), HostError> {
         let offset = NewOffset {
             partition: 0,
             offset: Offset(offset),

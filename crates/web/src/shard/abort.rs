@@ -1,7 +1,7 @@
 //! The command that aborts an open transaction.
 
 use ottla_broker::Context;
-use ottla_broker::host::HostGone;
+use ottla_broker::host::HostError;
 use ottla_core::transactions::{AbortTransaction, NotOpen};
 use ottla_types::{Millis, ProducerEpoch, ProducerId};
 
@@ -18,7 +18,7 @@ pub(crate) struct Target {
 ///
 /// # Errors
 /// The host has stopped.
-pub(crate) async fn abort(broker: &Context, target: Target) -> Result<bool, HostGone> {
+pub(crate) async fn abort(broker: &Context, target: Target) -> Result<bool, HostError> {
     let command = AbortTransaction {
         transactional_id: target.transactional_id,
         producer_id: ProducerId(target.producer_id),

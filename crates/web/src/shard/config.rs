@@ -1,7 +1,7 @@
 //! Configuration keys from the tables of the core, and their values in a running broker. No secret leaves this module.
 
 use ottla_broker::Context;
-use ottla_broker::host::HostGone;
+use ottla_broker::host::HostError;
 use ottla_core::catalog::Catalog;
 use ottla_core::config::{
     BrokerKey, CLIENT_METRICS_KEYS, Kind, TOPIC_KEYS, TopicKey, broker_key, broker_keys, group_keys,
@@ -40,12 +40,12 @@ pub(crate) fn reference() -> Vec<KeySection> {
 }
 
 /// All keys with their values. Those of topics and groups have the value that applies unless one sets its own.
-pub(crate) async fn of_broker(broker: &Context) -> Result<Vec<KeySection>, HostGone> {
+pub(crate) async fn of_broker(broker: &Context) -> Result<Vec<KeySection>, HostError> {
     broker.host().read(|shard, _| sections(Some(shard.catalog()))).await
 }
 
 /// The keys of a topic; none if no topic has the name.
-pub(crate) async fn of_topic(broker: &Context, name: String) -> Result<Option<Vec<KeyRow>>, HostGone> {
+pub(crate) async fn of_topic(broker: &Context, name: String) -> Result<Option<Vec<KeyRow>>, HostError> {
     let read = broker.host().read(move |shard, _| {
         let own = &shard.catalog().topic_named(&name)?.configs;
         let rows = TOPIC_KEYS.iter().map(|key| KeyRow::of_topic_key(key, Some(shard.catalog())));

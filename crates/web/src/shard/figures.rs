@@ -5,7 +5,7 @@ use super::lag_age::OldestUnread;
 use super::lag_largest::Largest;
 use super::topics::partitions;
 use ottla_broker::Context;
-use ottla_broker::host::HostGone;
+use ottla_broker::host::HostError;
 use ottla_core::groups::GroupState;
 use ottla_core::registry::RegistryCounts;
 use ottla_core::{Shard, StateBytes};
@@ -91,7 +91,7 @@ pub(crate) struct OffsetFigures {
 }
 
 /// Reads the figures of this moment.
-pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostGone> {
+pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostError> {
     // Figures are needed most while the disk is slow, so they do not wait for it.
     let host = broker.host();
     let mut figures = host.peek(|shard, now, _| ShardFigures::totals(shard, now)).await?;

@@ -10,7 +10,7 @@ use super::lag::{self, PartitionLag};
 use crate::format::ByteText;
 use crate::user::User;
 use ottla_broker::Context;
-use ottla_broker::host::HostGone;
+use ottla_broker::host::HostError;
 use ottla_core::Shard;
 use ottla_core::catalog::Catalog;
 use ottla_core::groups::{
@@ -121,7 +121,7 @@ pub(crate) struct OffsetRow {
 }
 
 /// The groups whose id contains `filter`, as far as the user may describe them and their topics.
-pub(crate) async fn list(broker: &Context, user: User, filter: String) -> Result<Vec<GroupRow>, HostGone> {
+pub(crate) async fn list(broker: &Context, user: User, filter: String) -> Result<Vec<GroupRow>, HostError> {
     let rows = broker.host().read(move |shard, _| {
         let groups = shard.groups().list().filter(|group| group.group_id.contains(&filter));
         let visible = groups.filter(|group| user.sees_group(group.group_id));
@@ -131,7 +131,7 @@ pub(crate) async fn list(broker: &Context, user: User, filter: String) -> Result
 }
 
 /// One group, without the topics that the user may not describe; none if there is no group of that id.
-pub(crate) async fn find(broker: &Context, user: User, id: String) -> Result<Option<GroupDetail>, HostGone> {
+pub(crate) async fn find(broker: &Context, user: User, id: String) -> Result<Option<GroupDetail>, HostError> {
     let read = broker.host().read(move |shard, now| {
         let mut lags = lag::of_group(shard, &id);
         let has_hidden_topics = hide_topics(&mut lags, &user);

@@ -5,7 +5,7 @@
 
 use super::topics::partitions;
 use ottla_broker::Context;
-use ottla_broker::host::HostGone;
+use ottla_broker::host::HostError;
 use ottla_core::Shard;
 use ottla_core::catalog::Topic;
 use ottla_core::offsets::OffsetLookup;
@@ -59,7 +59,7 @@ impl PartitionLag<'_> {
 }
 
 /// Does not wait for the log, because an idle leader on a bucket would have to renew its lease with a write.
-pub(crate) async fn of_all_groups(broker: &Context) -> Result<Vec<GroupLag>, HostGone> {
+pub(crate) async fn of_all_groups(broker: &Context) -> Result<Vec<GroupLag>, HostError> {
     let host = broker.host();
     let listed = host.peek(|shard, _, _| {
         let groups = shard.groups().list().map(|group| GroupLag {
@@ -165,7 +165,7 @@ pub(crate) struct Position {
 }
 
 /// None if there is no group of that id.
-pub(crate) async fn positions(broker: &Context, id: String) -> Result<Option<GroupPositions>, HostGone> {
+pub(crate) async fn positions(broker: &Context, id: String) -> Result<Option<GroupPositions>, HostError> {
     let position = |one: PartitionLag<'_>| Position {
         topic: one.topic.to_owned(),
         partition: one.at.partition,

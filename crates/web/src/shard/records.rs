@@ -3,7 +3,7 @@
 use super::topics::{newest_ms, partitions};
 use bytes::Bytes;
 use ottla_broker::Context;
-use ottla_broker::host::HostGone;
+use ottla_broker::host::HostError;
 use ottla_core::Shard;
 use ottla_core::partitions::{Isolation, Partition, ReadPlan};
 use ottla_types::record::AbortedTransaction;
@@ -62,7 +62,7 @@ pub(crate) enum Fate {
 /// Why records cannot be read.
 pub(crate) enum ReadError {
     NoPartition,
-    HostGone(HostGone),
+    Host(HostError),
     Io(io::Error),
 }
 
@@ -74,9 +74,9 @@ pub(crate) struct SearchRange {
     pub(crate) newest_ms: i64,
 }
 
-impl From<HostGone> for ReadError {
-    fn from(gone: HostGone) -> ReadError {
-        ReadError::HostGone(gone)
+impl From<HostError> for ReadError {
+    fn from(gone: HostError) -> ReadError {
+        ReadError::Host(gone)
     }
 }
 
@@ -104,7 +104,7 @@ pub(crate) async fn search_ranges(
     broker: &Context,
     topic: String,
     from_ms: Option<i64>,
-) -> Result<Option<Vec<SearchRange>>, HostGone> {
+) -> Result<Option<Vec<SearchRange>>, HostError> {
     let range = move |(partition, log): (i32, &Partition)| {
         let (start, end) = (log.log_start(), log.high_watermark());
         let at_time = |time| log.find_time(Millis(time), start, Isolation::Uncommitted);

@@ -3,7 +3,7 @@
 use super::topics::partitions;
 use crate::user::User;
 use ottla_broker::Context;
-use ottla_broker::host::HostGone;
+use ottla_broker::host::HostError;
 use ottla_core::Shard;
 use ottla_core::transactions::Transaction;
 use serde::Serialize;
@@ -24,7 +24,7 @@ pub(crate) struct Summary {
     pub(crate) held_partitions: usize,
 }
 
-pub(crate) async fn summary(broker: &Context, user: User) -> Result<Summary, HostGone> {
+pub(crate) async fn summary(broker: &Context, user: User) -> Result<Summary, HostError> {
     broker.host().read(move |shard, _| Summary::of(shard, &user)).await
 }
 

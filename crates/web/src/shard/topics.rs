@@ -2,7 +2,7 @@
 
 use super::blocking::{Blocker, OpenTransactions};
 use crate::user::User;
-use ottla_broker::host::HostGone;
+use ottla_broker::host::HostError;
 use ottla_broker::{Context, Resource};
 use ottla_core::Shard;
 use ottla_core::catalog::Topic;
@@ -68,7 +68,7 @@ pub(crate) struct ProducerRow {
 }
 
 /// The topics whose name contains `filter` or whose id is `filter`, by name.
-pub(crate) async fn list(broker: &Context, filter: String) -> Result<Vec<TopicRow>, HostGone> {
+pub(crate) async fn list(broker: &Context, filter: String) -> Result<Vec<TopicRow>, HostError> {
     let id = filter.parse().ok();
     let rows = broker.host().read(move |shard, _| {
         let topics = shard
@@ -81,12 +81,12 @@ pub(crate) async fn list(broker: &Context, filter: String) -> Result<Vec<TopicRo
 }
 
 /// One topic; none if no topic has the name.
-pub(crate) async fn find(broker: &Context, name: String) -> Result<Option<TopicDetail>, HostGone> {
+pub(crate) async fn find(broker: &Context, name: String) -> Result<Option<TopicDetail>, HostError> {
     broker.host().read(move |shard, now| TopicDetail::of(shard, now, &name)).await
 }
 
 /// Those of these topics that exist.
-pub(crate) async fn existing(broker: &Context, names: BTreeSet<String>) -> Result<Vec<String>, HostGone> {
+pub(crate) async fn existing(broker: &Context, names: BTreeSet<String>) -> Result<Vec<String>, HostError> {
     let existing = move |shard: &Shard, _| {
         names.into_iter().filter(|name| shard.catalog().topic_named(name).is_some()).collect()
     };
@@ -104,7 +104,7 @@ pub(super) fn newest_ms(partition: &Partition) -> Option<i64> {
 }
 
 /// The id and the name of every topic. Like [`super::lag::of_all_groups`], it does not wait for the log.
-pub(crate) async fn names(broker: &Context) -> Result<Vec<(TopicId, String)>, HostGone> {
+pub(crate) async fn names(broker: &Context) -> Result<Vec<(TopicId, String)>, HostError> {
     let all = |shard: &Shard| shard.catalog().topics().map(|topic| (topic.id, topic.name.clone())).collect();
     broker.host().peek(move |shard, _, _| all(shard)).await
 }

@@ -4,7 +4,7 @@ use super::blocking::{Blocker, OpenTransactions};
 use super::topics::name_of;
 use crate::format::span;
 use ottla_broker::Context;
-use ottla_broker::host::HostGone;
+use ottla_broker::host::HostError;
 use ottla_core::Shard;
 use ottla_core::transactions::Transaction;
 use ottla_types::record::TransactionStatus;
@@ -81,7 +81,7 @@ pub(crate) struct StagedOffset {
 pub(crate) async fn list(
     broker: &Context,
     filter: String,
-) -> Result<(Vec<TransactionRow>, Vec<BlockedPartition>), HostGone> {
+) -> Result<(Vec<TransactionRow>, Vec<BlockedPartition>), HostError> {
     let read = broker.host().read(move |shard, now| {
         let all = shard.transactions();
         let idle = all.iter().filter(|one| !is_open(one));
@@ -92,7 +92,7 @@ pub(crate) async fn list(
 }
 
 /// One transactional id; none if it is not known.
-pub(crate) async fn find(broker: &Context, id: String) -> Result<Option<TransactionDetail>, HostGone> {
+pub(crate) async fn find(broker: &Context, id: String) -> Result<Option<TransactionDetail>, HostError> {
     let read = broker
         .host()
         .read(move |shard, now| Some(TransactionDetail::of(shard, now, shard.transactions().get(&id)?)));

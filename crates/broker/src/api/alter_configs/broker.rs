@@ -4,7 +4,7 @@
 use super::{Rejection, invalid_request, rejection};
 use crate::api::common::config_rows::BROKER;
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security;
 use crate::security::crypto::{InstallStores, ListenerTls};
 use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp, ConfigTarget};
@@ -17,7 +17,7 @@ pub(super) async fn alter(
     ctx: &Context,
     change: ConfigChange,
     validate_only: bool,
-) -> Result<Result<(), Rejection>, HostGone> {
+) -> Result<Result<(), Rejection>, HostError> {
     let listeners = match affected_listeners(ctx, &change) {
         Ok(listeners) if listeners.is_empty() => return submit(ctx, change, validate_only).await,
         Ok(_) if ctx.nodes().len() > 1 => {
@@ -30,7 +30,7 @@ pub(super) async fn alter(
     };
     // A task of its own finishes the change if the client disconnects between the record and the new certificates.
     let task = tokio::spawn(alter_stores(ctx.clone(), listeners, change, validate_only));
-    task.await.map_err(|_| HostGone)?
+    task.await.map_err(|_| HostError::Gone)?
 }
 
 /// The listeners with TLS whose stores the change names, or may reset.
@@ -59,7 +59,7 @@ async fn alter_stores(
     listeners: Vec<Arc<dyn ListenerTls>>,
     mut change: ConfigChange,
     validate_only: bool,
-) -> Result<Result<(), Rejection>, HostGone> {
+) -> Result<Result<(), Rejection>, HostError> {
     let _one_at_a_time = ctx.store_changes.lock().await;
     if let Err(why) = encrypt_passwords(&ctx, &mut change) {
         return Ok(Err(invalid_request(why)));
@@ -71,7 +71,7 @@ async fn alter_stores(
     };
     let given = Arc::clone(&ctx.given_settings);
     let loading = tokio::task::spawn_blocking(move || load(listeners, &given, &dynamic));
-    let loaded = match loading.await.map_err(|_| HostGone)? {
+    let loaded = match loading.await.map_err(|_| HostError::Gone)? {
         Ok(loaded) => loaded,
         Err(rejection) => return Ok(Err(rejection)),
     };
@@ -109,7 +109,7 @@ async fn submit(
     ctx: &Context,
     change: ConfigChange,
     validate_only: bool,
-) -> Result<Result<(), Rejection>, HostGone> {
+) -> Result<Result<(), Rejection>, HostError> {
     let results = ctx.host.submit(AlterConfigs { changes: vec![change], validate_only }).await?;
     Ok(results.into_iter().collect::<Result<(), _>>().map_err(|error| rejection(BROKER, error)))
 }

@@ -3,7 +3,7 @@
 
 use super::Rejection;
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::Resource;
 use crate::session::Session;
 use ottla_core::catalog::{ConfigChange, ConfigOp, ConfigTarget};
@@ -18,7 +18,7 @@ pub(super) async fn check(
     ctx: &Context,
     session: &Session,
     change: &ConfigChange,
-) -> Result<Result<(), Rejection>, HostGone> {
+) -> Result<Result<(), Rejection>, HostError> {
     let ConfigTarget::Group(group_id) = &change.target else { return Ok(Ok(())) };
     let op_of = |key: &str| change.ops.iter().find(|(name, _)| name == key).map(|(_, op)| op);
     let copies =
@@ -35,7 +35,7 @@ pub(super) async fn check(
     Ok(Err((ErrorCode::TOPIC_AUTHORIZATION_FAILED, why)))
 }
 
-async fn current_topic(ctx: &Context, group_id: String) -> Result<String, HostGone> {
+async fn current_topic(ctx: &Context, group_id: String) -> Result<String, HostError> {
     let look = ctx.host.peek(move |shard, _, _| {
         shard.catalog().group_config(&group_id).share().dead_letter_topic.unwrap_or_default().to_owned()
     });

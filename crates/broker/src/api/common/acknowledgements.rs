@@ -5,7 +5,7 @@ use super::group_heartbeat::is_share_member_id;
 use super::subject::Partition;
 use crate::context::{Context, to_uuid};
 use crate::fetch::share_session::{FINAL_EPOCH, ShareSessionError, ShareSessionKey};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::Rights;
 use crate::session::Session;
 use ottla_core::groups::share::{Acknowledge, AcknowledgeError, AcknowledgeType, Acknowledgement};
@@ -112,7 +112,7 @@ impl Acknowledgements {
         rights: Rights<'_>,
         key: &ShareSessionKey,
         epoch: i32,
-    ) -> Result<AcknowledgeResults, HostGone> {
+    ) -> Result<AcknowledgeResults, HostError> {
         let mut checks = TopicChecks::new(&rights, Operation::Read);
         let denied = self.partitions.extract_if(.., |at, _| !may_read(&mut checks, at));
         let mut partitions: BTreeMap<_, _> = denied.map(|(at, _)| (at, Some(topic_denied()))).collect();

@@ -1,7 +1,7 @@
 //! Shared by the APIs of ACLs: Kafka's numbers as the vocabulary of the core, and filters.
 
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::work::pieces::Piece;
 use ottla_core::Shard;
 use ottla_core::acls::{AclFilter, PatternFilter};
@@ -51,7 +51,7 @@ impl fmt::Display for FilterError {
 pub(crate) async fn stored(
     ctx: &Context,
     is_wanted: impl Fn(&Acl) -> bool + Send + Sync + 'static,
-) -> Result<Vec<Acl>, HostGone> {
+) -> Result<Vec<Acl>, HostError> {
     let scan = move |shard: &Shard, _: Millis, first: Option<Acl>, piece: &mut Piece<Acl>| {
         let next = piece.fill(shard.acls().all_from(first), |piece, acl| {
             if is_wanted(acl) {

@@ -1,12 +1,12 @@
 //! The replication factor that follows from an assignment of replicas. It decides only what Metadata lists.
 
 use crate::context::{Context, Role};
-use crate::host::HostGone;
+use crate::host::HostError;
 use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigTarget};
 use ottla_wire::Text;
 
 /// Stores the replication factors that manual assignments give to topics. One that was deleted meanwhile needs none.
-pub(crate) async fn declare_replicas(ctx: &Context, topics: Vec<(&Text, usize)>) -> Result<(), HostGone> {
+pub(crate) async fn declare_replicas(ctx: &Context, topics: Vec<(&Text, usize)>) -> Result<(), HostError> {
     if topics.is_empty() || matches!(ctx.role, Role::Single) {
         return Ok(());
     }

@@ -2,7 +2,7 @@
 
 use super::authorization::{Verdict, take_denied};
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Shard;
@@ -49,7 +49,7 @@ pub(crate) async fn describe<G: GroupDescription>(
     session: &Session,
     group_ids: Vec<Text>,
     with_operations: bool,
-) -> Result<Vec<G>, HostGone> {
+) -> Result<Vec<G>, HostError> {
     let find = |shard: &Shard, group_id: &Text| (G::of(shard, group_id), group_id.clone());
     let heap_bytes =
         |(group, group_id): &(Option<G>, Text)| group_id.len() + group.as_ref().map_or(0, G::heap_bytes);

@@ -5,7 +5,7 @@
 //! an offset back, or if it does not continue a series of commits of its connection.
 
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::security::audit;
 use crate::session::Session;
 use ottla_core::Shard;
@@ -35,7 +35,7 @@ impl OffsetReset {
         ctx: &Context,
         group_id: &str,
         commit: CommitOffsets,
-    ) -> Result<(OffsetReset, CommitOffsets), HostGone> {
+    ) -> Result<(OffsetReset, CommitOffsets), HostError> {
         let group = group_id.to_owned();
         let look = ctx.host.peek(move |shard, _, _| {
             let topics = commit.topics.iter().map(|topic| TopicMoves::of(shard, &group, topic));

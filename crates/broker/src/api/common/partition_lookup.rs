@@ -1,7 +1,7 @@
 //! From topic names and partition numbers to partitions.
 
 use crate::context::Context;
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::work::pieces::{SMALL_ENTRIES, by_keys};
 use ottla_core::Shard;
 use ottla_types::TopicPartition;
@@ -12,7 +12,7 @@ use ottla_wire::Text;
 pub(crate) async fn find(
     ctx: &Context,
     asked: Vec<(Text, i32)>,
-) -> Result<Vec<Option<TopicPartition>>, HostGone> {
+) -> Result<Vec<Option<TopicPartition>>, HostError> {
     let place =
         |shard: &Shard, (name, partition): &(Text, i32)| shard.catalog().partition_named(name, *partition);
     if asked.len() > SMALL_ENTRIES {

@@ -5,7 +5,7 @@ use crate::api::common::group_member::fencing_code;
 use crate::api::common::offset_topics::topic_ref;
 use crate::api::common::partition_lists;
 use crate::context::{Context, to_uuid};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::work::pieces::{Piece, Scan};
 use ottla_core::Shard;
 use ottla_core::offsets::OffsetLookup;
@@ -55,7 +55,7 @@ impl Query {
         ctx: &Context,
         groups: Vec<OffsetFetchRequestGroup>,
         is_visible: impl Fn(&str) -> bool,
-    ) -> Result<Vec<OffsetFetchResponseGroup>, HostGone> {
+    ) -> Result<Vec<OffsetFetchResponseGroup>, HostError> {
         let groups = Arc::new(groups);
         let without_repeats = || self.scan(Arc::new(merge_groups(&groups)));
         let rows = ctx.rows().scan_or_distinct(self.scan(Arc::clone(&groups)), without_repeats);

@@ -8,7 +8,7 @@ use super::check::{BatchRefusal, MOST_RECORDS};
 use crate::api::common::subject::Reason;
 use crate::context::Context;
 use crate::fetch::reading::{PartitionRead, ReadBounds, ReadError};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::host::stored;
 use crate::work::{self, Pool, WorkClock};
 use ottla_core::partitions::{Isolation, ProduceBatch, ProduceError, Source};
@@ -25,7 +25,7 @@ pub(super) async fn refusal(
     batch: ProduceBatch,
     offset: Offset,
     clock: &mut WorkClock,
-) -> Result<Option<BatchRefusal>, HostGone> {
+) -> Result<Option<BatchRefusal>, HostError> {
     let topic = batch.topic.clone();
     let found = ctx.host.read(move |shard, _| Some(shard.catalog().topic_by(&topic)?.id));
     let Some(topic) = found.await? else { return Ok(Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.into())) };

@@ -20,7 +20,7 @@ use crate::api::list_offsets::offset_of;
 use crate::context::{Context, to_uuid};
 use crate::fetch::reading::{self, PartitionRecords, ReadBounds, ReadError};
 use crate::fetch::share_session::ShareSessionKey;
-use crate::host::{HostGone, Watch};
+use crate::host::{HostError, Watch};
 use crate::net::ResponseCharge;
 use crate::security::authorizer::Rights;
 use ottla_core::groups::share::{Acquire, LogBatch, PartitionBatches, SetStartOffsets};
@@ -85,7 +85,7 @@ impl Acquisition<'_> {
     }
 
     /// Plans the partitions that the client may read. There is a watch on them if the fetch may still wait.
-    async fn plan(&mut self, deadline: Instant) -> Result<(FetchPlan, Option<Watch>), HostGone> {
+    async fn plan(&mut self, deadline: Instant) -> Result<(FetchPlan, Option<Watch>), HostError> {
         let rights = self.rights;
         let mut checks = TopicChecks::new(&rights, Operation::Read);
         for at in take_denied(&mut self.partitions, |at| rights.is_unlimited() || may_read(&mut checks, at)) {
@@ -127,7 +127,7 @@ impl Acquisition<'_> {
         Ok(())
     }
 
-    async fn acquire(&mut self, plan: FetchPlan) -> Result<Attempt, HostGone> {
+    async fn acquire(&mut self, plan: FetchPlan) -> Result<Attempt, HostError> {
         if plan.reads.is_empty() {
             return Ok(Attempt::NoBatches);
         }

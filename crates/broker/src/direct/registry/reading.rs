@@ -2,7 +2,7 @@
 
 use super::Registry;
 use super::terms::{RegistryCode, RegistryError};
-use crate::host::HostGone;
+use crate::host::HostError;
 use crate::peers::forwarding::LEADER_TIMEOUT;
 use ottla_core::Shard;
 use ottla_core::registry::{Piece, Schemas};
@@ -68,7 +68,7 @@ impl Registry {
         self.settle().await.map(|()| rows)
     }
 
-    pub(super) fn gone(&self, gone: HostGone) -> RegistryError {
+    pub(super) fn gone(&self, gone: HostError) -> RegistryError {
         if self.ctx.is_replica() {
             RegistryCode::NoLeader.because("this node changes its role in the cluster, or stops; try again")
         } else {

@@ -2,7 +2,7 @@
 
 pub use ottla_core::registry::{Deletion, VersionChoice, Visibility};
 
-use crate::host::HostGone;
+use crate::host::HostError;
 use ottla_core::registry::Version;
 use ottla_types::record::{SchemaContent, StoredSchema};
 use ottla_types::registry::{Compatibility, SchemaGuid, SchemaId, SchemaReference, SchemaType};
@@ -119,8 +119,8 @@ pub struct RegistryError {
     pub message: String,
 }
 
-impl From<HostGone> for RegistryError {
-    fn from(gone: HostGone) -> RegistryError {
+impl From<HostError> for RegistryError {
+    fn from(gone: HostError) -> RegistryError {
         RegistryError { code: RegistryCode::Store, message: gone.to_string() }
     }
 }
