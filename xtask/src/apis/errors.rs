@@ -32,21 +32,21 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// A module of the folder or of `common`: its file, and the files of its own folder.
+    /// A module of the folder or of `common`: its file, and the files below its own folder.
     fn module(&mut self, name: &str) -> Result<(), String> {
         let places = [format!("{name}.rs"), format!("common/{name}.rs")];
         let file = places.iter().map(|place| self.folder.join(place)).find(|file| file.is_file());
         let Some(file) = file.filter(|_| name != "common" && self.seen.insert(name.to_owned())) else {
             return Ok(());
         };
-        let mut files = vec![file];
-        if let Ok(inner) = fs::read_dir(self.folder.join(name)) {
-            files.extend(inner.filter_map(|entry| Some(entry.ok()?.path())));
-        }
-        files.retain(|path: &PathBuf| path.file_name().is_some_and(|name| name != "tests.rs"));
-        for path in files {
-            let text = fs::read_to_string(&path).map_err(|why| format!("{}: {why}", path.display()))?;
-            self.file(&text)?;
+        let mut paths: Vec<PathBuf> = vec![self.folder.join(name), file];
+        while let Some(path) = paths.pop() {
+            if let Ok(inner) = fs::read_dir(&path) {
+                paths.extend(inner.filter_map(|entry| Some(entry.ok()?.path())));
+            } else if path.is_file() && path.file_name().is_some_and(|name| name != "tests.rs") {
+                let text = fs::read_to_string(&path).map_err(|why| format!("{}: {why}", path.display()))?;
+                self.file(&text)?;
+            }
         }
         Ok(())
     }
