@@ -34,8 +34,10 @@ pub const DATA_OBJECTS_LEVEL: i16 = 2;
 pub const SETTINGS_LEVEL: i16 = 3;
 /// The level from which the log holds the schema registry.
 pub const REGISTRY_LEVEL: i16 = 4;
+/// The level from which the log holds imports, and the records of its history.
+pub const HISTORY_LEVEL: i16 = 5;
 /// The highest level that this version can read.
-pub const MAX_LEVEL: i16 = REGISTRY_LEVEL;
+pub const MAX_LEVEL: i16 = HISTORY_LEVEL;
 
 /// How many numbers of data objects one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;

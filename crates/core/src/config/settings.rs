@@ -83,6 +83,8 @@ pub struct Settings {
     pub rewrite_buffer: u64,
     /// `ottla.erase.delay.ms`; none if deleted records are not erased.
     pub erase_delay: Option<Millis>,
+    /// `ottla.history.ms`; none if no history is kept.
+    pub history: Option<Millis>,
     /// `ottla.runs.max`.
     pub runs_max: usize,
     /// `delegation.token.max.lifetime.ms`.
@@ -248,6 +250,7 @@ impl Settings {
             cluster_inline_bytes_per_second: size("ottla.cluster.inline.bytes.per.second"),
             rewrite_buffer: size("ottla.rewrite.buffer.bytes"),
             erase_delay: Some(millis("ottla.erase.delay.ms")).filter(|delay| delay.0 >= 0),
+            history: Some(millis("ottla.history.ms")).filter(|window| window.0 > 0),
             runs_max: count("ottla.runs.max"),
             quota_windows: windows("quota"),
             controller_quota_windows: windows("controller.quota"),

@@ -34,7 +34,8 @@ const LOCAL_PREFIXES: [&str; 16] = [
     "ssl.truststore.type",
 ];
 /// Ottla's own keys tune one node, unless they begin with one of these.
-const SHARED_OWN_PREFIXES: [&str; 4] = ["ottla.allow.", "ottla.clamp.", "ottla.producers.", "ottla.sasl."];
+const SHARED_OWN_PREFIXES: [&str; 5] =
+    ["ottla.allow.", "ottla.clamp.", "ottla.history.", "ottla.producers.", "ottla.sasl."];
 
 /// The shared settings of a node that differ from their defaults. `listeners` has the name and the protocol of each
 /// listener. `digest` hides a secret: it returns the id of its key, a colon, and a keyed digest.
