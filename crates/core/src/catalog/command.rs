@@ -2,8 +2,10 @@
 
 use crate::config::ConfigError;
 use crate::effect::Ticket;
+use crate::memory::NoMemory;
 use ottla_types::TopicId;
 use std::collections::BTreeMap;
+use std::fmt;
 
 /// A topic to be created.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -153,6 +155,34 @@ pub enum TopicError {
     TooManyPartitions(i32),
     /// The stored state has no room for it.
     NoMemory,
+}
+
+impl fmt::Display for TopicError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            TopicError::UnknownName(name) => write!(f, "no topic is named '{name}'"),
+            TopicError::UnknownId(_) => f.write_str("no topic has this id"),
+            TopicError::Exists(name) => write!(f, "topic '{name}' already exists"),
+            TopicError::BadName(why)
+            | TopicError::BadPartitions(why)
+            | TopicError::BadAssignment(why)
+            | TopicError::BadRequest(why) => f.write_str(why),
+            TopicError::BadReplicationFactor(factor) => {
+                write!(f, "replication factor {factor} cannot be met: there is one broker")
+            }
+            TopicError::BadConfig(error) => error.fmt(f),
+            TopicError::NoMemory => NoMemory.fmt(f),
+            TopicError::TooManyPartitions(most) => {
+                write!(
+                    f,
+                    "one request may create {most} partitions in all; send the remaining topics in another"
+                )
+            }
+            TopicError::DeletionDisabled => {
+                f.write_str("topics cannot be deleted here: delete.topic.enable is false")
+            }
+        }
+    }
 }
 
 /// A command for the catalog, with the ticket of its reply.

@@ -1,7 +1,6 @@
 //! Kafka's error codes and messages for refusals of the catalog.
 
 use crate::direct::DirectError;
-use ottla_core::NoMemory;
 use ottla_core::catalog::{TopicError, check_name};
 use ottla_core::config::ConfigError;
 use ottla_wire::ErrorCode;
@@ -9,33 +8,20 @@ use std::fmt;
 
 /// The code and the message for a refusal.
 pub(crate) fn explain(error: &TopicError) -> (ErrorCode, String) {
-    match error {
-        TopicError::UnknownName(name) => {
-            (ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, format!("no topic is named '{name}'"))
-        }
-        TopicError::UnknownId(_) => (ErrorCode::UNKNOWN_TOPIC_ID, "no topic has this id".to_owned()),
-        TopicError::Exists(name) => {
-            (ErrorCode::TOPIC_ALREADY_EXISTS, format!("topic '{name}' already exists"))
-        }
-        TopicError::BadName(why) => (ErrorCode::INVALID_TOPIC_EXCEPTION, why.clone()),
-        TopicError::BadPartitions(why) => (ErrorCode::INVALID_PARTITIONS, why.clone()),
-        TopicError::BadReplicationFactor(factor) => (
-            ErrorCode::INVALID_REPLICATION_FACTOR,
-            format!("replication factor {factor} cannot be met: there is one broker"),
-        ),
-        TopicError::BadAssignment(why) => (ErrorCode::INVALID_REPLICA_ASSIGNMENT, why.clone()),
-        TopicError::BadConfig(error) => (config_code(error), error.to_string()),
-        TopicError::BadRequest(why) => (ErrorCode::INVALID_REQUEST, why.clone()),
-        TopicError::NoMemory => (ErrorCode::POLICY_VIOLATION, NoMemory.to_string()),
-        TopicError::TooManyPartitions(most) => (
-            ErrorCode::POLICY_VIOLATION,
-            format!("one request may create {most} partitions in all; send the remaining topics in another"),
-        ),
-        TopicError::DeletionDisabled => (
-            ErrorCode::TOPIC_DELETION_DISABLED,
-            "topics cannot be deleted here: delete.topic.enable is false".to_owned(),
-        ),
-    }
+    let code = match error {
+        TopicError::UnknownName(_) => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+        TopicError::UnknownId(_) => ErrorCode::UNKNOWN_TOPIC_ID,
+        TopicError::Exists(_) => ErrorCode::TOPIC_ALREADY_EXISTS,
+        TopicError::BadName(_) => ErrorCode::INVALID_TOPIC_EXCEPTION,
+        TopicError::BadPartitions(_) => ErrorCode::INVALID_PARTITIONS,
+        TopicError::BadReplicationFactor(_) => ErrorCode::INVALID_REPLICATION_FACTOR,
+        TopicError::BadAssignment(_) => ErrorCode::INVALID_REPLICA_ASSIGNMENT,
+        TopicError::BadConfig(error) => config_code(error),
+        TopicError::BadRequest(_) => ErrorCode::INVALID_REQUEST,
+        TopicError::NoMemory | TopicError::TooManyPartitions(_) => ErrorCode::POLICY_VIOLATION,
+        TopicError::DeletionDisabled => ErrorCode::TOPIC_DELETION_DISABLED,
+    };
+    (code, error.to_string())
 }
 
 /// The code and the message for a topic whose partitions the client's quota does not allow.
