@@ -170,7 +170,7 @@ fn location(
 fn open_folder(folder: &Path, config: &Config) -> Result<DiskMedium, StartError> {
     if folder.join("meta.properties").exists() {
         let why = "this is a log directory of Apache Kafka, whose files Ottla does not read; choose an empty \
-                   folder with --data, and copy the topics with MirrorMaker";
+                   folder with --data, and copy the running cluster into it with `ottla import kafka`";
         return Err(BadConfig::new(storage_name(config), why).into());
     }
     let medium = DiskMedium::open(&absolute(folder)).map_err(|error| StartError::Folder(error.into()))?;

@@ -3,19 +3,13 @@
 
 use crate::config::{Config, Storage};
 use crate::error::StartError;
+use crate::offline::OfflineLog;
 use crate::storage::first_user::credential;
-use crate::storage::{Environment, NodeHost, start_host, storage_name};
 use ottla_auth::scram::Mechanism;
 use ottla_auth::secret::Secret;
-use ottla_broker::host::{ClusterHost, ReplicaHost, RunningHost};
 use ottla_core::users::{AlterScram, ScramChange};
 use ottla_types::record::{ScramCredential, ScramMechanism};
 use std::path::Path;
-use std::time::{Duration, Instant};
-
-/// How long to wait for the lease of a leader that was killed. It is several times as long as a takeover.
-const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(8);
-const TAKEOVER_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A SCRAM credential to store.
 #[derive(Clone, Debug)]
@@ -42,9 +36,7 @@ pub struct UserView {
 /// The users of a folder or a bucket. No broker can write to it while this exists, and no client can connect.
 #[derive(Debug)]
 pub struct UserFolder {
-    running: Option<RunningHost>,
-    /// The folder or the bucket, for messages.
-    place: String,
+    log: OfflineLog,
 }
 
 impl UserFolder {
@@ -65,14 +57,7 @@ impl UserFolder {
     /// # Errors
     /// A broker runs there, or the data cannot be read.
     pub fn open_storage(config: &Config) -> Result<UserFolder, StartError> {
-        let place = storage_name(config);
-        let running = match start_host(config, &Environment::offline())? {
-            NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) => running,
-            NodeHost::Cluster(ClusterHost::Replica(replica), _) => {
-                take_over(replica).map_err(|source| StartError::Data { place: place.clone(), source })?
-            }
-        };
-        Ok(UserFolder { running: Some(running), place })
+        Ok(UserFolder { log: OfflineLog::open(config)? })
     }
 
     /// Stores a credential; it is durable when this returns.
@@ -99,8 +84,7 @@ impl UserFolder {
     /// # Errors
     /// The log has failed.
     pub async fn users(&self) -> Result<Vec<UserView>, StartError> {
-        let Some(running) = &self.running else { return Ok(Vec::new()) };
-        let look = running.host.read(|shard, _| {
+        let look = self.log.host.read(|shard, _| {
             let view = |(name, credentials): (&str, &std::collections::BTreeMap<_, ScramCredential>)| {
                 let mechanisms = credentials.values().map(|one| (one.mechanism.name(), one.iterations));
                 UserView { name: name.to_owned(), mechanisms: mechanisms.collect() }
@@ -114,31 +98,10 @@ impl UserFolder {
         &self,
         changes: Vec<ScramChange>,
     ) -> Result<ottla_core::users::AlterScramReply, StartError> {
-        let Some(running) = &self.running else { return Ok(Vec::new()) };
-        running.host.submit(AlterScram { changes }).await.map_err(|error| self.gone(error))
+        self.log.host.submit(AlterScram { changes }).await.map_err(|error| self.gone(error))
     }
 
     fn gone(&self, error: ottla_broker::host::HostError) -> StartError {
-        StartError::Data { place: self.place.clone(), source: error.into() }
-    }
-}
-
-/// Follows the log until its leader has been silent for its lease.
-fn take_over(replica: ReplicaHost) -> Result<RunningHost, Box<dyn std::error::Error + Send + Sync>> {
-    let deadline = Instant::now() + TAKEOVER_TIMEOUT;
-    while !replica.thread.is_finished() && Instant::now() < deadline {
-        std::thread::sleep(TAKEOVER_POLL_INTERVAL);
-    }
-    replica.host.stop();
-    let leader = replica.thread.join().map_err(|_| "the thread that follows the log has crashed")??;
-    Ok(leader.ok_or("a node of the cluster is running")?)
-}
-
-impl Drop for UserFolder {
-    fn drop(&mut self) {
-        if let Some(RunningHost { host, thread, .. }) = self.running.take() {
-            host.stop();
-            drop(thread.join());
-        }
+        StartError::Data { place: self.log.place.clone(), source: error.into() }
     }
 }
