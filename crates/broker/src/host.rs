@@ -12,6 +12,7 @@ mod events;
 mod following;
 mod former_leaders;
 mod housekeeping;
+mod import;
 mod leader;
 mod live_access;
 mod live_settings;
@@ -51,6 +52,7 @@ mod sync {
 pub use clock::SkippedTime;
 pub use driven::{DrivenHost, DrivenNode, DrivenReplica, drive, drive_on_bucket};
 pub use following::{ClusterHost, ReplicaHost, start_on_bucket};
+pub use import::{imported_record, marker_of};
 pub use machine::{HostOptions, RunningHost, StartError, start, start_ahead};
 pub use replica::replay;
 pub use restore::import_data_objects;
@@ -107,6 +109,8 @@ enum Message {
     Read(ReadShard, TraceNotes),
     ReadCatalog(ReadShard, TraceNotes),
     Peek(PeekShard),
+    /// Asks whether the tail is within its bound.
+    TailRoom(oneshot::Sender<Result<bool, NoRoom>>),
     Durable(LogPosition),
     LogFailed(String),
     Snapshot(oneshot::Sender<()>),

@@ -10,7 +10,7 @@ use crate::protocol::{apis, decode, encode, errors, explain, site, tap};
 use crate::records::{consume, produce};
 use crate::serve::show_config;
 use crate::storage::{backup, bucket, cost, log, restore};
-use crate::{demo, serve};
+use crate::{demo, import, serve};
 use clap::builder::{PathBufValueParser, TypedValueParser, ValueParser};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::ffi::OsString;
@@ -67,6 +67,7 @@ enum Command {
     Demo(demo::Demo),
     Health(health::Health),
     Config(Box<show_config::ShowConfig>),
+    Import(Box<import::Import>),
     Backup(backup::Backup),
     Restore(restore::RestoreCommand),
     Bucket(bucket::Bucket),
@@ -155,6 +156,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Demo(command) => command.run(out).await,
             Command::Health(command) => command.run(out),
             Command::Config(command) => command.run(out),
+            Command::Import(command) => command.run(out).await,
             Command::Backup(command) => command.run(out),
             Command::Restore(command) => command.run(out),
             Command::Bucket(command) => command.run(out).await,
@@ -183,10 +185,11 @@ mod tests {
         _command: Command,
     }
 
-    /// The commands that need no cluster.
+    /// The commands that need no cluster, or name it by an argument.
     const ALONE: &[&str] = &[
         "ottla health",
         "ottla config",
+        "ottla import kafka",
         "ottla backup",
         "ottla restore",
         "ottla bucket probe",

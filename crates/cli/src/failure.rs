@@ -13,6 +13,7 @@ pub(crate) struct Failure {
     remedy: Option<String>,
     code: Option<ErrorCode>,
     quiet: bool,
+    is_outage: bool,
     status: u8,
 }
 
@@ -29,7 +30,14 @@ const UNREADABLE: u8 = 2;
 
 impl Failure {
     pub(crate) fn new(what: impl Into<String>) -> Failure {
-        Failure { what: what.into(), remedy: None, code: None, quiet: false, status: FAILED }
+        Failure {
+            what: what.into(),
+            remedy: None,
+            code: None,
+            quiet: false,
+            is_outage: false,
+            status: FAILED,
+        }
     }
 
     /// The command found faults in its input.
@@ -108,6 +116,11 @@ impl Failure {
     pub(crate) fn is_quiet(&self) -> bool {
         self.quiet
     }
+
+    /// Whether the cluster, or a part of it, did not answer. The same command may succeed later.
+    pub(crate) fn is_outage(&self) -> bool {
+        self.is_outage
+    }
 }
 
 impl fmt::Display for Failure {
@@ -158,7 +171,9 @@ impl From<SalvageError> for Failure {
 
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Failure {
-        let failure = Failure { code: error.code(), ..Failure::new(sentence(&error)) };
+        let is_outage = error.is_retriable()
+            || matches!(error, ClientError::Unreachable { .. } | ClientError::Timeout { .. });
+        let failure = Failure { code: error.code(), is_outage, ..Failure::new(sentence(&error)) };
         match remedy(&error) {
             Some(remedy) => failure.remedy(remedy),
             None => failure,

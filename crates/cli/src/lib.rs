@@ -11,6 +11,7 @@ mod commands;
 mod connection;
 mod demo;
 mod failure;
+mod import;
 mod json_text;
 mod output;
 mod protocol;

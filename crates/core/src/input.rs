@@ -6,6 +6,7 @@ use crate::delegation_tokens::{self, DelegationTokenCommand};
 use crate::effect::Ticket;
 use crate::groups::share::{self, ShareCommand};
 use crate::groups::{self, GroupCommand};
+use crate::import::{self, ImportCommand};
 use crate::nodes::{self, NodeCommand};
 use crate::offsets::{self, OffsetCommand};
 use crate::partitions::{self, PartitionCommand};
@@ -42,6 +43,8 @@ pub enum Input {
     Quotas(QuotaCommand),
     /// A command for delegation tokens.
     DelegationTokens(DelegationTokenCommand),
+    /// A command of an import.
+    Import(ImportCommand),
     /// A command for the nodes of a cluster.
     Nodes(NodeCommand),
     /// A command for the schema registry.
@@ -126,6 +129,10 @@ commands! {
         delegation_tokens::CreateToken -> CreateTokenReply,
         delegation_tokens::RenewToken -> RenewTokenReply,
         delegation_tokens::ExpireToken -> ExpireTokenReply,
+    }
+    Import(ImportCommand) {
+        import::ImportRecords -> ImportReply,
+        import::FinishImport -> ImportReply,
     }
     Nodes(NodeCommand) {
         nodes::DeclareSettings -> DeclareSettingsReply,

@@ -24,6 +24,7 @@ pub mod delegation_tokens;
 mod effect;
 pub mod groups;
 mod hash;
+pub mod import;
 mod input;
 mod memory;
 pub mod nodes;

@@ -214,7 +214,7 @@ impl Partitions {
             PartitionRecord::MarkerAppended(MarkerAppended { partition, marker, offset }) => {
                 self.apply_marker(at.position, *partition, marker, *offset);
             }
-            PartitionRecord::LogStartMoved(moved) => self.apply_log_start(moved),
+            PartitionRecord::LogStartMoved(moved) => self.apply_log_start(at.position, moved),
             PartitionRecord::ProducersExpired(expired) => self.apply_expired(expired),
             PartitionRecord::PartsInstalled(installed) => self.apply_installed(installed),
             PartitionRecord::BatchesAdopted(adopted) => self.apply_adopted(adopted),
@@ -286,8 +286,12 @@ impl Partitions {
         self.pending.push_back(Pending { position, partition: at, end: partition.next_offset() });
     }
 
-    fn apply_log_start(&mut self, moved: &LogStartMoved) {
+    fn apply_log_start(&mut self, position: LogPosition, moved: &LogStartMoved) {
         let Some(partition) = self.table.get_mut(moved.partition) else { return };
+        // An imported partition may begin after its end.
+        if moved.log_start > partition.next_offset() {
+            self.pending.push_back(Pending { position, partition: moved.partition, end: moved.log_start });
+        }
         let dropped = partition.apply_log_start(moved.log_start);
         self.release(&dropped);
     }
@@ -382,7 +386,8 @@ impl Partitions {
         let mut advanced = Vec::new();
         while let Some(pending) = self.pending.pop_front_if(|pending| pending.position < durable) {
             let Some(partition) = self.table.get_mut(pending.partition) else { continue };
-            if partition.advance(pending.end) {
+            // An import may delete a topic and create it again with the same id.
+            if partition.advance(pending.end.min(partition.next_offset())) {
                 advanced.push(pending.partition);
             }
         }

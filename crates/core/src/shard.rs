@@ -9,6 +9,7 @@ use crate::config::Settings;
 use crate::delegation_tokens::DelegationTokens;
 use crate::effect::{Effects, RecordPosition, TicketId};
 use crate::groups::Groups;
+use crate::import::{self, Import};
 use crate::input::Input;
 use crate::memory::{Room, StateBytes};
 use crate::nodes::{Nodes, REGISTRY_LEVEL};
@@ -36,6 +37,7 @@ pub struct Shard {
     pub(crate) users: Users,
     pub(crate) quotas: Quotas,
     pub(crate) delegation_tokens: DelegationTokens,
+    pub(crate) import: Import,
     pub(crate) nodes: Nodes,
     pub(crate) registry: Schemas,
     pub(crate) reach: Reach,
@@ -62,6 +64,7 @@ impl Shard {
             users: Users::default(),
             quotas: Quotas::default(),
             delegation_tokens: DelegationTokens::default(),
+            import: Import::default(),
             nodes: Nodes::default(),
             registry: Schemas::default(),
             catalog: Catalog::new(settings),
@@ -158,6 +161,14 @@ impl Shard {
                 self.delegation_tokens.remove_of_users(&self.users.deleted_by(&command), out);
                 self.users.step(command, out);
             }
+            Input::Import(command) => {
+                let others = import::Others {
+                    partitions: &self.partitions,
+                    next_producer_id: self.transactions.next_producer_id(),
+                    wall: self.wall(now),
+                };
+                self.import.step(command, others, out);
+            }
             Input::Quotas(command) => self.quotas.step(command, out),
             Input::Nodes(command) => self.nodes.step(command, self.catalog.settings().node_id, out),
             Input::Registry(command) => self.registry.step(command, self.nodes.allows(REGISTRY_LEVEL), out),
@@ -193,6 +204,7 @@ impl Shard {
             }
             LogRecord::Acls(record) => self.acls.apply(record),
             LogRecord::Users(record) => self.users.apply(record),
+            LogRecord::Import(record) => self.import.apply(record),
             LogRecord::Quotas(record) => self.quotas.apply(record),
             LogRecord::DelegationTokens(record) => self.delegation_tokens.apply(record),
             LogRecord::Nodes(record) => self.nodes.apply(record),
@@ -269,6 +281,11 @@ impl Shard {
         &self.delegation_tokens
     }
 
+    /// The import that has filled the log, if one has.
+    pub fn import(&self) -> &Import {
+        &self.import
+    }
+
     /// The nodes that share the log.
     pub fn nodes(&self) -> &Nodes {
         &self.nodes
@@ -310,7 +327,7 @@ impl Shard {
     /// The partitions of compacted topics that are due, the dirtiest first, as many as one job takes; then by class and
     /// partition. Partitions in `aside` are passed over.
     pub fn plan_compaction(&self, now: Millis, aside: &BTreeSet<TopicPartition>) -> Vec<Compactable> {
-        if !self.catalog.settings().cleaner_enable {
+        if !self.catalog.settings().cleaner_enable || self.import.is_unfinished() {
             return Vec::new();
         }
         compaction::plan(self.wall(now), (&self.catalog, &self.partitions), aside)

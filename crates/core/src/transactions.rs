@@ -105,6 +105,11 @@ impl Transactions {
         self.open.len()
     }
 
+    /// The first producer id outside all reserved blocks.
+    pub fn next_producer_id(&self) -> ottla_types::ProducerId {
+        self.ids.reserved
+    }
+
     /// How many transactional ids are known.
     pub fn count(&self) -> usize {
         self.table.len()

@@ -6,6 +6,7 @@ mod access;
 mod catalog;
 mod field;
 mod group;
+mod import;
 mod node;
 mod offsets;
 mod partition;
@@ -81,6 +82,7 @@ kinds! {
     20 0 PartsInstalled = Partitions(PartitionRecord::PartsInstalled);
     21 0 BatchesAdopted = Partitions(PartitionRecord::BatchesAdopted);
     22 0 BatchReferenced = Partitions(PartitionRecord::BatchReferenced);
+    23 0 ImportUpdated = Import;
     24 0 LevelRaised = Nodes(NodeRecord::LevelRaised);
     25 0 ObjectsReserved = Nodes(NodeRecord::ObjectsReserved);
     26 0 SettingsAccepted = Nodes(NodeRecord::SettingsAccepted);

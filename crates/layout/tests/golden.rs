@@ -482,6 +482,13 @@ fn placements() -> Vec<LogRecord> {
     vec![
         BatchesAdopted { partition: partition(1), end: Offset(100), segment_bytes: 128 << 20 }.into(),
         BatchReferenced { batch: BatchAppended { payload: Bytes::new(), ..batch() }, address }.into(),
+        ImportUpdated {
+            stage: ImportStage::Closing,
+            topics: Some("t.*".to_owned()),
+            caught_up: Millis(7),
+            late_topics: vec!["t".to_owned()],
+        }
+        .into(),
         LevelRaised { level: 2 }.into(),
         ObjectsReserved { next: 0x2_0000 }.into(),
         SettingsAccepted {

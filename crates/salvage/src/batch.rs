@@ -32,7 +32,7 @@ pub(crate) fn check_batch(record: &BatchAppended, bytes: &Bytes) -> Result<(), S
 /// Compares the header of a batch with the row of a snapshot that refers to it.
 pub(crate) fn check_reference(stored: &StoredBatch, size: u32, head: &[u8]) -> Result<(), String> {
     if head.is_empty() {
-        return Err("the file is missing or ends before this offset this offset".to_owned());
+        return Err("the file is missing or ends before this offset".to_owned());
     }
     let header = BatchHeader::parse(head).map_err(|error| error.to_string())?;
     let found = (header.base_offset, header.last_offset(), header.size());

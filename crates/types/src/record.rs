@@ -11,6 +11,7 @@ mod catalog;
 mod consumer_group;
 mod delegation_token;
 mod group;
+mod import;
 mod node;
 mod offsets;
 mod partition;
@@ -32,6 +33,7 @@ pub use consumer_group::{
 };
 pub use delegation_token::{DelegationToken, DelegationTokenRecord, DelegationTokensRemoved};
 pub use group::{ClassicGroupUpdated, ClassicMember, GroupDeleted, GroupRecord};
+pub use import::{ImportStage, ImportUpdated};
 pub use node::{
     LevelRaised, Node, NodeAddress, NodeRecord, ObjectsReserved, SettingsAccepted, SharedSettings,
 };
@@ -85,6 +87,8 @@ pub enum LogRecord {
     Quotas(QuotaRecord),
     /// Of delegation tokens.
     DelegationTokens(DelegationTokenRecord),
+    /// Of the import of another cluster.
+    Import(ImportUpdated),
     /// Of the nodes of a cluster.
     Nodes(NodeRecord),
     /// Of the schema registry.
@@ -96,6 +100,12 @@ pub enum LogRecord {
 impl From<SnapshotReached> for LogRecord {
     fn from(reached: SnapshotReached) -> LogRecord {
         LogRecord::SnapshotReached(reached)
+    }
+}
+
+impl From<ImportUpdated> for LogRecord {
+    fn from(import: ImportUpdated) -> LogRecord {
+        LogRecord::Import(import)
     }
 }
 

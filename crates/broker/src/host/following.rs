@@ -2,6 +2,7 @@
 //! thread reads the log until the node takes over.
 
 use super::clock::{Clock, SkippedTime};
+use super::import::check_servable;
 use super::machine::{HostOptions, RunningHost, StartError, launch};
 use super::replica::{Replica, replay};
 use super::{Backend, Host};
@@ -80,6 +81,7 @@ fn check_fit(shard: &Shard, shared: Option<&SharedSettings>) -> Result<(), Start
         return Err(StartError::Settings(why));
     }
     let Some(shared) = shared else { return Ok(()) };
+    check_servable(shard)?;
     check_settings(shard.nodes().accepted_settings(), shared)
         .map_err(|why| StartError::Settings(why.to_string()))
 }

@@ -68,6 +68,7 @@ impl LiveAccess {
             | LogRecord::Transactions(_)
             | LogRecord::Groups(_)
             | LogRecord::Offsets(_)
+            | LogRecord::Import(_)
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)

@@ -6,6 +6,7 @@ use super::deferred::DeferredCommands;
 use super::erasure::{Erasure, mark_of};
 use super::events::EventLog;
 use super::housekeeping::Housekeeping;
+use super::import::check_servable;
 use super::live_settings::LiveSettings;
 use super::lock::{self, MachineLock, Run};
 use super::mailbox::{Inbox, Mailbox, Wakeup, mailbox};
@@ -196,6 +197,9 @@ pub(super) fn prepare(
         on_failure: Box::new(move |why| failed.report(Message::LogFailed(why.to_string()))),
     };
     let OpenLog { log, recovery: recovered } = open(&mut shard, hooks)?;
+    if !options.log.is_offline {
+        check_servable(&shard)?;
+    }
     let (failure, failure_seen) = watch::channel(None);
     let metrics = Arc::new(Metrics::new());
     let threads = options.log.threads;
@@ -342,6 +346,7 @@ impl Machine {
             Message::Read(look, traced) => self.read(now, look, traced, None),
             Message::ReadCatalog(look, traced) => self.read(now, look, traced, Some(self.catalog_end)),
             Message::Peek(look) => look(&self.shard, now, &mut self.watchers),
+            Message::TailRoom(caller) => drop(caller.send(self.tail_has_room(now))),
             Message::Durable(position) => self.became_durable(now, position),
             Message::Snapshot(done) => self.housekeeping.begin_snapshot(&self.shard, &self.log, Some(done)),
             Message::SnapshotPiece => self.housekeeping.next_piece(&self.shard, &self.log),

@@ -51,6 +51,8 @@ impl Machine {
         } else if !self.is_offline {
             self.run_timers(now);
             self.rewrite(now);
+        } else if self.shard.import().is_unfinished() {
+            self.rewrite(now);
         }
         self.log.kick();
         let _timer = StallTimer::start("state machine: beginning a snapshot");

@@ -93,6 +93,7 @@ impl Watchers {
             | LogRecord::Offsets(_)
             | LogRecord::Acls(_)
             | LogRecord::Users(_)
+            | LogRecord::Import(_)
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)

@@ -230,7 +230,7 @@ impl Metrics {
             }
             LogRecord::Partitions(_) | LogRecord::Transactions(_) | LogRecord::Catalog(_) => {}
             LogRecord::Groups(_) | LogRecord::Offsets(_) | LogRecord::SnapshotReached(_) => {}
-            LogRecord::Acls(_) | LogRecord::Users(_) | LogRecord::Quotas(_) => {}
+            LogRecord::Acls(_) | LogRecord::Users(_) | LogRecord::Quotas(_) | LogRecord::Import(_) => {}
             LogRecord::DelegationTokens(_) | LogRecord::Nodes(_) | LogRecord::Registry(_) => {}
         }
     }

@@ -54,6 +54,10 @@ impl OpenTransactions {
         self.settling.insert((first, marker));
     }
 
+    pub(super) fn forget(&mut self, first: Offset, producer: ProducerId) {
+        self.open.remove(&(first, producer));
+    }
+
     /// Everything below `end` is durable.
     pub(super) fn settle(&mut self, end: Offset) {
         self.settling.retain(|(_, marker)| *marker >= end);

@@ -202,7 +202,13 @@ impl Partition {
     }
 
     pub(crate) fn apply_expired(&mut self, producers: &[ProducerId]) {
-        producers.iter().for_each(|id| self.producers.forget(*id));
+        for id in producers {
+            // Only an import forgets a producer with an open transaction.
+            if let Some(first_offset) = self.producers.get(*id).and_then(|state| state.transaction_start) {
+                self.open.forget(first_offset, *id);
+            }
+            self.producers.forget(*id);
+        }
     }
 
     /// Everything below `end` is durable. True if that is news.

@@ -119,6 +119,7 @@ impl Shard {
                 self.transactions.snapshot_ids(rows);
                 self.acls.snapshot(rows);
                 self.users.snapshot(rows);
+                self.import.snapshot(rows);
                 self.quotas.snapshot(rows);
                 self.delegation_tokens.snapshot(rows);
                 self.nodes.snapshot(rows);
@@ -143,6 +144,7 @@ impl Shard {
 fn weight(row: &LogRecord) -> usize {
     match row {
         LogRecord::Catalog(_)
+        | LogRecord::Import(_)
         | LogRecord::Quotas(_)
         | LogRecord::Nodes(_)
         | LogRecord::DelegationTokens(_)

@@ -1,0 +1,154 @@
+//! `--finish`: proves that the source is at rest and that the copy equals it, and makes the copy servable.
+//!
+//! Groups and transactions are read between two looks at the ends of all partitions. If no end has moved, they belong
+//! to the same moment as the records. `--force` does not waive that: it could tear a transaction.
+
+use super::Importer;
+use super::groups::OffsetRead;
+use super::report::some_of;
+use super::transactions::{self, SourceTransaction};
+use super::verify::Verification;
+use crate::failure::Failure;
+use ottla_client::{Isolation, Start};
+use ottla_core::Shard;
+use ottla_core::import::{FinishImport, open_transactions};
+use ottla_types::ProducerId;
+use ottla_types::record::ImportStage;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A transaction without a marker in a partition of the copy.
+struct OpenPartition {
+    producer_id: ProducerId,
+    topic: String,
+    partition: i32,
+    first_offset: i64,
+}
+
+impl Importer {
+    pub(super) async fn finish(&mut self, depth: Verification, force: bool) -> Result<(), Failure> {
+        self.verify(depth).await?;
+        let client = &self.source.client;
+        let listed = client.retrying("the transactional ids", || transactions::list(client)).await;
+        let transactions = self.report.optional("the transactional ids", listed)?.unwrap_or_default();
+        let open_partitions = self.target.read(open_partitions).await?;
+        let open = self.name_open(&transactions, &open_partitions)?;
+        let read = if force || !open.is_empty() { OffsetRead::All } else { OffsetRead::Stable };
+        let active = self.copy_groups(read).await?;
+        let undecidable = self.find_lost_marker(&open_partitions).await?;
+        let written = self.written_topics().await?;
+
+        let mut obstacles = Vec::new();
+        for (what, names, counts) in [
+            ("topics that are being written", &written, true),
+            ("open transactions", &open, !force),
+            ("active groups", &active, !force),
+        ] {
+            if counts && !names.is_empty() {
+                obstacles.push(format!("{what}: {}", some_of(names)));
+            }
+        }
+        if let Some(topic) = undecidable.filter(|_| written.is_empty()) {
+            let what = format!(
+                "the source has compacted the end of a transaction in topic {topic:?} away before it was copied"
+            );
+            return Err(Failure::new(what).remedy(format!("Run again with --recopy {topic}.")));
+        }
+        if !obstacles.is_empty() {
+            return Err(Failure::new(format!("the source has {}", obstacles.join("; "))).remedy(
+                "Stop its clients and run --finish again. If only groups and transactions remain, --force ignores the \
+                 groups and aborts the transactions in the copy.",
+            ));
+        }
+        let now = self.target.wall().await?;
+        self.target.append(transactions.iter().map(|one| one.to_record(now)).collect()).await?;
+        self.report.aborted = open;
+        self.report.active_groups = active;
+        self.close().await
+    }
+
+    /// The last step, which needs nothing of the source.
+    pub(super) async fn close(&mut self) -> Result<(), Failure> {
+        if self.state.stage != ImportStage::Finished {
+            self.target.accepted(self.target.submit(FinishImport).await?)?;
+            self.state.stage = ImportStage::Finished;
+            self.target.snapshot().await?;
+        }
+        Ok(())
+    }
+
+    /// The open transactions that concern the chosen topics.
+    fn name_open(
+        &self,
+        transactions: &[SourceTransaction],
+        open: &[OpenPartition],
+    ) -> Result<Vec<String>, Failure> {
+        let unnamed = |one: &OpenPartition| {
+            format!("producer {} in {}-{}", one.producer_id.0, one.topic, one.partition)
+        };
+        let mut names: BTreeMap<_, _> = open.iter().map(|one| (one.producer_id, unnamed(one))).collect();
+        for transaction in transactions.iter().filter(|transaction| transaction.is_open()) {
+            if self.source.pattern().is_some() && !names.contains_key(&transaction.producer_id) {
+                continue;
+            }
+            if transaction.is_committing() {
+                return Err(Failure::new(format!(
+                    "the source is committing transaction {:?}",
+                    transaction.id
+                ))
+                .remedy("Stop its clients and run --finish again."));
+            }
+            names.insert(transaction.producer_id, transaction.id.clone());
+        }
+        Ok(names.into_values().collect())
+    }
+
+    /// A topic with a transaction that is open in the copy and decided in the source.
+    async fn find_lost_marker(&self, open: &[OpenPartition]) -> Result<Option<String>, Failure> {
+        for one in open {
+            let client = &self.source.client;
+            let stable = client
+                .start_offsets(&one.topic, &[one.partition], Start::Latest, Isolation::ReadCommitted)
+                .await?;
+            if stable.values().any(|stable| *stable > one.first_offset) {
+                return Ok(Some(one.topic.clone()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The topics of the source that the copy lacks, or lacks records of.
+    async fn written_topics(&self) -> Result<Vec<String>, Failure> {
+        let topics = self.source.topics().await?;
+        let behind = self.target.read(move |shard| {
+            let end = |name, index| {
+                Some(shard.partitions().get(shard.catalog().partition_named(name, index)?)?.next_offset().0)
+            };
+            let mut behind = BTreeSet::new();
+            for source in &topics {
+                if source
+                    .offsets
+                    .iter()
+                    .any(|(index, offsets)| end(&source.topic.name, *index) != Some(offsets.end))
+                {
+                    behind.insert(source.topic.name.clone());
+                }
+            }
+            Vec::from_iter(behind)
+        });
+        behind.await
+    }
+}
+
+fn open_partitions(shard: &Shard) -> Vec<OpenPartition> {
+    let mut open = Vec::new();
+    for (at, partition) in shard.partitions().iter() {
+        let Some(topic) = shard.catalog().topic(at.topic) else { continue };
+        open.extend(open_transactions(partition).map(|producer| OpenPartition {
+            producer_id: producer.producer_id,
+            topic: topic.name.clone(),
+            partition: at.partition,
+            first_offset: producer.transaction_start.unwrap_or_default().max(partition.log_start()).0,
+        }));
+    }
+    open
+}
