@@ -221,6 +221,7 @@ fn a_copy_that_misses_a_tombstone_says_so_until_it_is_copied_again() {
     for _ in 0..2 {
         assert_eq!(step.import("--verify all")["late_topics"], json!(["t"]));
     }
+    step.refuses("--finish", "may keep deleted keys");
     assert_eq!(step.import("--recopy t")["late_topics"], json!([]));
     assert_eq!(step.assert_same_records(&step.finish(), "t"), 2);
 }

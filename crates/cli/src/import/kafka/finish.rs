@@ -3,18 +3,18 @@
 //! Groups and transactions are read between two looks at the ends of all partitions. If no end has moved, they belong
 //! to the same moment as the records. `--force` does not waive that: it could tear a transaction.
 
-use super::Importer;
 use super::groups::OffsetRead;
 use super::report::some_of;
 use super::transactions::{self, SourceTransaction};
 use super::verify::Verification;
+use super::{Importer, topics};
 use crate::failure::Failure;
 use ottla_client::{Isolation, Start};
 use ottla_core::Shard;
 use ottla_core::import::{FinishImport, open_transactions};
 use ottla_types::ProducerId;
 use ottla_types::record::ImportStage;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// A transaction without a marker in a partition of the copy.
 struct OpenPartition {
@@ -26,6 +26,11 @@ struct OpenPartition {
 
 impl Importer {
     pub(super) async fn finish(&mut self, depth: Verification, force: bool) -> Result<(), Failure> {
+        if let (Some(first), false) = (self.state.late_topics.first(), force) {
+            let late = some_of(&self.state.late_topics);
+            return Err(Failure::new(format!("the copy may keep deleted keys or aborted records of {late}"))
+                .remedy(format!("Copy each again, as with --recopy {first}, or accept that with --force.")));
+        }
         self.verify(depth).await?;
         let client = &self.source.client;
         let listed = client.retrying("the transactional ids", || transactions::list(client)).await;
@@ -118,24 +123,13 @@ impl Importer {
 
     /// The topics of the source that the copy lacks, or lacks records of.
     async fn written_topics(&self) -> Result<Vec<String>, Failure> {
-        let topics = self.source.topics().await?;
-        let behind = self.target.read(move |shard| {
-            let end = |name, index| {
-                Some(shard.partitions().get(shard.catalog().partition_named(name, index)?)?.next_offset().0)
-            };
-            let mut behind = BTreeSet::new();
-            for source in &topics {
-                if source
-                    .offsets
-                    .iter()
-                    .any(|(index, offsets)| end(&source.topic.name, *index) != Some(offsets.end))
-                {
-                    behind.insert(source.topic.name.clone());
-                }
-            }
-            Vec::from_iter(behind)
+        let copies = self.target.read(topics::of_copy).await?;
+        let mut topics = self.source.topics().await?;
+        topics.retain(|source| {
+            let end = |index: i32| Some(copies.get(&source.topic.name)?.end(index)?.0);
+            source.offsets.iter().any(|(index, offsets)| end(*index) != Some(offsets.end))
         });
-        behind.await
+        Ok(topics.iter().map(|source| source.topic.name.clone()).collect())
     }
 }
 

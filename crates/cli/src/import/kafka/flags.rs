@@ -42,7 +42,7 @@ pub(crate) struct ImportKafka {
     /// Catch up a last time, and let `ottla serve` serve the copy. The source's clients must have stopped.
     #[arg(long)]
     pub(super) finish: bool,
-    /// Finish although groups are active, and abort open transactions in the copy.
+    /// Finish although groups are active or the copy has lagged too long, and abort open transactions in the copy.
     #[arg(long, requires = "finish")]
     pub(super) force: bool,
     /// Say what would be copied and what would not. Nothing is written.

@@ -1,14 +1,17 @@
 //! Copies the positions of groups. Members do not move: they join again.
 
+use super::Importer;
 use super::source::check;
-use super::{Importer, topics};
+use super::topics::{self, CopyTopic};
 use crate::failure::Failure;
 use ottla_client::{Client, ClientError, CommittedOffset as SourceOffset, Coordinator, GroupOffset};
 use ottla_core::Shard;
+use ottla_core::catalog::OFFSETS_TOPIC;
 use ottla_core::groups::share::SetStartOffsets;
 use ottla_core::offsets::OffsetLookup;
 use ottla_types::record::{CommittedOffset, GroupDeleted, LogRecord, OffsetsCommitted};
 use ottla_types::{Millis, Offset, TopicPartition};
+use ottla_wire::ErrorCode;
 use ottla_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as ShareQuery;
 use ottla_wire::messages::list_groups_response::ListedGroup;
 use ottla_wire::messages::{DescribeShareGroupOffsetsRequest, ListGroupsRequest};
@@ -41,7 +44,7 @@ impl Importer {
         let client = &self.source.client;
         let topics = self.target.read(topics::of_copy).await?;
         let of_copy = |SourceOffset { offset, metadata }| {
-            let topic = topics.get(&offset.topic).filter(|topic| offset.partition < topic.partitions)?;
+            let topic = topics.get(&offset.topic).filter(|topic| topic.end(offset.partition).is_some())?;
             Some((
                 TopicPartition { topic: topic.id, partition: offset.partition },
                 (Offset(offset.offset), metadata),
@@ -52,7 +55,11 @@ impl Importer {
         for (id, group) in client.retrying("the groups of the source", || list(client)).await? {
             let is_share = group.group_type.eq_ignore_ascii_case("share");
             let offsets = match is_share {
-                true => client.retrying("the offsets of a share group", || share_offsets(client, &id)).await,
+                true => {
+                    client
+                        .retrying("the offsets of a share group", || share_offsets(client, &id, &topics))
+                        .await
+                }
                 false => client.committed_so_far(&id).await,
             };
             let offsets = self.report.optional(&format!("group {id:?}"), offsets)?.unwrap_or_default();
@@ -140,15 +147,14 @@ async fn list(client: &Client) -> Result<BTreeMap<String, ListedGroup>, ClientEr
     }
     // No broker lists a group whose coordinator is absent or has moved meanwhile.
     if before.iter().any(|(leader, _)| *leader < 0) || before != coordinators(client).await? {
-        check(ottla_wire::ErrorCode::COORDINATOR_NOT_AVAILABLE.0, "ListGroups", || "the groups".to_owned())?;
+        check(ErrorCode::COORDINATOR_NOT_AVAILABLE.0, "ListGroups", || "the groups".to_owned())?;
     }
     Ok(groups)
 }
 
 /// The leader and its epoch of each partition of the offsets topic, if the user may see it.
 async fn coordinators(client: &Client) -> Result<Vec<(i32, i32)>, ClientError> {
-    let topic =
-        client.topics().await?.into_iter().find(|topic| topic.name == ottla_core::catalog::OFFSETS_TOPIC);
+    let topic = client.topics().await?.into_iter().find(|topic| topic.name == OFFSETS_TOPIC);
     Ok(topic
         .iter()
         .flat_map(|topic| topic.partitions.values())
@@ -156,7 +162,11 @@ async fn coordinators(client: &Client) -> Result<Vec<(i32, i32)>, ClientError> {
         .collect())
 }
 
-async fn share_offsets(client: &Client, id: &str) -> Result<Vec<SourceOffset>, ClientError> {
+async fn share_offsets(
+    client: &Client,
+    id: &str,
+    copies: &BTreeMap<String, CopyTopic>,
+) -> Result<Vec<SourceOffset>, ClientError> {
     let check = |code| check(code, "DescribeShareGroupOffsets", || format!("group {id:?}"));
     let groups = vec![ShareQuery { group_id: id.into(), topics: None, ..Default::default() }];
     let request = DescribeShareGroupOffsetsRequest { groups, ..Default::default() };
@@ -168,7 +178,13 @@ async fn share_offsets(client: &Client, id: &str) -> Result<Vec<SourceOffset>, C
         for row in &topic.partitions {
             check(row.error_code)?;
             let topic = topic.topic_name.to_string();
-            let offset = GroupOffset { topic, partition: row.partition_index, offset: row.start_offset };
+            // Kafka's start offset may lie before records that are acknowledged. Without lag, all of the copy are.
+            let end = copies
+                .get(&topic)
+                .and_then(|copy| copy.end(row.partition_index))
+                .filter(|_| row.lag == 0 && row.start_offset >= 0);
+            let start = end.map_or(row.start_offset, |end| end.0.max(row.start_offset));
+            let offset = GroupOffset { topic, partition: row.partition_index, offset: start };
             offsets.push(SourceOffset { offset, metadata: String::new() });
         }
     }

@@ -18,14 +18,24 @@ const TOPICS_AT_ONCE: usize = 100;
 /// A topic of the copy.
 pub(super) struct CopyTopic {
     pub(super) id: TopicId,
-    pub(super) partitions: i32,
+    /// The next offset of each partition.
+    ends: Vec<Offset>,
+}
+
+impl CopyTopic {
+    pub(super) fn end(&self, partition: i32) -> Option<Offset> {
+        self.ends.get(usize::try_from(partition).ok()?).copied()
+    }
 }
 
 pub(super) fn of_copy(shard: &Shard) -> BTreeMap<String, CopyTopic> {
-    let topics = shard.catalog().topics();
-    topics
-        .map(|topic| (topic.name.clone(), CopyTopic { id: topic.id, partitions: topic.partitions }))
-        .collect()
+    let topics = shard.catalog().topics().map(|topic| {
+        let end = |partition| {
+            Some(shard.partitions().get(TopicPartition { topic: topic.id, partition })?.next_offset())
+        };
+        (topic.name.clone(), CopyTopic { id: topic.id, ends: (0..topic.partitions).map_while(end).collect() })
+    });
+    topics.collect()
 }
 
 /// Removes topics from the copy.
@@ -108,7 +118,7 @@ impl Importer {
             .remedy(format!("Run again with --recopy {name}.")));
         }
         let partitions = source.offsets.len() as i32;
-        if partitions > copy.partitions {
+        if source.offsets.len() > copy.ends.len() {
             let command = CreatePartitions { topics: vec![(name.clone(), partitions)], validate_only: false };
             self.target.submit(command).await?.pop().transpose().map_err(|error| refused(name, &error))?;
         }
