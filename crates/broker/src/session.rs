@@ -10,9 +10,11 @@ use crate::net::ResponseBudget;
 use crate::observe::telemetry::{ClientIdentity, ConnectionRef};
 use crate::peers::forwarding::{ForwardedClient, LeaderRoute, Upstream};
 use crate::quota::Client;
+use crate::security::audit;
 use crate::security::caller::Caller;
 use crate::security::listeners::{AdvertisedAddress, Listener};
 use crate::security::login::{Login, SaslMechanism};
+use ottla_core::{Attributed, Author};
 use ottla_sync::Mutex;
 use ottla_wire::{Text, Uuid};
 use std::net::{IpAddr, SocketAddr};
@@ -104,13 +106,28 @@ impl Session {
         self.login.as_ref().map_or_else(|| self.origin.as_ref()?.mechanism, |login| login.mechanism())
     }
 
-    /// Notes a commit of offsets from outside a group. Returns whether it follows a recent one for the same group.
-    pub(crate) fn continues_commits(&self, group_id: &str) -> bool {
-        let mut last = self.last_commit.lock();
+    /// The client, for the notes of its destructive changes.
+    pub(crate) fn author(&self) -> Author {
+        let Caller { principal, host, .. } = self.caller();
+        Author { principal: principal.into(), host: host.to_string() }
+    }
+
+    /// A command of this client that may destroy something.
+    pub(crate) fn attributed<C>(&self, command: C) -> Attributed<C> {
+        Attributed { author: Some(self.author()), command }
+    }
+
+    /// Notes a commit of offsets from outside a group.
+    pub(crate) fn note_commit(&self, group_id: &str) {
         // The length is limited, because an idle connection keeps the text.
-        let group_id = &group_id[..group_id.floor_char_boundary(256)];
-        let previous = last.replace((group_id.to_owned(), Instant::now()));
-        previous.is_some_and(|(group, at)| group == group_id && at.elapsed() < MAX_COMMIT_PAUSE)
+        *self.last_commit.lock() = Some((audit::truncate(group_id).to_owned(), Instant::now()));
+    }
+
+    /// Whether the last such commit was recent, and for this group.
+    pub(crate) fn continues_commits(&self, group_id: &str) -> bool {
+        let last = self.last_commit.lock();
+        last.as_ref()
+            .is_some_and(|(group, at)| group == audit::truncate(group_id) && at.elapsed() < MAX_COMMIT_PAUSE)
     }
 
     /// The connection to the leader, for a client of the replica `node_id` that has authenticated. A reauthentication

@@ -1,10 +1,17 @@
 //! Topics: their ids, partition counts and configurations, and the broker's own configuration.
 //!
-//! A topic has two states: it exists from `TopicCreated` to `TopicDeleted`. Its id is never used again, its name may
-//! be.
+//! ```text
+//!   TopicCreated ──▶ exists ───────── TopicDeleted ─────────▶ gone
+//!                     │  ▲                                     ▲
+//!         TopicHidden ▼  │ TopicUndeleted                      │
+//!                    hidden ───────── TopicDeleted ────────────┘
+//! ```
+//!
+//! No other topic gets the id of a topic. Its name is free once it is hidden or gone.
 
 mod broker_configs;
 mod command;
+mod hidden;
 mod judge;
 
 pub use broker_configs::{ANY_BROKER, BrokerConfigs};
@@ -12,15 +19,19 @@ pub use command::{
     AlterConfigs, AlterConfigsReply, CatalogCommand, ConfigChange, ConfigOp, ConfigTarget,
     CreateOffsetsTopic, CreateOffsetsTopicReply, CreatePartitions, CreatePartitionsReply, CreateTopics,
     CreateTopicsReply, DeleteTopics, DeleteTopicsReply, NewTopic, TopicError, TopicRef, TopicResult,
+    UndeleteTopic, UndeleteTopicReply,
 };
+pub use hidden::HiddenTopic;
 pub use judge::check_name;
 
 use crate::config::{GroupConfig, Settings, TOPIC_KEYS, TopicSettings};
 use crate::memory::config_bytes;
 use crate::reach::Reach;
+use hidden::HiddenTopics;
 use ottla_types::record::{
-    BrokerConfigured, CatalogRecord, ClientMetricsConfigured, ClusterCreated, GroupConfigured, LogRecord,
-    PartitionsAdded, SnapshotUnit, TopicConfigured, TopicCreated, TopicDeleted,
+    BrokerConfigured, CatalogRecord, ClientMetricsConfigured, ClusterCreated, GroupConfigured,
+    HiddenTopicRestored, LogRecord, PartitionsAdded, SnapshotUnit, TopicConfigured, TopicCreated,
+    TopicDeleted,
 };
 use ottla_types::{Millis, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,6 +59,16 @@ impl Topic {
     /// True if the topic has a partition of this index.
     pub fn has(&self, partition: i32) -> bool {
         (0..self.partitions).contains(&partition)
+    }
+
+    fn to_record(&self) -> TopicCreated {
+        TopicCreated {
+            id: self.id,
+            name: self.name.clone(),
+            partitions: self.partitions,
+            configs: topic_pairs(&self.configs, self.replicas),
+            at: self.created,
+        }
     }
 }
 
@@ -109,6 +130,7 @@ pub struct Catalog {
     /// How often topics were created, deleted or extended since the start. Volatile.
     topic_changes: u64,
     topics: BTreeMap<TopicId, Topic>,
+    hidden: HiddenTopics,
     by_name: BTreeMap<String, TopicId>,
     /// Topics whose names have a '.' or '_', by [`metric_name`] and name.
     by_metric_name: BTreeSet<(String, String)>,
@@ -129,6 +151,7 @@ impl Catalog {
             group_configs: BTreeMap::new(),
             topic_changes: 0,
             topics: BTreeMap::new(),
+            hidden: HiddenTopics::default(),
             by_name: BTreeMap::new(),
             by_metric_name: BTreeSet::new(),
             cluster_id: None,
@@ -242,6 +265,9 @@ impl Catalog {
                 }
             }
             CatalogRecord::TopicDeleted(deleted) => self.apply_deleted(deleted),
+            CatalogRecord::TopicHidden(hidden) => self.apply_hidden(hidden),
+            CatalogRecord::TopicUndeleted(undeleted) => self.apply_undeleted(undeleted),
+            CatalogRecord::HiddenTopicRestored(row) => self.restore_hidden(row),
             CatalogRecord::PartitionsAdded(added) => self.apply_partitions(added),
             CatalogRecord::TopicConfigured(configured) => self.apply_topic_configs(configured),
             CatalogRecord::BrokerConfigured(configured) => self.apply_broker_configs(configured),
@@ -276,36 +302,48 @@ impl Catalog {
     }
 
     fn apply_created(&mut self, created: &TopicCreated) {
-        self.topic_changes += 1;
+        let topic = self.new_topic(created);
+        self.insert(topic);
+    }
+
+    /// Makes a topic, and counts its memory.
+    fn new_topic(&mut self, created: &TopicCreated) -> Topic {
         let (configs, replicas) = split_topic_pairs(&created.configs);
         let settings = TopicSettings::resolve(&self.settings, &configs);
         self.bytes += topic_bytes(&created.name, created.partitions, &configs);
-        self.by_name.insert(created.name.clone(), created.id);
-        if let Some(metric_name) = metric_name(&created.name) {
-            self.by_metric_name.insert((metric_name, created.name.clone()));
+        Topic {
+            id: created.id,
+            name: created.name.clone(),
+            partitions: created.partitions,
+            replicas,
+            configs,
+            settings,
+            created: created.at,
         }
-        self.topics.insert(
-            created.id,
-            Topic {
-                id: created.id,
-                name: created.name.clone(),
-                partitions: created.partitions,
-                replicas,
-                configs,
-                settings,
-                created: created.at,
-            },
-        );
+    }
+
+    fn insert(&mut self, topic: Topic) {
+        self.topic_changes += 1;
+        self.by_name.insert(topic.name.clone(), topic.id);
+        if let Some(metric_name) = metric_name(&topic.name) {
+            self.by_metric_name.insert((metric_name, topic.name.clone()));
+        }
+        self.topics.insert(topic.id, topic);
+    }
+
+    fn remove(&mut self, id: TopicId) -> Option<Topic> {
+        self.topic_changes += 1;
+        let topic = self.topics.remove(&id)?;
+        self.by_name.remove(&topic.name);
+        if let Some(metric_name) = metric_name(&topic.name) {
+            self.by_metric_name.remove(&(metric_name, topic.name.clone()));
+        }
+        Some(topic)
     }
 
     fn apply_deleted(&mut self, deleted: &TopicDeleted) {
-        self.topic_changes += 1;
-        if let Some(topic) = self.topics.remove(&deleted.id) {
+        if let Some(topic) = self.hidden.remove(deleted.id).or_else(|| self.remove(deleted.id)) {
             self.bytes -= topic_bytes(&topic.name, topic.partitions, &topic.configs);
-            self.by_name.remove(&topic.name);
-            if let Some(metric_name) = metric_name(&topic.name) {
-                self.by_metric_name.remove(&(metric_name, topic.name));
-            }
         }
     }
 
@@ -340,7 +378,7 @@ impl Catalog {
         }
         // Most topics have one of a few configurations.
         let mut resolved = BTreeMap::new();
-        for Topic { configs, settings, .. } in self.topics.values_mut() {
+        for Topic { configs, settings, .. } in self.topics.values_mut().chain(self.hidden.topics_mut()) {
             let configs = &*configs;
             settings.clone_from(
                 resolved.entry(configs).or_insert_with(|| TopicSettings::resolve(&self.settings, configs)),
@@ -348,10 +386,12 @@ impl Catalog {
         }
     }
 
-    /// The topic that follows this one, or the first.
+    /// The topic that follows this one, or the first. It may be hidden.
     pub(crate) fn topic_after(&self, after: Option<TopicId>) -> Option<TopicId> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        self.topics.range((from, Bound::Unbounded)).next().map(|(id, _)| *id)
+        let visible = self.topics.range((from, Bound::Unbounded)).next().map(|(id, _)| *id);
+        let hidden = self.hidden_topics(from).next().map(|hidden| hidden.topic.id);
+        visible.into_iter().chain(hidden).min()
     }
 
     pub(crate) fn snapshot_broker(&self, rows: &mut Vec<LogRecord>) {
@@ -370,13 +410,9 @@ impl Catalog {
 
     pub(crate) fn snapshot_topic(&self, id: TopicId, rows: &mut Vec<LogRecord>) {
         if let Some(topic) = self.topics.get(&id) {
-            rows.push(LogRecord::Catalog(CatalogRecord::TopicCreated(TopicCreated {
-                id: topic.id,
-                name: topic.name.clone(),
-                partitions: topic.partitions,
-                configs: topic_pairs(&topic.configs, topic.replicas),
-                at: topic.created,
-            })));
+            rows.push(topic.to_record().into());
+        } else if let Some(HiddenTopic { topic, deleted }) = self.hidden_topic(id) {
+            rows.push(HiddenTopicRestored { topic: topic.to_record(), deleted: *deleted }.into());
         }
     }
 }

@@ -132,6 +132,24 @@ impl Effects {
         self.queue.push(Effect::Advanced(partition));
     }
 
+    /// The number of effects so far.
+    pub(crate) fn count(&self) -> usize {
+        self.queue.len()
+    }
+
+    /// The records of the effects from number `first` on.
+    pub(crate) fn records_from(&self, first: usize) -> impl Iterator<Item = &LogRecord> {
+        self.queue.iter().skip(first).filter_map(|effect| match effect {
+            Effect::Append(record) => Some(record),
+            Effect::Reply(_) | Effect::Advanced(_) => None,
+        })
+    }
+
+    /// Inserts records before the effect with number `first`.
+    pub(crate) fn insert_records(&mut self, first: usize, records: impl Iterator<Item = LogRecord>) {
+        self.queue.splice(first..first, records.map(Effect::Append));
+    }
+
     /// Takes the effects out, oldest first.
     pub fn drain(&mut self) -> std::vec::Drain<'_, Effect> {
         self.queue.drain(..)

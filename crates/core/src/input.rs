@@ -1,6 +1,7 @@
 //! Everything that [`crate::Shard::step`] takes: time, durability, and the commands of each state machine.
 
 use crate::acls::{self, AclCommand};
+use crate::author::{Attributed, Author};
 use crate::catalog::{self, CatalogCommand};
 use crate::delegation_tokens::{self, DelegationTokenCommand};
 use crate::effect::Ticket;
@@ -22,6 +23,8 @@ pub enum Input {
     Tick,
     /// Everything in the log before this position is durable.
     Durable(LogPosition),
+    /// See [`Attributed`].
+    Attributed(Author, Box<Input>),
     /// A command for the topics and the configuration.
     Catalog(CatalogCommand),
     /// A command for partitions.
@@ -57,6 +60,18 @@ pub trait Command: Sized + Send + 'static {
     fn into_input(self, ticket: Ticket<Self::Reply>) -> Input;
 }
 
+impl<C: Command> Command for Attributed<C> {
+    type Reply = C::Reply;
+
+    fn into_input(self, ticket: Ticket<C::Reply>) -> Input {
+        let input = self.command.into_input(ticket);
+        match self.author {
+            Some(author) => Input::Attributed(author, Box::new(input)),
+            None => input,
+        }
+    }
+}
+
 /// Gives each command its reply and its place in the inputs of its machine.
 macro_rules! commands {
     ($($input:ident($machine:ident) { $($module:ident::$command:ident -> $reply:ident,)* })*) => {$($(
@@ -75,6 +90,7 @@ commands! {
         catalog::CreateTopics -> CreateTopicsReply,
         catalog::CreateOffsetsTopic -> CreateOffsetsTopicReply,
         catalog::DeleteTopics -> DeleteTopicsReply,
+        catalog::UndeleteTopic -> UndeleteTopicReply,
         catalog::CreatePartitions -> CreatePartitionsReply,
         catalog::AlterConfigs -> AlterConfigsReply,
     }

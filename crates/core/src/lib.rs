@@ -17,6 +17,7 @@
 #![forbid(unsafe_code)]
 
 pub mod acls;
+mod author;
 pub mod catalog;
 pub mod compaction;
 pub mod config;
@@ -38,6 +39,7 @@ mod topic_index;
 pub mod transactions;
 pub mod users;
 
+pub use author::{Attributed, Author};
 pub use effect::{Effect, Effects, RecordPosition, Reply, Ticket, TicketId};
 pub use hash::offsets_partition;
 pub use input::{Command, Input};

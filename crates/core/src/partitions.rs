@@ -51,7 +51,7 @@ use ottla_types::record::{
 };
 use ottla_types::{LogPosition, Millis, Offset, ProducerId, TimestampType, TopicId, TopicPartition};
 use runs::Runs;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use sweep::Sweeps;
 use table::PartitionTable;
 
@@ -67,6 +67,8 @@ struct Pending {
 #[derive(Debug, Default)]
 pub struct Partitions {
     table: PartitionTable,
+    /// The topics that the catalog hides.
+    hidden: BTreeSet<TopicId>,
     pending: VecDeque<Pending>,
     live: LiveBytes,
     runs: Runs,
@@ -116,10 +118,15 @@ impl Partitions {
 
     /// The partition, if it exists.
     pub fn get(&self, at: TopicPartition) -> Option<&Partition> {
+        self.table.get(at).filter(|_| self.hidden.is_empty() || !self.hidden.contains(&at.topic))
+    }
+
+    /// The partition, also if its topic is hidden. Such a partition is still rewritten, and gets markers.
+    pub fn stored(&self, at: TopicPartition) -> Option<&Partition> {
         self.table.get(at)
     }
 
-    /// All partitions, in order.
+    /// All partitions in order, with those of hidden topics.
     pub fn iter(&self) -> impl Iterator<Item = (TopicPartition, &Partition)> {
         self.table.after(None)
     }
@@ -170,6 +177,7 @@ impl Partitions {
     }
 
     fn apply_topic_deleted(&mut self, topic: TopicId) {
+        self.hidden.remove(&topic);
         for partition in self.table.remove_topic(topic) {
             self.index_bytes -= partition.index_bytes();
             self.release(&partition.release());
@@ -232,6 +240,9 @@ impl Partitions {
             CatalogRecord::TopicCreated(created) => self.make(created.id, created.partitions, reach),
             CatalogRecord::PartitionsAdded(added) => self.make(added.id, added.partitions, reach),
             CatalogRecord::TopicDeleted(deleted) => self.apply_topic_deleted(deleted.id),
+            CatalogRecord::TopicHidden(hidden) => _ = self.hidden.insert(hidden.id),
+            CatalogRecord::HiddenTopicRestored(row) => _ = self.hidden.insert(row.topic.id),
+            CatalogRecord::TopicUndeleted(undeleted) => _ = self.hidden.remove(&undeleted.id),
             CatalogRecord::ClusterCreated(_)
             | CatalogRecord::TopicConfigured(_)
             | CatalogRecord::BrokerConfigured(_)

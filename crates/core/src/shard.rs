@@ -1,5 +1,7 @@
 //! The single writer: all state machines behind step, apply and deadline.
 
+mod changes;
+mod hidden_topics;
 mod snapshot;
 
 use crate::acls::Acls;
@@ -11,7 +13,7 @@ use crate::effect::{Effects, RecordPosition, TicketId};
 use crate::groups::Groups;
 use crate::input::Input;
 use crate::memory::{Room, StateBytes};
-use crate::nodes::{Nodes, REGISTRY_LEVEL};
+use crate::nodes::{HISTORY_LEVEL, Nodes, REGISTRY_LEVEL};
 use crate::offsets::Offsets;
 use crate::partitions::{Partition, Partitions, Planner, RunBounds, RunEnds, RunsPlan, TailPlan, TailRange};
 use crate::quotas::Quotas;
@@ -41,6 +43,8 @@ pub struct Shard {
     pub(crate) reach: Reach,
     /// Wall time less the time that steps are given. Volatile.
     wall_offset: Millis,
+    /// When the wall clock was last corrected. Volatile.
+    clock_stepped: Option<Millis>,
     /// The bytes of the state at the first step. Volatile.
     bytes_at_start: Option<usize>,
     /// The steps that were refused something for lack of memory. Volatile.
@@ -67,6 +71,7 @@ impl Shard {
             catalog: Catalog::new(settings),
             reach: Reach::ALL,
             wall_offset: Millis(0),
+            clock_stepped: None,
             bytes_at_start: None,
             memory_refusals: 0,
         }
@@ -81,6 +86,7 @@ impl Shard {
             // that they committed: none expires for its age by the corrected clock.
             self.partitions.postpone_producers(now, self.catalog.settings().producer_id_expiration);
             self.offsets.postpone(now, self.catalog.settings().offsets_retention);
+            self.clock_stepped = Some(now);
         }
         self.wall_offset = offset;
     }
@@ -89,6 +95,11 @@ impl Shard {
     /// expire.
     pub fn forgets_producers(&self) -> bool {
         self.partitions.has_producers_over(self.catalog.settings().producers_max)
+    }
+
+    /// How long a deleted topic is kept; none without `ottla.history.ms`, or if the level of the cluster is too low.
+    pub fn undelete_window(&self) -> Option<Millis> {
+        self.catalog.settings().history.filter(|_| self.nodes.allows(HISTORY_LEVEL))
     }
 
     /// Wall time at the time of a step.
@@ -130,7 +141,15 @@ impl Shard {
         match input {
             Input::Tick => self.tick(now, out),
             Input::Durable(position) => self.partitions.durable(position, out),
-            Input::Catalog(command) => self.catalog.step(now, command, out),
+            Input::Attributed(author, input) => {
+                let first = out.count();
+                self.route(now, *input, out);
+                self.note_changes(now, &author, first, out);
+            }
+            Input::Catalog(command) => {
+                let hidden_at = self.undelete_window().map(|_| self.wall(now));
+                self.catalog.step(now, hidden_at, command, out);
+            }
             Input::Partitions(command) => {
                 let wall = self.wall(now);
                 let Shard { catalog, transactions, .. } = self;
@@ -138,7 +157,7 @@ impl Shard {
             }
             Input::Transactions(command) => {
                 let offsets_partitions = self.catalog.settings().offsets_partitions;
-                let next_offset = &|at| self.partitions.get(at).map(Partition::next_offset);
+                let next_offset = &|at| self.partitions.stored(at).map(Partition::next_offset);
                 let markers = MarkerContext { next_offset, wall: self.wall(now) };
                 let others = transactions::Others { markers, offsets_partitions };
                 self.transactions.step(now, command, others, out);
@@ -191,6 +210,7 @@ impl Shard {
                 self.groups.apply_offsets(record, &self.reach);
                 self.offsets.apply(at.position, record, &self.reach);
             }
+            LogRecord::ChangeNoted(_) => {}
             LogRecord::Acls(record) => self.acls.apply(record),
             LogRecord::Users(record) => self.users.apply(record),
             LogRecord::Quotas(record) => self.quotas.apply(record),
@@ -216,6 +236,7 @@ impl Shard {
             self.transactions.deadline(),
             Some(self.partitions.deadline(&self.catalog)),
             self.groups.deadline(),
+            self.hidden_topics_deadline(),
             self.offsets.deadline(&self.groups),
             self.delegation_tokens.deadline(),
         ]
@@ -317,12 +338,13 @@ impl Shard {
     }
 
     fn tick(&mut self, now: Millis, out: &mut Effects) {
-        let next_offset = &|at| self.partitions.get(at).map(Partition::next_offset);
+        let next_offset = &|at| self.partitions.stored(at).map(Partition::next_offset);
         let wall = self.wall(now);
         self.transactions.tick(now, MarkerContext { next_offset, wall }, out);
         self.partitions.tick((now, wall), &self.catalog, out);
         self.groups.tick((now, wall), &self.catalog, out);
         self.offsets.tick((now, wall), (&self.catalog, &self.groups), out);
+        self.expire_hidden_topic(now, out);
         self.delegation_tokens.tick((now, wall), self.catalog.settings(), out);
     }
 }

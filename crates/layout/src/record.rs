@@ -4,6 +4,7 @@
 
 mod access;
 mod catalog;
+mod deletion;
 mod field;
 mod group;
 mod node;
@@ -88,6 +89,9 @@ kinds! {
     33 0 TransactionExtended = Transactions(TransactionRecord::TransactionExtended);
     34 0 TransactionEnded = Transactions(TransactionRecord::TransactionEnded);
     35 0 TransactionForgotten = Transactions(TransactionRecord::TransactionForgotten);
+    40 0 ChangeNoted = ChangeNoted;
+    41 0 TopicHidden = Catalog(CatalogRecord::TopicHidden);
+    42 0 TopicUndeleted = Catalog(CatalogRecord::TopicUndeleted);
     48 0 GroupUpdated = Groups(GroupRecord::ClassicUpdated);
     49 0 GroupDeleted = Groups(GroupRecord::Deleted);
     50 0 ConsumerGroupUpdated = Groups(GroupRecord::ConsumerUpdated);
@@ -111,6 +115,7 @@ kinds! {
     87 0 SnapshotReached = SnapshotReached;
     88 0 SchemaRestored = Registry(RegistryRecord::SchemaRestored);
     89 0 ContextRestored = Registry(RegistryRecord::ContextRestored);
+    90 0 HiddenTopicRestored = Catalog(CatalogRecord::HiddenTopicRestored);
 }
 
 /// Appends a record's tag, version and fields to `out` and returns the bytes that follow them in the entry: those of a

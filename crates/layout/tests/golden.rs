@@ -120,6 +120,23 @@ fn catalog() -> Vec<LogRecord> {
     ]
 }
 
+fn deletions() -> Vec<LogRecord> {
+    let id = TopicId([0x11; 16]);
+    let [principal, host, action, subject, detail] =
+        ["User:a", "::1", "topic deleted", "orders", "d"].map(str::to_owned);
+    vec![
+        LogRecord::ChangeNoted(ChangeNoted { at: Millis(9), principal, host, action, subject, detail }),
+        TopicHidden { id, at: Millis(9) }.into(),
+        TopicUndeleted { id, name: "orders".to_owned() }.into(),
+    ]
+}
+
+fn hidden_topic_row() -> LogRecord {
+    let id = TopicId([0x11; 16]);
+    let topic = TopicCreated { id, name: "orders".to_owned(), partitions: 3, configs: vec![], at: Millis(8) };
+    HiddenTopicRestored { topic, deleted: Millis(9) }.into()
+}
+
 fn partitions() -> Vec<LogRecord> {
     vec![
         LogRecord::Partitions(PartitionRecord::BatchAppended(batch())),
@@ -528,9 +545,18 @@ fn registry_rows() -> Vec<LogRecord> {
 }
 
 fn records() -> Vec<LogRecord> {
-    let entries =
-        [catalog(), access(), nodes(), partitions(), placements(), transactions(), groups(), offsets()];
-    [entries.concat(), registry(), rows(), registry_rows()].concat()
+    let entries = [
+        catalog(),
+        access(),
+        nodes(),
+        partitions(),
+        placements(),
+        transactions(),
+        deletions(),
+        groups(),
+        offsets(),
+    ];
+    [entries.concat(), registry(), rows(), registry_rows(), vec![hidden_topic_row()]].concat()
 }
 
 fn entry_of(sample: &LogRecord) -> Vec<u8> {

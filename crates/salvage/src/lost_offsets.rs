@@ -57,6 +57,7 @@ impl LostOffsets {
             | LogRecord::Groups(_)
             | LogRecord::Acls(_)
             | LogRecord::Users(_)
+            | LogRecord::ChangeNoted(_)
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)
@@ -111,6 +112,9 @@ impl LostOffsets {
             // These records do not assign offsets.
             LogRecord::Catalog(
                 CatalogRecord::ClusterCreated(_)
+                | CatalogRecord::TopicHidden(_)
+                | CatalogRecord::TopicUndeleted(_)
+                | CatalogRecord::HiddenTopicRestored(_)
                 | CatalogRecord::TopicConfigured(_)
                 | CatalogRecord::BrokerConfigured(_)
                 | CatalogRecord::GroupConfigured(_)
@@ -141,6 +145,7 @@ impl LostOffsets {
             | LogRecord::Groups(_)
             | LogRecord::Acls(_)
             | LogRecord::Users(_)
+            | LogRecord::ChangeNoted(_)
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)
@@ -197,12 +202,12 @@ impl LostOffsets {
     ) -> BTreeMap<TopicPartition, Vec<OffsetRange>> {
         for (at, ranges) in self.unknown_topics {
             // With a snapshot in several chunks, a partition can become known after its records.
-            if partitions.get(at).is_none() {
+            if partitions.stored(at).is_none() {
                 self.lost.entry(at).or_default().extend(ranges);
             }
         }
         let merged = self.lost.into_iter().map(|(at, ranges)| {
-            let start = partitions.get(at).map_or(0, |partition| partition.log_start().0);
+            let start = partitions.stored(at).map_or(0, |partition| partition.log_start().0);
             (at, merge(ranges, start))
         });
         merged.filter(|(_, ranges)| !ranges.is_empty()).collect()

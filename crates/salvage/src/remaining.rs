@@ -88,7 +88,7 @@ impl Remaining {
 
     /// True if the state has this partition; lost offsets may be of topics whose creation is lost too.
     pub fn has_partition(&self, at: TopicPartition) -> bool {
-        self.shard.partitions().get(at).is_some()
+        self.shard.partitions().stored(at).is_some()
     }
 
     /// Transactions that stay open permanently unless an operator aborts them.

@@ -12,9 +12,13 @@ pub struct TopicNames(BTreeMap<TopicId, String>);
 impl TopicNames {
     /// Adds the topic of a record of the log or of a row of a snapshot.
     pub fn learn(&mut self, record: &LogRecord) {
-        if let LogRecord::Catalog(CatalogRecord::TopicCreated(created)) = record {
-            self.0.insert(created.id, created.name.clone());
-        }
+        let (id, name) = match record {
+            LogRecord::Catalog(CatalogRecord::TopicCreated(created)) => (created.id, &created.name),
+            LogRecord::Catalog(CatalogRecord::TopicUndeleted(undeleted)) => (undeleted.id, &undeleted.name),
+            LogRecord::Catalog(CatalogRecord::HiddenTopicRestored(row)) => (row.topic.id, &row.topic.name),
+            _ => return,
+        };
+        self.0.insert(id, name.clone());
     }
 
     /// The name of a topic; its id if the name is not known.

@@ -9,6 +9,7 @@ mod object;
 pub mod record;
 pub mod registry;
 mod split_mix;
+pub mod undelete;
 
 pub use batch::{BatchSummary, TimestampType};
 pub use ids::{

@@ -8,6 +8,7 @@
 
 mod acl;
 mod catalog;
+mod change;
 mod consumer_group;
 mod delegation_token;
 mod group;
@@ -25,8 +26,10 @@ mod user;
 pub use acl::{AclRecord, AclsChanged};
 pub use catalog::{
     BrokerConfigured, CatalogRecord, ClientMetricsConfigured, ClusterCreated, GroupConfigured,
-    PartitionsAdded, TopicConfigured, TopicCreated, TopicDeleted,
+    HiddenTopicRestored, PartitionsAdded, TopicConfigured, TopicCreated, TopicDeleted, TopicHidden,
+    TopicUndeleted,
 };
+pub use change::ChangeNoted;
 pub use consumer_group::{
     ClassicProtocols, ConsumerGroupUpdated, ConsumerMember, GroupEpochs, MemberAssignment,
 };
@@ -77,6 +80,8 @@ pub enum LogRecord {
     Groups(GroupRecord),
     /// Of the offsets of a group.
     Offsets(OffsetRecord),
+    /// Who makes the destructive change that follows.
+    ChangeNoted(ChangeNoted),
     /// Of access control.
     Acls(AclRecord),
     /// Of users.
@@ -121,6 +126,9 @@ records! {
         ClusterCreated(ClusterCreated),
         TopicCreated(TopicCreated),
         TopicDeleted(TopicDeleted),
+        TopicHidden(TopicHidden),
+        TopicUndeleted(TopicUndeleted),
+        HiddenTopicRestored(HiddenTopicRestored),
         PartitionsAdded(PartitionsAdded),
         TopicConfigured(TopicConfigured),
         BrokerConfigured(BrokerConfigured),

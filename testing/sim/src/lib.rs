@@ -304,6 +304,7 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("requests that waited for room", get(&figures.waited)),
         ("faults of nodes", get(&figures.node_faults)),
         ("takeovers", get(&figures.takeovers)),
+        ("undeletions", get(&figures.undeletions)),
         ("bytes in data objects", get(&figures.uploaded)),
         ("checks of progress", get(&figures.progress_checks)),
         ("registrations", get(&figures.registrations)),

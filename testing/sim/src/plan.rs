@@ -388,7 +388,7 @@ impl Plan {
         }
     }
 
-    fn settings(&self) -> Settings {
+    pub(crate) fn settings(&self) -> Settings {
         let mut given: BTreeMap<String, String> = [
             ("group.initial.rebalance.delay.ms", self.rebalance_delay.to_string()),
             ("group.share.delivery.count.limit", self.delivery_limit.to_string()),

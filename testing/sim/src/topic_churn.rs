@@ -1,6 +1,8 @@
 //! Topics that are filled, emptied and deleted, so that segments are freed and snapshots are written during the run.
 //! The history does not contain its records.
 
+mod undelete;
+
 use crate::client::{Care, Client};
 use crate::random::Random;
 use crate::world::{World, rest};
@@ -24,6 +26,9 @@ const LARGE: u64 = 12_000;
 pub(crate) async fn run(world: Arc<World>, number: u64, mut random: Random) {
     let mut client = Client::new(&world, format!("churn{number}"), random.fork());
     let topic: Text = format!("churn-{number}").as_str().into();
+    if let Some(window) = world.plan.settings().history {
+        undelete::run(&mut client, window).await;
+    }
     for _ in 0..2 * world.plan.crew.ops {
         rest(&mut random, 150).await;
         match random.within(0..10) {

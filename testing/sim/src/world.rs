@@ -71,6 +71,8 @@ pub(crate) struct World {
 /// Counts of what happened: a run without events proves nothing.
 #[derive(Debug, Default)]
 pub(crate) struct Figures {
+    /// Topics whose records were compared after they were undeleted.
+    pub(crate) undeletions: AtomicU64,
     pub(crate) requests: AtomicU64,
     pub(crate) lost: AtomicU64,
     pub(crate) ghosts: AtomicU64,

@@ -54,7 +54,9 @@ pub(crate) async fn answer(
         changes.extend(result.ok());
     }
     if !request.validate_only && !changes.is_empty() {
-        if let Err(refusal) = ctx.host.submit(AlterQuotas { changes: changes.clone() }).await? {
+        if let Err(refusal) =
+            ctx.host.submit(session.attributed(AlterQuotas { changes: changes.clone() })).await?
+        {
             for entry in entries.iter_mut().filter(|entry| entry.error_code == ErrorCode::NONE.0) {
                 entry.error_code = ErrorCode::POLICY_VIOLATION.0;
                 entry.error_message = Some(refusal.to_string().into());

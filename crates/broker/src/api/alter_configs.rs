@@ -218,7 +218,9 @@ async fn alter(
                 }
                 denied => denied,
             },
-            Ok(Alteration::Broker(change)) => broker::alter(ctx, change, validate_only).await?,
+            Ok(Alteration::Broker(change)) => {
+                broker::alter(ctx, session.author(), change, validate_only).await?
+            }
             Ok(Alteration::Loggers(ops)) => loggers::alter(&ctx.loggers, ops, validate_only),
             Err(rejection) => Err(rejection),
         };
@@ -231,7 +233,7 @@ async fn alter(
     if changes.is_empty() {
         return Ok(results);
     }
-    let judged = ctx.host.submit(AlterConfigs { changes, validate_only }).await?;
+    let judged = ctx.host.submit(session.attributed(AlterConfigs { changes, validate_only })).await?;
     for ((resource, keys), result) in resources.into_iter().zip(judged) {
         if result.is_ok() && !validate_only {
             log_change(session, &resource, &keys);

@@ -59,7 +59,7 @@ pub(crate) async fn answer(
     let (responses, starts): (Vec<TopicRow>, _) = look.await?;
     let group_id = String::from(&request.group_id);
     let command = SetStartOffsets { group_id, starts: starts.clone(), is_reset: true };
-    Ok(match ctx.host.submit(command).await? {
+    Ok(match ctx.host.submit(session.attributed(command)).await? {
         Ok(()) => {
             log(session, &request.group_id, &responses, starts);
             AlterShareGroupOffsetsResponse { responses, ..Default::default() }

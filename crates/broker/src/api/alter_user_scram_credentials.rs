@@ -68,7 +68,7 @@ pub(crate) async fn answer(
     results.extend(twice.map(|(name, _)| {
         row(name, ErrorCode::DUPLICATE_RESOURCE, "a user cannot be altered twice in one request")
     }));
-    let judged = ctx.host.submit(AlterScram { changes }).await?;
+    let judged = ctx.host.submit(session.attributed(AlterScram { changes })).await?;
     results.extend(names.into_iter().zip(judged).map(|(name, result)| match result {
         Ok(()) => {
             audit::change(session.caller(), "SCRAM credentials changed", &name);

@@ -66,7 +66,7 @@ pub(crate) async fn answer(
         results.extend(over_quota.into_iter().map(|name| refused(name, topic_error::over_quota())));
     }
     let validate_only = request.validate_only;
-    let judged = ctx.host.submit(CreatePartitions { topics, validate_only }).await?;
+    let judged = ctx.host.submit(session.attributed(CreatePartitions { topics, validate_only })).await?;
     for (name, _) in names.iter().zip(&judged).filter(|(_, result)| result.is_ok() && !validate_only) {
         audit::change(session.caller(), "partition count raised", name);
     }

@@ -1,6 +1,8 @@
 //! CreateTopics 2-7: creates topics, or only validates them.
 //! Left out: policies, and the time limit. A topic exists when the response is sent.
 
+mod undelete;
+
 use super::common::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, take_denied};
 use super::common::config_rows::{Layers, Row};
 use super::common::declared_replicas::declare_replicas;
@@ -62,6 +64,9 @@ pub(crate) async fn answer(
     request: CreateTopicsRequest,
     version: i16,
 ) -> Result<Outcome<CreateTopicsResponse>, AnswerError> {
+    if let Some(id) = undelete::named_id(&request) {
+        return Ok(Outcome::Send(undelete::answer(ctx, session, &request, id, version).await?));
+    }
     let (mut asked, twice) = named_once(request.topics, |topic| topic.name.clone());
     let mut topics = Vec::with_capacity(asked.len());
     for topic in &asked {

@@ -60,7 +60,7 @@ pub(crate) async fn answer(
     }
     let selected = acls.iter().enumerate().filter(|(position, _)| !selector.remaining.contains(position));
     let filters = selected.map(|(_, acl)| acl.clone().into()).collect();
-    let deleted = ctx.host.submit(DeleteAcls { filters }).await?;
+    let deleted = ctx.host.submit(session.attributed(DeleteAcls { filters })).await?;
     // Another request may have deleted some of them meanwhile.
     let deleted: BTreeSet<Acl> = deleted.into_iter().flatten().collect();
     for acl in &deleted {

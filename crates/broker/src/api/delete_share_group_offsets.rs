@@ -49,7 +49,7 @@ pub(crate) async fn answer(
 ) -> Result<DeleteShareGroupOffsetsResponse, HostError> {
     let topics = request.topics.iter().map(|topic| String::from(&topic.topic_name)).collect();
     let command = DeleteShareOffsets { group_id: String::from(&request.group_id), topics };
-    let ids = match ctx.host.submit(command).await? {
+    let ids = match ctx.host.submit(session.attributed(command)).await? {
         Ok(ids) => ids,
         Err(rejection) => return Ok(refused(code(rejection.error), &rejection.to_string())),
     };

@@ -117,7 +117,7 @@ pub(crate) async fn answer(
         let over_quota = take_over_quota(&mutations, costs.into_iter(), &mut asked_for, &mut topics);
         responses.extend(over_quota.iter().map(|topic| refused(topic, topic_error::over_quota())));
     }
-    let results = ctx.host.submit(DeleteTopics { topics }).await?;
+    let results = ctx.host.submit(session.attributed(DeleteTopics { topics })).await?;
     responses.extend(asked_for.iter().zip(results).map(|(topic, result)| match result {
         Ok(deleted) => {
             audit::change(session.caller(), "topic deleted", &deleted.name);

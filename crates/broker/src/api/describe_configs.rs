@@ -2,6 +2,8 @@
 //! subscriptions to client metrics (16) and of groups (32). The empty name of a broker stands for the cluster's
 //! default.
 
+mod deleted_topics;
+
 use super::common::authorization::{Verdict, denied_text};
 use super::common::config_rows::{
     self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Layers, Row, Source, TOPIC,
@@ -16,6 +18,7 @@ use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::config::Kind;
 use ottla_types::acl::Operation;
+use ottla_types::undelete::DELETED_TOPICS;
 use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_wire::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
@@ -63,11 +66,14 @@ pub(crate) fn authorize(
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: DescribeConfigsRequest,
     version: i16,
 ) -> Result<Outcome<DescribeConfigsResponse>, AnswerError> {
     let mut resources = request.resources;
+    if let [DescribeConfigsResource { resource_type: DELETED_TOPICS, .. }] = resources[..] {
+        return Ok(Outcome::Send(deleted_topics::answer(ctx, session).await?));
+    }
     if resources.len() > MAX_WITH_REPEATS {
         resources = merge(resources);
     }

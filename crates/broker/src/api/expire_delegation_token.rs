@@ -31,7 +31,7 @@ async fn expire(
     };
     let caller = session.principal().to_owned();
     let period = Millis(request.expiry_time_period_ms);
-    let result = ctx.host.submit(ExpireToken { id: id.clone(), caller, period }).await?;
+    let result = ctx.host.submit(session.attributed(ExpireToken { id: id.clone(), caller, period })).await?;
     if result.is_ok() {
         audit::change(session.caller(), "delegation token expired", &id);
     }

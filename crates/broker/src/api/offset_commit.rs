@@ -11,6 +11,7 @@ use super::common::subject::Member;
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
+use ottla_core::Attributed;
 use ottla_core::groups::CommitFencing;
 use ottla_core::offsets::{CommitOffsets, OffsetError, TopicOffsets};
 use ottla_types::acl::Operation;
@@ -84,7 +85,9 @@ pub(crate) async fn answer(
     } else {
         (None, commit)
     };
-    let results = ctx.host.submit(commit).await?;
+    let is_reset = reset.as_ref().is_some_and(|reset| !reset.is_progress(session, &request.group_id));
+    let author = is_reset.then(|| session.author());
+    let results = ctx.host.submit(Attributed { author, command: commit }).await?;
     let owner = Member(&request.group_id, &request.member_id);
     let topics = request.topics.iter().zip(results).map(|(topic, results)| {
         let results = TopicResults { name: &topic.name, id: topic.topic_id, results };

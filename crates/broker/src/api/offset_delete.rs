@@ -61,7 +61,7 @@ pub(crate) async fn answer(
     });
     let topics = topics.collect();
     let group_id = String::from(&request.group_id);
-    let results = match ctx.host.submit(DeleteOffsets { group_id, topics }).await? {
+    let results = match ctx.host.submit(session.attributed(DeleteOffsets { group_id, topics })).await? {
         Ok(results) => results,
         Err(error) => return Ok(top_level(whole_code(error))),
     };

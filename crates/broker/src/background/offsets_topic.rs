@@ -21,8 +21,8 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// The most groups and offsets that are compared in one hold of the lock.
 const PIECE_ENTRIES: usize = 4096;
 
-/// It changes with the offsets of a group, and with its generation.
-type GroupVersion = ((usize, u64), Option<(i32, Millis)>);
+/// It changes with the offsets of a group, with its generation, and with the topics that are hidden.
+type GroupVersion = ((usize, u64), Option<(i32, Millis)>, u64);
 /// Keys with their new value, or without one for a tombstone.
 type Changes = Vec<(Bytes, Option<Bytes>)>;
 
@@ -217,7 +217,8 @@ impl Comparison {
                 None => self.copies.entry(group_id.to_owned()).or_default(),
             };
             copy.round = self.round;
-            if copy.version.replace((offsets, generation)) != Some((offsets, generation)) {
+            let version = (offsets, generation, shard.catalog().visibility_changes());
+            if copy.version.replace(version) != Some(version) {
                 self.changed.push(group_id.to_owned());
             }
         }

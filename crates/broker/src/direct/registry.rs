@@ -27,6 +27,7 @@ pub(crate) use forwarding::PURPOSE;
 use crate::context::Context;
 use errors::refused;
 use messages::{ChangeRequest, VersionMessage};
+use ottla_core::Author;
 use ottla_core::registry::{DeleteVersions, Schemas, SubjectRange, Version, names};
 use ottla_formats::Schema;
 use ottla_formats::framing::SchemaKey;
@@ -41,18 +42,24 @@ pub struct Registry {
     ctx: Arc<Context>,
     /// Whether reads wait for the leader and the log.
     is_settled: bool,
+    author: Option<Author>,
 }
 
 impl Registry {
     /// The registry of this broker.
     pub fn new(ctx: &Arc<Context>) -> Registry {
-        Registry { ctx: Arc::clone(ctx), is_settled: true }
+        Registry { ctx: Arc::clone(ctx), is_settled: true, author: None }
+    }
+
+    /// The same registry for one client, which the history names for deletions and changes of settings.
+    pub fn used_by(&self, author: Option<Author>) -> Registry {
+        Registry { author, ..self.clone() }
     }
 
     /// The same registry with reads that never wait. On a replica they may miss the last changes. Elsewhere they may
     /// show what is not durable yet, so the caller must not answer a client before a later command or read returns.
     pub fn unsettled(&self) -> Registry {
-        Registry { ctx: Arc::clone(&self.ctx), is_settled: false }
+        Registry { is_settled: false, ..self.clone() }
     }
 
     /// The size of the registry on this node. Like all metrics, it does not wait for the log.

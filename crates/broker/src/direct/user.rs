@@ -5,6 +5,7 @@ use crate::security::audit;
 use crate::security::authorizer::Resource;
 use crate::security::listeners::Listener;
 use crate::session::Session;
+use ottla_core::Author;
 use ottla_types::acl::Operation;
 use ottla_wire::Text;
 use std::fmt;
@@ -58,6 +59,11 @@ impl LocalUser {
     /// Whether the user may do the operation on some topic, which need not exist (S-209).
     pub fn allows_on_any_topic(&self, operation: Operation) -> bool {
         self.ctx.rights(&self.session).allows_on_any_topic(operation)
+    }
+
+    /// The user, for the notes of its destructive changes.
+    pub fn author(&self) -> Author {
+        self.session.author()
     }
 
     /// Writes to the audit log what the user has done. Call it when the change is durable.

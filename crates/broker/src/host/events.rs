@@ -87,11 +87,21 @@ fn limited(limit: &LogLimit, write: impl FnOnce(Option<u64>)) {
 }
 
 fn log_catalog(shard: &Shard, record: &CatalogRecord) {
-    let name = |id| shard.catalog().topic(id).map(|topic| topic.name.as_str());
+    let name = |id| shard.catalog().stored_topic(id).map(|topic| topic.name.as_str());
     match record {
         CatalogRecord::TopicCreated(new) => {
             info!(target: TARGET, topic = new.name, partitions = new.partitions, "topic created");
         }
+        CatalogRecord::TopicDeleted(old) if shard.catalog().hidden_topic(old.id).is_some() => {
+            if shard.evicts_hidden_topics() {
+                warn!(target: TARGET, topic = name(old.id), "deleted topic removed early for lack of memory");
+            } else {
+                info!(target: TARGET, topic = name(old.id), "deleted topic removed");
+            }
+        }
+        CatalogRecord::TopicHidden(old) => info!(target: TARGET, topic = name(old.id), "topic deleted"),
+        CatalogRecord::TopicUndeleted(new) => info!(target: TARGET, topic = new.name, "topic undeleted"),
+        CatalogRecord::HiddenTopicRestored(_) => {}
         CatalogRecord::TopicDeleted(old) => info!(target: TARGET, topic = name(old.id), "topic deleted"),
         CatalogRecord::PartitionsAdded(new) => {
             info!(target: TARGET, topic = name(new.id), partitions = new.partitions, "partitions added");

@@ -10,6 +10,7 @@ use ottla_types::TopicId;
 use ottla_types::acl::Acl;
 use ottla_types::record::{AclRecord, CatalogRecord, LogRecord, ScramCredential, ScramMechanism};
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -25,12 +26,15 @@ pub(crate) struct LiveAccess {
     tokens: LiveTokens,
     topic_names: RwLock<BTreeMap<TopicId, Arc<str>>>,
     topic_ids: RwLock<BTreeMap<String, TopicId>>,
+    /// An entry outlasts an undeletion, so that a lookup in both maps cannot miss the topic.
+    hidden_names: RwLock<BTreeMap<TopicId, Arc<str>>>,
 }
 
 impl LiveAccess {
     /// The state of a shard that was replayed.
     pub(crate) fn of_shard(shard: &Shard) -> LiveAccess {
         let names = shard.catalog().topics().map(|topic| (topic.id, Arc::from(topic.name.as_str())));
+        let hidden = shard.catalog().hidden_topics(Bound::Unbounded).map(|hidden| &hidden.topic);
         LiveAccess {
             acls: RwLock::new(shard.acls().index().clone()),
             acl_changes: AtomicU64::new(0),
@@ -38,6 +42,7 @@ impl LiveAccess {
             users: RwLock::new(shard.users().clone()),
             tokens: LiveTokens::of_shard(shard),
             topic_names: RwLock::new(names.collect()),
+            hidden_names: RwLock::new(hidden.map(|topic| (topic.id, topic.name.as_str().into())).collect()),
             topic_ids: RwLock::new(
                 shard.catalog().topics().map(|topic| (topic.name.clone(), topic.id)).collect(),
             ),
@@ -53,14 +58,24 @@ impl LiveAccess {
             }
             LogRecord::Users(record) => self.users.write().apply(record),
             LogRecord::Catalog(CatalogRecord::TopicCreated(created)) => {
-                self.topic_ids.write().insert(created.name.clone(), created.id);
-                self.topic_names.write().insert(created.id, Arc::from(created.name.as_str()));
-                self.topic_changes.fetch_add(1, Ordering::Release);
+                self.add_topic(created.id, &created.name)
             }
             LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => {
-                let name = self.topic_names.write().remove(&deleted.id);
-                name.and_then(|name| self.topic_ids.write().remove(&*name));
-                self.topic_changes.fetch_add(1, Ordering::Release);
+                self.hidden_names.write().remove(&deleted.id);
+                self.remove_topic(deleted.id);
+            }
+            LogRecord::Catalog(CatalogRecord::TopicHidden(hidden)) => {
+                let name = self.topic_name(hidden.id);
+                self.hidden_names.write().extend(name.map(|name| (hidden.id, name)));
+                self.remove_topic(hidden.id);
+            }
+            LogRecord::Catalog(CatalogRecord::HiddenTopicRestored(row)) => {
+                self.hidden_names.write().insert(row.topic.id, row.topic.name.as_str().into());
+            }
+            LogRecord::Catalog(CatalogRecord::TopicUndeleted(undeleted)) => {
+                self.add_topic(undeleted.id, &undeleted.name);
+                // Under a new name, other ACLs apply to its id.
+                self.acl_changes.fetch_add(1, Ordering::Release);
             }
             LogRecord::DelegationTokens(record) => self.tokens.applied(record),
             LogRecord::Catalog(_)
@@ -68,11 +83,24 @@ impl LiveAccess {
             | LogRecord::Transactions(_)
             | LogRecord::Groups(_)
             | LogRecord::Offsets(_)
+            | LogRecord::ChangeNoted(_)
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)
             | LogRecord::SnapshotReached(_) => {}
         }
+    }
+
+    fn add_topic(&self, id: TopicId, name: &str) {
+        self.topic_ids.write().insert(name.to_owned(), id);
+        self.topic_names.write().insert(id, Arc::from(name));
+        self.topic_changes.fetch_add(1, Ordering::Release);
+    }
+
+    fn remove_topic(&self, id: TopicId) {
+        let name = self.topic_names.write().remove(&id);
+        name.and_then(|name| self.topic_ids.write().remove(&*name));
+        self.topic_changes.fetch_add(1, Ordering::Release);
     }
 
     /// What the ACLs decide about one access.
@@ -133,6 +161,12 @@ impl LiveAccess {
     /// The names of all topics.
     pub(crate) fn topic_names(&self) -> Vec<Arc<str>> {
         self.topic_names.read().values().cloned().collect()
+    }
+
+    /// The name whose ACLs apply to this id. A hidden topic has one too, because it may be undeleted between the check
+    /// of a request and its execution.
+    pub(crate) fn guarding_name(&self, id: TopicId) -> Option<Arc<str>> {
+        self.topic_name(id).or_else(|| self.hidden_names.read().get(&id).cloned())
     }
 
     /// The name of the topic with this id.

@@ -104,7 +104,10 @@ impl LiveSettings {
             }
             CatalogRecord::BrokerConfigured(_) => self.read_broker(shard),
             CatalogRecord::ClientMetricsConfigured(_) => self.telemetry.configure(shard.catalog()),
+            CatalogRecord::TopicUndeleted(_) => self.dead_letters_due.notify_one(),
             CatalogRecord::ClusterCreated(_)
+            | CatalogRecord::TopicHidden(_)
+            | CatalogRecord::HiddenTopicRestored(_)
             | CatalogRecord::GroupConfigured(_)
             | CatalogRecord::PartitionsAdded(_)
             | CatalogRecord::TopicDeleted(_) => {}

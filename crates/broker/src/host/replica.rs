@@ -130,7 +130,8 @@ impl Replica {
             self.settings.applied(&state.shard, record);
             state.watchers.applied(record);
             // Only the leader counts what is produced, so that the sum over all nodes is right.
-            if let LogRecord::Catalog(CatalogRecord::TopicDeleted(_)) = record {
+            if let LogRecord::Catalog(CatalogRecord::TopicDeleted(_) | CatalogRecord::TopicHidden(_)) = record
+            {
                 self.metrics.appended(record);
             }
         }

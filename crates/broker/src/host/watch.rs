@@ -1,7 +1,7 @@
 //! Readers that wait for more records of a partition, or for the end of the partition.
 
 use ottla_types::TopicPartition;
-use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord};
+use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord, TopicDeleted, TopicHidden};
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use tokio::sync::Notify;
@@ -79,8 +79,11 @@ impl Watchers {
     /// Wakes the readers of partitions that a record ends or whose first offset it moves.
     pub(super) fn applied(&mut self, record: &LogRecord) {
         match record {
-            LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => {
-                for (_, waiting) in self.waiting.extract_if(|at, _| at.topic == deleted.id) {
+            LogRecord::Catalog(
+                CatalogRecord::TopicDeleted(TopicDeleted { id, .. })
+                | CatalogRecord::TopicHidden(TopicHidden { id, .. }),
+            ) => {
+                for (_, waiting) in self.waiting.extract_if(|at, _| at.topic == *id) {
                     waiting.notify();
                 }
             }
@@ -93,6 +96,7 @@ impl Watchers {
             | LogRecord::Offsets(_)
             | LogRecord::Acls(_)
             | LogRecord::Users(_)
+            | LogRecord::ChangeNoted(_)
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)

@@ -4,7 +4,9 @@
 use ottla_store::{DURATIONS, Histogram, HistogramView};
 use ottla_sync::{Mutex, MutexGuard, RwLock};
 use ottla_types::TopicId;
-use ottla_types::record::{BatchReferenced, CatalogRecord, LogRecord, PartitionRecord, TransactionRecord};
+use ottla_types::record::{
+    BatchReferenced, CatalogRecord, LogRecord, PartitionRecord, TopicDeleted, TopicHidden, TransactionRecord,
+};
 use ottla_wire::{ApiKey, ErrorCode};
 use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap};
@@ -225,12 +227,15 @@ impl Metrics {
             LogRecord::Partitions(PartitionRecord::ProducersExpired(expired)) => {
                 self.producers_forgotten.add(expired.producers.len() as u64);
             }
-            LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => {
-                self.topics.write().remove(&deleted.id);
+            LogRecord::Catalog(
+                CatalogRecord::TopicDeleted(TopicDeleted { id, .. })
+                | CatalogRecord::TopicHidden(TopicHidden { id, .. }),
+            ) => {
+                self.topics.write().remove(id);
             }
             LogRecord::Partitions(_) | LogRecord::Transactions(_) | LogRecord::Catalog(_) => {}
             LogRecord::Groups(_) | LogRecord::Offsets(_) | LogRecord::SnapshotReached(_) => {}
-            LogRecord::Acls(_) | LogRecord::Users(_) | LogRecord::Quotas(_) => {}
+            LogRecord::Acls(_) | LogRecord::Users(_) | LogRecord::Quotas(_) | LogRecord::ChangeNoted(_) => {}
             LogRecord::DelegationTokens(_) | LogRecord::Nodes(_) | LogRecord::Registry(_) => {}
         }
     }

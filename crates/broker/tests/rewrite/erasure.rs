@@ -1,6 +1,7 @@
 //! Deleted records leave all files, and the records that shared those files stay.
 
 use crate::world::{World, at};
+use ottla_core::catalog::UndeleteTopic;
 use std::collections::BTreeSet;
 
 /// The values of a topic consist of its number, which is no byte of a length.
@@ -60,6 +61,40 @@ fn a_topic_leaves_spares_reused_segments_and_shared_runs() {
         world.delete(GONE);
         assert_erased(&mut world, &[]);
     }
+}
+
+#[test]
+fn a_hidden_topic_is_rewritten_with_its_neighbours_and_returns_whole() {
+    for bytes in [300, LARGE] {
+        let mut world = world(&[
+            ("ottla.history.ms", "86400000"),
+            ("ottla.adopt.min.batch.bytes", "4000"),
+            ("ottla.runs.max", "4"),
+        ]);
+        fill(&mut world, 40, &[(GONE, bytes), (KEPT, LARGE), (KEPT, LARGE)]);
+        let before = world.batches(at(GONE));
+        world.delete(GONE);
+        fill(&mut world, 300, &[(KEPT, 3000)]);
+        world.delete_before(KEPT, 370);
+        world.run(2 * A_MINUTE);
+        assert_eq!(world.driven.shard().partitions().stored(at(GONE)).unwrap().tail().count(), 0);
+        world.restart(true);
+        let old_name = format!("topic-{GONE}");
+        world.submit(UndeleteTopic { id: at(GONE).topic, old_name, name: "back".to_owned() }).unwrap();
+        assert_eq!(world.batches(at(GONE)), before);
+        world.check();
+    }
+}
+
+#[test]
+fn a_hidden_topic_leaves_after_its_window() {
+    let mut world = world(&[("ottla.history.ms", "120000")]);
+    fill(&mut world, 45, &[(GONE, 300), (KEPT, 3000)]);
+    world.delete(GONE);
+    world.run(A_MINUTE);
+    assert!(values_in_files(&world, GONE).contains(&300));
+    world.run(10 * A_MINUTE);
+    assert_erased(&mut world, &[]);
 }
 
 #[test]

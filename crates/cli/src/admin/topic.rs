@@ -1,6 +1,7 @@
 //! `ottla topic`: lists, creates, changes and deletes topics.
 
 mod offsets;
+mod undelete;
 
 use super::configs::{self, Resource, Setting};
 use crate::arguments::config_entry;
@@ -40,6 +41,7 @@ enum Command {
     Create(Create),
     Describe(Describe),
     Delete(Delete),
+    Undelete(undelete::Undelete),
     Alter(Alter),
     Offsets(offsets::Offsets),
     #[command(visible_alias = "trim")]
@@ -129,6 +131,7 @@ impl Topic {
             Command::Create(create) => create.run(&client, json, out).await,
             Command::Describe(describe) => describe.run(&client, json, out).await,
             Command::Delete(delete) => delete.run(&client, json, out).await,
+            Command::Undelete(undelete) => undelete.run(&client, json, out).await,
             Command::Alter(alter) => alter.run(&client, json, out).await,
             Command::DeleteRecords(delete) => delete.run(&client, json, out).await,
             Command::Offsets(offsets) => offsets.run(&client, json, out).await,

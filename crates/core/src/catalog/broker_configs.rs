@@ -74,7 +74,7 @@ impl BrokerConfigs {
         BrokerConfigs { default: self.default.clone(), by_broker }
     }
 
-    pub(super) fn from_record(record: &BrokerConfigured) -> BrokerConfigs {
+    pub(crate) fn from_record(record: &BrokerConfigured) -> BrokerConfigs {
         let mut layers = BrokerConfigs::default();
         let mut broker = None;
         for (key, value) in &record.configs {

@@ -54,6 +54,20 @@ pub struct DeleteTopics {
     pub topics: Vec<TopicRef>,
 }
 
+/// Makes a hidden topic exist again. A repetition succeeds without a change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UndeleteTopic {
+    /// Its id.
+    pub id: TopicId,
+    /// The name under which it was deleted, on which the caller has checked the client's rights.
+    pub old_name: String,
+    /// The name that it gets.
+    pub name: String,
+}
+
+/// The topic that [`UndeleteTopic`] has brought back.
+pub type UndeleteTopicReply = Result<TopicResult, TopicError>;
+
 /// Raises the number of partitions of topics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreatePartitions {
@@ -164,6 +178,8 @@ pub enum CatalogCommand {
     CreateOffsetsTopic(CreateOffsetsTopic, Ticket<CreateOffsetsTopicReply>),
     /// See [`DeleteTopics`].
     DeleteTopics(DeleteTopics, Ticket<DeleteTopicsReply>),
+    /// See [`UndeleteTopic`].
+    UndeleteTopic(UndeleteTopic, Ticket<UndeleteTopicReply>),
     /// See [`CreatePartitions`].
     CreatePartitions(CreatePartitions, Ticket<CreatePartitionsReply>),
     /// See [`AlterConfigs`].

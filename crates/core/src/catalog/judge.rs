@@ -3,8 +3,9 @@
 use super::{
     AlterConfigs, AlterConfigsReply, BrokerConfigs, Catalog, CatalogCommand, ConfigChange, ConfigOp,
     ConfigTarget, CreatePartitions, CreatePartitionsReply, CreateTopics, CreateTopicsReply, DeleteTopics,
-    DeleteTopicsReply, NewTopic, OFFSETS_TOPIC, TopicError, TopicRef, TopicResult, is_internal, metric_name,
-    named_config_bytes, pairs, partitions_bytes, split_topic_pairs, topic_bytes, topic_pairs,
+    DeleteTopicsReply, NewTopic, OFFSETS_TOPIC, TopicError, TopicRef, TopicResult, UndeleteTopic,
+    UndeleteTopicReply, is_internal, metric_name, named_config_bytes, pairs, partitions_bytes,
+    split_topic_pairs, topic_bytes, topic_pairs,
 };
 use crate::config::{self, ConfigError, TopicSettings};
 use crate::effect::Effects;
@@ -12,7 +13,7 @@ use crate::memory::{Growth, NoMemory, config_bytes};
 use ottla_types::Millis;
 use ottla_types::record::{
     CatalogRecord, ClientMetricsConfigured, GroupConfigured, LogRecord, PartitionsAdded, TopicConfigured,
-    TopicCreated, TopicDeleted,
+    TopicCreated, TopicDeleted, TopicHidden, TopicUndeleted,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,8 +39,14 @@ impl NewPartitions {
 }
 
 impl Catalog {
-    /// Judges a command and replies to it.
-    pub(crate) fn step(&mut self, now: Millis, command: CatalogCommand, out: &mut Effects) {
+    /// Judges a command and replies to it. `hidden_at` is the wall time, if deleted topics are kept.
+    pub(crate) fn step(
+        &mut self,
+        now: Millis,
+        hidden_at: Option<Millis>,
+        command: CatalogCommand,
+        out: &mut Effects,
+    ) {
         match command {
             CatalogCommand::CreateTopics(command, ticket) => {
                 let reply = self.create_topics(now, &command, out);
@@ -54,7 +61,11 @@ impl Catalog {
                 out.reply(ticket, ());
             }
             CatalogCommand::DeleteTopics(command, ticket) => {
-                let reply = self.delete_topics(now, &command, out);
+                let reply = self.delete_topics(now, hidden_at, &command, out);
+                out.reply(ticket, reply);
+            }
+            CatalogCommand::UndeleteTopic(command, ticket) => {
+                let reply = self.undelete_topic(command, out);
                 out.reply(ticket, reply);
             }
             CatalogCommand::CreatePartitions(command, ticket) => {
@@ -172,7 +183,13 @@ impl Catalog {
             .map_err(|_| TopicError::BadPartitions("too many partitions".to_owned()))
     }
 
-    fn delete_topics(&self, now: Millis, ask: &DeleteTopics, out: &mut Effects) -> DeleteTopicsReply {
+    fn delete_topics(
+        &self,
+        now: Millis,
+        hidden_at: Option<Millis>,
+        ask: &DeleteTopics,
+        out: &mut Effects,
+    ) -> DeleteTopicsReply {
         let mut gone = BTreeSet::new();
         let mut results = Vec::with_capacity(ask.topics.len());
         for topic in &ask.topics {
@@ -180,11 +197,33 @@ impl Catalog {
             if let Ok(result) = &judged
                 && gone.insert(result.id)
             {
-                out.append(TopicDeleted { id: result.id, at: now });
+                // An internal topic is a copy, which the broker writes again.
+                match hidden_at.filter(|_| !is_internal(&result.name)) {
+                    Some(at) => out.append(TopicHidden { id: result.id, at }),
+                    None => out.append(TopicDeleted { id: result.id, at: now }),
+                }
             }
             results.push(judged);
         }
         results
+    }
+
+    fn undelete_topic(&self, command: UndeleteTopic, out: &mut Effects) -> UndeleteTopicReply {
+        let UndeleteTopic { id, old_name, name } = command;
+        let repeated = self.topic(id).filter(|topic| topic.name == name);
+        let hidden = self.hidden_topic(id).map(|hidden| &hidden.topic).filter(|topic| topic.name == old_name);
+        let topic = repeated.or(hidden).ok_or(TopicError::UnknownId(id))?;
+        if repeated.is_none() {
+            check_name(&name)?;
+            if is_internal(&name) || self.by_name.contains_key(&name) {
+                return Err(TopicError::Exists(name));
+            }
+            if let Some(other) = self.colliding(&name) {
+                return Err(collision(&name, other));
+            }
+            out.append(TopicUndeleted { id, name: name.clone() });
+        }
+        Ok(TopicResult { name, id, partitions: topic.partitions, replicas: topic.replicas })
     }
 
     fn judge_deletion(&self, topic: &TopicRef) -> Result<TopicResult, TopicError> {

@@ -69,6 +69,7 @@ impl Offsets {
                     catalog.topic(partition.topic).is_some_and(|topic| group.is_subscribed(&topic.name));
                 wall.since(since) >= catalog.settings().offsets_retention
                     && !subscribed
+                    && catalog.hidden_topic(partition.topic).is_none()
                     && !offsets.is_staged(*partition)
             };
             let old =

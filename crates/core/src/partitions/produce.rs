@@ -53,7 +53,7 @@ impl Partitions {
     /// Loads what the appends will need into the processor's cache. With thousands of partitions, each append is a
     /// chain of cache misses; in this short loop the chains of all batches overlap.
     fn prefetch(&self, entries: &[Entry]) {
-        let partitions: Vec<_> = entries.iter().filter_map(|entry| self.get(entry.place.ok()?)).collect();
+        let partitions: Vec<_> = entries.iter().filter_map(|entry| self.stored(entry.place.ok()?)).collect();
         for partition in partitions {
             partition.producers.prefetch();
             partition.index.tail().prefetch();
@@ -94,7 +94,7 @@ impl Partitions {
 
     /// A transaction that is open at the partition needs no further question (T-62, T-63).
     fn known_to_partition(&self, at: TopicPartition, batch: &BatchSummary) -> ProducerStanding {
-        let partition = self.get(at);
+        let partition = self.stored(at);
         let Some(known) = partition.and_then(|partition| partition.producer(batch.producer_id)) else {
             return ProducerStanding::No;
         };
@@ -115,7 +115,7 @@ impl Partitions {
         let Entry { place, batch, by_broker } = entry;
         let at = place?;
         let topic = catalog.topic(at.topic).ok_or(ProduceError::UnknownTopic)?;
-        let partition = self.get(at).ok_or(ProduceError::UnknownPartition)?;
+        let partition = self.stored(at).ok_or(ProduceError::UnknownPartition)?;
         // The broker's own timestamps are right, even if its clock has been set since it read them.
         check_against_topic(if by_broker { batch.earliest } else { now }, topic, &batch)?;
         let from_zero = batch.summary.transactional && check == TransactionCheck::Add;

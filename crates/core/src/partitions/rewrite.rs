@@ -125,7 +125,7 @@ impl Partitions {
                 return false;
             }
             plan.after = Some(at);
-            let Some(topic) = catalog.topic(at.topic) else { continue };
+            let Some(topic) = catalog.stored_topic(at.topic) else { continue };
             let tail = partition.index.tail().from(partition.index.adopted_end);
             let below = tail.take_while(|batch| ends_by(batch, plan.below));
             let batches: Vec<StoredBatch> = below.collect();

@@ -143,6 +143,7 @@ impl Shard {
 fn weight(row: &LogRecord) -> usize {
     match row {
         LogRecord::Catalog(_)
+        | LogRecord::ChangeNoted(_)
         | LogRecord::Quotas(_)
         | LogRecord::Nodes(_)
         | LogRecord::DelegationTokens(_)

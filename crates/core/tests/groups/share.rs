@@ -2,6 +2,7 @@
 
 use crate::ledger::p;
 use crate::world::{TOPIC, World, kind};
+use ottla_core::catalog::{DeleteTopics, TopicRef, UndeleteTopic};
 use ottla_core::groups::MembershipError;
 use ottla_core::groups::share::AcknowledgeType::{Accept, Reject, Release, Renew};
 use ottla_core::groups::share::{
@@ -243,4 +244,20 @@ fn g_84_g_95_a_share_group_never_expires_and_loses_deleted_topics() {
     world.append(TopicDeleted { id: TOPIC, at: world.now }.into());
     world.restart();
     assert!(world.shard.groups().share("g").unwrap().partitions().is_empty());
+}
+
+#[test]
+fn an_undeleted_topic_delivers_only_what_was_not_accepted() {
+    let mut world = World::queue(&[("ottla.history.ms", "600000")]);
+    world.poll("a");
+    world.acknowledge("a", &[(0, 1, Accept), (4, 5, Accept)]).unwrap();
+    world.ask(DeleteTopics { topics: vec![TopicRef::Id(TOPIC)] });
+    assert_eq!(world.acknowledge("a", &[(2, 2, Accept)]), Err(AcknowledgeError::UnknownTopic));
+    world.restart();
+    world.pass(5000);
+    assert_eq!(world.ask(join("a")).unwrap().assignment, Some(Vec::new()));
+    world.ask(UndeleteTopic { id: TOPIC, old_name: "topic".to_owned(), name: "topic".to_owned() }).unwrap();
+    world.pass(5000);
+    assert_eq!(world.ask(join("a")).unwrap().assignment, Some((0..10).map(p).collect()));
+    assert_eq!(world.poll("a"), [(2, 3, 2), (6, 7, 2)]);
 }

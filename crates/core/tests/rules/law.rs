@@ -36,6 +36,7 @@ enum Event {
     Sync,
     CreateTopic,
     DeleteTopic { age: u8 },
+    UndeleteTopic { age: u8, name: u8 },
 }
 
 fn event() -> impl Strategy<Value = Event> {
@@ -77,6 +78,7 @@ fn event() -> impl Strategy<Value = Event> {
         4 => Just(Event::Sync),
         2 => Just(Event::CreateTopic),
         2 => (0..3_u8).prop_map(|age| Event::DeleteTopic { age }),
+        3 => (0..3_u8, 1..3_u8).prop_map(|(age, name)| Event::UndeleteTopic { age, name }),
     ]
 }
 
@@ -97,8 +99,8 @@ struct Play {
 }
 
 impl Play {
-    fn new() -> Play {
-        let mut world = World::with(&[]);
+    fn new(has_history: bool) -> Play {
+        let mut world = World::with(&[("ottla.history.ms", if has_history { "1000000000" } else { "0" })]);
         world.create_topic(1, 2, &[("retention.ms", "100000000")]);
         world.create_topic(2, 2, &[("retention.bytes", "500")]);
         Play { world, owners: vec![Vec::new(); 3], newest: 2 }
@@ -254,6 +256,9 @@ impl Play {
                 self.world.create_topic(self.newest, 2, &[]);
             }
             Event::DeleteTopic { age } => self.world.delete_topic(self.newest.saturating_sub(age)),
+            Event::UndeleteTopic { age, name } => {
+                let _ = self.world.undelete(self.newest.saturating_sub(age), &format!("topic-{name}"));
+            }
             _ => {}
         }
     }
@@ -281,6 +286,7 @@ fn check_state(shard: &Shard, log: &[LogRecord]) {
         assert!(partition.high_watermark() <= partition.next_offset());
     }
     check_runs(shard);
+    check_visibility(shard);
     // A producer that is open at a partition is so in an ongoing transaction, unless an administrator wrote markers.
     let by_hand =
         log.iter().any(|record| matches!(record, LogRecord::Partitions(PartitionRecord::MarkerAppended(_))));
@@ -294,6 +300,14 @@ fn check_state(shard: &Shard, log: &[LogRecord]) {
             let holder = ongoing.iter().find(|known| known.state().producer_id == open.producer_id);
             assert!(holder.is_some_and(|known| known.partitions().contains(&at)), "{open:?} hangs");
         }
+    }
+}
+
+/// Each partition has a topic, and is hidden with it.
+fn check_visibility(shard: &Shard) {
+    for (at, _) in shard.partitions().iter() {
+        assert!(shard.catalog().stored_topic(at.topic).is_some());
+        assert_eq!(shard.partitions().get(at).is_some(), shard.catalog().topic(at.topic).is_some());
     }
 }
 
@@ -342,11 +356,15 @@ fn check_offsets(log: &[LogRecord]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 600, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn replay_is_live(events in proptest::collection::vec(event(), 1..120), cut in any::<prop::sample::Index>()) {
-        let mut play = Play::new();
+    fn replay_is_live(
+        events in proptest::collection::vec(event(), 1..120),
+        cut in any::<prop::sample::Index>(),
+        has_history: bool,
+    ) {
+        let mut play = Play::new(has_history);
         let cut = cut.index(events.len());
         let mut snapshot = (Vec::new(), 0);
         for (number, event) in events.into_iter().enumerate() {
@@ -374,8 +392,9 @@ proptest! {
         events in proptest::collection::vec(event(), 1..120),
         cuts in proptest::collection::vec(any::<prop::sample::Index>(), 1..20),
         most in 1..8_usize,
+        has_history: bool,
     ) {
-        let mut play = Play::new();
+        let mut play = Play::new(has_history);
         let mut cuts: Vec<_> = cuts.into_iter().map(|cut| cut.index(events.len())).collect();
         cuts.sort_unstable();
         let last = cuts.last().copied().unwrap();
@@ -390,11 +409,14 @@ proptest! {
             play.run(event);
             play.world.now = play.world.now.after(Millis(1));
         }
-        let mut replayed = Shard::new(play.world.settings.clone());
+        // Replay does not depend on ottla.history.ms.
+        let mut replayed = Shard::new(Default::default());
         pieces.restore(&mut replayed, &play.world.log);
         prop_assert_eq!(play.world.shard.snapshot(), replayed.snapshot());
         let by_name = |shard: &Shard| shard.catalog().topics_by_name().cloned().collect::<Vec<_>>();
         prop_assert_eq!(by_name(&play.world.shard), by_name(&replayed));
+        check_visibility(&replayed);
+        prop_assert_eq!(play.world.shard.state_bytes().topics, replayed.state_bytes().topics);
         let open = |shard: &Shard| shard.transactions().open().cloned().collect::<Vec<_>>();
         prop_assert_eq!(open(&play.world.shard), open(&replayed));
         prop_assert_eq!(play.world.shard.partitions().oldest_live(), replayed.partitions().oldest_live());
@@ -402,8 +424,8 @@ proptest! {
     }
 
     #[test]
-    fn every_prefix_of_the_log_is_whole(events in proptest::collection::vec(event(), 1..60)) {
-        let mut play = Play::new();
+    fn every_prefix_of_the_log_is_whole(events in proptest::collection::vec(event(), 1..60), has_history: bool) {
+        let mut play = Play::new(has_history);
         events.into_iter().for_each(|event| play.run(event));
         let log: Vec<_> = play.world.log.iter().map(|(_, record)| record.clone()).collect();
         for length in 0..=log.len() {

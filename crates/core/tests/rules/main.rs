@@ -8,6 +8,7 @@ mod ending;
 mod idempotence;
 mod law;
 mod machine;
+mod noting;
 mod owning;
 mod parts;
 mod pieces;
@@ -18,5 +19,6 @@ mod refusing;
 mod rewriting;
 #[path = "../support/mod.rs"]
 mod support;
+mod undeleting;
 mod verifying;
 mod world;

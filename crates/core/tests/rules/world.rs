@@ -2,7 +2,7 @@
 
 use crate::support::{Answer, Tickets, input};
 use bytes::Bytes;
-use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicRef};
+use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicError, TopicRef, UndeleteTopic};
 use ottla_core::config::Settings;
 use ottla_core::groups::MemberRef;
 use ottla_core::offsets::{NewOffset, StageOffsets, TopicOffsets};
@@ -289,6 +289,16 @@ impl World {
     pub(crate) fn delete_topic(&mut self, topic: u8) {
         let topics = vec![TopicRef::Id(topic_id(topic))];
         self.ask(input(DeleteTopics { topics }));
+    }
+
+    pub(crate) fn undelete(&mut self, topic: u8, name: &str) -> Result<(), TopicError> {
+        let id = topic_id(topic);
+        let old_name =
+            self.shard.catalog().stored_topic(id).map(|topic| topic.name.clone()).unwrap_or_default();
+        match self.ask(input(UndeleteTopic { id, old_name, name: name.to_owned() })) {
+            Answer::UndeleteTopic(result) => result.map(drop),
+            other => panic!("{other:?}"),
+        }
     }
 
     pub(crate) fn read_committed(&self, at: TopicPartition, from: i64) -> ReadPlan {

@@ -2,6 +2,7 @@
 
 use ottla_core::catalog::{
     AlterConfigsReply, CatalogCommand, CreatePartitionsReply, CreateTopicsReply, DeleteTopicsReply,
+    UndeleteTopicReply,
 };
 use ottla_core::groups::{
     ConsumerHeartbeatReply, DeleteGroupsReply, GroupCommand, HeartbeatReply, JoinGroupReply, LeaveGroupReply,
@@ -21,6 +22,7 @@ use std::collections::BTreeMap;
 pub(crate) enum Answer {
     CreateTopics(CreateTopicsReply),
     DeleteTopics(DeleteTopicsReply),
+    UndeleteTopic(UndeleteTopicReply),
     CreatePartitions(CreatePartitionsReply),
     AlterConfigs(AlterConfigsReply),
     Produce(ProduceReply),
@@ -64,6 +66,7 @@ impl Tickets {
             }};
         }
         match input {
+            Input::Attributed(_, input) => self.note(input),
             Input::Tick | Input::Durable(_) | Input::Partitions(PartitionCommand::InstallParts(_)) => {}
             // The tests of access control have a shard of their own.
             Input::Acls(_) | Input::Users(_) | Input::Quotas(_) | Input::DelegationTokens(_) => {}
@@ -72,6 +75,7 @@ impl Tickets {
             Input::Catalog(command) => match command {
                 CatalogCommand::CreateTopics(_, ticket) => note!(ticket, Answer::CreateTopics),
                 CatalogCommand::CreateOffsetsTopic(..) => {}
+                CatalogCommand::UndeleteTopic(_, ticket) => note!(ticket, Answer::UndeleteTopic),
                 CatalogCommand::DeleteTopics(_, ticket) => note!(ticket, Answer::DeleteTopics),
                 CatalogCommand::CreatePartitions(_, ticket) => note!(ticket, Answer::CreatePartitions),
                 CatalogCommand::AlterConfigs(_, ticket) => note!(ticket, Answer::AlterConfigs),

@@ -10,6 +10,7 @@ pub(crate) fn any_record() -> impl Strategy<Value = LogRecord> {
         access::tests::any_record(),
         node::tests::any_record(),
         catalog::tests::any_record(),
+        deletion::tests::any_record(),
         partition::tests::any_record(),
         transaction::tests::any_record(),
         group::tests::any_record(),
@@ -53,7 +54,7 @@ proptest! {
 #[test]
 fn tags_are_distinct_and_in_order() {
     assert!(KINDS.windows(2).all(|pair| pair[0].0 < pair[1].0));
-    assert_eq!(KINDS.len(), 52);
+    assert_eq!(KINDS.len(), 56);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! released. The test collects the same lines from this build, and none may be missing.
 
 use crate::fixture::{FIRST, Medium, Storage};
-use crate::program::{Program, Server, http_request};
+use crate::program::{HISTORY, Program, Server, http_request};
 use crate::script::Player;
 use crate::session::Session;
 use crate::{files, here};
@@ -47,7 +47,7 @@ fn collect(program: &Program) -> Lines {
             serde_json::from_str(&program.output(&[&["config", "--json"], flags].concat())).unwrap();
         lines.extend(keys.iter().map(|key| format!("key {scope} {}", key["name"].as_str().unwrap())));
     }
-    let failures = ["folder", "unsecured folder", "bucket", "registry"]
+    let failures = ["folder", "unsecured folder", "bucket", "undelete", "registry"]
         .map(|section| add_probes(program, section, &mut lines));
     assert!(failures.iter().all(Vec::is_empty), "probes fail: {failures:#?}");
     lines
@@ -93,7 +93,8 @@ fn add_probes(program: &Program, section: &str, lines: &mut Lines) -> Vec<String
     let storage =
         Storage::of_fixture(if section == "bucket" { Medium::Bucket } else { Medium::Folder }, FIRST);
     let is_secured = section != "unsecured folder";
-    let server = storage.serve(program, if is_secured { &[] } else { &UNSECURED });
+    let settings: &[&str] = if section == "undelete" { &[HISTORY] } else { &[] };
+    let server = storage.serve(program, if is_secured { settings } else { &UNSECURED });
     let mut instance = String::new();
     if is_secured {
         let telemetry = Player::new("").play("telemetry", &mut Session::log_in(&server), None);

@@ -34,20 +34,29 @@ const SETTINGS: [&str; 20] = [
     "ottla.bucket.puts.per.second=1000",
 ];
 
+/// A broker without it removes the deleted topics that its data has.
+pub(crate) const HISTORY: &str = "ottla.history.ms=86400000";
+
 #[derive(Clone)]
 pub(crate) struct Program {
     binary: PathBuf,
     pub(crate) environment: Vec<(&'static str, OsString)>,
+    /// Settings of each broker that it starts.
+    pub(crate) settings: Vec<&'static str>,
 }
 
 impl Program {
     pub(crate) fn of_this_build() -> Program {
-        Program { binary: env!("CARGO_BIN_EXE_ottla").into(), environment: Vec::new() }
+        Program { binary: env!("CARGO_BIN_EXE_ottla").into(), environment: Vec::new(), settings: Vec::new() }
     }
 
     /// The binary that the variable `RELEASED_BINARY` names, or else this build.
     pub(crate) fn released() -> Program {
-        let named = |binary: OsString| Program { binary: binary.into(), environment: Vec::new() };
+        let named = |binary: OsString| Program {
+            binary: binary.into(),
+            environment: Vec::new(),
+            settings: Vec::new(),
+        };
         std::env::var_os("RELEASED_BINARY").map_or_else(Program::of_this_build, named)
     }
 
@@ -68,7 +77,9 @@ impl Program {
     pub(crate) fn serve(&self, storage: &[String], settings: &[&str]) -> Server {
         let mut command = self.command();
         command.args(["serve", "--http=127.0.0.1:0", "--log=warn", "--trace"]).args(storage);
-        command.args(SETTINGS.iter().chain(settings).map(|setting| format!("--set={setting}")));
+        command.args(
+            SETTINGS.iter().chain(&self.settings).chain(settings).map(|setting| format!("--set={setting}")),
+        );
         let mut process = Process(command.stdout(Stdio::piped()).spawn().unwrap());
         let output = BufReader::new(process.0.stdout.take().unwrap());
         let (sender, lines) = std::sync::mpsc::channel();

@@ -2,7 +2,7 @@
 
 use crate::files;
 use crate::fixture::{self, Medium, Storage};
-use crate::program::Program;
+use crate::program::{HISTORY, Program};
 use crate::session::Session;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -13,8 +13,10 @@ fn replay(medium: Medium, fixture: &str) {
     let answers = std::fs::read_to_string(medium.file(fixture, "jsonl")).unwrap();
     let lives: Vec<&str> = answers.split("\n\n").collect();
     assert!(lives.len() > 1 && lives.iter().all(|life| !life.is_empty()));
+    let mut program = Program::of_this_build();
+    program.settings.extend(answers.contains("ottla.undelete.id").then_some(HISTORY));
     for life in lives {
-        let server = storage.serve(&Program::of_this_build(), &[]);
+        let server = storage.serve(&program, &[]);
         let mut session = Session::log_in(&server);
         for exchange in life.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()) {
             if let Some(difference) = difference(&exchange["response"], &session.answer(&exchange)) {

@@ -5,7 +5,7 @@
 
 use crate::files::{self, Files};
 use crate::fixture::{Medium, Storage};
-use crate::program::{Program, Server};
+use crate::program::{HISTORY, Program, Server};
 use crate::script::Player;
 use crate::session::Session;
 use crate::{here, wait_for};
@@ -64,12 +64,14 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     first.play("idle", &mut Session::log_in(&server), None);
     drop(server);
 
-    let program = ahead(CENTURY + 4 * HOUR);
+    let mut program = ahead(CENTURY + 4 * HOUR);
     write_runs(storage, &program, first);
     // Level 2 has data objects, and still lets the next servers have other settings.
     write_state(storage, &program, first, "2");
     if matches!(storage, Storage::Folder(_)) {
-        write_schemas(storage, &program, first);
+        write_section(storage, &program, first, "schemas");
+        program.settings.push(HISTORY);
+        write_section(storage, &program, first, "deletions");
     }
     let server = storage.serve(&program, &["ottla.snapshot.bytes=1048576"]);
     first.play("once", &mut Session::log_in(&server), None);
@@ -89,12 +91,15 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     drop(server);
     write_runs(storage, &program, second);
     write_state(storage, &program, second, &highest_level(&program));
-    write_schemas(storage, &program, second);
+    write_section(storage, &program, second, "schemas");
+    if matches!(storage, Storage::Folder(_)) {
+        write_section(storage, &program, second, "deletions");
+    }
 }
 
-fn write_schemas(storage: &Storage, program: &Program, player: &mut Player) {
+fn write_section(storage: &Storage, program: &Program, player: &mut Player, section: &str) {
     let server = storage.serve(program, &[]);
-    player.play("schemas", &mut Session::log_in(&server), None);
+    player.play(section, &mut Session::log_in(&server), None);
 }
 
 fn write_runs(storage: &Storage, program: &Program, player: &mut Player) {
@@ -145,14 +150,16 @@ fn raise_level(program: &Program, server: &Server, level: &str) {
 /// What the writing version answers on its own data, at the true time.
 fn record(storage: &Storage, players: &mut [Player; 2]) -> String {
     let first: &[&str] = match storage {
-        Storage::Folder(_) => &["read adopted", "read", "continue"],
+        Storage::Folder(_) => &["read adopted", "read", "continue", "undelete"],
         Storage::Bucket(_) => &["read", "continue"],
     };
     // The first player has written to a bucket at a level without the registry.
     let without_schemas = usize::from(matches!(storage, Storage::Bucket(_)));
     let lives = [(first, &["read schemas", "continue schemas"][..]), (&["read again"], &["read schemas"])];
+    let mut program = Program::released();
+    program.settings.extend(matches!(storage, Storage::Folder(_)).then_some(HISTORY));
     let lives = lives.map(|(sections, schema_sections)| {
-        let server = storage.serve(&Program::released(), &[]);
+        let server = storage.serve(&program, &[]);
         let mut session = Session::log_in(&server);
         let mut lines = Vec::new();
         for section in sections {

@@ -11,6 +11,12 @@ pub enum CatalogRecord {
     TopicCreated(TopicCreated),
     /// A topic was deleted, with its data and its committed and staged offsets (T-191).
     TopicDeleted(TopicDeleted),
+    /// A topic was deleted for clients. Its data and offsets stay until `TopicDeleted`.
+    TopicHidden(TopicHidden),
+    /// A hidden topic exists again.
+    TopicUndeleted(TopicUndeleted),
+    /// Snapshot row: a hidden topic.
+    HiddenTopicRestored(HiddenTopicRestored),
     /// A topic has more partitions.
     PartitionsAdded(PartitionsAdded),
     /// A topic's own configuration was replaced.
@@ -52,6 +58,33 @@ pub struct TopicDeleted {
     pub id: TopicId,
     /// When.
     pub at: Millis,
+}
+
+/// A deleted topic that can be undeleted. Its name is free.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TopicHidden {
+    /// Its id.
+    pub id: TopicId,
+    /// Wall time.
+    pub at: Millis,
+}
+
+/// A hidden topic that clients see again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TopicUndeleted {
+    /// Its id.
+    pub id: TopicId,
+    /// Its name from here on.
+    pub name: String,
+}
+
+/// A hidden topic in a snapshot. Another topic may have its name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HiddenTopicRestored {
+    /// The topic as it was deleted.
+    pub topic: TopicCreated,
+    /// The wall time of its deletion.
+    pub deleted: Millis,
 }
 
 /// A topic that grew.

@@ -54,7 +54,7 @@ pub(crate) async fn abort(
         epoch: form.number("epoch")?,
         started_ms: form.number("started_ms")?,
     };
-    if !abort::abort(&request.app.broker, target).await? {
+    if !abort::abort(&request.app.broker, request.user.local.author(), target).await? {
         let why = "this transaction is not open any more: it ended, or another began; nothing was done";
         return Err(HttpError::new(StatusCode::CONFLICT, why));
     }

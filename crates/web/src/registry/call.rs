@@ -8,6 +8,7 @@ use super::memory::Memory;
 use super::target::{Query, Target};
 use crate::App;
 use axum::response::Response;
+use ottla_broker::LocalUser;
 use ottla_broker::registry::{Registration, Registry};
 use ottla_types::registry::SchemaType;
 use serde_json::Value;
@@ -47,6 +48,18 @@ impl Call {
         &self.service.registry
     }
 
+    /// The registry for a change that the history notes with its user.
+    pub(super) fn registry_as_user(&self) -> Registry {
+        self.registry().used_by(self.local_user().map(LocalUser::author))
+    }
+
+    fn local_user(&self) -> Option<&LocalUser> {
+        match &self.user {
+            User::Unlimited(Some(local)) | User::Limited(local) => Some(local),
+            User::Unlimited(None) | User::AnonymousReader => None,
+        }
+    }
+
     pub(super) fn memory(&self) -> &Memory {
         &self.service.memory
     }
@@ -82,7 +95,7 @@ impl Call {
 
     /// Writes a change to the audit log. Call it when the change is durable.
     pub(super) fn audit(&self, what: &'static str, subject: impl Display) {
-        if let User::Unlimited(Some(local)) | User::Limited(local) = &self.user {
+        if let Some(local) = self.local_user() {
             local.audit(what, subject);
         }
     }

@@ -48,7 +48,7 @@ pub(super) async fn set_config(call: Call) -> Outcome {
         // An alias opens its target to all users with rights on the subject.
         call.require(SubjectRight::Configure, REGISTRY)?;
     }
-    call.registry().set_config(call.subject(), config).await?;
+    call.registry_as_user().set_config(call.subject(), config).await?;
     call.audit("schema configuration set", format_args!("{} {json}", audited_name(&call)));
     Ok(answer::small(&json))
 }
@@ -66,7 +66,7 @@ async fn confirms_level(call: &Call, config: &SubjectConfig) -> Result<bool, Api
 
 pub(super) async fn delete_config(call: Call) -> Outcome {
     call.require(SubjectRight::Configure, call.subject())?;
-    let config = call.registry().delete_config(call.subject()).await?;
+    let config = call.registry_as_user().delete_config(call.subject()).await?;
     call.audit("schema configuration deleted", audited_name(&call));
     Ok(answer::small(&config_json(&config, "compatibilityLevel")))
 }
@@ -87,14 +87,14 @@ pub(super) async fn set_mode(call: Call) -> Outcome {
         // An import chooses ids and GUIDs, which all subjects share.
         call.require(SubjectRight::Configure, REGISTRY)?;
     }
-    call.registry().set_mode(call.subject(), mode, call.query.is_true("force")).await?;
+    call.registry_as_user().set_mode(call.subject(), mode, call.query.is_true("force")).await?;
     call.audit("schema mode set", format_args!("{} {mode}", audited_name(&call)));
     send_mode(mode)
 }
 
 pub(super) async fn delete_mode(call: Call) -> Outcome {
     call.require(SubjectRight::Configure, call.subject())?;
-    let mode = call.registry().delete_mode(call.subject()).await?;
+    let mode = call.registry_as_user().delete_mode(call.subject()).await?;
     call.audit("schema mode deleted", audited_name(&call));
     send_mode(mode)
 }

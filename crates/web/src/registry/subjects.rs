@@ -144,7 +144,7 @@ pub(super) async fn check(mut call: Call) -> Outcome {
 pub(super) async fn delete_subject(call: Call) -> Outcome {
     call.require(SubjectRight::Delete, call.subject())?;
     let deletion = call.query.deletion();
-    let deleted = call.registry().delete_subject(call.subject(), deletion).await;
+    let deleted = call.registry_as_user().delete_subject(call.subject(), deletion).await;
     let numbers = deleted.map_err(|error| call.without_referrer(error))?;
     let what = match deletion {
         Deletion::Soft => "subject soft-deleted",
@@ -157,7 +157,8 @@ pub(super) async fn delete_subject(call: Call) -> Outcome {
 pub(super) async fn delete_version(call: Call) -> Outcome {
     call.require(SubjectRight::Delete, call.subject())?;
     let deletion = call.query.deletion();
-    let deleted = call.registry().delete_version(call.subject(), version_choice(&call), deletion).await;
+    let deleted =
+        call.registry_as_user().delete_version(call.subject(), version_choice(&call), deletion).await;
     let number = deleted.map_err(|error| call.without_referrer(error))?;
     let what = match deletion {
         Deletion::Soft => "schema version soft-deleted",

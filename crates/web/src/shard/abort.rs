@@ -3,6 +3,7 @@
 use ottla_broker::Context;
 use ottla_broker::host::HostError;
 use ottla_core::transactions::{AbortTransaction, NotOpen};
+use ottla_core::{Attributed, Author};
 use ottla_types::{Millis, ProducerEpoch, ProducerId};
 
 /// The transaction to abort, named so exactly that no later transaction of the same id is aborted instead.
@@ -18,14 +19,14 @@ pub(crate) struct Target {
 ///
 /// # Errors
 /// The host has stopped.
-pub(crate) async fn abort(broker: &Context, target: Target) -> Result<bool, HostError> {
+pub(crate) async fn abort(broker: &Context, author: Author, target: Target) -> Result<bool, HostError> {
     let command = AbortTransaction {
         transactional_id: target.transactional_id,
         producer_id: ProducerId(target.producer_id),
         producer_epoch: ProducerEpoch(target.epoch),
         started: Millis(target.started_ms),
     };
-    match broker.host().submit(command).await? {
+    match broker.host().submit(Attributed { author: Some(author), command }).await? {
         Ok(()) => Ok(true),
         Err(NotOpen) => Ok(false),
     }

@@ -9,17 +9,19 @@ use crate::security;
 use crate::security::crypto::{InstallStores, ListenerTls};
 use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp, ConfigTarget};
 use ottla_core::config::{Settings, listener_of_store_key};
+use ottla_core::{Attributed, Author};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Checks and applies a change.
 pub(super) async fn alter(
     ctx: &Context,
+    author: Author,
     change: ConfigChange,
     validate_only: bool,
 ) -> Result<Result<(), Rejection>, HostError> {
     let listeners = match affected_listeners(ctx, &change) {
-        Ok(listeners) if listeners.is_empty() => return submit(ctx, change, validate_only).await,
+        Ok(listeners) if listeners.is_empty() => return submit(ctx, author, change, validate_only).await,
         Ok(_) if ctx.nodes().len() > 1 => {
             let why =
                 "a cluster cannot change keystores or truststores this way: replace the files on each node";
@@ -29,7 +31,7 @@ pub(super) async fn alter(
         Err(rejection) => return Ok(Err(rejection)),
     };
     // A task of its own finishes the change if the client disconnects between the record and the new certificates.
-    let task = tokio::spawn(alter_stores(ctx.clone(), listeners, change, validate_only));
+    let task = tokio::spawn(alter_stores(ctx.clone(), author, listeners, change, validate_only));
     task.await.map_err(|_| HostError::Gone)?
 }
 
@@ -56,6 +58,7 @@ fn affected_listeners(ctx: &Context, change: &ConfigChange) -> Result<Vec<Arc<dy
 
 async fn alter_stores(
     ctx: Context,
+    author: Author,
     listeners: Vec<Arc<dyn ListenerTls>>,
     mut change: ConfigChange,
     validate_only: bool,
@@ -75,7 +78,7 @@ async fn alter_stores(
         Ok(loaded) => loaded,
         Err(rejection) => return Ok(Err(rejection)),
     };
-    let result = submit(&ctx, change, validate_only).await?;
+    let result = submit(&ctx, author, change, validate_only).await?;
     if result.is_ok() && !validate_only {
         loaded.into_iter().for_each(|install| install());
     }
@@ -107,9 +110,11 @@ fn load(
 
 async fn submit(
     ctx: &Context,
+    author: Author,
     change: ConfigChange,
     validate_only: bool,
 ) -> Result<Result<(), Rejection>, HostError> {
-    let results = ctx.host.submit(AlterConfigs { changes: vec![change], validate_only }).await?;
+    let command = AlterConfigs { changes: vec![change], validate_only };
+    let results = ctx.host.submit(Attributed { author: Some(author), command }).await?;
     Ok(results.into_iter().collect::<Result<(), _>>().map_err(|error| rejection(BROKER, error)))
 }

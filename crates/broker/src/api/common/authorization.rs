@@ -108,7 +108,7 @@ impl<'a> TopicChecks<'a> {
     }
 
     /// Whether the client may do the operation on a topic that the request names by its id, or by its name if the id is
-    /// zero. An unknown id is allowed: the API answers that it is unknown. An id never gets another name, so the API
+    /// zero. An unknown id is allowed: the API answers that it is unknown. No other topic gets an id, so the API
     /// finds the topic that was checked.
     pub(crate) fn allows_ref(&mut self, name: &Text, id: Uuid) -> bool {
         if id.is_zero() {
@@ -118,9 +118,9 @@ impl<'a> TopicChecks<'a> {
     }
 }
 
-/// The name of the topic with this id.
+/// The name of the topic with this id, also if it is deleted and can be undeleted.
 pub(crate) fn topic_name(rights: &Rights<'_>, id: Uuid) -> Option<Arc<str>> {
-    rights.access().topic_name(to_topic_id(id))
+    rights.access().guarding_name(to_topic_id(id))
 }
 
 /// The text of an error code, for responses with a message.

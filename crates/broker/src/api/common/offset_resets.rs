@@ -1,4 +1,4 @@
-//! Finds the resets of offsets among OffsetCommit requests, for the audit log.
+//! Finds the resets of offsets among OffsetCommit requests, for the audit log and the history.
 //!
 //! An administrator commits without being a member of the group. So does a consumer that assigns its partitions itself,
 //! and the two requests are alike. Such a consumer commits often and only forwards. So a commit is logged if it moves
@@ -44,21 +44,27 @@ impl OffsetReset {
         look.await
     }
 
+    /// Whether the commit looks like the progress of a consumer.
+    pub(crate) fn is_progress(&self, session: &Session, group_id: &str) -> bool {
+        let mut moves = self.0.iter().flat_map(|topic| &topic.moves);
+        session.continues_commits(group_id) && moves.all(|one| one.from <= Some(one.to))
+    }
+
     /// Logs the offsets that the response confirms, unless they are the progress of a consumer.
-    pub(crate) fn log(self, session: &Session, group_id: &str, response: &OffsetCommitResponse) {
-        let mut topics = self.0;
-        for (topic, answer) in topics.iter_mut().zip(&response.topics) {
+    pub(crate) fn log(mut self, session: &Session, group_id: &str, response: &OffsetCommitResponse) {
+        for (topic, answer) in self.0.iter_mut().zip(&response.topics) {
             let mut codes = answer.partitions.iter().map(|partition| partition.error_code);
             topic.moves.retain(|_| codes.next() == Some(0));
         }
-        let mut moves = topics.iter().flat_map(|topic| &topic.moves).peekable();
-        if moves.peek().is_none() {
+        if self.0.iter().all(|topic| topic.moves.is_empty()) {
             return;
         }
-        if session.continues_commits(group_id) && moves.all(|one| one.from <= Some(one.to)) {
+        let is_progress = self.is_progress(session, group_id);
+        session.note_commit(group_id);
+        if is_progress {
             return;
         }
-        for TopicMoves { name, moves } in topics {
+        for TopicMoves { name, moves } in self.0 {
             let parts = moves.into_iter().map(|Move { partition, from, to }| match from {
                 Some(from) => (partition, format!("from {from} to {to}")),
                 None => (partition, format!("to {to}")),

@@ -4,10 +4,15 @@ use super::Registry;
 use super::errors::refused;
 use super::messages::ChangeRequest;
 use super::terms::{Deletion, RegistryCode, RegistryError, VersionChoice, Visibility};
+use ottla_core::Attributed;
 use ottla_core::registry::{ConfigureSubject, DeleteVersions, SettingsChange};
 use ottla_types::record::SubjectSettings;
 
 impl Registry {
+    fn attributed<C>(&self, command: C) -> Attributed<C> {
+        Attributed { author: self.author.clone(), command }
+    }
+
     /// Returns the numbers of the deleted versions.
     pub(super) async fn delete(&self, command: DeleteVersions) -> Result<Vec<i32>, RegistryError> {
         if self.ctx.is_replica() {
@@ -15,7 +20,7 @@ impl Registry {
         }
         let mut pieces = Vec::new();
         loop {
-            let reply = self.ctx.host.submit(command.clone()).await?;
+            let reply = self.ctx.host.submit(self.attributed(command.clone())).await?;
             let deleted = reply.map_err(|refusal| refused(&command.subject, refusal))?;
             pieces.push(deleted.numbers);
             if !deleted.has_more {
@@ -43,7 +48,7 @@ impl Registry {
             }
         };
         let command = DeleteVersions { version: number.map(VersionChoice::Number), ..command };
-        let outcome = self.forward(&ChangeRequest::from(command)).await;
+        let outcome = self.forward(&ChangeRequest::from(command).by(self.author.clone())).await;
         let is_done = |code| {
             use RegistryCode::{NoSubject, NoVersion, SubjectSoftDeleted, VersionSoftDeleted};
             matches!(code, NoSubject | NoVersion | SubjectSoftDeleted | VersionSoftDeleted)
@@ -63,11 +68,12 @@ impl Registry {
     ) -> Result<SubjectSettings, RegistryError> {
         let scope = command.scope.clone();
         if !self.ctx.is_replica() {
-            return self.ctx.host.submit(command).await?.map_err(|refusal| refused(&scope, refusal));
+            let reply = self.ctx.host.submit(self.attributed(command)).await?;
+            return reply.map_err(|refusal| refused(&scope, refusal));
         }
         // After a repetition the leader would not know them.
         let old = self.read(move |schemas| schemas.settings(&scope)).await?;
-        self.forward(&ChangeRequest::from(command)).await.response.map(|_| old)
+        self.forward(&ChangeRequest::from(command).by(self.author.clone())).await.response.map(|_| old)
     }
 
     pub(super) async fn change_settings(

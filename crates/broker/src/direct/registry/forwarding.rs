@@ -104,11 +104,12 @@ impl Registry {
         mut stream: PeerStream,
         mut request: PeerRequest,
     ) -> io::Result<()> {
-        let change = request.decode_private::<ChangeRequest>()?.into_change();
-        let change = change.ok_or(io::ErrorKind::InvalidData)?;
+        let change = request.decode_private::<ChangeRequest>()?;
+        let registry = self.used_by(change.author());
+        let change = change.into_change().ok_or(io::ErrorKind::InvalidData)?;
         let result = tokio::select! {
             biased;
-            result = self.carry_out(change) => result,
+            result = registry.carry_out(change) => result,
             _ = stream.read_u8() => return Ok(()),
         };
         let response = match result {

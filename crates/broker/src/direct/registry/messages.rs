@@ -5,6 +5,7 @@ use super::terms::{
     Deletion, RegisteredSchema, Registration, RegistryCode, RegistryError, SchemaBody, SubjectVersion,
     VersionChoice,
 };
+use ottla_core::Author;
 use ottla_core::registry::{ConfigureSubject, DeleteVersions, SettingsChange};
 use ottla_types::record::SubjectSettings;
 use ottla_types::registry::{Compatibility, Mode, SchemaGuid, SchemaId, SchemaReference, SchemaType};
@@ -23,6 +24,16 @@ pub(super) struct ChangeRequest {
     subject: String,
     #[prost(oneof = "ChangeKind", tags = "2, 3, 4, 5, 6, 7")]
     kind: Option<ChangeKind>,
+    #[prost(message, optional, tag = "8")]
+    author: Option<AuthorMessage>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct AuthorMessage {
+    #[prost(string, tag = "1")]
+    principal: String,
+    #[prost(string, tag = "2")]
+    host: String,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
@@ -184,7 +195,7 @@ impl From<DeleteVersions> for ChangeRequest {
             VersionChoice::Number(number) => number,
         });
         let delete = DeleteMessage { version, is_permanent: deletion == Deletion::Permanent };
-        ChangeRequest { subject, kind: Some(ChangeKind::Delete(delete)) }
+        ChangeRequest { subject, author: None, kind: Some(ChangeKind::Delete(delete)) }
     }
 }
 
@@ -201,21 +212,31 @@ impl From<ConfigureSubject> for ChangeRequest {
             }
             SettingsChange::RemoveMode => ChangeKind::RemoveMode(()),
         };
-        ChangeRequest { subject: scope, kind: Some(kind) }
+        ChangeRequest { subject: scope, author: None, kind: Some(kind) }
     }
 }
 
 impl ChangeRequest {
+    pub(super) fn by(self, author: Option<Author>) -> ChangeRequest {
+        let author = author.map(|Author { principal, host }| AuthorMessage { principal, host });
+        ChangeRequest { author, ..self }
+    }
+
+    pub(super) fn author(&self) -> Option<Author> {
+        self.author.clone().map(|AuthorMessage { principal, host }| Author { principal, host })
+    }
+
     pub(super) fn register(subject: &str, request: Registration) -> ChangeRequest {
         ChangeRequest {
             subject: subject.to_owned(),
+            author: None,
             kind: Some(ChangeKind::Register(Box::new(request.into()))),
         }
     }
 
     /// None if it names something that this version does not know.
     pub(super) fn into_change(self) -> Option<Change> {
-        let ChangeRequest { subject, kind } = self;
+        let ChangeRequest { subject, kind, .. } = self;
         let change = match kind? {
             ChangeKind::Register(message) => {
                 return Some(Change::Register(subject, message.into_registration()?));

@@ -64,9 +64,12 @@ impl BatchRules {
             CatalogRecord::TopicCreated(created) => rules().put(shard, created.id),
             CatalogRecord::TopicConfigured(configured) => rules().put(shard, configured.id),
             CatalogRecord::TopicDeleted(deleted) => rules().remove(deleted.id),
+            CatalogRecord::TopicHidden(hidden) => rules().remove(hidden.id),
+            CatalogRecord::TopicUndeleted(undeleted) => rules().put(shard, undeleted.id),
             CatalogRecord::BrokerConfigured(_) => *rules() = Rules::of(shard),
             CatalogRecord::ClientMetricsConfigured(_)
             | CatalogRecord::ClusterCreated(_)
+            | CatalogRecord::HiddenTopicRestored(_)
             | CatalogRecord::GroupConfigured(_)
             | CatalogRecord::PartitionsAdded(_) => {}
         }

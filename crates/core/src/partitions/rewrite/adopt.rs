@@ -110,12 +110,12 @@ impl Partitions {
     pub(super) fn plan_segments(&self, catalog: &Catalog, sparse: &BTreeSet<u64>) -> Vec<TailRange> {
         let mut ranges = Vec::new();
         let mut allowance = i64::from(self.live.segment_bytes) * SEGMENTS_PER_PLAN as i64;
-        for topic in catalog.topics().filter(|topic| topic.settings.compact || !sparse.is_empty()) {
+        for topic in catalog.stored_topics().filter(|topic| topic.settings.compact || !sparse.is_empty()) {
             let (class, cut) = (RetentionClass::of(&topic.settings), PartLimits::of(&topic.settings));
             for partition in
                 (0..topic.partitions).map(|partition| TopicPartition { topic: topic.id, partition })
             {
-                let Some(state) = self.get(partition) else { continue };
+                let Some(state) = self.stored(partition) else { continue };
                 let batches = self.select_adopted(state, (!class.compact).then_some(sparse), &mut allowance);
                 let consecutive = batches.chunk_by(|one, next| one.last_offset.plus(1) == next.base_offset);
                 ranges.extend(consecutive.map(|batches| TailRange {

@@ -37,11 +37,11 @@ impl Partitions {
     pub fn deletion(&self, catalog: &Catalog, record: &LogRecord) -> Option<Deletion> {
         match record {
             LogRecord::Partitions(PartitionRecord::LogStartMoved(moved)) => {
-                self.deletion_below(self.get(moved.partition)?, moved.log_start)
+                self.deletion_below(self.stored(moved.partition)?, moved.log_start)
             }
             LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => {
-                (0..catalog.topic(deleted.id)?.partitions)
-                    .filter_map(|partition| self.get(TopicPartition { topic: deleted.id, partition }))
+                (0..catalog.stored_topic(deleted.id)?.partitions)
+                    .filter_map(|partition| self.stored(TopicPartition { topic: deleted.id, partition }))
                     .filter_map(|partition| self.deletion_below(partition, partition.next_offset()))
                     .reduce(Deletion::and)
             }
@@ -79,7 +79,7 @@ impl Partitions {
 
     /// The first part of a partition, if the start of the partition lies inside it.
     pub fn plan_trim(&self, catalog: &Catalog, partition: TopicPartition) -> Option<MergeRange> {
-        let (state, settings) = (self.get(partition)?, &catalog.topic(partition.topic)?.settings);
+        let (state, settings) = (self.stored(partition)?, &catalog.stored_topic(partition.topic)?.settings);
         let part = state.parts().first().filter(|part| part.base_offset < state.log_start())?;
         let (class, cut) = (RetentionClass::of(settings), PartLimits::of(settings));
         Some(MergeRange { class, partition, cut, start: state.log_start(), parts: vec![*part] })

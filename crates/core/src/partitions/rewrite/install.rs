@@ -33,7 +33,7 @@ impl Partitions {
     /// dead.
     pub(crate) fn install_parts(&self, command: InstallParts, out: &mut Effects) {
         for install in command.installs {
-            let partition = self.get(install.partition);
+            let partition = self.stored(install.partition);
             if let Some(installed) = partition.and_then(|partition| fit(partition, install)) {
                 out.append(installed);
             }

@@ -114,7 +114,7 @@ impl Planner<'_> {
 
     /// The class of most of a run: that of its first part, whatever the topics of the others were changed to since.
     fn class_of(&self, live: &Live) -> Option<RetentionClass> {
-        let topics = live.parts.iter().filter_map(|(at, _)| self.catalog.topic(at.topic));
+        let topics = live.parts.iter().filter_map(|(at, _)| self.catalog.stored_topic(at.topic));
         topics.map(|topic| RetentionClass::of(&topic.settings)).next()
     }
 
@@ -150,7 +150,7 @@ impl Planner<'_> {
     pub(super) fn ranges(&self, inputs: &BTreeSet<u64>) -> Vec<MergeRange> {
         let mut ranges = Vec::new();
         for (partition, state) in self.partitions.iter().filter(|_| !inputs.is_empty()) {
-            let Some(topic) = self.catalog.topic(partition.topic) else { continue };
+            let Some(topic) = self.catalog.stored_topic(partition.topic) else { continue };
             let (class, cut) = (RetentionClass::of(&topic.settings), PartLimits::of(&topic.settings));
             let mut parts = Vec::new();
             let mut close = |parts: &mut Vec<RunPart>| {

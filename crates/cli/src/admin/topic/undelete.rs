@@ -1,0 +1,127 @@
+//! `ottla topic undelete`: lists the deleted topics that a broker keeps, and brings one back.
+
+use super::{BROKER_DEFAULT, create, quoted};
+use crate::arguments::position::time_text;
+use crate::failure::Failure;
+use crate::output::out::Out;
+use clap::Args;
+use ottla_client::{Client, Node};
+use ottla_types::undelete::{DELETED_TOPICS, DeletedTopic, UNDELETE_KEY};
+use ottla_wire::messages::DescribeConfigsRequest;
+use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
+use ottla_wire::{ErrorCode, Uuid};
+use serde_json::json;
+
+/// Bring a deleted topic back with its records, its configuration and the offsets of its groups.
+///
+/// The broker keeps a deleted topic for ottla.history.ms. Apache Kafka cannot do this.
+#[derive(Args)]
+pub(super) struct Undelete {
+    /// The name under which the topic was deleted.
+    #[arg(value_name = "TOPIC", required_unless_present = "list")]
+    name: Option<String>,
+    /// Give it this name, for example because a producer has created the topic again.
+    #[arg(long = "as", value_name = "NEW_NAME")]
+    new_name: Option<String>,
+    /// Its id, if several topics of this name were deleted.
+    #[arg(long, allow_hyphen_values = true)]
+    id: Option<Uuid>,
+    /// List the topics that can be undeleted, and undelete none.
+    #[arg(long, conflicts_with_all = ["new_name", "id"])]
+    list: bool,
+}
+
+struct Candidate {
+    id: Uuid,
+    topic: DeletedTopic,
+}
+
+impl Undelete {
+    pub(super) async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
+        let mut candidates = candidates(client).await?;
+        let Some(old_name) = self.name.as_deref().filter(|_| !self.list) else {
+            candidates.retain(|one| self.name.as_ref().is_none_or(|name| *name == one.topic.name));
+            return list(&candidates, json, out);
+        };
+        let id = choose(&candidates, old_name, self.id)?;
+        let name = self.new_name.as_deref().unwrap_or(old_name);
+        undelete(client, id, name).await?;
+        if json {
+            return Ok(out.json(&json!([{ "name": name, "id": id.to_string(), "undeleted": true }]))?);
+        }
+        let renamed = if name == old_name { String::new() } else { format!(" as {name}") };
+        Ok(out.line(format!("topic {old_name} undeleted{renamed}"))?)
+    }
+}
+
+/// The deleted topics, the oldest deletion first. Any broker that could not undelete them fails here.
+async fn candidates(client: &Client) -> Result<Vec<Candidate>, Failure> {
+    let unsupported = || {
+        Failure::new("this broker cannot undelete topics").remedy("That needs Ottla with ottla.history.ms.")
+    };
+    let resources = vec![DescribeConfigsResource { resource_type: DELETED_TOPICS, ..Default::default() }];
+    let response = client.call(Node::Any, DescribeConfigsRequest { resources, ..Default::default() }).await?;
+    let result = response.results.first().ok_or_else(unsupported)?;
+    match (ErrorCode(result.error_code), &result.error_message) {
+        (ErrorCode::NONE, _) => {}
+        (ErrorCode::POLICY_VIOLATION, Some(why)) => return Err(Failure::new(why)),
+        _ => return Err(unsupported()),
+    }
+    let rows = result.configs.iter().map(|row| {
+        Some(Candidate { id: row.name.parse().ok()?, topic: DeletedTopic::parse(row.value.as_deref()?)? })
+    });
+    let mut candidates = rows.collect::<Option<Vec<_>>>().ok_or_else(unsupported)?;
+    candidates.sort_by_key(|one| one.topic.deleted);
+    Ok(candidates)
+}
+
+fn list(candidates: &[Candidate], json: bool, out: &mut Out) -> Result<(), Failure> {
+    let objects = candidates.iter().map(|Candidate { id, topic }| {
+        json!({
+            "name": topic.name,
+            "id": id.to_string(),
+            "partitions": topic.partitions,
+            "bytes": topic.bytes,
+            "deleted": time_text(topic.deleted.0),
+            "expires": time_text(topic.expires.0),
+        })
+    });
+    let columns = ["name", "id", "partitions", "bytes", "deleted", "expires"];
+    Ok(out.objects(json, &columns, &objects.collect::<Vec<_>>())?)
+}
+
+/// The newest deletion is no default: it is often of the topic that a producer created after the mistake.
+fn choose(candidates: &[Candidate], name: &str, id: Option<Uuid>) -> Result<Uuid, Failure> {
+    const SEE_LIST: &str = "`ottla topic undelete --list` shows the topics that can be undeleted.";
+    let is_meant = |one: &&Candidate| one.topic.name == name && id.is_none_or(|id| id == one.id);
+    let topic = quoted(name);
+    match (&candidates.iter().filter(is_meant).collect::<Vec<_>>()[..], id) {
+        ([only], _) => Ok(only.id),
+        ([], Some(id)) => Err(Failure::new(format!("no deleted {topic} has the id {id}")).remedy(SEE_LIST)),
+        ([], None) => {
+            let names = candidates.iter().map(|one| &one.topic.name);
+            Err(Failure::new(format!("no deleted {topic} is kept")).remedy(SEE_LIST).suggest(name, names))
+        }
+        (several, _) => Err(Failure::new(format!("{topic} was deleted {} times", several.len()))
+            .remedy("Choose one with --id.")
+            .also(SEE_LIST)),
+    }
+}
+
+async fn undelete(client: &Client, id: Uuid, name: &str) -> Result<(), Failure> {
+    let value = Some(id.to_string().into());
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions: BROKER_DEFAULT.into(),
+        replication_factor: BROKER_DEFAULT,
+        configs: vec![CreatableTopicConfig { name: UNDELETE_KEY.into(), value, ..Default::default() }],
+        ..Default::default()
+    };
+    create(client, topic, false).await.map(drop).map_err(|failure| match failure.code() {
+        Some(ErrorCode::TOPIC_ALREADY_EXISTS) => failure.remedy(format!(
+            "Choose another name with --as. Or stop the clients of that topic, delete it, and undelete with --id {id}."
+        )),
+        _ => failure,
+    })
+}
