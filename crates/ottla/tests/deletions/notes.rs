@@ -86,9 +86,7 @@ fn each_destructive_change_has_a_note_also_through_a_replica() {
     for medium in [Medium::Folder, Medium::Bucket] {
         let brokers = Brokers::new(medium, &[HISTORY]);
         destroy(&brokers);
-        let mut notes = notes(&brokers);
-        // A user has a password for each mechanism.
-        notes.dedup_by(|one, other| one.starts_with("password") && other.starts_with("password"));
+        let notes = notes(&brokers);
         assert_eq!(notes.len(), EXPECTED.lines().count(), "{notes:#?}");
         for (note, expected) in notes.iter().zip(EXPECTED.lines()) {
             assert!(note.starts_with(expected), "{medium:?}: {note} is not {expected}");

@@ -83,6 +83,25 @@ fn no_command_page_or_metric_shows_a_deleted_topic() {
 }
 
 #[test]
+fn the_offsets_topic_loses_and_regains_the_offsets() {
+    let brokers = Brokers::new(Medium::Folder, &[HISTORY, "offsets.topic.num.partitions=1"]);
+    brokers.run("topic create t");
+    let mut session = brokers.leader();
+    let topics = json!([{"name": "t", "partitions": [{"partitionIndex": 0, "committedOffset": 0}]}]);
+    session.call("OffsetCommit", 8, &json!({"groupId": "g", "topics": topics}));
+    session.call("Metadata", 12, &json!({"topics": [{"name": "__consumer_offsets"}]}));
+    let tombstones = || -> Vec<bool> {
+        let records = brokers.run("consume __consumer_offsets --exit-at-end -o json");
+        records.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["value"].is_null()).collect()
+    };
+    wait_for("the offset", || tombstones() == [false]);
+    brokers.run("topic delete t");
+    wait_for("its tombstone", || tombstones() == [false, true]);
+    brokers.run("topic undelete t");
+    wait_for("its return", || tombstones() == [false, true, false]);
+}
+
+#[test]
 fn a_name_that_was_taken_again_needs_another_name_or_an_id() {
     let mut brokers = Brokers::new(Medium::Folder, &[HISTORY]);
     brokers.run("topic create orders -p 3");
@@ -123,7 +142,7 @@ fn undeleting_needs_delete_and_create_and_another_name_needs_read() {
         brokers.run(&format!("acl add --principal User:bob --operation {operation} --topic {topic}"));
     };
     let is_denied = |line| brokers.assert_fails("bob", line, "TOPIC_AUTHORIZATION_FAILED");
-    brokers.run("user add bob --password-file word");
+    brokers.run("user add bob --mechanism SCRAM-SHA-256 --password-file word");
     brokers.run("topic create secret");
     brokers.run("topic delete secret");
     assert_eq!(brokers.run_as("bob", "topic undelete --list -o json").unwrap().trim(), "[]");

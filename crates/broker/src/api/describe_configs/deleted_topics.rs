@@ -24,7 +24,10 @@ const PARTITION_BYTES: usize = 32;
 
 pub(super) async fn answer(ctx: &Context, session: &Session) -> Result<DescribeConfigsResponse, HostError> {
     let mut result = DescribeConfigsResult { resource_type: DELETED_TOPICS, ..Default::default() };
-    if let Some(window) = ctx.host.read_catalog(|shard, _| shard.undelete_window()).await? {
+    let window = ctx.host.read_catalog(|shard, _| shard.undelete_window()).await?;
+    // The shard of a replica does not know that it belongs to a cluster.
+    let is_below_level = ctx.is_replica() && ctx.host.settings().level() < HISTORY_LEVEL;
+    if let Some(window) = window.filter(|_| !is_below_level) {
         result.configs = rows(ctx, session, window).await?;
     } else {
         let why = match ctx.given_settings.history {
