@@ -63,6 +63,7 @@ pub(crate) fn node(side: Side, other: Option<&Path>, name: &str) -> Result<Node,
         // Half of the tail is rewritten, a quarter at once.
         Side::OttlaRewrites => node.set([("ottla.tail.max.batches", 4000)]),
         Side::OttlaSnapshots => node.set([("ottla.snapshot.bytes", 4 << 20)]),
+        Side::OttlaHistory => node.set([("ottla.history.ms", 60_000)]),
         _ if side.leaves_dirty_pages() => node.flags.push("--durability=os".to_owned()),
         _ => {}
     }

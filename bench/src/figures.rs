@@ -110,6 +110,7 @@ pub(crate) const CPU_PER_REQUEST: Figure =
     Figure::new("broker CPU, us/request", 1, Quotient("broker_cpu", "requests"), 1e6);
 pub(crate) const WRITTEN: Figure =
     Figure::new("bytes written / produced", 2, Quotient("written", "bytes"), 1.0);
+pub(crate) const DISK_BY_PRODUCED: Figure = Figure::new("disk space / bytes produced", 2, Quotient("disk_bytes", "bytes"), 1.0);
 pub(crate) const RESIDENT: Figure = Figure::new("resident memory, MiB", 1, Number("resident"), 1.0);
 pub(crate) const START: Figure = Figure::new("start, ms", 1, Number("start"), 1.0);
 pub(crate) const ADDED_START: Figure = Figure::new("added to the start, ms", 1, Number("added_start"), 1.0);
@@ -140,6 +141,7 @@ pub(crate) const COLUMNS: &[Figure] = &[
     Figure::new("broker CPU, us/transaction", 0, Quotient("broker_cpu", "transactions"), 1e6).pooled(),
     Figure::new("client CPU, us/transaction", 0, Quotient("client_cpu", "transactions"), 1e6).pooled(),
     WRITTEN,
+    DISK_BY_PRODUCED,
     Figure::new("backlog read, MB/s", 0, Number("drained"), 1.0),
     Figure::new("compaction and deletion, s", 1, Number("compaction"), 1.0),
     Figure::new("disk at the end, MiB", 0, Number("disk"), 1.0),

@@ -5,6 +5,7 @@ use crate::sides::Side::{self, KafkaCache, KafkaFlush, Kfake, OttlaDisk, OttlaOs
 
 mod clients;
 mod fetch;
+mod history;
 mod latency;
 mod partitions;
 mod produce;
@@ -25,6 +26,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         produce::sustained(),
         produce::by_batch_size(),
         produce::retention(),
+        history::history(),
         latency::idle(),
         latency::low_load(),
         latency::by_rate(),

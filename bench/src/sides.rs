@@ -26,6 +26,8 @@ pub(crate) enum Side {
     OttlaRewrites,
     /// Ottla, synced, with 10,000 partitions and a snapshot after every 4 MiB of log
     OttlaSnapshots,
+    /// Ottla, synced, with a history of one minute
+    OttlaHistory,
     /// The build of Ottla that --other names, synced
     OtherDisk,
     /// The build of Ottla that --other names, from the page cache

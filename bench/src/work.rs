@@ -11,6 +11,8 @@ pub(crate) enum Work {
     Sustained(Load),
     /// The same, then read the resident memory, and restart after `kill -9`.
     ProduceAndRestart(Load),
+    /// The same, then measure the disk space.
+    ProduceAndMeasureDisk(Load),
     /// Produce at a rate, whatever the answers, with consumers that follow.
     Paced {
         load: Load,

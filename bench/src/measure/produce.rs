@@ -32,6 +32,13 @@ pub(super) fn and_restart(broker: &mut Broker, pace: Pace, load: Load) -> Result
     Ok(sample)
 }
 
+pub(super) fn and_measure_disk(trial: Trial<'_>, load: Load) -> Result<Sample, String> {
+    let mut sample = full_speed(trial, load)?;
+    trial.broker.await_quiet()?;
+    sample.add("disk_bytes", trial.broker.disk_bytes() as f64);
+    Ok(sample)
+}
+
 pub(super) fn paced(trial: Trial<'_>, load: Load, consumers: u32) -> Result<Sample, String> {
     trial.create_topic(load.partitions, "")?;
     let mut follow = trial.program("fetch");

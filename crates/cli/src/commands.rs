@@ -9,7 +9,7 @@ use crate::output::terminal::say;
 use crate::protocol::{apis, decode, encode, errors, explain, site, tap};
 use crate::records::{consume, produce};
 use crate::serve::show_config;
-use crate::storage::{backup, bucket, cost, log, restore};
+use crate::storage::{backup, bucket, cost, history, log, restore};
 use crate::{demo, serve};
 use clap::builder::{PathBufValueParser, TypedValueParser, ValueParser};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -69,6 +69,7 @@ enum Command {
     Config(Box<show_config::ShowConfig>),
     Backup(backup::Backup),
     Restore(restore::RestoreCommand),
+    History(history::HistoryCommand),
     Bucket(bucket::Bucket),
     Cost(cost::Cost),
     Apis(apis::Apis),
@@ -157,6 +158,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Config(command) => command.run(out),
             Command::Backup(command) => command.run(out),
             Command::Restore(command) => command.run(out),
+            Command::History(command) => command.run(out),
             Command::Bucket(command) => command.run(out).await,
             Command::Cost(command) => command.run(out),
             Command::Apis(command) => command.run(out),

@@ -3,5 +3,7 @@
 pub(crate) mod backup;
 pub(crate) mod bucket;
 pub(crate) mod cost;
+pub(crate) mod history;
 pub(crate) mod log;
 pub(crate) mod restore;
+mod source;

@@ -23,7 +23,7 @@ use ottla_types::record::{
     LogRecord, SnapshotUnit, TransactionEnded, TransactionExtended, TransactionForgotten, TransactionRecord,
     TransactionState, TransactionStatus, TransactionUpdated,
 };
-use ottla_types::{Millis, Offset, TopicPartition};
+use ottla_types::{Millis, Offset, ProducerId, TopicPartition};
 use producer_ids::ProducerIds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -98,6 +98,11 @@ impl Transactions {
     /// What is known of a transactional id.
     pub fn get(&self, transactional_id: &str) -> Option<&Transaction> {
         self.table.get(transactional_id)
+    }
+
+    /// No producer has received this id, or a higher one.
+    pub fn first_unreserved_id(&self) -> ProducerId {
+        self.ids.reserved
     }
 
     /// How many transactions are open.

@@ -9,6 +9,7 @@ pub mod data_object;
 pub mod explain;
 mod geometry;
 mod group;
+pub mod history;
 mod identity;
 mod read;
 pub mod record;

@@ -4,7 +4,7 @@
 
 mod access;
 mod catalog;
-mod field;
+pub(crate) mod field;
 mod group;
 mod node;
 mod offsets;

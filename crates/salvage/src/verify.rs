@@ -236,7 +236,7 @@ impl Findings {
             if shard.partitions().run(run).is_none() {
                 self.note(
                     Location::new(Folder::run_name(run), 0),
-                    "nothing refers to it, a start removes it",
+                    "nothing refers to it, a start removes it unless the history needs it",
                 );
             }
         }

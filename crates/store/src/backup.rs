@@ -3,7 +3,7 @@
 //! The broker frees nothing meanwhile ([`Medium::permit_freeing`]), and no byte before the end of the log ever changes.
 //! So the order of the steps makes the copy consistent:
 //!
-//! 1. The newest snapshot. The log has reached its last piece.
+//! 1. The checkpoints of a history, and the newest snapshot. The log has reached their last pieces.
 //! 2. The segments, up to the end that the log has now.
 //! 3. The runs. A run is complete before a record refers to it.
 //! 4. The identity. No broker starts on an interrupted copy, because it lacks this file.
@@ -11,8 +11,9 @@
 use crate::blob::FileBlobs;
 use crate::buffer::Pool;
 use crate::error::OpenError;
+use crate::history::read_manifest;
 use crate::medium::{Medium, MediumFile};
-use crate::names::{IDENTITY, Listing, run_name, segment_name, snapshot_name};
+use crate::names::{IDENTITY, Listing, manifest_name, run_name, segment_name, snapshot_name};
 use crate::recovery::{current_end, list, read_identity};
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
@@ -31,6 +32,7 @@ pub fn back_up(
 ) -> Result<(), OpenError> {
     let identity = read_identity(source.as_ref(), 0)?;
     let mut copier = Copier { source, target, progress };
+    copier.copy_checkpoints(identity.log_id)?;
     let end = current_end(source, identity, copier.copy_snapshot()?)?;
     let listing = copier.list()?;
     for &number in listing.segments.range(..=identity.geometry.replay_segment(end)) {
@@ -54,6 +56,15 @@ struct Copier<'a> {
 impl Copier<'_> {
     fn list(&self) -> Result<Listing, OpenError> {
         list(self.source.as_ref(), &FileBlobs::new(Arc::clone(self.source)))
+    }
+
+    fn copy_checkpoints(&mut self, log_id: u64) -> Result<(), OpenError> {
+        let manifest = read_manifest(&FileBlobs::new(Arc::clone(self.source)), &self.list()?, log_id)?;
+        for checkpoint in manifest.checkpoints {
+            self.copy(&snapshot_name(checkpoint.position), u64::MAX)?;
+            self.copy(&manifest_name(checkpoint.position), u64::MAX)?;
+        }
+        Ok(())
     }
 
     /// Returns the position of the snapshot, or 0 if there is none.

@@ -26,6 +26,8 @@ pub(crate) trait BlobStore: Send + Sync {
     fn open(&self, name: &str) -> io::Result<Arc<dyn Blob>>;
     /// Deletes a published blob. Open handles may continue to read it.
     fn delete(&self, name: &str) -> io::Result<()>;
+    /// Deletes a published blob without delay, so that no crash brings it back.
+    fn delete_durably(&self, name: &str) -> io::Result<()>;
     /// Whether each access is a request over a network. Such a store frees no ranges.
     fn is_remote(&self) -> bool {
         false

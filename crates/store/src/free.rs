@@ -20,4 +20,6 @@ pub(crate) enum FreeTarget {
 pub(crate) trait FreeQueue: Send + Sync {
     /// Frees the targets once everything that was appended so far is durable.
     fn free_later(&self, targets: Vec<FreeTarget>);
+    /// Whether past states may need storage that the present one does not refer to.
+    fn keeps_history(&self) -> bool;
 }

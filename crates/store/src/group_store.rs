@@ -165,6 +165,10 @@ pub(crate) trait GroupStore: Send + Sync {
     fn free_space(&self) -> io::Result<u64>;
     /// The capacity in bytes, if it is known.
     fn capacity(&self) -> io::Result<Option<u64>>;
+    /// Whether the groups are memory of this process.
+    fn is_memory(&self) -> bool {
+        false
+    }
     /// A short description for a log line.
     fn describe(&self) -> String;
     /// Does the most urgent step of background work: reserves space, prepares it, syncs data that no caller waits for.

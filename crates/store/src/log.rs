@@ -1,6 +1,7 @@
 //! The public API of the log: append, kick, space, free, close. [`crate::log_core`] and the group store do the work.
 
 mod erasure;
+mod history;
 
 use crate::error::{AppendError, LogFailure};
 use crate::free::{FreeQueue, FreeTarget};
@@ -11,6 +12,7 @@ use crate::runs::Runs;
 use crate::snapshot::Snapshotter;
 use crate::stalls::StallTimer;
 use ottla_layout::GROUP_HEADER;
+use ottla_layout::history::StorageUnit;
 use ottla_layout::record::{encode, patch_batch};
 use ottla_sync::MutexGuard;
 use ottla_types::record::{LogRecord, PartitionRecord};
@@ -333,12 +335,15 @@ impl Log {
     }
 
     /// Numbers of the segments in use, in order. After a replay they are compared with those that the state refers to.
+    /// Those that are only kept for the history are left out.
     pub fn segments(&self) -> Vec<u64> {
         let mut segments = self.core.store.segments();
         // A crash may have come between the freeing of a file and the deletion of its objects.
         segments.extend(self.core.archive().iter().flat_map(|archive| archive.epoch.segments()));
         segments.sort_unstable();
         segments.dedup();
+        let history = self.core.history.lock();
+        segments.retain(|number| !history.is_waiting(StorageUnit::Segment(*number)));
         segments
     }
 

@@ -2,10 +2,11 @@
 //!
 //! `log_core/state.rs` holds what changes under the lock, `writer.rs` seals groups and hands them to the store,
 //! `caller.rs` lets other threads do that while the log is idle, `in_flight.rs` orders what the store has finished,
-//! `maintenance.rs` and `bucket_work.rs` do the background work.
+//! `maintenance.rs`, `bucket_work.rs` and `history_work.rs` do the background work.
 
 mod bucket_work;
 mod caller;
+mod history_work;
 mod in_flight;
 mod maintenance;
 mod state;
@@ -21,6 +22,7 @@ use crate::buffer::Pool;
 use crate::error::LogFailure;
 use crate::free::{FreeQueue, FreeTarget};
 use crate::group_store::{GroupStore, LogProgress};
+use crate::history::History;
 use crate::options::{Callbacks, Options};
 use crate::read_ahead::ReadAhead;
 use crate::recent::RecentGroups;
@@ -61,6 +63,8 @@ pub(crate) struct LogCore {
     pub(crate) recent: RecentGroups,
     pub(crate) stats: Arc<LogStats>,
     state: Mutex<State>,
+    /// A thread that needs both locks takes that of the state first.
+    pub(crate) history: Mutex<History>,
     /// Wakes the writer.
     pub(crate) work: Condvar,
     /// Wakes threads that wait for a group to be durable or for space to be reserved.
@@ -103,6 +107,7 @@ impl LogCore {
             recent: RecentGroups::new(options.recent),
             stats,
             state: Mutex::new(state),
+            history: Mutex::default(),
             work: Condvar::new(),
             progress: Condvar::new(),
             maintenance: Condvar::new(),
@@ -206,6 +211,10 @@ impl LogCore {
 }
 
 impl FreeQueue for LogCore {
+    fn keeps_history(&self) -> bool {
+        self.history.lock().is_kept()
+    }
+
     fn free_later(&self, targets: Vec<FreeTarget>) {
         if targets.is_empty() {
             return;

@@ -18,6 +18,11 @@ pub(crate) fn snapshot_name(position: u64) -> String {
     format!("snapshot-{position:020}")
 }
 
+/// The manifest that has made the snapshot of this position a checkpoint of the history.
+pub(crate) fn manifest_name(position: u64) -> String {
+    format!("history-{position:020}")
+}
+
 pub(crate) fn run_name(number: u64) -> String {
     format!("run-{number:012}")
 }
@@ -40,6 +45,10 @@ pub(crate) fn snapshot_position(name: &str) -> Option<u64> {
     number(name, "snapshot-")
 }
 
+pub(crate) fn manifest_position(name: &str) -> Option<u64> {
+    number(name, "history-")
+}
+
 pub(crate) fn run_number(name: &str) -> Option<u64> {
     number(name, "run-")
 }
@@ -54,6 +63,7 @@ pub(crate) struct Listing {
     pub(crate) segments: BTreeSet<u64>,
     pub(crate) spares: BTreeSet<u64>,
     pub(crate) snapshots: BTreeSet<u64>,
+    pub(crate) manifests: BTreeSet<u64>,
     pub(crate) runs: BTreeSet<u64>,
     pub(crate) erasure_marks: BTreeSet<u64>,
     pub(crate) temporary: Vec<String>,
@@ -77,6 +87,8 @@ impl Listing {
                 listing.spares.insert(found);
             } else if let Some(found) = snapshot_position(&name) {
                 listing.snapshots.insert(found);
+            } else if let Some(found) = manifest_position(&name) {
+                listing.manifests.insert(found);
             } else if let Some(found) = run_number(&name) {
                 listing.runs.insert(found);
             } else if let Some(found) = number(&name, "erasing-") {

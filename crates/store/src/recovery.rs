@@ -25,6 +25,7 @@ pub(crate) use identity::{read_identity, write_identity};
 use crate::blob::{BlobStore, FileBlobs};
 use crate::error::{LogFailure, OpenError};
 use crate::group_store::GroupStore;
+use crate::history::{History, read_manifest};
 use crate::log::{EntryRange, Log};
 use crate::log_core::{GroupChain, LogCore, OpenGroup, State, Storage};
 use crate::medium::Medium;
@@ -34,7 +35,7 @@ use crate::read_ahead::ReadAhead;
 use crate::remote::{Archive, BucketBlobs, Epoch, Remote};
 use crate::runs::RunFiles;
 use crate::segments::{SegmentFiles, SegmentStore};
-use crate::snapshot::{DamagedSnapshot, SnapshotSearch, find_newest};
+use crate::snapshot::{DamagedSnapshot, KEPT, SnapshotSearch, find_newest};
 use crate::stats::LogStats;
 use ottla_layout::record::{DecodeError, decode};
 use ottla_layout::recover::Chain;
@@ -55,7 +56,7 @@ pub enum ReplayItem {
 }
 
 impl ReplayItem {
-    fn decode(entry: Entry<'_>) -> Result<ReplayItem, DecodeError> {
+    pub(crate) fn decode(entry: Entry<'_>) -> Result<ReplayItem, DecodeError> {
         let decoded = decode(entry.bytes)?;
         let place = EntryRange {
             position: LogPosition(entry.position),
@@ -178,6 +179,16 @@ fn open_folder(
     begin(recovery, &listing, (options, callbacks), None)
 }
 
+/// Opens the log of a copy that has neither a snapshot nor an identity yet. `last` is its last segment.
+pub(crate) fn continue_copy(medium: Arc<dyn Medium>, identity: Identity, last: u64) -> Result<Log, OpenError> {
+    let listing = list(medium.as_ref(), &FileBlobs::new(Arc::clone(&medium)))?;
+    let mut scan = Scan::new(SegmentFiles::new(medium, identity, &listing), last, None, false);
+    scan.replay(&mut |_| {})?;
+    let recovery = RecoveryReport::new(None, &[], 0, &scan.chain);
+    let options = Options { threads: false, zero_fill: false, ..Options::disk() };
+    Ok(begin(Recovery { scan, skipped: Vec::new(), recovery }, &listing, (options, Callbacks::none()), None)?.log)
+}
+
 fn remove_temporary(medium: &dyn Medium, listing: &Listing) -> Result<(), OpenError> {
     listing
         .temporary
@@ -196,7 +207,7 @@ pub(crate) fn list(medium: &dyn Medium, blobs: &dyn BlobStore) -> Result<Listing
         ));
     }
     let blobs = Listing::of(blobs.list().map_err(failed())?);
-    Ok(Listing { snapshots: blobs.snapshots, runs: blobs.runs, ..files })
+    Ok(Listing { snapshots: blobs.snapshots, manifests: blobs.manifests, runs: blobs.runs, ..files })
 }
 
 /// A log that was read to its end.
@@ -368,6 +379,7 @@ fn snapshot_state(listing: &Listing, skipped: &[DamagedSnapshot]) -> State {
     let damaged: Vec<u64> = skipped.iter().map(|skipped| skipped.position).collect();
     let whole = listing.snapshots.iter().rev().filter(|position| !damaged.contains(position));
     let mut state = State::with_snapshots(whole.copied().collect(), damaged);
+    state.manifests = listing.manifests.clone();
     state.stored_erasure_marks = listing.erasure_marks.clone();
     state.erasure_mark = listing.erasure_marks.last().copied();
     state
@@ -397,7 +409,24 @@ fn start(
         source: io::Error::other(failure.error),
     })?;
     core.begin_at(end);
+    load_history(&core)?;
     Log::start(Arc::new(core)).map_err(OpenError::medium("the log", "starting a thread for"))
+}
+
+fn load_history(core: &LogCore) -> Result<(), OpenError> {
+    let mut state = core.lock();
+    if state.manifests.is_empty() {
+        return Ok(());
+    }
+    let snapshots = state.snapshots.iter().chain(&state.damaged).copied().collect();
+    let listing = Listing { snapshots, manifests: std::mem::take(&mut state.manifests), ..Listing::default() };
+    let history = History::new(read_manifest(&*core.blobs, &listing, core.identity.log_id)?, &listing);
+    // The history deletes its older snapshots itself.
+    let recent = state.snapshots.get(KEPT - 1).copied().unwrap_or(0);
+    state.snapshots.retain(|position| *position >= recent || !history.has_checkpoint(*position));
+    core.runs.skip_to(history.last_run().max(core.runs.next_number() - 1));
+    *core.history.lock() = history;
+    Ok(())
 }
 
 /// Puts the segment of the opening group into use, unless the log has `used` a part of it, and takes those after it out

@@ -73,7 +73,7 @@ impl<'a> Restore<'a> {
         }
         let blobs = BucketBlobs::load(self.client, None)?;
         let copy_blob =
-            |name: String| self.copy_blob(&blobs, &name).map_err(OpenError::medium(&name, "copying"));
+            |name: String| copy_blob(&blobs, &name, &self.target, self.progress).map_err(OpenError::medium(&name, "copying"));
         // The leader replaces snapshots soonest, and runs last.
         runs.and(self.scan.snapshot).map(snapshot_name).map_or(Ok(()), copy_blob)?;
         self.copy_segments(is_needed)?;
@@ -133,16 +133,18 @@ impl<'a> Restore<'a> {
         (self.progress)(bytes.len() as u64);
         file.sync()
     }
+}
 
-    fn copy_blob(&self, blobs: &BucketBlobs, name: &str) -> io::Result<()> {
-        let (from, mut to) = (blobs.open(name)?, FileBlobs::new(Arc::clone(&self.target)).create(name)?);
+/// Copies a snapshot or a run to a folder. `progress` receives the bytes of each piece.
+pub(crate) fn copy_blob(blobs: &dyn BlobStore, name: &str, target: &Arc<dyn Medium>, progress: &dyn Fn(u64)) -> io::Result<()> {
+    let from = blobs.open(name)?;
+    let mut to = FileBlobs::new(Arc::clone(target)).create(name)?;
         let mut buffer = vec![0; CHUNK_BYTES.min(from.size()? as usize)];
         for offset in (0..from.size()?).step_by(CHUNK_BYTES) {
             let len = from.read_at(&mut buffer, offset)?;
             to.append(&buffer[..len])?;
-            (self.progress)(len as u64);
+            progress(len as u64);
         }
         to.seal()?;
         to.publish(Existing::Keep)
     }
-}

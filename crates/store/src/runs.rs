@@ -70,6 +70,11 @@ impl Runs {
         }
     }
 
+    /// Whether the space of removed runs and ranges is freed only when the history no longer needs it.
+    pub fn keeps_history(&self) -> bool {
+        self.queue.as_ref().is_some_and(|queue| queue.keeps_history())
+    }
+
     /// Numbers of the existing runs, in order.
     pub fn list(&self) -> Vec<u64> {
         self.files.list()
@@ -194,6 +199,10 @@ impl Runs {
             })?;
         }
         let surplus: Vec<u64> = found.difference(referenced).copied().collect();
+        if self.keeps_history() {
+            self.remove(&surplus);
+            return Ok(Vec::new());
+        }
         for number in &surplus {
             let file = run_name(*number);
             self.files.retire(*number).map_err(OpenError::medium(&file, "removing"))?;

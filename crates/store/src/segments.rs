@@ -330,6 +330,10 @@ impl GroupStore for SegmentStore {
         self.files.medium.capacity()
     }
 
+    fn is_memory(&self) -> bool {
+        self.files.medium.is_memory()
+    }
+
     fn describe(&self) -> String {
         let medium = self.files.medium.describe();
         let segments = self.segments().len();

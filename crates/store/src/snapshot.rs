@@ -1,5 +1,5 @@
 //! Snapshots of the state: written piece by piece while the log continues, read back before they are published. Two are
-//! kept.
+//! kept, and the checkpoints of a history.
 //!
 //! ```text
 //!   begin(position) ──▶ piece(position) … ──▶ finish: wait until durable, seal, read back, publish, delete old ones
@@ -13,7 +13,8 @@ pub(crate) use read::{DamagedSnapshot, SnapshotPieces, SnapshotSearch, find_newe
 use crate::blob::{BlobWriter, Existing};
 use crate::error::SnapshotFailure;
 use crate::log_core::LogCore;
-use crate::names::{erasure_mark_name, snapshot_name};
+use crate::names::{erasure_mark_name, manifest_name, snapshot_name};
+use ottla_layout::history::Checkpoint;
 use ottla_layout::record::encode;
 use ottla_layout::snapshot::{ChunkWriter, SNAPSHOT_FORMAT, SnapshotHeader};
 use ottla_types::LogPosition;
@@ -23,7 +24,7 @@ use std::io;
 use std::sync::Arc;
 
 /// Snapshots that are kept: the newest, and the one before in case the newest is damaged.
-const KEPT: usize = 2;
+pub(crate) const KEPT: usize = 2;
 /// The next snapshot may be this many times as large as the last one: that much space is kept free for it.
 pub(crate) const NEXT_SIZES: u64 = 2;
 
@@ -82,6 +83,29 @@ impl Snapshotter {
         writer.finish().map(drop)
     }
 
+    /// Keeps the snapshot that has just been finished for the history. Call it before the next one begins.
+    pub fn add_checkpoint(&self, checkpoint: Checkpoint) -> Result<(), SnapshotFailure> {
+        let history = self.core.history.lock();
+        if history.has_checkpoint(checkpoint.position) {
+            return Ok(());
+        }
+        let manifest = history.manifest_with(&checkpoint, self.core.identity.log_id);
+        let is_first = history.checkpoints().is_empty();
+        drop(history);
+        let file = manifest_name(checkpoint.position);
+        let written = self.core.blobs.create(&file).and_then(|mut blob| {
+            blob.append(&manifest.encode())?;
+            blob.seal()?;
+            blob.publish(Existing::Replace)
+        });
+        written.map_err(|source| SnapshotFailure::Medium { file, source })?;
+        self.core.history.lock().add(checkpoint);
+        if is_first {
+            self.core.sweep_objects();
+        }
+        Ok(())
+    }
+
     fn wait_until_durable(&self, wanted: u64) -> Result<(), SnapshotFailure> {
         let mut state = self.core.lock();
         loop {
@@ -137,6 +161,8 @@ impl Snapshotter {
             let keep = KEPT.min(state.snapshots.len());
             let mut old = state.snapshots.split_off(keep);
             old.extend(state.damaged.drain(..).filter(|damaged| *damaged != position));
+            let history = self.core.history.lock();
+            old.retain(|position| !history.has_checkpoint(*position));
             old
         };
         for position in old {
@@ -197,7 +223,10 @@ impl SnapshotWriter {
         self.snapshotter.wait_until_durable(self.last)?;
         self.complete()?;
         self.snapshotter.store_erasure_mark().map_err(|source| self.failure(source))?;
+        // A checkpoint of this position stays, because it may be whole earlier than this snapshot.
+        if !self.snapshotter.core.history.lock().has_checkpoint(self.position) {
         self.blob.publish(Existing::Replace).map_err(|source| self.failure(source))?;
+}
         self.snapshotter.delete_old(self.position)?;
         Ok(self.size)
     }

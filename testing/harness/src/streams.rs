@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 pub(crate) mod program;
+mod restore;
 mod run;
 
 /// What to run.
@@ -40,6 +41,9 @@ pub struct Options {
     /// The application's group.protocol.
     #[arg(long, default_value = "classic", value_parser = ["classic", "streams"])]
     protocol: String,
+    /// After the kills, restore the broker to an instant with an open transaction, and continue on the copy.
+    #[arg(long, conflicts_with = "on")]
+    restore: bool,
 }
 
 /// Counts of what happened in a run, for one line of output.
@@ -85,10 +89,16 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
 }
 
 fn execute(options: &Options, seed: u64, folder: &Path) -> Result<(Tally, Vec<Violation>), String> {
-    let broker = Broker::start(&options.on, options.binary.clone(), folder)?;
+    let mut broker = Broker::start(&options.on, options.binary.clone(), folder)?;
+    if options.restore {
+        restore::keep_history(broker.node()?)?;
+    }
     let scene = Scene { folder: folder.to_owned(), ledger: Ledger::default() };
     let mut run = Run::start(options, &scene, broker, fastrand::Rng::with_seed(seed))?;
     run.with_kills()?;
+    if options.restore {
+        run.continue_on_restored_copy()?;
+    }
     let evidence = run.drain()?;
     let tally = Tally {
         title: run.broker.title.clone(),

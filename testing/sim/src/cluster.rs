@@ -10,7 +10,8 @@ mod node;
 
 use crate::Report;
 use crate::lock::hold;
-use crate::plan::ms;
+use crate::past::Past;
+use crate::plan::{history_of, ms};
 use crate::random::Random;
 use crate::schedule::{Schedule, Scheduled};
 use history::History;
@@ -21,7 +22,7 @@ use ottla_broker::host::{
 use ottla_bucket::{Bucket, Clock, MemoryBucket};
 use ottla_core::Shard;
 use ottla_core::config::Settings;
-use ottla_store::{BucketOptions, MemoryMedium, OpenError, Options, Restore};
+use ottla_store::{BucketOptions, HistoryReader, MemoryMedium, OpenError, Options, Restore};
 use ottla_types::Millis;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
@@ -35,14 +36,19 @@ struct Cluster {
     /// The messages that no node has received yet.
     network: Mutex<Vec<PeerMessage>>,
     history: Mutex<History>,
+    /// `ottla.history.ms`, or 0.
+    window: Millis,
+    past: Mutex<Past>,
 }
 
 pub(crate) fn run(seed: u64) -> Report {
     let (mut random, bucket) = (Random::new(seed), MemoryBucket::new(seed));
     bucket.set_faults(random.pick(&[0, 10, 50]));
     let schedule = Schedule::new(bucket.clone(), random.within(3..6), random);
+    let window = history_of(seed).unwrap_or_default();
+    let past = Mutex::new(Past::new(window, seed));
     let cluster =
-        Arc::new(Cluster { bucket, schedule, network: Mutex::default(), history: Mutex::default() });
+        Arc::new(Cluster { bucket, schedule, network: Mutex::default(), history: Mutex::default(), window, past });
     cluster.run_nodes();
     cluster.schedule.take_nodes().into_iter().for_each(|node| node.connection.disconnect_after(0));
     if let Err(error) = cluster.check_the_end() {
@@ -88,6 +94,7 @@ impl Cluster {
     fn options(&self) -> HostOptions {
         let given = [
             ("ottla.bucket.delete.delay.ms", 0),
+            ("ottla.history.ms", self.window.0.unsigned_abs()),
             ("ottla.rewrite.buffer.bytes", 65_536),
             ("ottla.runs.max", self.random(2..8)),
             ("ottla.tail.max.batches", self.random(10..80)),
@@ -101,6 +108,19 @@ impl Cluster {
             cluster_id: "A".repeat(22),
             snapshots: Snapshots::every(self.random(32..256) << 10),
         }
+    }
+
+    /// Restores some of the recorded instants. No node runs meanwhile.
+    fn check_past(&self) {
+        let mut past = hold(&self.past);
+        if past.samples.is_empty() {
+            return;
+        }
+        let reader = HistoryReader::of_bucket(&self.bucket.client());
+        let checked = reader.map_err(Into::into).and_then(|reader| past.check(&reader, self.now()));
+        let mut history = hold(&self.history);
+        history.findings.extend(checked.err().map(|error| format!("the past is not restored: {error}")));
+        history.counts.insert("instants restored in clusters", past.restores);
     }
 
     /// `life` identifies the process.

@@ -24,6 +24,7 @@ mod network;
 mod networked;
 mod order;
 mod owner;
+mod past;
 mod pipe;
 mod place;
 mod plain_sender;
@@ -79,6 +80,9 @@ pub const LIBRDKAFKA_SEEDS: u64 = 4_000_000_000;
 pub const NETWORKED_SEEDS: u64 = 5_000_000_000;
 /// The first seed with clients of the schema registry: on three such nodes (even seeds), or on a disk (odd seeds).
 pub const REGISTRY_SEEDS: u64 = 6_000_000_000;
+/// The first seed whose history is restored to random instants. The seeds have in turn: a bucket, an archive, a disk,
+/// and a cluster as in [`CLUSTER_SEEDS`].
+pub const HISTORY_SEEDS: u64 = 7_000_000_000;
 /// The first seed in which an abort of librdkafka may leave several batches of a partition on their way. Some of these
 /// seeds fail: with version 1 of transactions, a late batch can be indistinguishable from one of the next transaction.
 pub const LATE_BATCHES_SEEDS: u64 = 9_000_000_000;
@@ -114,7 +118,7 @@ pub fn run(seed: u64) -> Report {
 /// # Panics
 /// The system gives no timer, which it always does.
 pub fn run_once(seed: u64, text: bool) -> Report {
-    if (CLUSTER_SEEDS..LIBRDKAFKA_SEEDS).contains(&seed) {
+    if (CLUSTER_SEEDS..LIBRDKAFKA_SEEDS).contains(&seed) || (plan::history_of(seed).is_some() && seed % 4 == 3) {
         return cluster::run(seed);
     }
     if (TAKEOVER_SEEDS..CLUSTER_SEEDS).contains(&seed) {
@@ -307,5 +311,7 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("bytes in data objects", get(&figures.uploaded)),
         ("checks of progress", get(&figures.progress_checks)),
         ("registrations", get(&figures.registrations)),
+        ("instants restored", get(&figures.restores)),
+        ("aborts in restored copies", get(&figures.restored_aborts)),
     ]
 }

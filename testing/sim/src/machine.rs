@@ -1,16 +1,18 @@
 //! The machine: a disk that may fail, a clock that may jump, and one life of the broker after the other.
 
 use crate::order::{Fate, Order};
+use crate::past::{Past, Sampler, difference};
 use crate::pipe::Latency;
-use crate::plan::ms;
+use crate::plan::{history_of, ms};
 use crate::random::Random;
 use crate::world::{World, count};
 use crate::{bucket, exhausted_epochs};
 use ottla_broker::host::{self, DrivenHost, Host};
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Randomness, StreamServer};
 use ottla_bucket::{Clock, MemoryBucket};
+use ottla_core::nodes::{HISTORY_LEVEL, RaiseLevel};
 use ottla_store::testing::{Fault, FaultMedium};
-use ottla_store::{LogReader, OpenError};
+use ottla_store::{HistoryReader, LogReader, OpenError};
 use ottla_types::record::LogRecord;
 use ottla_types::{LogPosition, Millis};
 use std::sync::Arc;
@@ -68,6 +70,8 @@ pub(crate) struct Machine {
     /// What ends the broker when a snapshot is complete, and whether one is being taken.
     end_at_snapshot: Option<Fate>,
     taking: bool,
+    /// None if the broker keeps no history.
+    past: Option<Past>,
 }
 
 impl Machine {
@@ -76,6 +80,7 @@ impl Machine {
         let wall = Wall { base: EPOCH, since: Instant::now() };
         Machine {
             bucket: world.plan.has_bucket().then(|| MemoryBucket::new(world.plan.seed)),
+            past: history_of(world.plan.seed).map(|window| Past::new(window, world.plan.seed)),
             world,
             random,
             medium,
@@ -125,9 +130,36 @@ impl Machine {
                 }
                 Fate::Power | Fate::Killed | Fate::Stopped => self.medium = self.medium.restart(),
             }
+            self.check_past();
             self.wall = self.next_wall();
             sleep(ms(self.random.within(1..400))).await;
         }
+    }
+
+    /// Now and then takes a sample for [`Machine::check_past`], and checks while the broker runs.
+    fn sample_past(&mut self, sampler: &mut Sampler, driven: &DrivenHost) {
+        let Some(past) = &mut self.past else { return };
+        let wall = self.wall.now().after(self.wall_offset);
+        let is_busy = !self.world.is_calm();
+        past.samples.extend(sampler.before_turn(driven, wall, is_busy && self.random.per_mille(50)));
+        if is_busy && self.random.per_mille(2) {
+            self.check_past();
+        }
+    }
+
+    fn check_past(&mut self) {
+        let Some(past) = self.past.as_mut().filter(|past| !past.samples.is_empty()) else { return };
+        let history = match &self.bucket {
+            Some(bucket) => HistoryReader::of_bucket(&bucket.connect(|_| {}).client()),
+            None => HistoryReader::of_folder(Arc::new(self.medium.fork(0))),
+        };
+        past.has_clock_jumped = self.world.jumped();
+        let now = self.wall.now().after(self.wall_offset);
+        if let Err(error) = history.map_err(Into::into).and_then(|history| past.check(&history, now)) {
+            self.world.find(format!("the past is not restored: {error}"));
+        }
+        self.world.figures.restores.store(past.restores, Relaxed);
+        self.world.figures.restored_aborts.store(past.aborts, Relaxed);
     }
 
     /// The clock of the next life, which begins with the wall clock as it stands: it may have been set meanwhile.
@@ -283,11 +315,13 @@ impl Machine {
     async fn turn_until_end(&mut self, driven: &mut DrivenHost) -> Fate {
         let wake = Arc::clone(driven.wake());
         let mut due: Option<Instant> = None;
+        let mut sampler = Sampler::default();
         loop {
             self.step_wall_clock();
             // Leases end, and deletions become due.
             self.bucket.iter().for_each(|bucket| bucket.sleep(ms(50)));
             driven.set_wall_offset(self.wall.now(), self.wall_offset);
+            self.sample_past(&mut sampler, driven);
             let goes_on = driven.turn(self.wall.now());
             if !self.is_alive() {
                 return Fate::Power;
@@ -404,16 +438,14 @@ impl Machine {
 
 /// Lets clients reach the broker as soon as its host answers.
 async fn open(world: Arc<World>, host: Host, reader: LogReader, randomness: Randomness) {
+    if history_of(world.plan.seed).is_some() {
+        // This broker does not register as a node, which would raise the level. A host that has ended needs none.
+        let _ = host.submit(RaiseLevel { level: HISTORY_LEVEL, validate_only: false }).await;
+    }
     let advertised = AdvertisedAddress { host: "broker".to_owned(), port: 9092 };
     let options = ContextOptions { randomness, ..ContextOptions::new(advertised, "memory") };
     if let Ok(context) = Context::new(host, reader, options).await {
         world.open(StreamServer::new(context));
         world.say(format_args!("machine: open, life {}", world.figures.lives.load(Relaxed)));
     }
-}
-
-/// The first snapshot row in which two states differ.
-fn difference(live: &[LogRecord], replayed: &[LogRecord]) -> Option<String> {
-    let place = (0..live.len().max(replayed.len())).find(|row| live.get(*row) != replayed.get(*row))?;
-    Some(format!("row {place}: live {:?}, replayed {:?}", live.get(place), replayed.get(place)))
 }

@@ -3,7 +3,7 @@
 use crate::pipe::Latency;
 use crate::random::Random;
 use crate::{
-    BUCKET_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS, REGISTRY_SEEDS, TAKEOVER_SEEDS,
+    BUCKET_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS, REGISTRY_SEEDS, TAKEOVER_SEEDS,
 };
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
@@ -232,6 +232,7 @@ impl Plan {
         match seed {
             ..LIBRDKAFKA_SEEDS => self.specialize(c),
             LIBRDKAFKA_SEEDS..NETWORKED_SEEDS => self.aborts_without_flush(Purge::OneBatch, c),
+            _ if history_of(seed).is_some() => self.specialize(c),
             REGISTRY_SEEDS..LATE_BATCHES_SEEDS if seed % 2 == 1 => self.specialize(c),
             NETWORKED_SEEDS..LATE_BATCHES_SEEDS => self.networked_cluster(c),
             LATE_BATCHES_SEEDS.. => self.aborts_without_flush(Purge::SeveralBatches, c),
@@ -362,7 +363,7 @@ impl Plan {
 
     /// Whether the log is in a bucket, or has its archive there.
     pub(crate) fn has_bucket(&self) -> bool {
-        (BUCKET_SEEDS..TAKEOVER_SEEDS).contains(&self.seed) || self.cluster.is_some()
+        (BUCKET_SEEDS..TAKEOVER_SEEDS).contains(&self.seed) || (history_of(self.seed).is_some() && self.seed % 4 < 2) || self.cluster.is_some()
     }
 
     /// Whether every read of the storage succeeds.
@@ -418,12 +419,22 @@ impl Plan {
                 times.map(|(name, millis)| (format!("group.{group_type}.{name}.ms"), millis.to_string())),
             );
         }
+        if let Some(window) = history_of(self.seed) {
+            given.insert("ottla.history.ms".to_owned(), window.0.to_string());
+            given.insert("ottla.erase.delay.ms".to_owned(), "500".to_owned());
+        }
         if let Some(cluster) = self.cluster {
             given.insert("ottla.cluster.flush.ms".to_owned(), cluster.flush_ms.to_string());
             given.insert("ottla.cluster.inline.max.bytes".to_owned(), cluster.inline_bytes.to_string());
         }
         Settings::from_configs(&given).unwrap_or_default()
     }
+}
+
+/// `ottla.history.ms`, if the brokers of a seed keep a history.
+pub(crate) fn history_of(seed: u64) -> Option<Millis> {
+    let window = [16_000, 3000, 16_000, 48_000, 8000][(seed % 5) as usize];
+    (HISTORY_SEEDS..HISTORY_SEEDS + 1_000_000_000).contains(&seed).then_some(Millis(window))
 }
 
 /// A span in milliseconds.

@@ -97,6 +97,8 @@ pub(crate) struct Figures {
     pub(crate) uploaded: AtomicU64,
     pub(crate) progress_checks: AtomicU64,
     pub(crate) registrations: AtomicU64,
+    pub(crate) restores: AtomicU64,
+    pub(crate) restored_aborts: AtomicU64,
 }
 
 impl World {

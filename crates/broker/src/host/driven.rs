@@ -73,6 +73,14 @@ impl DrivenHost {
         self.machine.log.reader()
     }
 
+    /// As [`DrivenNode::read`].
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn read(&self, plan: &ReadPlan) -> std::io::Result<Vec<Bytes>> {
+        Ok(read_plan(&self.reader(), plan).await?.chunks)
+    }
+
     /// Notified when there is a command: time for [`Driven::turn`].
     pub fn wake(&self) -> &Arc<Notify> {
         &self.wake

@@ -4,6 +4,7 @@
 //! A segment is dead when no batch in it can be read. It can be freed when the older of the two kept snapshots lies
 //! behind it, for replay begins there. So a snapshot is written
 //! - after so many bytes of log,
+//! - when the history needs a checkpoint,
 //! - after so long, if there is as much to replay as the last snapshot is large, and
 //! - when records or topics were deleted and a segment before the last is dead: space then returns although nothing
 //!   more is appended. If the older snapshot still pins dead segments afterwards, one more follows, at a position that
@@ -12,7 +13,7 @@
 //! This ends: only a record that deletes something starts it, and each such snapshot frees the segments that caused it.
 
 use super::mailbox::Mailbox;
-use super::snapshots::{SnapshotInProgress, Snapshots};
+use super::snapshots::{HistoryTime, SnapshotInProgress, Snapshots};
 use ottla_core::Shard;
 use ottla_store::{Log, RecoveryReport, Snapshotter};
 use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord};
@@ -45,6 +46,9 @@ pub(super) struct Housekeeping {
     waiting: Vec<oneshot::Sender<()>>,
     /// The ranges of the log that a job reads.
     pinned: Range<LogPosition>,
+    /// The next snapshot becomes a checkpoint of the history.
+    wants_checkpoint: bool,
+    history_time: HistoryTime,
     commands: Mailbox,
 }
 
@@ -67,6 +71,8 @@ impl Housekeeping {
             position: recovered.snapshot.unwrap_or(LogPosition(0)),
             waiting: Vec::new(),
             pinned: LogPosition(0)..LogPosition(0),
+            wants_checkpoint: false,
+            history_time: HistoryTime::default(),
             commands,
         }
     }
@@ -84,6 +90,18 @@ impl Housekeeping {
     /// Makes the next turn begin a snapshot if a segment is dead.
     pub(super) fn look_for_dead_segments(&mut self) {
         self.deleted = true;
+    }
+
+    /// Makes a checkpoint begin as soon as possible. False if one is under way.
+    pub(super) fn request_checkpoint(&mut self) -> bool {
+        let is_new = !self.wants_checkpoint && !self.taking.as_ref().is_some_and(SnapshotInProgress::is_checkpoint);
+        self.wants_checkpoint |= is_new;
+        is_new
+    }
+
+    /// Sets the time of a checkpoint whose last piece is taken in this turn.
+    pub(super) fn set_history_time(&mut self, wall: Millis, elapsed: Millis) {
+        self.history_time = HistoryTime { wall, elapsed };
     }
 
     /// Sets the ranges of the log that a job reads from now on: they are not freed.
@@ -108,6 +126,7 @@ impl Housekeeping {
         let deleted = may_free && std::mem::take(&mut self.deleted);
         if grown >= self.when.every.max(for_adopted)
             || late
+            || self.wants_checkpoint
             || (deleted && !self.dead_segments(shard, log, log.end()).is_empty())
         {
             self.since = Some(now);
@@ -122,6 +141,7 @@ impl Housekeeping {
             return;
         }
         self.position = log.end();
+        let is_checkpoint = std::mem::take(&mut self.wants_checkpoint);
         let threads = !log.is_driven();
         match SnapshotInProgress::begin(
             self.snapshotter.clone(),
@@ -129,6 +149,7 @@ impl Housekeeping {
             threads,
             self.when.piece,
         ) {
+            Ok(taking) if is_checkpoint => self.taking = Some(taking.into_checkpoint(shard, self.position)),
             Ok(taking) => self.taking = Some(taking),
             Err(error) => {
                 return self.snapshot_written(Err(format!("cannot start a thread: {error}")), shard, log);
@@ -146,7 +167,7 @@ impl Housekeeping {
 
     fn take_piece(&mut self, shard: &Shard, position: LogPosition) {
         if let Some(taking) = &mut self.taking {
-            taking.take(shard, position);
+            taking.take(shard, position, self.history_time);
         }
     }
 

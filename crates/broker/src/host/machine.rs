@@ -5,6 +5,7 @@ use super::clock::{Clock, SkippedTime};
 use super::deferred::DeferredCommands;
 use super::erasure::{Erasure, mark_of};
 use super::events::EventLog;
+use super::history::HistoryTimer;
 use super::housekeeping::Housekeeping;
 use super::live_settings::LiveSettings;
 use super::lock::{self, MachineLock, Run};
@@ -200,11 +201,13 @@ pub(super) fn prepare(
     let metrics = Arc::new(Metrics::new());
     let threads = options.log.threads;
     let settings = Arc::new(LiveSettings::new(&shard));
+    let history = HistoryTimer::new(now(), &shard, &log, options.log.is_offline);
     let rewriter = Rewriter::new(&shard, &log, Arc::clone(&metrics), mailbox.clone(), threads)?;
     let mut machine = Machine {
         metrics: Arc::clone(&metrics),
         settings: Arc::clone(&settings),
         rewriter,
+        history,
         throttle: Throttle::default(),
         waiting: WaitingProduces::new(most_waiting(&shard)),
         full_tail: None,
@@ -285,6 +288,7 @@ pub(super) struct Machine {
     pub(super) durable: LogPosition,
     watchers: Watchers,
     events: EventLog,
+    pub(super) history: HistoryTimer,
     pub(super) housekeeping: Housekeeping,
     pub(super) rewriter: Rewriter,
     pub(super) throttle: Throttle,
@@ -437,7 +441,7 @@ impl Machine {
 
     /// Appends and applies; false if the log refuses the record.
     fn append(&mut self, record: &LogRecord) -> bool {
-        match self.log.append(record) {
+        match self.history.mark_time(&mut self.log).and_then(|()| self.log.append(record)) {
             Ok(at) => {
                 self.events.log(&self.shard, record);
                 self.erasure.note(&self.shard, &self.log, record);

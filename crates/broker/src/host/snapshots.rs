@@ -11,7 +11,7 @@
 use super::Message;
 use super::mailbox::Mailbox;
 use ottla_core::Shard;
-use ottla_store::{SnapshotFailure, SnapshotWriter, Snapshotter};
+use ottla_store::{Checkpoint, SnapshotFailure, SnapshotWriter, Snapshotter};
 use ottla_types::record::{LogRecord, SnapshotUnit};
 use ottla_types::{LogPosition, Millis};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -35,12 +35,21 @@ impl Snapshots {
     }
 }
 
+/// See [`Checkpoint::wall`] and [`Checkpoint::elapsed`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct HistoryTime {
+    pub(super) wall: Millis,
+    pub(super) elapsed: Millis,
+}
+
 /// Rows of the state as it was when the log ended at `position`.
 struct Piece {
     position: LogPosition,
     rows: Vec<LogRecord>,
     /// The last piece: with it the snapshot is whole.
     last: bool,
+    /// With the last piece of a snapshot that is kept for the history.
+    checkpoint: Option<Checkpoint>,
 }
 
 /// Writes the pieces of one snapshot.
@@ -49,6 +58,7 @@ struct SnapshotJob {
     writer: Option<SnapshotWriter>,
     /// All pieces are written; what remains is to end the snapshot when the log is durable.
     ending: bool,
+    checkpoint: Option<Checkpoint>,
     commands: Mailbox,
 }
 
@@ -70,6 +80,7 @@ impl SnapshotJob {
         };
         writer.piece(piece.position, &mut piece.rows.into_iter())?;
         self.writer = Some(writer);
+        self.checkpoint = piece.checkpoint;
         Ok(())
     }
 
@@ -81,6 +92,11 @@ impl SnapshotJob {
             ended => ended.map_err(|failure| failure.to_string()),
         };
         self.writer = None;
+        if let Some(checkpoint) = self.checkpoint.take().filter(|_| ended.is_ok())
+            && let Err(error) = self.snapshotter.add_checkpoint(checkpoint)
+        {
+            tracing::warn!(%error, "no checkpoint of the history was written; it is tried again");
+        }
         self.commands.report(Message::SnapshotWritten(ended));
     }
 }
@@ -98,6 +114,7 @@ pub(super) struct SnapshotInProgress {
     desk: Desk,
     most: usize,
     reached: Option<SnapshotUnit>,
+    checkpoint: Option<Checkpoint>,
 }
 
 impl SnapshotInProgress {
@@ -111,15 +128,32 @@ impl SnapshotInProgress {
         threads: bool,
         most: usize,
     ) -> std::io::Result<SnapshotInProgress> {
-        let job = SnapshotJob { snapshotter, writer: None, ending: false, commands };
+        let job = SnapshotJob { snapshotter, writer: None, ending: false, checkpoint: None, commands };
         let desk = if threads { Desk::Thread(spawn(job)?) } else { Desk::Caller(Box::new(job), None) };
-        Ok(SnapshotInProgress { desk, most, reached: None })
+        Ok(SnapshotInProgress { desk, most, reached: None, checkpoint: None })
+    }
+
+    /// Keeps the snapshot for the history. Call this before the first piece, which is taken at `position`.
+    pub(super) fn into_checkpoint(self, shard: &Shard, position: LogPosition) -> SnapshotInProgress {
+        let checkpoint = Checkpoint { position: position.0, objects: shard.needed_objects(), ..Checkpoint::default() };
+        SnapshotInProgress { checkpoint: Some(checkpoint), ..self }
+    }
+
+    pub(super) fn is_checkpoint(&self) -> bool {
+        self.checkpoint.is_some()
     }
 
     /// Takes the next piece of the state as it is now, when the log ends at `position`.
-    pub(super) fn take(&mut self, shard: &Shard, position: LogPosition) {
+    pub(super) fn take(&mut self, shard: &Shard, position: LogPosition, time: HistoryTime) {
         let (rows, reached) = shard.snapshot_piece(self.reached.as_ref(), self.most);
-        let piece = Piece { position, rows, last: reached == SnapshotUnit::All };
+        let last = reached == SnapshotUnit::All;
+        let checkpoint = self.checkpoint.as_ref().filter(|_| last).map(|begun| Checkpoint {
+            whole: position.0,
+            wall: time.wall,
+            elapsed: time.elapsed,
+            ..begun.clone()
+        });
+        let piece = Piece { position, rows, last, checkpoint };
         self.reached = Some(reached);
         match &mut self.desk {
             // A thread that is gone has reported how the snapshot ended.

@@ -26,6 +26,7 @@ impl Machine {
     /// Handles the commands that are there, does what is due, then lets the log write. False when it is time to end.
     pub(super) fn run_while(&mut self, now: Millis, has_time: impl Fn() -> bool) -> bool {
         self.settings.ran_at(self.shard.wall(now));
+        self.history.begin_turn(now, &self.shard, &mut self.housekeeping);
         (self.last_turn, self.waits_for_log) = (now, false);
         for _ in 0..BATCH {
             let (message, resumed) =
@@ -51,6 +52,7 @@ impl Machine {
         } else if !self.is_offline {
             self.run_timers(now);
             self.rewrite(now);
+            self.history.consider(now, &self.shard, &self.log, &mut self.housekeeping);
         }
         self.log.kick();
         let _timer = StallTimer::start("state machine: beginning a snapshot");
@@ -95,7 +97,7 @@ impl Machine {
         if self.waits_for_log {
             return Some(self.last_turn.after(LOG_POLL_INTERVAL));
         }
-        let deadlines = [self.shard.deadline(), self.rewriter.deadline(), self.erasure.deadline()];
+        let deadlines = [self.shard.deadline(), self.rewriter.deadline(), self.erasure.deadline(), self.history.deadline()];
         deadlines.into_iter().flatten().min().filter(|_| !self.is_offline)
     }
 

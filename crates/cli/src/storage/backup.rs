@@ -57,11 +57,16 @@ impl Backup {
 }
 
 pub(super) fn new_folder(folder: &Path) -> Result<DiskMedium, Failure> {
+    check_is_empty(folder)?;
+    Ok(DiskMedium::open(folder)?)
+}
+
+pub(super) fn check_is_empty(folder: &Path) -> Result<(), Failure> {
     if folder.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
         let why = "the folder is not empty; each copy needs a folder of its own";
         return Err(Failure::new(format!("{}: {why}", folder.display())));
     }
-    Ok(DiskMedium::open(folder)?)
+    Ok(())
 }
 
 pub(super) fn verify(folder: &Path) -> Result<(), Failure> {

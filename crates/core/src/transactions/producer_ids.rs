@@ -12,7 +12,7 @@ const BLOCK: i64 = 1000;
 #[derive(Debug)]
 pub(super) struct ProducerIds {
     /// The first id outside all reserved blocks; durable.
-    reserved: ProducerId,
+    pub(super) reserved: ProducerId,
     /// The next id of the block at hand and the block's end; forgotten with the process, and the rest of the block with
     /// it.
     next: i64,

@@ -39,6 +39,11 @@ impl BlobStore for FileBlobs {
     fn delete(&self, name: &str) -> io::Result<()> {
         self.medium.remove(name)
     }
+
+    fn delete_durably(&self, name: &str) -> io::Result<()> {
+        self.delete(name)?;
+        self.medium.sync_names()
+    }
 }
 
 struct FileBlobWriter {

@@ -45,6 +45,7 @@ impl LogCore {
             self.update_archive()?;
             epoch.delete(&due)?;
             epoch.list_earlier_epochs()?;
+            while self.work_on_history()? {}
             epoch.sweep_data_objects()?;
             Ok(!due.is_empty())
         };

@@ -74,6 +74,11 @@ impl LogCore {
                 self.wake_waiters();
                 Ok(Maintenance::Done)
             }
+            // With a bucket, the thread for the bucket does that.
+            _ if self.remote.is_none() && self.work_on_history()? => {
+                self.wake_waiters();
+                Ok(Maintenance::Done)
+            }
             MaintenanceStep::OutOfSpace => {
                 self.maintenance_due.store(u64::MAX, Ordering::Release);
                 self.wake_waiters();
@@ -100,20 +105,16 @@ impl LogCore {
             return Ok(Maintenance::Idle);
         }
         let Some(_permit) = self.store.permit_freeing() else { return Ok(Maintenance::Postponed) };
-        let due: Vec<FreeTarget> = {
-            let mut state = self.lock();
-            let due = state.freeing.extract_if(.., |pending| pending.after <= durable);
-            due.flat_map(|pending| pending.targets).collect()
-        };
+        let due: Vec<_> = self.lock().freeing.extract_if(.., |pending| pending.after <= durable).collect();
         // The records that released them must survive a power failure before the bytes are freed.
         self.store.sync(u64::MAX)?;
-        for target in due {
-            self.free(&target)?;
+        for pending in due {
+            pending.targets.iter().try_for_each(|target| self.free_or_delay(target, pending.after))?;
         }
         Ok(Maintenance::Done)
     }
 
-    fn free(&self, target: &FreeTarget) -> Result<(), LogFailure> {
+    pub(super) fn free(&self, target: &FreeTarget) -> Result<(), LogFailure> {
         let explain = |number: u64| {
             move |error: io::Error| LogFailure {
                 file: run_name(number),
@@ -125,7 +126,7 @@ impl LogCore {
             FreeTarget::Segment(number) => match self.archive() {
                 Some(archive) => {
                     archive.epoch.free_segment(*number);
-                    if self.store.is_live(*number) { self.store.free(*number) } else { Ok(()) }
+                    Ok(())
                 }
                 None => self.store.free(*number),
             },
@@ -133,7 +134,8 @@ impl LogCore {
             FreeTarget::RunRange(number, range) => self.runs.punch(*number, range).map_err(explain(*number)),
             FreeTarget::Remnants => self.store.erase_remnants(),
             FreeTarget::OtherObjects(needed) => {
-                self.slot_store().iter().for_each(|store| store.epoch.schedule_sweep(needed.clone()));
+                self.history.lock().live_objects = Some(needed.clone());
+self.sweep_objects();
                 Ok(())
             }
         }

@@ -74,6 +74,8 @@ pub(crate) struct State {
     pub(crate) snapshots: Vec<u64>,
     /// Positions of damaged snapshots, to be removed when there is a new one.
     pub(crate) damaged: Vec<u64>,
+    /// Positions of the manifests that the start has found, until the history is loaded.
+    pub(crate) manifests: BTreeSet<u64>,
     /// See [`crate::Log::erasure_mark`].
     pub(crate) erasure_mark: Option<u64>,
     /// The marks that have a file.

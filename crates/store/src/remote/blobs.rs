@@ -4,7 +4,7 @@
 use super::epoch::Epoch;
 use crate::blob::{Blob, BlobStore, BlobWriter, Existing};
 use crate::medium::not_found;
-use crate::names::{run_name, run_number, snapshot_name, snapshot_position};
+use crate::names::{manifest_name, manifest_position, run_name, run_number, snapshot_name, snapshot_position};
 use bytes::Bytes;
 use ottla_bucket::{Client, Creation, Object, Upload};
 use ottla_layout::slots::{Claim, SNAPSHOT_FOLDER};
@@ -15,6 +15,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 const RUN_FOLDER: &str = "run/";
+/// The key of a manifest is that of its snapshot with this suffix, so one listing finds both.
+const MANIFEST_SUFFIX: &str = ".history";
 const PART_BYTES: usize = 8 << 20;
 /// This many bytes are collected and then uploaded in parallel. A smaller blob needs no multipart upload.
 const BUFFER_BYTES: usize = 4 * PART_BYTES;
@@ -36,9 +38,9 @@ impl BucketBlobs {
             epoch.as_ref().map_or((u64::MAX, u64::MAX), |epoch| (epoch.first.position, epoch.run_base()));
         let name = |key: &str| match key.strip_prefix(RUN_FOLDER) {
             Some(number) => number.parse().ok().filter(|number| *number < max_run).map(run_name),
-            None => Some(Claim::parse_snapshot_key(key)?.1)
+            None => Some(Claim::parse_snapshot_key(key.trim_end_matches(MANIFEST_SUFFIX))?.1)
                 .filter(|position| *position <= max_position)
-                .map(snapshot_name),
+                .map(if key.ends_with(MANIFEST_SUFFIX) { manifest_name } else { snapshot_name }),
         };
         let listings =
             client.in_parallel(&[SNAPSHOT_FOLDER, RUN_FOLDER], |folder| client.list(folder, ""))?;
@@ -85,9 +87,10 @@ impl BlobStore for BucketBlobs {
     }
 
     fn create(&self, name: &str) -> io::Result<Box<dyn BlobWriter>> {
-        let key = match snapshot_position(name) {
-            Some(position) => self.epoch()?.first.claim.snapshot_key(position),
-            None => run_key(run_number(name).ok_or(io::ErrorKind::InvalidFilename)?),
+        let key = match (snapshot_position(name), manifest_position(name)) {
+            (Some(position), _) => self.epoch()?.first.claim.snapshot_key(position),
+            (_, Some(position)) => self.epoch()?.first.claim.snapshot_key(position) + MANIFEST_SUFFIX,
+            (None, None) => run_key(run_number(name).ok_or(io::ErrorKind::InvalidFilename)?),
         };
         let (blobs, name) = (self.clone(), name.to_owned());
         Ok(Box::new(ObjectWriter {
@@ -114,6 +117,15 @@ impl BlobStore for BucketBlobs {
         if let Some(epoch) = &self.epoch {
             epoch.delete_later(object.map(|object| object.key).or_else(|| run_number(name).map(run_key)));
         }
+        Ok(())
+    }
+
+    fn delete_durably(&self, name: &str) -> io::Result<()> {
+        let object = self.objects.lock().get(name).cloned();
+        let keys = [object.ok_or_else(|| not_found(name))?.key];
+        // Only a missing blob may look like `NotFound`.
+        self.epoch()?.client.retry(|bucket| bucket.delete(&keys)).map_err(io::Error::other)?;
+        self.objects.lock().remove(name);
         Ok(())
     }
 

@@ -128,6 +128,13 @@ impl Broker {
         }
     }
 
+    pub(crate) fn node(&mut self) -> Result<&mut Node, String> {
+        match &mut self.kind {
+            Kind::Cluster(_) => Err("the broker is a cluster".to_owned()),
+            Kind::Single(node) => Ok(node),
+        }
+    }
+
     pub(crate) fn is_cluster(&self) -> bool {
         matches!(self.kind, Kind::Cluster(_))
     }

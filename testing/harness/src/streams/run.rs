@@ -1,14 +1,15 @@
 //! A run of the application: it processes orders and payments, processes are killed at times, and everything is checked
 //! at the end.
 
-use super::Options;
+use super::{Options, restore};
 use super::program::{ID, Kind, Scene};
 use crate::eos::broker::Broker;
+use crate::files;
 use crate::program::Running;
 use ottla_checker::streams::Evidence;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 /// Instances by the name of their place: `dynamic` is a dynamic member, any other a static one.
 const INSTANCES: [&str; 2] = ["static", "dynamic"];
@@ -16,6 +17,8 @@ const INSTANCES: [&str; 2] = ["static", "dynamic"];
 const AHEAD: u64 = 400;
 /// How many orders are asked for at once.
 const PORTION: u64 = 100;
+/// How many orders wait for the application when the time begins that a restore goes back to.
+const BACKLOG: u64 = 2000;
 /// Nothing moves for so long: the application is stuck.
 const STUCK: Duration = Duration::from_secs(90);
 
@@ -50,7 +53,7 @@ impl<'a> Run<'a> {
     ) -> Result<Run<'a>, String> {
         let feed = scene.start("feed", &["feed", &broker.bootstrap()])?;
         await_said(scene, Kind::Ready, 1)?;
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis());
+        let now = restore::now();
         let mut run = Run {
             options,
             scene,
@@ -209,19 +212,54 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Lets everything be processed, looks at the stores of the instances, ends them, restores all stores from the
-    /// changelogs in a new instance, and looks at every topic.
-    pub(crate) fn drain(&mut self) -> Result<Evidence, String> {
+    /// Lets the application process a backlog, and takes the broker back to an instant during that work. The whole
+    /// input precedes that instant, so the judge expects the same results as without a restore.
+    pub(crate) fn continue_on_restored_copy(&mut self) -> Result<(), String> {
+        self.instances.iter().for_each(Running::pause);
+        self.feed.say(&BACKLOG.to_string())?;
+        self.fed += BACKLOG;
+        self.end_input()?;
+        let begun = restore::now();
+        self.instances.iter().for_each(Running::resume);
+        self.await_outputs()?;
+        let copy = self.scene.folder.join("copy");
+        restore::copy(self.broker.node()?, begun..restore::now(), &mut self.random, &copy)?;
+        self.instances.drain(..).for_each(Running::kill);
+        restore::serve_copy(self.broker.node()?, &copy)?;
+        let updates = self.scene.ledger.sum(Kind::Updates);
+        for place in INSTANCES {
+            // The stores are ahead of the copy.
+            files::remove_folder(&self.state(place))?;
+            self.instances.push(self.instance(place, place)?);
+        }
+        self.await_outputs()?;
+        println!("streams: {} orders were processed again", self.scene.ledger.sum(Kind::Updates) - updates);
+        Ok(())
+    }
+
+    fn end_input(&mut self) -> Result<(), String> {
         self.feed.close();
         while !self.feed.has_ended()? {
             self.watch()?;
         }
+        Ok(())
+    }
+
+    fn await_outputs(&mut self) -> Result<(), String> {
         let bootstrap = self.broker.bootstrap();
         let mut drain = self.scene.start("drain", &["drain", &bootstrap, &self.fed.to_string()])?;
         while !drain.has_ended()? {
             self.watch()?;
         }
-        drain.finish(STUCK)?;
+        drain.finish(STUCK)
+    }
+
+    /// Lets everything be processed, looks at the stores of the instances, ends them, restores all stores from the
+    /// changelogs in a new instance, and looks at every topic.
+    pub(crate) fn drain(&mut self) -> Result<Evidence, String> {
+        self.end_input()?;
+        self.await_outputs()?;
+        let bootstrap = self.broker.bootstrap();
         let stored = self.settled()?;
         end(std::mem::take(&mut self.instances))?;
         let mut newcomer = self.instance("restored", "dynamic")?;

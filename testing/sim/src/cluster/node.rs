@@ -3,8 +3,9 @@
 use super::Cluster;
 use super::history::PARTITIONS;
 use crate::lock::hold;
+use crate::past::Sampler;
 use crate::plan::ms;
-use ottla_broker::host::{DrivenNode, Host};
+use ottla_broker::host::{DrivenHost, DrivenNode, Host};
 use ottla_bucket::{Clock, MemoryBucket};
 use ottla_core::catalog::{CreateTopics, NewTopic, TopicRef};
 use ottla_core::nodes::{CloseObjects, MAX_LEVEL, RegisterNode, ReserveObjects};
@@ -57,6 +58,7 @@ pub(super) struct Node {
     numbers: Range<u64>,
     /// Reads for which no read index was requested yet, and whether a request is in flight.
     unindexed: (usize, bool),
+    sampler: Sampler,
 }
 
 fn poll<T>(future: Pin<&mut (impl Future<Output = T> + ?Sized)>) -> Option<T> {
@@ -94,7 +96,7 @@ pub(super) fn read_everything(cluster: &Cluster, node: &DrivenNode) {
 impl Node {
     pub(super) fn new(cluster: &Cluster, life: u64, connection: MemoryBucket, driven: DrivenNode) -> Node {
         let mut node =
-            Node { life, connection, driven, requests: Vec::new(), numbers: 0..0, unindexed: (0, false) };
+            Node { life, connection, driven, requests: Vec::new(), numbers: 0..0, unindexed: (0, false), sampler: Sampler::default() };
         if node.leads() {
             hold(&cluster.history).count("takeovers");
             let address = NodeAddress { host: "node".to_owned(), port: 1 };
@@ -244,13 +246,13 @@ impl Node {
     pub(super) fn work(mut self, cluster: &Cluster) -> Option<Node> {
         match self.driven {
             DrivenNode::Leader(ref mut leader) => {
-                leader.turn(cluster.now()).then_some(())?;
+                turn(cluster, leader, &mut self.sampler).then_some(())?;
                 match cluster.random(0..4) {
                     0 => leader.do_chores(),
                     1 => leader.write_group(),
                     _ => leader.write(),
                 }
-                leader.turn(cluster.now()).then_some(())?;
+                turn(cluster, leader, &mut self.sampler).then_some(())?;
                 if let (end, durable) = leader.ends()
                     && end == durable
                 {
@@ -304,6 +306,19 @@ impl Node {
             }
         }
     }
+}
+
+/// Runs the state machine. With a history, it may first record the state, or restore an earlier one.
+fn turn(cluster: &Cluster, leader: &mut DrivenHost, sampler: &mut Sampler) -> bool {
+    let now = cluster.now();
+    if cluster.window > Millis(0) {
+        let sample = sampler.before_turn(leader, now, cluster.random(0..3) == 0);
+        hold(&cluster.past).samples.extend(sample);
+        if cluster.random(0..20) == 0 {
+            cluster.check_past();
+        }
+    }
+    leader.turn(now)
 }
 
 /// The batches of one request, each with a record that no other has.

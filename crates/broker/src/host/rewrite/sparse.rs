@@ -13,6 +13,7 @@ impl Rewriter {
     /// Begins to rewrite the adopted batches of sparse segments and of compacted topics.
     pub(super) fn look_at_adopted(&mut self, now: Millis, shard: &Shard, pressure: DiskPressure) {
         if let State::Idle = self.state
+            && self.has_room_for_copies(pressure)
             && let ranges = shard.plan_adopted(pressure > DiskPressure::Plenty, &self.damaged_segments)
             && !ranges.is_empty()
         {
@@ -60,11 +61,16 @@ impl Rewriter {
                 self.runs.punch(hole.run, hole.from..hole.from + hole.bytes);
             }
         }
-        if !ranges.is_empty() {
+        if !ranges.is_empty() && self.has_room_for_copies(pressure) {
             tracing::info!(runs = inputs.len(), "writing runs again");
             self.changed = true;
             self.start(now, LogPosition(0)..LogPosition(0), Task::Merge(ranges));
         }
+    }
+
+    /// A history keeps the original of a copy, so a rewrite would fill a scarce disk further.
+    fn has_room_for_copies(&self, pressure: DiskPressure) -> bool {
+        pressure == DiskPressure::Plenty || !self.runs.keeps_history()
     }
 
     /// False if a plan for the runs would surely be empty: it looks at every part.

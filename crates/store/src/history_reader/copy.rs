@@ -1,0 +1,123 @@
+//! Makes a data folder of a past state: the segments and runs that it refers to, and a new snapshot. The identity is
+//! written last: no broker starts on an interrupted copy.
+
+use super::HistoryReader;
+use crate::error::OpenError;
+use crate::log::Log;
+use crate::medium::Medium;
+use crate::names::{run_name, segment_name};
+use crate::recovery::{continue_copy, write_identity};
+use crate::restore::copy_blob;
+use ottla_layout::{BLOCK, GROUP_HEADER, Group, GroupHeader, Identity, SegmentHeader, seal_group};
+use ottla_types::LogPosition;
+use ottla_types::record::LogRecord;
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+const CHUNK_BYTES: usize = 4 << 20;
+
+/// The storage that a state refers to.
+pub struct NeededStorage<'a> {
+    /// Whether it has a batch between two positions of the log.
+    pub log: &'a dyn Fn(LogPosition, LogPosition) -> bool,
+    /// The numbers of its runs.
+    pub runs: BTreeSet<u64>,
+}
+
+/// A copy that lacks its snapshot and its identity.
+pub struct UnfinishedCopy {
+    /// Takes the records by which the copy differs from the past state. It has no threads.
+    pub log: Log,
+    target: Arc<dyn Medium>,
+    identity: Identity,
+}
+
+impl HistoryReader {
+    /// Copies the storage of the state before the position `until` to an empty medium.
+    ///
+    /// # Errors
+    /// A medium fails, or the state has expired meanwhile.
+    pub fn copy(
+        &self,
+        until: u64,
+        needed: &NeededStorage<'_>,
+        target: Arc<dyn Medium>,
+    ) -> Result<UnfinishedCopy, OpenError> {
+        let geometry = self.identity.geometry;
+        let last = geometry.replay_segment(until);
+        for number in 0..last {
+            let end = geometry.end_of(number);
+            if (needed.log)(LogPosition(geometry.start_of(number)), LogPosition(end)) {
+                self.copy_segment(number, end, &*target)?;
+            }
+        }
+        let reached = self.copy_segment(last, until, &*target)?;
+        if reached < until {
+            return Err(self.broken_at(reached));
+        }
+        let count = |bytes| _ = self.progress.fetch_add(bytes, Relaxed);
+        for name in needed.runs.iter().copied().map(run_name) {
+            copy_blob(&*self.blobs, &name, &target, &count).map_err(OpenError::medium(&name, "copying"))?;
+        }
+        let log = continue_copy(Arc::clone(&target), self.identity, last)?;
+        Ok(UnfinishedCopy { log, target, identity: self.identity })
+    }
+
+    /// Copies the entries of a segment before `until`. Returns the position after the last group that was read.
+    fn copy_segment(&self, number: u64, until: u64, target: &dyn Medium) -> Result<u64, OpenError> {
+        let name = segment_name(number);
+        let failed = || OpenError::medium(&name, "copying");
+        let file = target.create(&name).map_err(failed())?;
+        let mut offset = 0;
+        let mut write = |chunk: &mut Vec<u8>| {
+            file.write_at(chunk, offset).map_err(failed())?;
+            offset += chunk.len() as u64;
+            self.progress.fetch_add(chunk.len() as u64, Relaxed);
+            chunk.clear();
+            Ok(())
+        };
+        let mut chunk = vec![0; BLOCK as usize];
+        SegmentHeader::of(&self.identity, number, 1).encode(&mut chunk);
+        let first = self.identity.geometry.first_group(number);
+        let reached = self.groups.read(self.identity, first..until, &mut |group, bytes| {
+            append_before(until, group, bytes, &mut chunk);
+            if chunk.len() < CHUNK_BYTES { Ok(()) } else { write(&mut chunk) }
+        })?;
+        write(&mut chunk)?;
+        file.sync().map_err(failed())?;
+        if reached == first { Err(self.broken_at(first)) } else { Ok(reached) }
+    }
+}
+
+/// Appends a group with its padding, but without the entries from the position `until` on.
+fn append_before(until: u64, group: &Group<'_>, bytes: &[u8], out: &mut Vec<u8>) {
+    let start = out.len();
+    match group.entries().zip(0..).find(|(entry, _)| entry.position >= until) {
+        None => out.extend_from_slice(bytes),
+        Some((first_dropped, entries)) => {
+            let len = (first_dropped.position - group.header.position) as usize;
+            out.extend_from_slice(&bytes[..len]);
+            let header = GroupHeader { payload: (len - GROUP_HEADER) as u32, entries, ..group.header };
+            seal_group(&header, &mut out[start..]);
+        }
+    }
+    out.resize(out.len().next_multiple_of(BLOCK as usize), 0);
+}
+
+impl UnfinishedCopy {
+    /// Makes the copy a data folder. `rows` are the snapshot of the state at the end of its log.
+    ///
+    /// # Errors
+    /// The medium fails.
+    pub fn finish(self, rows: &mut dyn Iterator<Item = LogRecord>) -> Result<(), OpenError> {
+        let UnfinishedCopy { mut log, target, identity } = self;
+        let failed = || OpenError::medium("the new folder", "writing");
+        log.flush().map_err(io::Error::other).map_err(failed())?;
+        log.snapshotter().write(log.end(), rows).map_err(io::Error::other).map_err(failed())?;
+        log.close().map_err(io::Error::other).map_err(failed())?;
+        write_identity(&*target, identity)?;
+        target.sync_names().map_err(failed())
+    }
+}
