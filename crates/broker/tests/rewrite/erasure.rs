@@ -24,7 +24,7 @@ fn fill(world: &mut World, rounds: usize, batches: &[(u8, usize)]) {
 }
 
 /// The lengths of the values of a topic, or of pieces of them, in all files.
-fn values_in_files(world: &World, topic: u8) -> Vec<usize> {
+pub(crate) fn values_in_files(world: &World, topic: u8) -> Vec<usize> {
     let mut lengths = BTreeSet::new();
     for (name, _) in world.files("") {
         let bytes = world.medium.contents(&name);

@@ -4,6 +4,7 @@
 mod adoption;
 mod bound;
 mod erasure;
+mod history;
 mod kept;
 mod race;
 mod space;

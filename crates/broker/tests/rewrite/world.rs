@@ -35,7 +35,7 @@ pub(crate) struct World {
     pub(crate) medium: FaultMedium,
     pub(crate) driven: DrivenHost,
     pub(crate) now: Millis,
-    more: BTreeMap<String, String>,
+    pub(crate) more: BTreeMap<String, String>,
     pub(crate) expected: BTreeMap<TopicPartition, Vec<(i64, usize)>>,
 }
 
