@@ -110,7 +110,8 @@ pub(crate) const CPU_PER_REQUEST: Figure =
     Figure::new("broker CPU, us/request", 1, Quotient("broker_cpu", "requests"), 1e6);
 pub(crate) const WRITTEN: Figure =
     Figure::new("bytes written / produced", 2, Quotient("written", "bytes"), 1.0);
-pub(crate) const DISK_BY_PRODUCED: Figure = Figure::new("disk space / bytes produced", 2, Quotient("disk_bytes", "bytes"), 1.0);
+pub(crate) const DISK_BY_PRODUCED: Figure =
+    Figure::new("disk space / bytes produced", 2, Quotient("disk_bytes", "bytes"), 1.0);
 pub(crate) const RESIDENT: Figure = Figure::new("resident memory, MiB", 1, Number("resident"), 1.0);
 pub(crate) const START: Figure = Figure::new("start, ms", 1, Number("start"), 1.0);
 pub(crate) const ADDED_START: Figure = Figure::new("added to the start, ms", 1, Number("added_start"), 1.0);

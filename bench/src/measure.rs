@@ -74,7 +74,9 @@ pub(crate) fn run(
         Work::Produce(load) => with_topic(broker, pace, |trial| produce::full_speed(trial, load)),
         Work::Sustained(load) => with_topic(broker, pace, |trial| produce::sustained(trial, load)),
         Work::ProduceAndRestart(load) => produce::and_restart(broker, pace, load),
-        Work::ProduceAndMeasureDisk(load) => with_topic(broker, pace, |trial| produce::and_measure_disk(trial, load)),
+        Work::ProduceAndMeasureDisk(load) => {
+            with_topic(broker, pace, |trial| produce::and_measure_disk(trial, load))
+        }
         Work::Paced { load, consumers, .. } => {
             with_topic(broker, pace, |trial| produce::paced(trial, load, consumers))
         }

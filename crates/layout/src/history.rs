@@ -133,11 +133,20 @@ mod tests {
 
     fn example() -> Manifest {
         let objects = NeededObjects { referenced: [5].into(), open: vec![6..7, 8..9], next: 10 };
-        let units =
-            [StorageUnit::Segment(11), StorageUnit::Run(12), StorageUnit::RunRange { run: 13, start: 14, end: 15 }];
+        let units = [
+            StorageUnit::Segment(11),
+            StorageUnit::Run(12),
+            StorageUnit::RunRange { run: 13, start: 14, end: 15 },
+        ];
         Manifest {
             log_id: 0x1234,
-            checkpoints: vec![Checkpoint { position: 1, whole: 2, wall: Millis(3), elapsed: Millis(4), objects }],
+            checkpoints: vec![Checkpoint {
+                position: 1,
+                whole: 2,
+                wall: Millis(3),
+                elapsed: Millis(4),
+                objects,
+            }],
             releases: units.map(|unit| (unit, Release { position: 16, age: 17 })).into(),
         }
     }

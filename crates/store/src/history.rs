@@ -20,14 +20,19 @@ use std::io::{self, ErrorKind};
 const MAX_RELEASE_AGE: u8 = 16;
 
 /// The newest intact manifest, without the checkpoints that have expired since. It is empty if there is none.
-pub(crate) fn read_manifest(blobs: &dyn BlobStore, listing: &Listing, log_id: u64) -> Result<Manifest, OpenError> {
+pub(crate) fn read_manifest(
+    blobs: &dyn BlobStore,
+    listing: &Listing,
+    log_id: u64,
+) -> Result<Manifest, OpenError> {
     for name in listing.manifests.iter().rev().copied().map(manifest_name) {
         let bytes = match read_whole(blobs, &name) {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             read => read.map_err(OpenError::medium(&name, "reading"))?,
         };
         if let Some(mut manifest) = Manifest::decode(&bytes, log_id) {
-            let exists = |position| listing.manifests.contains(&position) && listing.snapshots.contains(&position);
+            let exists =
+                |position| listing.manifests.contains(&position) && listing.snapshots.contains(&position);
             manifest.checkpoints.retain(|checkpoint| exists(checkpoint.position));
             return Ok(manifest);
         }
@@ -138,7 +143,8 @@ impl History {
         };
         let first = StorageUnit::RunRange { run, start, end: 0 };
         let last = StorageUnit::RunRange { run, start: end.max(start), end };
-        let is_within = |inner: &StorageUnit| matches!(inner, StorageUnit::RunRange { end: to, .. } if *to <= end);
+        let is_within =
+            |inner: &StorageUnit| matches!(inner, StorageUnit::RunRange { end: to, .. } if *to <= end);
         self.releases.range(first..=last).map(|(inner, _)| *inner).filter(is_within).collect()
     }
 

@@ -74,10 +74,18 @@ impl HistoryReader {
             scan.replay_to_end(&mut |_| {}).map(|()| scan.follower.slot())
         };
         let mut attempts = std::iter::repeat_with(find_end).take(MAX_ATTEMPTS);
-        let end = attempts.find(|end| !matches!(end, Err(OpenError::Outdated))).ok_or(OpenError::Outdated)??;
+        let end =
+            attempts.find(|end| !matches!(end, Err(OpenError::Outdated))).ok_or(OpenError::Outdated)??;
         let objects = Inventory::of(&list_slots(client, LOG_FOLDER, "")?, end).log;
         let groups = GroupSource::Bucket(client.clone(), objects);
-        Ok(HistoryReader { identity, groups, blobs, checkpoints, end: end.position, progress: Arc::default() })
+        Ok(HistoryReader {
+            identity,
+            groups,
+            blobs,
+            checkpoints,
+            end: end.position,
+            progress: Arc::default(),
+        })
     }
 
     /// Adds the bytes that are read from now on to a counter.
@@ -122,7 +130,9 @@ impl HistoryReader {
         let SnapshotSearch { newest, skipped } =
             find_newest(&*self.blobs, &self.identity, earlier.map(|checkpoint| checkpoint.position))?;
         let mut pieces = newest.ok_or_else(|| match skipped.into_iter().next() {
-            Some(one) => OpenError::Damaged { file: snapshot_name(one.position), offset: 0, what: one.reason },
+            Some(one) => {
+                OpenError::Damaged { file: snapshot_name(one.position), offset: 0, what: one.reason }
+            }
             None => OpenError::Refused("the history begins after this position"),
         })?;
         self.read_entries(pieces.first..until, &mut |position, item| {

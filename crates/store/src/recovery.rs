@@ -180,13 +180,18 @@ fn open_folder(
 }
 
 /// Opens the log of a copy that has neither a snapshot nor an identity yet. `last` is its last segment.
-pub(crate) fn continue_copy(medium: Arc<dyn Medium>, identity: Identity, last: u64) -> Result<Log, OpenError> {
+pub(crate) fn continue_copy(
+    medium: Arc<dyn Medium>,
+    identity: Identity,
+    last: u64,
+) -> Result<Log, OpenError> {
     let listing = list(medium.as_ref(), &FileBlobs::new(Arc::clone(&medium)))?;
     let mut scan = Scan::new(SegmentFiles::new(medium, identity, &listing), last, None, false);
     scan.replay(&mut |_| {})?;
     let recovery = RecoveryReport::new(None, &[], 0, &scan.chain);
     let options = Options { threads: false, zero_fill: false, ..Options::disk() };
-    Ok(begin(Recovery { scan, skipped: Vec::new(), recovery }, &listing, (options, Callbacks::none()), None)?.log)
+    Ok(begin(Recovery { scan, skipped: Vec::new(), recovery }, &listing, (options, Callbacks::none()), None)?
+        .log)
 }
 
 fn remove_temporary(medium: &dyn Medium, listing: &Listing) -> Result<(), OpenError> {
@@ -419,7 +424,8 @@ fn load_history(core: &LogCore) -> Result<(), OpenError> {
         return Ok(());
     }
     let snapshots = state.snapshots.iter().chain(&state.damaged).copied().collect();
-    let listing = Listing { snapshots, manifests: std::mem::take(&mut state.manifests), ..Listing::default() };
+    let listing =
+        Listing { snapshots, manifests: std::mem::take(&mut state.manifests), ..Listing::default() };
     let history = History::new(read_manifest(&*core.blobs, &listing, core.identity.log_id)?, &listing);
     // The history deletes its older snapshots itself.
     let recent = state.snapshots.get(KEPT - 1).copied().unwrap_or(0);

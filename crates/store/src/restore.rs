@@ -72,8 +72,9 @@ impl<'a> Restore<'a> {
             ));
         }
         let blobs = BucketBlobs::load(self.client, None)?;
-        let copy_blob =
-            |name: String| copy_blob(&blobs, &name, &self.target, self.progress).map_err(OpenError::medium(&name, "copying"));
+        let copy_blob = |name: String| {
+            copy_blob(&blobs, &name, &self.target, self.progress).map_err(OpenError::medium(&name, "copying"))
+        };
         // The leader replaces snapshots soonest, and runs last.
         runs.and(self.scan.snapshot).map(snapshot_name).map_or(Ok(()), copy_blob)?;
         self.copy_segments(is_needed)?;
@@ -136,15 +137,20 @@ impl<'a> Restore<'a> {
 }
 
 /// Copies a snapshot or a run to a folder. `progress` receives the bytes of each piece.
-pub(crate) fn copy_blob(blobs: &dyn BlobStore, name: &str, target: &Arc<dyn Medium>, progress: &dyn Fn(u64)) -> io::Result<()> {
+pub(crate) fn copy_blob(
+    blobs: &dyn BlobStore,
+    name: &str,
+    target: &Arc<dyn Medium>,
+    progress: &dyn Fn(u64),
+) -> io::Result<()> {
     let from = blobs.open(name)?;
     let mut to = FileBlobs::new(Arc::clone(target)).create(name)?;
-        let mut buffer = vec![0; CHUNK_BYTES.min(from.size()? as usize)];
-        for offset in (0..from.size()?).step_by(CHUNK_BYTES) {
-            let len = from.read_at(&mut buffer, offset)?;
-            to.append(&buffer[..len])?;
-            progress(len as u64);
-        }
-        to.seal()?;
-        to.publish(Existing::Keep)
+    let mut buffer = vec![0; CHUNK_BYTES.min(from.size()? as usize)];
+    for offset in (0..from.size()?).step_by(CHUNK_BYTES) {
+        let len = from.read_at(&mut buffer, offset)?;
+        to.append(&buffer[..len])?;
+        progress(len as u64);
     }
+    to.seal()?;
+    to.publish(Existing::Keep)
+}

@@ -225,8 +225,8 @@ impl SnapshotWriter {
         self.snapshotter.store_erasure_mark().map_err(|source| self.failure(source))?;
         // A checkpoint of this position stays, because it may be whole earlier than this snapshot.
         if !self.snapshotter.core.history.lock().has_checkpoint(self.position) {
-        self.blob.publish(Existing::Replace).map_err(|source| self.failure(source))?;
-}
+            self.blob.publish(Existing::Replace).map_err(|source| self.failure(source))?;
+        }
         self.snapshotter.delete_old(self.position)?;
         Ok(self.size)
     }

@@ -47,8 +47,14 @@ pub(crate) fn run(seed: u64) -> Report {
     let schedule = Schedule::new(bucket.clone(), random.within(3..6), random);
     let window = history_of(seed).unwrap_or_default();
     let past = Mutex::new(Past::new(window, seed));
-    let cluster =
-        Arc::new(Cluster { bucket, schedule, network: Mutex::default(), history: Mutex::default(), window, past });
+    let cluster = Arc::new(Cluster {
+        bucket,
+        schedule,
+        network: Mutex::default(),
+        history: Mutex::default(),
+        window,
+        past,
+    });
     cluster.run_nodes();
     cluster.schedule.take_nodes().into_iter().for_each(|node| node.connection.disconnect_after(0));
     if let Err(error) = cluster.check_the_end() {

@@ -118,7 +118,9 @@ pub fn run(seed: u64) -> Report {
 /// # Panics
 /// The system gives no timer, which it always does.
 pub fn run_once(seed: u64, text: bool) -> Report {
-    if (CLUSTER_SEEDS..LIBRDKAFKA_SEEDS).contains(&seed) || (plan::history_of(seed).is_some() && seed % 4 == 3) {
+    if (CLUSTER_SEEDS..LIBRDKAFKA_SEEDS).contains(&seed)
+        || (plan::history_of(seed).is_some() && seed % 4 == 3)
+    {
         return cluster::run(seed);
     }
     if (TAKEOVER_SEEDS..CLUSTER_SEEDS).contains(&seed) {

@@ -101,7 +101,8 @@ impl Past {
         let count = self.samples.iter().take_while(|sample| sample.end <= history.end()).count();
         for index in [0, self.random.within(0..count as u64) as usize].into_iter().take(count) {
             let sample = &self.samples[index];
-            let restored = self.restore(timeline, sample).map_err(|why| format!("until {}: {why}", sample.time.0))?;
+            let restored =
+                self.restore(timeline, sample).map_err(|why| format!("until {}: {why}", sample.time.0))?;
             self.restores += u64::from(restored.is_some());
             self.aborts += restored.unwrap_or(0) as u64;
         }
@@ -152,11 +153,16 @@ impl Past {
         if is_unstable || shard.transactions().open_count() > 0 {
             return Err("a transaction is open in the copy".into());
         }
-        if self.samples.iter().any(|one| one.first_unreserved_id > shard.transactions().first_unreserved_id()) {
+        if self.samples.iter().any(|one| one.first_unreserved_id > shard.transactions().first_unreserved_id())
+        {
             return Err("the copy hands out producer ids again".into());
         }
         let found = read_batches(&copy)?;
-        match sample.batches.iter().find(|(at, bytes)| !found.get(at).is_some_and(|all| all.starts_with(bytes))) {
+        match sample
+            .batches
+            .iter()
+            .find(|(at, bytes)| !found.get(at).is_some_and(|all| all.starts_with(bytes)))
+        {
             Some((partition, _)) => Err(format!("the copy has other batches in {partition:?}").into()),
             None => Ok(aborts),
         }

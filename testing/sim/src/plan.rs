@@ -3,7 +3,8 @@
 use crate::pipe::Latency;
 use crate::random::Random;
 use crate::{
-    BUCKET_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS, REGISTRY_SEEDS, TAKEOVER_SEEDS,
+    BUCKET_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS, REGISTRY_SEEDS,
+    TAKEOVER_SEEDS,
 };
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
@@ -363,7 +364,9 @@ impl Plan {
 
     /// Whether the log is in a bucket, or has its archive there.
     pub(crate) fn has_bucket(&self) -> bool {
-        (BUCKET_SEEDS..TAKEOVER_SEEDS).contains(&self.seed) || (history_of(self.seed).is_some() && self.seed % 4 < 2) || self.cluster.is_some()
+        (BUCKET_SEEDS..TAKEOVER_SEEDS).contains(&self.seed)
+            || (history_of(self.seed).is_some() && self.seed % 4 < 2)
+            || self.cluster.is_some()
     }
 
     /// Whether every read of the storage succeeds.

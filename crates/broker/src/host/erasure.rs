@@ -230,7 +230,9 @@ impl Erasure {
             log.set_erasure_mark(None);
         }
         if self.has_deleted && log.keeps_history() {
-            tracing::info!("after a pass, the records that were deleted before it remain only in the history");
+            tracing::info!(
+                "after a pass, the records that were deleted before it remain only in the history"
+            );
         } else if self.has_deleted {
             tracing::info!("a pass has erased the records that were deleted before it");
         }

@@ -51,7 +51,12 @@ impl HistoryTimer {
                 Stage::Ending
             }
         };
-        HistoryTimer { stage, next_look: now, wall: log.keeps_history().then(|| shard.wall(now)), marked: None }
+        HistoryTimer {
+            stage,
+            next_look: now,
+            wall: log.keeps_history().then(|| shard.wall(now)),
+            marked: None,
+        }
     }
 
     pub(super) fn begin_turn(&mut self, now: Millis, shard: &Shard, housekeeping: &mut Housekeeping) {
@@ -82,7 +87,13 @@ impl HistoryTimer {
 
     /// Call this after the last step of a turn.
     #[inline]
-    pub(super) fn consider(&mut self, now: Millis, shard: &Shard, log: &Log, housekeeping: &mut Housekeeping) {
+    pub(super) fn consider(
+        &mut self,
+        now: Millis,
+        shard: &Shard,
+        log: &Log,
+        housekeeping: &mut Housekeeping,
+    ) {
         if !matches!(self.stage, Stage::Idle) && self.next_look <= now {
             self.look(now, shard, log, housekeeping);
         }
@@ -101,9 +112,9 @@ impl HistoryTimer {
                 let elapsed = now.since(origin);
                 self.next_look = now.after(Millis(interval.0 / 4).min(*LOOK_INTERVAL.end()));
                 log.expire_history(elapsed.since(window));
-                let is_due = log
-                    .last_checkpoint()
-                    .is_none_or(|last| elapsed.since(last.elapsed) >= interval || shard.wall(now) < last.wall);
+                let is_due = log.last_checkpoint().is_none_or(|last| {
+                    elapsed.since(last.elapsed) >= interval || shard.wall(now) < last.wall
+                });
                 if is_due && housekeeping.request_checkpoint() {
                     // Each checkpoint needs a position of its own, also in an idle log.
                     log.mark();

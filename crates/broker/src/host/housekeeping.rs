@@ -94,7 +94,8 @@ impl Housekeeping {
 
     /// Makes a checkpoint begin as soon as possible. False if one is under way.
     pub(super) fn request_checkpoint(&mut self) -> bool {
-        let is_new = !self.wants_checkpoint && !self.taking.as_ref().is_some_and(SnapshotInProgress::is_checkpoint);
+        let is_new =
+            !self.wants_checkpoint && !self.taking.as_ref().is_some_and(SnapshotInProgress::is_checkpoint);
         self.wants_checkpoint |= is_new;
         is_new
     }

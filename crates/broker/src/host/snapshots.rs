@@ -135,7 +135,8 @@ impl SnapshotInProgress {
 
     /// Keeps the snapshot for the history. Call this before the first piece, which is taken at `position`.
     pub(super) fn into_checkpoint(self, shard: &Shard, position: LogPosition) -> SnapshotInProgress {
-        let checkpoint = Checkpoint { position: position.0, objects: shard.needed_objects(), ..Checkpoint::default() };
+        let checkpoint =
+            Checkpoint { position: position.0, objects: shard.needed_objects(), ..Checkpoint::default() };
         SnapshotInProgress { checkpoint: Some(checkpoint), ..self }
     }
 

@@ -90,7 +90,9 @@ impl Timeline<'_> {
         }
         match found[..] {
             [position] => Ok(position),
-            [] if point.position.is_some() && window.contains(&point.time) => Err(TimelineError::WrongPosition),
+            [] if point.position.is_some() && window.contains(&point.time) => {
+                Err(TimelineError::WrongPosition)
+            }
             [] => Err(TimelineError::Outside(window)),
             _ => Err(TimelineError::Ambiguous(found)),
         }
@@ -113,7 +115,10 @@ impl Timeline<'_> {
                 Event::Clock { from, to } => was_set_back |= to < from,
                 Event::Change { time, .. } if time < since => {}
                 Event::Change { note, time, is_first } => {
-                    visit(RestorePoint { time, position: (was_set_back || !is_first).then_some(position) }, note);
+                    visit(
+                        RestorePoint { time, position: (was_set_back || !is_first).then_some(position) },
+                        note,
+                    );
                 }
             })?;
         }
@@ -125,7 +130,9 @@ impl Timeline<'_> {
         let checkpoints = self.history.checkpoints();
         let start = &checkpoints[index];
         match (point.position, checkpoints.get(index + 1)) {
-            (Some(position), next) => start.whole <= position && next.is_none_or(|next| position <= next.whole),
+            (Some(position), next) => {
+                start.whole <= position && next.is_none_or(|next| position <= next.whole)
+            }
             (None, None) => start.wall < point.time,
             (None, Some(next)) => {
                 // If the clock was set back, it may have shown times after those of both checkpoints.

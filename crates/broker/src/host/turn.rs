@@ -97,7 +97,12 @@ impl Machine {
         if self.waits_for_log {
             return Some(self.last_turn.after(LOG_POLL_INTERVAL));
         }
-        let deadlines = [self.shard.deadline(), self.rewriter.deadline(), self.erasure.deadline(), self.history.deadline()];
+        let deadlines = [
+            self.shard.deadline(),
+            self.rewriter.deadline(),
+            self.erasure.deadline(),
+            self.history.deadline(),
+        ];
         deadlines.into_iter().flatten().min().filter(|_| !self.is_offline)
     }
 

@@ -117,7 +117,10 @@ fn a_time_that_the_clock_has_shown_twice_needs_a_position() {
     world.run(60);
     let Err(TimelineError::Ambiguous(positions)) = restore(&world, twice) else { panic!("one was chosen") };
     let at_position = |position: u64| RestorePoint { position: Some(position), ..twice };
-    assert_eq!(Vec::from_iter(positions.iter().map(|one| restored_batches(&world, at_position(*one)))), [45, 47]);
+    assert_eq!(
+        Vec::from_iter(positions.iter().map(|one| restored_batches(&world, at_position(*one)))),
+        [45, 47]
+    );
     assert!(matches!(restore(&world, at_position(positions[0] + 1)), Err(TimelineError::WrongPosition)));
 }
 
@@ -165,7 +168,8 @@ fn no_broker_starts_on_an_interrupted_copy() {
     for step in 1.. {
         let target = FaultMedium::new(step);
         target.fail_at(step, Fault::Crash);
-        let outcome = PastState::replay(&history, history.end()).unwrap().restore(Arc::new(target.clone()), world.now);
+        let outcome =
+            PastState::replay(&history, history.end()).unwrap().restore(Arc::new(target.clone()), world.now);
         let target = target.crash();
         let is_empty = target.files().is_empty();
         let started = host::drive(Arc::new(target), options(&world.more), world.now);

@@ -46,8 +46,11 @@ impl RestoreCommand {
             return self.run_until(point, out);
         }
         if self.source.is_folder() {
-            return Err(Failure::usage(format!("{} is not of the form s3://BUCKET/PREFIX", self.source.place))
-                .remedy("For a folder, give --until TIME, or copy its present state with `ottla backup`."));
+            return Err(Failure::usage(format!(
+                "{} is not of the form s3://BUCKET/PREFIX",
+                self.source.place
+            ))
+            .remedy("For a folder, give --until TIME, or copy its present state with `ottla backup`."));
         }
         let bytes = self.copy()?;
         let target = self.target.display().to_string();
@@ -82,7 +85,8 @@ impl RestoreCommand {
         let target = self.target.display().to_string();
         let until = point_text(point);
         if self.output.is_json() {
-            let result = json!({ "folder": target, "bytes": bytes, "until": until, "aborted_transactions": aborted });
+            let result =
+                json!({ "folder": target, "bytes": bytes, "until": until, "aborted_transactions": aborted });
             return Ok(out.json(&result)?);
         }
         let aborted = counted(aborted.len(), "open transaction");

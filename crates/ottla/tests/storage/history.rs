@@ -41,7 +41,9 @@ fn restores_the_state_before_each_change(place: &str, source: &str) {
     world.out(&format!("user add ann {place}"), "secret\n");
     let broker = world.serve(&format!("{place} {HISTORY}"));
     ask(&world, &broker, "topic delete orders", "");
-    for (action, records, has_user) in [("records deleted", "one\ntwo\n", false), ("topic deleted", "three\n", true)] {
+    for (action, records, has_user) in
+        [("records deleted", "one\ntwo\n", false), ("topic deleted", "three\n", true)]
+    {
         let folder = action.replace(' ', "-");
         world.out(&format!("restore {source} {folder} --until {}", before(&world, source, action)), "");
         let copy = world.serve(&format!("--data {folder}"));
@@ -103,7 +105,10 @@ fn the_list_is_filtered_and_names_stay_text() {
         ask(&world, &broker, &format!("quota set --user {user} producer_byte_rate=1MiB"), "");
     }
     let text = world.out("history data", "");
-    assert!(text.contains("3 destructive changes") && text.contains("red") && !text.contains('\u{1b}'), "{text}");
+    assert!(
+        text.contains("3 destructive changes") && text.contains("red") && !text.contains('\u{1b}'),
+        "{text}"
+    );
     let second = &listing(&world, "data --subject bob")["changes"];
     assert_eq!([&second[0]["principal"], &second[0]["host"]], ["User:ANONYMOUS", "127.0.0.1"]);
     let limited = listing(&world, &format!("data --limit 1 --since @{}", second[0]["timestamp"]));
@@ -151,11 +156,16 @@ fn after_a_mistake_runs_as_printed() {
             broker = world.serve(flags);
             continue;
         }
-        let mut command = world.command(&line.replace(&format!("--until {}", pasted[0]), &format!("--until {}", pasted[1])));
+        let mut command = world
+            .command(&line.replace(&format!("--until {}", pasted[0]), &format!("--until {}", pasted[1])));
         let outcome = finish(command.env("OTTLA_BOOTSTRAP_SERVER", &broker.address).spawn().unwrap(), "");
         assert_eq!(outcome.status, Some(0), "{line}: {outcome:?}");
         let expected = expected.join("\n");
-        assert!(expected.is_empty() || fixed_words(&expected) == fixed_words(&outcome.out), "{line}: {}", outcome.out);
+        assert!(
+            expected.is_empty() || fixed_words(&expected) == fixed_words(&outcome.out),
+            "{line}: {}",
+            outcome.out
+        );
         let first_column = |text: &str| Some(text.lines().last()?.split(' ').next()?.to_owned());
         pasted = [&expected, &outcome.out].map(|text| first_column(text).unwrap_or_default());
     }

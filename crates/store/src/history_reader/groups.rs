@@ -23,7 +23,12 @@ pub(super) enum GroupSource {
 impl GroupSource {
     /// Visits the groups that begin before the end of a range. The first is in the segment of the byte before the
     /// range, and is not later than the group of that byte. Returns the position at which the chain has ended.
-    pub(super) fn read(&self, identity: Identity, range: Range<u64>, visit: Visitor<'_>) -> Result<u64, OpenError> {
+    pub(super) fn read(
+        &self,
+        identity: Identity,
+        range: Range<u64>,
+        visit: Visitor<'_>,
+    ) -> Result<u64, OpenError> {
         let geometry = identity.geometry;
         let mut chain = Chain::from_segment(identity, geometry.replay_segment(range.start));
         match self {
@@ -41,7 +46,12 @@ impl GroupSource {
     }
 }
 
-fn read_segments(files: &SegmentFiles, chain: &mut Chain, end: u64, visit: Visitor<'_>) -> Result<(), OpenError> {
+fn read_segments(
+    files: &SegmentFiles,
+    chain: &mut Chain,
+    end: u64,
+    visit: Visitor<'_>,
+) -> Result<(), OpenError> {
     let mut reader = SegmentReader::new(false);
     'groups: loop {
         for place in chain.places().filter(|place| *place < end) {

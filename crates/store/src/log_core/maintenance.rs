@@ -135,7 +135,7 @@ impl LogCore {
             FreeTarget::Remnants => self.store.erase_remnants(),
             FreeTarget::OtherObjects(needed) => {
                 self.history.lock().live_objects = Some(needed.clone());
-self.sweep_objects();
+                self.sweep_objects();
                 Ok(())
             }
         }

@@ -4,7 +4,9 @@
 use super::epoch::Epoch;
 use crate::blob::{Blob, BlobStore, BlobWriter, Existing};
 use crate::medium::not_found;
-use crate::names::{manifest_name, manifest_position, run_name, run_number, snapshot_name, snapshot_position};
+use crate::names::{
+    manifest_name, manifest_position, run_name, run_number, snapshot_name, snapshot_position,
+};
 use bytes::Bytes;
 use ottla_bucket::{Client, Creation, Object, Upload};
 use ottla_layout::slots::{Claim, SNAPSHOT_FOLDER};

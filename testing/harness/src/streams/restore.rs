@@ -30,7 +30,12 @@ pub(super) fn keep_history(node: &mut Node) -> Result<(), String> {
 }
 
 /// Restores the running node to a random one of these times at which a transaction was open.
-pub(super) fn copy(node: &Node, times: Range<u128>, random: &mut fastrand::Rng, to: &Path) -> Result<(), String> {
+pub(super) fn copy(
+    node: &Node,
+    times: Range<u128>,
+    random: &mut fastrand::Rng,
+    to: &Path,
+) -> Result<(), String> {
     let Program::Ottla(binary) = &node.program else { return Err("only Ottla has a history".to_owned()) };
     for _ in 0..MAX_ATTEMPTS {
         files::remove_folder(to)?;
@@ -38,7 +43,8 @@ pub(super) fn copy(node: &Node, times: Range<u128>, random: &mut fastrand::Rng, 
         command.arg("restore").arg(node.data()).arg(to);
         command.args(["-o", "json", "--until", &format!("@{}", random.u128(times.start..=times.end))]);
         let Outcome { until, aborted_transactions } =
-            serde_json::from_str(&process::output(&mut command, LIMIT)?).map_err(|error| error.to_string())?;
+            serde_json::from_str(&process::output(&mut command, LIMIT)?)
+                .map_err(|error| error.to_string())?;
         if !aborted_transactions.is_empty() {
             println!("streams: restored to {until}; aborted transactions: {}", aborted_transactions.len());
             return Ok(());

@@ -1,8 +1,8 @@
 //! A run of the application: it processes orders and payments, processes are killed at times, and everything is checked
 //! at the end.
 
-use super::{Options, restore};
 use super::program::{ID, Kind, Scene};
+use super::{Options, restore};
 use crate::eos::broker::Broker;
 use crate::files;
 use crate::program::Running;

@@ -95,8 +95,15 @@ pub(super) fn read_everything(cluster: &Cluster, node: &DrivenNode) {
 
 impl Node {
     pub(super) fn new(cluster: &Cluster, life: u64, connection: MemoryBucket, driven: DrivenNode) -> Node {
-        let mut node =
-            Node { life, connection, driven, requests: Vec::new(), numbers: 0..0, unindexed: (0, false), sampler: Sampler::default() };
+        let mut node = Node {
+            life,
+            connection,
+            driven,
+            requests: Vec::new(),
+            numbers: 0..0,
+            unindexed: (0, false),
+            sampler: Sampler::default(),
+        };
         if node.leads() {
             hold(&cluster.history).count("takeovers");
             let address = NodeAddress { host: "node".to_owned(), port: 1 };
