@@ -199,6 +199,7 @@ impl Shard {
             LogRecord::Registry(record) => self.registry.apply(record, &self.reach),
             // It occurs as a row of a snapshot only.
             LogRecord::SnapshotReached(_) => {}
+            LogRecord::TimeMarked(_) => {}
         }
     }
 

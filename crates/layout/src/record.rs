@@ -13,6 +13,7 @@ mod registry;
 mod restored;
 mod share_group;
 mod streams_group;
+mod time;
 mod transaction;
 
 pub use field::DecodeError;
@@ -88,6 +89,7 @@ kinds! {
     33 0 TransactionExtended = Transactions(TransactionRecord::TransactionExtended);
     34 0 TransactionEnded = Transactions(TransactionRecord::TransactionEnded);
     35 0 TransactionForgotten = Transactions(TransactionRecord::TransactionForgotten);
+    36 0 TimeMarked = TimeMarked;
     48 0 GroupUpdated = Groups(GroupRecord::ClassicUpdated);
     49 0 GroupDeleted = Groups(GroupRecord::Deleted);
     50 0 ConsumerGroupUpdated = Groups(GroupRecord::ConsumerUpdated);

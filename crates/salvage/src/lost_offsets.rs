@@ -61,7 +61,8 @@ impl LostOffsets {
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)
             | LogRecord::DelegationTokens(_)
-            | LogRecord::SnapshotReached(_) => {}
+            | LogRecord::SnapshotReached(_)
+            | LogRecord::TimeMarked(_) => {}
         }
     }
 
@@ -145,7 +146,8 @@ impl LostOffsets {
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)
             | LogRecord::DelegationTokens(_)
-            | LogRecord::SnapshotReached(_) => {}
+            | LogRecord::SnapshotReached(_)
+            | LogRecord::TimeMarked(_) => {}
         }
     }
 

@@ -19,6 +19,7 @@ mod registry;
 mod share_group;
 mod snapshot;
 mod streams_group;
+mod time;
 mod transaction;
 mod user;
 
@@ -58,6 +59,7 @@ pub use snapshot::{SnapshotReached, SnapshotUnit};
 pub use streams_group::{
     InternalTopic, StreamsGroupUpdated, StreamsMember, Subtopology, Task, TaskAssignment, Topology,
 };
+pub use time::TimeMarked;
 pub use transaction::{
     ProducerIdsReserved, TransactionEnded, TransactionExtended, TransactionForgotten, TransactionRecord,
     TransactionState, TransactionStatus, TransactionUpdated,
@@ -69,6 +71,8 @@ pub use user::{ScramChanged, ScramCredential, ScramMechanism, UserRecord};
 pub enum LogRecord {
     /// Of the catalog.
     Catalog(CatalogRecord),
+    /// When the following records were appended.
+    TimeMarked(TimeMarked),
     /// Of a partition.
     Partitions(PartitionRecord),
     /// Of transactional ids and producer ids.

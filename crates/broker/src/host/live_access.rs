@@ -71,7 +71,8 @@ impl LiveAccess {
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)
-            | LogRecord::SnapshotReached(_) => {}
+            | LogRecord::SnapshotReached(_)
+            | LogRecord::TimeMarked(_) => {}
         }
     }
 

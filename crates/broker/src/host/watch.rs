@@ -97,7 +97,8 @@ impl Watchers {
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)
             | LogRecord::DelegationTokens(_)
-            | LogRecord::SnapshotReached(_) => {}
+            | LogRecord::SnapshotReached(_)
+            | LogRecord::TimeMarked(_) => {}
         }
     }
 

@@ -229,7 +229,10 @@ impl Metrics {
                 self.topics.write().remove(&deleted.id);
             }
             LogRecord::Partitions(_) | LogRecord::Transactions(_) | LogRecord::Catalog(_) => {}
-            LogRecord::Groups(_) | LogRecord::Offsets(_) | LogRecord::SnapshotReached(_) => {}
+            LogRecord::Groups(_)
+            | LogRecord::Offsets(_)
+            | LogRecord::SnapshotReached(_)
+            | LogRecord::TimeMarked(_) => {}
             LogRecord::Acls(_) | LogRecord::Users(_) | LogRecord::Quotas(_) => {}
             LogRecord::DelegationTokens(_) | LogRecord::Nodes(_) | LogRecord::Registry(_) => {}
         }

@@ -146,7 +146,8 @@ fn weight(row: &LogRecord) -> usize {
         | LogRecord::Quotas(_)
         | LogRecord::Nodes(_)
         | LogRecord::DelegationTokens(_)
-        | LogRecord::SnapshotReached(_) => 0,
+        | LogRecord::SnapshotReached(_)
+        | LogRecord::TimeMarked(_) => 0,
         // An item for each KiB, so that a piece holds about one MiB of texts.
         LogRecord::Registry(RegistryRecord::SchemaRestored(row)) => row.schema.content.text.len() >> 10,
         LogRecord::Registry(_) => 0,

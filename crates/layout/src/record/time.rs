@@ -1,0 +1,8 @@
+//! Marks of the time.
+
+use super::field::fields;
+use ottla_types::record::TimeMarked;
+
+fields! {
+    TimeMarked { at }
+}
