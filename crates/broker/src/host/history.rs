@@ -51,6 +51,10 @@ impl HistoryTimer {
                 Stage::Ending
             }
         };
+        // A new cluster gets the level when its first node registers.
+        if matches!(stage, Stage::BelowLevel { .. }) && shard.nodes().live().next().is_some() {
+            tracing::warn!("ottla.history.ms has no effect until `ottla cluster level {HISTORY_LEVEL}`");
+        }
         HistoryTimer {
             stage,
             next_look: now,

@@ -233,7 +233,7 @@ fn a_full_disk_keeps_the_history_and_has_room_after_the_window() {
     world.run(60);
     assert_eq!(restored_batches(&world, before), 45);
     world.run(UNTIL_ERASED);
-    (0..20).for_each(|_| drop(world.produce(GONE, 7000).unwrap()));
+    assert!((0..20).all(|_| world.produce(GONE, 7000).is_ok()));
 }
 
 #[test]
