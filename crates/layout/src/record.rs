@@ -5,7 +5,7 @@
 mod access;
 mod catalog;
 mod deletion;
-mod field;
+pub(crate) mod field;
 mod group;
 mod node;
 mod offsets;
@@ -14,6 +14,7 @@ mod registry;
 mod restored;
 mod share_group;
 mod streams_group;
+mod time;
 mod transaction;
 
 pub use field::DecodeError;
@@ -89,6 +90,7 @@ kinds! {
     33 0 TransactionExtended = Transactions(TransactionRecord::TransactionExtended);
     34 0 TransactionEnded = Transactions(TransactionRecord::TransactionEnded);
     35 0 TransactionForgotten = Transactions(TransactionRecord::TransactionForgotten);
+    36 0 TimeMarked = TimeMarked;
     40 0 ChangeNoted = ChangeNoted;
     41 0 TopicHidden = Catalog(CatalogRecord::TopicHidden);
     42 0 TopicUndeleted = Catalog(CatalogRecord::TopicUndeleted);

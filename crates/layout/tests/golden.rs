@@ -552,6 +552,7 @@ fn records() -> Vec<LogRecord> {
         partitions(),
         placements(),
         transactions(),
+        vec![LogRecord::TimeMarked(TimeMarked { at: Millis(9) })],
         deletions(),
         groups(),
         offsets(),

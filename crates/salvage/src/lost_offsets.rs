@@ -62,7 +62,8 @@ impl LostOffsets {
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)
             | LogRecord::DelegationTokens(_)
-            | LogRecord::SnapshotReached(_) => {}
+            | LogRecord::SnapshotReached(_)
+            | LogRecord::TimeMarked(_) => {}
         }
     }
 
@@ -150,7 +151,8 @@ impl LostOffsets {
             | LogRecord::Nodes(_)
             | LogRecord::Registry(_)
             | LogRecord::DelegationTokens(_)
-            | LogRecord::SnapshotReached(_) => {}
+            | LogRecord::SnapshotReached(_)
+            | LogRecord::TimeMarked(_) => {}
         }
     }
 

@@ -5,7 +5,7 @@ use crate::fixture::{FIRST, Medium, Storage};
 use crate::program::{HISTORY, Program, Server, http_request};
 use crate::script::Player;
 use crate::session::Session;
-use crate::{files, here};
+use crate::{files, here, wait_for};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
@@ -100,6 +100,13 @@ fn add_probes(program: &Program, section: &str, lines: &mut Lines) -> Vec<String
         let telemetry = Player::new("").play("telemetry", &mut Session::log_in(&server), None);
         instance += telemetry[0]["response"]["clientInstanceId"].as_str().unwrap();
     }
+    let mut data = String::new();
+    if let (Storage::Folder(folder), "undelete") = (&storage, section) {
+        data = folder.path().display().to_string();
+        wait_for("a history", || {
+            program.command().args(["history", &data]).output().unwrap().status.success()
+        });
+    }
     let workspace = workspace();
     let mut program = program.clone();
     program.environment = vec![
@@ -113,7 +120,10 @@ fn add_probes(program: &Program, section: &str, lines: &mut Lines) -> Vec<String
     let probes = probes.split("\n== ").find_map(|text| text.strip_prefix(&format!("{section}\n"))).unwrap();
     let mut failures = Vec::new();
     for probe in probes.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        let filled = probe.replace("$HTTP", &server.http.to_string()).replace("$INSTANCE", &instance);
+        let filled = probe
+            .replace("$HTTP", &server.http.to_string())
+            .replace("$INSTANCE", &instance)
+            .replace("$DATA", &data);
         let output = run_probe(&program, &server, workspace.path(), &filled).unwrap_or_else(|why| {
             failures.push(format!("{probe}: {why:.300}"));
             String::new()
