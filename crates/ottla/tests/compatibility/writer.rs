@@ -73,9 +73,10 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
         program.settings.push(HISTORY);
         write_section(storage, &program, first, "deletions");
     }
+    let older = newest_snapshot(storage);
     let server = storage.serve(&program, &["ottla.snapshot.bytes=1048576"]);
     first.play("once", &mut Session::log_in(&server), None);
-    wait_for("a snapshot", || files::has(&storage.files(), "snap"));
+    wait_for("a snapshot", || newest_snapshot(storage) > older);
     drop(server);
 
     let expiry = ["producer.id.expiration.ms=7200000", "transactional.id.expiration.ms=7200000"];
@@ -95,6 +96,10 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     if matches!(storage, Storage::Folder(_)) {
         write_section(storage, &program, second, "deletions");
     }
+}
+
+fn newest_snapshot(storage: &Storage) -> Option<String> {
+    storage.files().into_keys().rfind(|name| name.starts_with("snap") && !name.ends_with(".tmp"))
 }
 
 fn write_section(storage: &Storage, program: &Program, player: &mut Player, section: &str) {
@@ -120,6 +125,10 @@ fn write_state(storage: &Storage, program: &Program, player: &mut Player, level:
     let server = storage.serve(program, &[]);
     let mut session = Session::log_in(&server);
     let replica: Option<Server> = matches!(storage, Storage::Bucket(_)).then(|| {
+        // A killed replica counts as live for a while, and its level is unknown to this leader.
+        wait_for("the departure of earlier nodes", || {
+            session.call("DescribeCluster", 0, &json!({}))["brokers"][1].is_null()
+        });
         raise_level(program, &server, level);
         program.serve(&storage.flags(), &[])
     });
