@@ -9,7 +9,7 @@ use crate::output::terminal::say;
 use crate::protocol::{apis, decode, encode, errors, explain, site, tap};
 use crate::records::{consume, produce};
 use crate::serve::show_config;
-use crate::storage::{backup, bucket, cost, log, restore};
+use crate::storage::{backup, bucket, cost, history, log, restore};
 use crate::{demo, import, serve};
 use clap::builder::{PathBufValueParser, TypedValueParser, ValueParser};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -70,6 +70,7 @@ enum Command {
     Import(Box<import::Import>),
     Backup(backup::Backup),
     Restore(restore::RestoreCommand),
+    History(history::HistoryCommand),
     Bucket(bucket::Bucket),
     Cost(cost::Cost),
     Apis(apis::Apis),
@@ -159,6 +160,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Import(command) => command.run(out).await,
             Command::Backup(command) => command.run(out),
             Command::Restore(command) => command.run(out),
+            Command::History(command) => command.run(out),
             Command::Bucket(command) => command.run(out).await,
             Command::Cost(command) => command.run(out),
             Command::Apis(command) => command.run(out),

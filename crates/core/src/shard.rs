@@ -1,5 +1,7 @@
 //! The single writer: all state machines behind step, apply and deadline.
 
+mod changes;
+mod hidden_topics;
 mod snapshot;
 
 use crate::acls::Acls;
@@ -12,7 +14,7 @@ use crate::groups::Groups;
 use crate::import::{self, Import};
 use crate::input::Input;
 use crate::memory::{Room, StateBytes};
-use crate::nodes::{Nodes, REGISTRY_LEVEL};
+use crate::nodes::{HISTORY_LEVEL, Nodes, REGISTRY_LEVEL};
 use crate::offsets::Offsets;
 use crate::partitions::{Partition, Partitions, Planner, RunBounds, RunEnds, RunsPlan, TailPlan, TailRange};
 use crate::quotas::Quotas;
@@ -43,6 +45,8 @@ pub struct Shard {
     pub(crate) reach: Reach,
     /// Wall time less the time that steps are given. Volatile.
     wall_offset: Millis,
+    /// When the wall clock was last corrected. Volatile.
+    clock_stepped: Option<Millis>,
     /// The bytes of the state at the first step. Volatile.
     bytes_at_start: Option<usize>,
     /// The steps that were refused something for lack of memory. Volatile.
@@ -70,6 +74,7 @@ impl Shard {
             catalog: Catalog::new(settings),
             reach: Reach::ALL,
             wall_offset: Millis(0),
+            clock_stepped: None,
             bytes_at_start: None,
             memory_refusals: 0,
         }
@@ -84,6 +89,7 @@ impl Shard {
             // that they committed: none expires for its age by the corrected clock.
             self.partitions.postpone_producers(now, self.catalog.settings().producer_id_expiration);
             self.offsets.postpone(now, self.catalog.settings().offsets_retention);
+            self.clock_stepped = Some(now);
         }
         self.wall_offset = offset;
     }
@@ -92,6 +98,11 @@ impl Shard {
     /// expire.
     pub fn forgets_producers(&self) -> bool {
         self.partitions.has_producers_over(self.catalog.settings().producers_max)
+    }
+
+    /// How long a deleted topic is kept; none without `ottla.history.ms`, or if the level of the cluster is too low.
+    pub fn undelete_window(&self) -> Option<Millis> {
+        self.catalog.settings().history.filter(|_| self.nodes.allows(HISTORY_LEVEL))
     }
 
     /// Wall time at the time of a step.
@@ -133,7 +144,15 @@ impl Shard {
         match input {
             Input::Tick => self.tick(now, out),
             Input::Durable(position) => self.partitions.durable(position, out),
-            Input::Catalog(command) => self.catalog.step(now, command, out),
+            Input::Attributed(author, input) => {
+                let first = out.count();
+                self.route(now, *input, out);
+                self.note_changes(now, &author, first, out);
+            }
+            Input::Catalog(command) => {
+                let hidden_at = self.undelete_window().map(|_| self.wall(now));
+                self.catalog.step(now, hidden_at, command, out);
+            }
             Input::Partitions(command) => {
                 let wall = self.wall(now);
                 let Shard { catalog, transactions, .. } = self;
@@ -141,7 +160,7 @@ impl Shard {
             }
             Input::Transactions(command) => {
                 let offsets_partitions = self.catalog.settings().offsets_partitions;
-                let next_offset = &|at| self.partitions.get(at).map(Partition::next_offset);
+                let next_offset = &|at| self.partitions.stored(at).map(Partition::next_offset);
                 let markers = MarkerContext { next_offset, wall: self.wall(now) };
                 let others = transactions::Others { markers, offsets_partitions };
                 self.transactions.step(now, command, others, out);
@@ -164,7 +183,7 @@ impl Shard {
             Input::Import(command) => {
                 let others = import::Others {
                     partitions: &self.partitions,
-                    next_producer_id: self.transactions.next_producer_id(),
+                    next_producer_id: self.transactions.first_unreserved_id(),
                     wall: self.wall(now),
                 };
                 self.import.step(command, others, out);
@@ -202,6 +221,7 @@ impl Shard {
                 self.groups.apply_offsets(record, &self.reach);
                 self.offsets.apply(at.position, record, &self.reach);
             }
+            LogRecord::ChangeNoted(_) => {}
             LogRecord::Acls(record) => self.acls.apply(record),
             LogRecord::Users(record) => self.users.apply(record),
             LogRecord::Import(record) => self.import.apply(record),
@@ -211,6 +231,7 @@ impl Shard {
             LogRecord::Registry(record) => self.registry.apply(record, &self.reach),
             // It occurs as a row of a snapshot only.
             LogRecord::SnapshotReached(_) => {}
+            LogRecord::TimeMarked(_) => {}
         }
     }
 
@@ -228,6 +249,7 @@ impl Shard {
             self.transactions.deadline(),
             Some(self.partitions.deadline(&self.catalog)),
             self.groups.deadline(),
+            self.hidden_topics_deadline(),
             self.offsets.deadline(&self.groups),
             self.delegation_tokens.deadline(),
         ]
@@ -334,12 +356,13 @@ impl Shard {
     }
 
     fn tick(&mut self, now: Millis, out: &mut Effects) {
-        let next_offset = &|at| self.partitions.get(at).map(Partition::next_offset);
+        let next_offset = &|at| self.partitions.stored(at).map(Partition::next_offset);
         let wall = self.wall(now);
         self.transactions.tick(now, MarkerContext { next_offset, wall }, out);
         self.partitions.tick((now, wall), &self.catalog, out);
         self.groups.tick((now, wall), &self.catalog, out);
         self.offsets.tick((now, wall), (&self.catalog, &self.groups), out);
+        self.expire_hidden_topic(now, out);
         self.delegation_tokens.tick((now, wall), self.catalog.settings(), out);
     }
 }

@@ -23,7 +23,7 @@ use ottla_types::record::{
     LogRecord, SnapshotUnit, TransactionEnded, TransactionExtended, TransactionForgotten, TransactionRecord,
     TransactionState, TransactionStatus, TransactionUpdated,
 };
-use ottla_types::{Millis, Offset, TopicPartition};
+use ottla_types::{Millis, Offset, ProducerId, TopicPartition};
 use producer_ids::ProducerIds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -100,14 +100,14 @@ impl Transactions {
         self.table.get(transactional_id)
     }
 
+    /// No producer has received this id, or a higher one.
+    pub fn first_unreserved_id(&self) -> ProducerId {
+        self.ids.reserved
+    }
+
     /// How many transactions are open.
     pub fn open_count(&self) -> usize {
         self.open.len()
-    }
-
-    /// The first producer id outside all reserved blocks.
-    pub fn next_producer_id(&self) -> ottla_types::ProducerId {
-        self.ids.reserved
     }
 
     /// How many transactional ids are known.

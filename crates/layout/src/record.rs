@@ -4,7 +4,8 @@
 
 mod access;
 mod catalog;
-mod field;
+mod deletion;
+pub(crate) mod field;
 mod group;
 mod import;
 mod node;
@@ -14,6 +15,7 @@ mod registry;
 mod restored;
 mod share_group;
 mod streams_group;
+mod time;
 mod transaction;
 
 pub use field::DecodeError;
@@ -90,6 +92,10 @@ kinds! {
     33 0 TransactionExtended = Transactions(TransactionRecord::TransactionExtended);
     34 0 TransactionEnded = Transactions(TransactionRecord::TransactionEnded);
     35 0 TransactionForgotten = Transactions(TransactionRecord::TransactionForgotten);
+    36 0 TimeMarked = TimeMarked;
+    40 0 ChangeNoted = ChangeNoted;
+    41 0 TopicHidden = Catalog(CatalogRecord::TopicHidden);
+    42 0 TopicUndeleted = Catalog(CatalogRecord::TopicUndeleted);
     48 0 GroupUpdated = Groups(GroupRecord::ClassicUpdated);
     49 0 GroupDeleted = Groups(GroupRecord::Deleted);
     50 0 ConsumerGroupUpdated = Groups(GroupRecord::ConsumerUpdated);
@@ -113,6 +119,7 @@ kinds! {
     87 0 SnapshotReached = SnapshotReached;
     88 0 SchemaRestored = Registry(RegistryRecord::SchemaRestored);
     89 0 ContextRestored = Registry(RegistryRecord::ContextRestored);
+    90 0 HiddenTopicRestored = Catalog(CatalogRecord::HiddenTopicRestored);
 }
 
 /// Appends a record's tag, version and fields to `out` and returns the bytes that follow them in the entry: those of a

@@ -8,6 +8,7 @@
 
 mod acl;
 mod catalog;
+mod change;
 mod consumer_group;
 mod delegation_token;
 mod group;
@@ -20,14 +21,17 @@ mod registry;
 mod share_group;
 mod snapshot;
 mod streams_group;
+mod time;
 mod transaction;
 mod user;
 
 pub use acl::{AclRecord, AclsChanged};
 pub use catalog::{
     BrokerConfigured, CatalogRecord, ClientMetricsConfigured, ClusterCreated, GroupConfigured,
-    PartitionsAdded, TopicConfigured, TopicCreated, TopicDeleted,
+    HiddenTopicRestored, PartitionsAdded, TopicConfigured, TopicCreated, TopicDeleted, TopicHidden,
+    TopicUndeleted,
 };
+pub use change::ChangeNoted;
 pub use consumer_group::{
     ClassicProtocols, ConsumerGroupUpdated, ConsumerMember, GroupEpochs, MemberAssignment,
 };
@@ -60,6 +64,7 @@ pub use snapshot::{SnapshotReached, SnapshotUnit};
 pub use streams_group::{
     InternalTopic, StreamsGroupUpdated, StreamsMember, Subtopology, Task, TaskAssignment, Topology,
 };
+pub use time::TimeMarked;
 pub use transaction::{
     ProducerIdsReserved, TransactionEnded, TransactionExtended, TransactionForgotten, TransactionRecord,
     TransactionState, TransactionStatus, TransactionUpdated,
@@ -71,6 +76,8 @@ pub use user::{ScramChanged, ScramCredential, ScramMechanism, UserRecord};
 pub enum LogRecord {
     /// Of the catalog.
     Catalog(CatalogRecord),
+    /// When the following records were appended.
+    TimeMarked(TimeMarked),
     /// Of a partition.
     Partitions(PartitionRecord),
     /// Of transactional ids and producer ids.
@@ -79,6 +86,8 @@ pub enum LogRecord {
     Groups(GroupRecord),
     /// Of the offsets of a group.
     Offsets(OffsetRecord),
+    /// Who makes the destructive change that follows.
+    ChangeNoted(ChangeNoted),
     /// Of access control.
     Acls(AclRecord),
     /// Of users.
@@ -131,6 +140,9 @@ records! {
         ClusterCreated(ClusterCreated),
         TopicCreated(TopicCreated),
         TopicDeleted(TopicDeleted),
+        TopicHidden(TopicHidden),
+        TopicUndeleted(TopicUndeleted),
+        HiddenTopicRestored(HiddenTopicRestored),
         PartitionsAdded(PartitionsAdded),
         TopicConfigured(TopicConfigured),
         BrokerConfigured(BrokerConfigured),

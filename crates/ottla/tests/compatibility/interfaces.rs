@@ -2,10 +2,10 @@
 //! released. The test collects the same lines from this build, and none may be missing.
 
 use crate::fixture::{FIRST, Medium, Storage};
-use crate::program::{Program, Server, http_request};
+use crate::program::{HISTORY, Program, Server, http_request};
 use crate::script::Player;
 use crate::session::Session;
-use crate::{files, here};
+use crate::{files, here, wait_for};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
@@ -47,7 +47,7 @@ fn collect(program: &Program) -> Lines {
             serde_json::from_str(&program.output(&[&["config", "--json"], flags].concat())).unwrap();
         lines.extend(keys.iter().map(|key| format!("key {scope} {}", key["name"].as_str().unwrap())));
     }
-    let failures = ["folder", "unsecured folder", "bucket", "registry"]
+    let failures = ["folder", "unsecured folder", "bucket", "undelete", "registry"]
         .map(|section| add_probes(program, section, &mut lines));
     assert!(failures.iter().all(Vec::is_empty), "probes fail: {failures:#?}");
     lines
@@ -93,11 +93,19 @@ fn add_probes(program: &Program, section: &str, lines: &mut Lines) -> Vec<String
     let storage =
         Storage::of_fixture(if section == "bucket" { Medium::Bucket } else { Medium::Folder }, FIRST);
     let is_secured = section != "unsecured folder";
-    let server = storage.serve(program, if is_secured { &[] } else { &UNSECURED });
+    let settings: &[&str] = if section == "undelete" { &[HISTORY] } else { &[] };
+    let server = storage.serve(program, if is_secured { settings } else { &UNSECURED });
     let mut instance = String::new();
     if is_secured {
         let telemetry = Player::new("").play("telemetry", &mut Session::log_in(&server), None);
         instance += telemetry[0]["response"]["clientInstanceId"].as_str().unwrap();
+    }
+    let mut data = String::new();
+    if let (Storage::Folder(folder), "undelete") = (&storage, section) {
+        data = folder.path().display().to_string();
+        wait_for("a history", || {
+            program.command().args(["history", &data]).output().unwrap().status.success()
+        });
     }
     let workspace = workspace();
     let mut program = program.clone();
@@ -112,7 +120,10 @@ fn add_probes(program: &Program, section: &str, lines: &mut Lines) -> Vec<String
     let probes = probes.split("\n== ").find_map(|text| text.strip_prefix(&format!("{section}\n"))).unwrap();
     let mut failures = Vec::new();
     for probe in probes.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        let filled = probe.replace("$HTTP", &server.http.to_string()).replace("$INSTANCE", &instance);
+        let filled = probe
+            .replace("$HTTP", &server.http.to_string())
+            .replace("$INSTANCE", &instance)
+            .replace("$DATA", &data);
         let output = run_probe(&program, &server, workspace.path(), &filled).unwrap_or_else(|why| {
             failures.push(format!("{probe}: {why:.300}"));
             String::new()

@@ -5,7 +5,7 @@
 
 use crate::files::{self, Files};
 use crate::fixture::{Medium, Storage};
-use crate::program::{Program, Server};
+use crate::program::{HISTORY, Program, Server};
 use crate::script::Player;
 use crate::session::Session;
 use crate::{here, wait_for};
@@ -64,16 +64,19 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     first.play("idle", &mut Session::log_in(&server), None);
     drop(server);
 
-    let program = ahead(CENTURY + 4 * HOUR);
+    let mut program = ahead(CENTURY + 4 * HOUR);
     write_runs(storage, &program, first);
     // Level 2 has data objects, and still lets the next servers have other settings.
     write_state(storage, &program, first, "2");
     if matches!(storage, Storage::Folder(_)) {
-        write_schemas(storage, &program, first);
+        write_section(storage, &program, first, "schemas");
+        program.settings.push(HISTORY);
+        write_section(storage, &program, first, "deletions");
     }
+    let older = newest_snapshot(storage);
     let server = storage.serve(&program, &["ottla.snapshot.bytes=1048576"]);
     first.play("once", &mut Session::log_in(&server), None);
-    wait_for("a snapshot", || files::has(&storage.files(), "snap"));
+    wait_for("a snapshot", || newest_snapshot(storage) > older);
     drop(server);
 
     let expiry = ["producer.id.expiration.ms=7200000", "transactional.id.expiration.ms=7200000"];
@@ -89,12 +92,19 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     drop(server);
     write_runs(storage, &program, second);
     write_state(storage, &program, second, &highest_level(&program));
-    write_schemas(storage, &program, second);
+    write_section(storage, &program, second, "schemas");
+    if matches!(storage, Storage::Folder(_)) {
+        write_section(storage, &program, second, "deletions");
+    }
 }
 
-fn write_schemas(storage: &Storage, program: &Program, player: &mut Player) {
+fn newest_snapshot(storage: &Storage) -> Option<String> {
+    storage.files().into_keys().rfind(|name| name.starts_with("snap") && !name.ends_with(".tmp"))
+}
+
+fn write_section(storage: &Storage, program: &Program, player: &mut Player, section: &str) {
     let server = storage.serve(program, &[]);
-    player.play("schemas", &mut Session::log_in(&server), None);
+    player.play(section, &mut Session::log_in(&server), None);
 }
 
 fn write_runs(storage: &Storage, program: &Program, player: &mut Player) {
@@ -115,6 +125,10 @@ fn write_state(storage: &Storage, program: &Program, player: &mut Player, level:
     let server = storage.serve(program, &[]);
     let mut session = Session::log_in(&server);
     let replica: Option<Server> = matches!(storage, Storage::Bucket(_)).then(|| {
+        // A killed replica counts as live for a while, and its level is unknown to this leader.
+        wait_for("the departure of earlier nodes", || {
+            session.call("DescribeCluster", 0, &json!({}))["brokers"][1].is_null()
+        });
         raise_level(program, &server, level);
         program.serve(&storage.flags(), &[])
     });
@@ -145,14 +159,16 @@ fn raise_level(program: &Program, server: &Server, level: &str) {
 /// What the writing version answers on its own data, at the true time.
 fn record(storage: &Storage, players: &mut [Player; 2]) -> String {
     let first: &[&str] = match storage {
-        Storage::Folder(_) => &["read adopted", "read", "continue"],
+        Storage::Folder(_) => &["read adopted", "read", "continue", "undelete"],
         Storage::Bucket(_) => &["read", "continue"],
     };
     // The first player has written to a bucket at a level without the registry.
     let without_schemas = usize::from(matches!(storage, Storage::Bucket(_)));
     let lives = [(first, &["read schemas", "continue schemas"][..]), (&["read again"], &["read schemas"])];
+    let mut program = Program::released();
+    program.settings.extend(matches!(storage, Storage::Folder(_)).then_some(HISTORY));
     let lives = lives.map(|(sections, schema_sections)| {
-        let server = storage.serve(&Program::released(), &[]);
+        let server = storage.serve(&program, &[]);
         let mut session = Session::log_in(&server);
         let mut lines = Vec::new();
         for section in sections {

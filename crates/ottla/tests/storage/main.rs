@@ -3,6 +3,7 @@
 
 mod files;
 mod import_kafka;
+mod history;
 mod monitoring;
 mod places;
 mod probe;
