@@ -31,7 +31,7 @@ pub(crate) struct RestoreCommand {
     /// Copy only the recent log, for a broker that continues this archive.
     #[arg(long)]
     resume: bool,
-    /// Restore the state just before this time: -15m, 2026-01-31T12:00Z, @MILLISECONDS, or a value from `ottla history`.
+    /// Restore the state before this time: -15m, 2026-01-31T12:00Z, @MILLISECONDS, or a value from `ottla history`.
     ///
     /// The time must be within the broker's ottla.history.ms. Transactions that were open then are aborted in the copy.
     #[arg(long, value_name = "TIME", value_parser = parse_point, allow_hyphen_values = true, conflicts_with = "resume")]
