@@ -236,8 +236,8 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     ),
     fixed(
         "ottla.cluster.level.max",
-        Kind::Int(1, 4),
-        "4",
+        Kind::Int(1, 5),
+        "5",
         "the highest level of a cluster that this node joins, and the level of a cluster that it creates",
     ),
     fixed(
