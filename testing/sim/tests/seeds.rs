@@ -78,7 +78,8 @@ fn acknowledged_schemas_keep_their_ids_through_crashes_and_takeovers() {
 
 #[test]
 fn a_restored_instant_has_the_state_and_the_batches_of_that_time() {
-    let totals = totals(ottla_sim::HISTORY_SEEDS, 4);
+    // A disk and a cluster.
+    let totals = totals(ottla_sim::HISTORY_SEEDS + 2, 2);
     for name in ["instants restored", "aborts in restored copies", "instants restored in clusters"] {
         assert!(totals[name] > 0, "no {name}");
     }

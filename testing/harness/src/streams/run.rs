@@ -220,10 +220,17 @@ impl<'a> Run<'a> {
         self.fed += BACKLOG;
         self.end_input()?;
         let begun = restore::now();
+        let half = self.scene.ledger.sum(Kind::Updates) + BACKLOG / 2;
         self.instances.iter().for_each(Running::resume);
+        let deadline = Instant::now() + 2 * STUCK;
+        // A later instant may have all outputs already, and then the copy proves nothing.
+        while self.scene.ledger.sum(Kind::Updates) < half && Instant::now() < deadline {
+            self.watch()?;
+        }
+        let times = begun..restore::now();
         self.await_outputs()?;
         let copy = self.scene.folder.join("copy");
-        restore::copy(self.broker.node()?, begun..restore::now(), &mut self.random, &copy)?;
+        restore::copy(self.broker.node()?, times, &mut self.random, &copy)?;
         self.instances.drain(..).for_each(Running::kill);
         restore::serve_copy(self.broker.node()?, &copy)?;
         let updates = self.scene.ledger.sum(Kind::Updates);
@@ -233,8 +240,9 @@ impl<'a> Run<'a> {
             self.instances.push(self.instance(place, place)?);
         }
         self.await_outputs()?;
-        println!("streams: {} orders were processed again", self.scene.ledger.sum(Kind::Updates) - updates);
-        Ok(())
+        let again = self.scene.ledger.sum(Kind::Updates) - updates;
+        println!("streams: {again} orders were processed again");
+        if again == 0 { Err("the copy left the application nothing to do".to_owned()) } else { Ok(()) }
     }
 
     fn end_input(&mut self) -> Result<(), String> {
