@@ -222,11 +222,8 @@ impl<'a> Run<'a> {
         let begun = restore::now();
         let half = self.scene.ledger.sum(Kind::Updates) + BACKLOG / 2;
         self.instances.iter().for_each(Running::resume);
-        let deadline = Instant::now() + 2 * STUCK;
         // A later instant may have all outputs already, and then the copy proves nothing.
-        while self.scene.ledger.sum(Kind::Updates) < half && Instant::now() < deadline {
-            self.watch()?;
-        }
+        self.await_updates(half)?;
         let times = begun..restore::now();
         self.await_outputs()?;
         let copy = self.scene.folder.join("copy");
@@ -239,10 +236,19 @@ impl<'a> Run<'a> {
             files::remove_folder(&self.state(place))?;
             self.instances.push(self.instance(place, place)?);
         }
-        self.await_outputs()?;
-        let again = self.scene.ledger.sum(Kind::Updates) - updates;
-        println!("streams: {again} orders were processed again");
-        if again == 0 { Err("the copy left the application nothing to do".to_owned()) } else { Ok(()) }
+        self.await_updates(updates + 1).map_err(|why| format!("on the copy: {why}"))
+    }
+
+    /// Waits until the instances have reported this many updates in all. It adds no input.
+    fn await_updates(&mut self, goal: u64) -> Result<(), String> {
+        let deadline = Instant::now() + 2 * STUCK;
+        while self.scene.ledger.sum(Kind::Updates) < goal {
+            if Instant::now() > deadline {
+                return Err(format!("too few orders were processed within {} s", 2 * STUCK.as_secs()));
+            }
+            self.watch()?;
+        }
+        Ok(())
     }
 
     fn end_input(&mut self) -> Result<(), String> {
