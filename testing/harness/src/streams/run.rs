@@ -220,10 +220,14 @@ impl<'a> Run<'a> {
         self.fed += BACKLOG;
         self.end_input()?;
         let begun = restore::now();
+        let half = self.scene.ledger.sum(Kind::Updates) + BACKLOG / 2;
         self.instances.iter().for_each(Running::resume);
+        // A later instant may have all outputs already, and then the copy proves nothing.
+        self.await_updates(half)?;
+        let times = begun..restore::now();
         self.await_outputs()?;
         let copy = self.scene.folder.join("copy");
-        restore::copy(self.broker.node()?, begun..restore::now(), &mut self.random, &copy)?;
+        restore::copy(self.broker.node()?, times, &mut self.random, &copy)?;
         self.instances.drain(..).for_each(Running::kill);
         restore::serve_copy(self.broker.node()?, &copy)?;
         let updates = self.scene.ledger.sum(Kind::Updates);
@@ -232,8 +236,18 @@ impl<'a> Run<'a> {
             files::remove_folder(&self.state(place))?;
             self.instances.push(self.instance(place, place)?);
         }
-        self.await_outputs()?;
-        println!("streams: {} orders were processed again", self.scene.ledger.sum(Kind::Updates) - updates);
+        self.await_updates(updates + 1).map_err(|why| format!("on the copy: {why}"))
+    }
+
+    /// Waits until the instances have reported this many updates in all. It adds no input.
+    fn await_updates(&mut self, goal: u64) -> Result<(), String> {
+        let deadline = Instant::now() + 2 * STUCK;
+        while self.scene.ledger.sum(Kind::Updates) < goal {
+            if Instant::now() > deadline {
+                return Err(format!("too few orders were processed within {} s", 2 * STUCK.as_secs()));
+            }
+            self.watch()?;
+        }
         Ok(())
     }
 
