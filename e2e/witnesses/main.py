@@ -3,6 +3,7 @@
 import argparse
 import importlib
 import os
+import random
 import signal
 import sys
 import time
@@ -16,6 +17,8 @@ from harness.run import Run
 
 # Each name is a module with a function `witness(run)`, which returns a summary or raises an exception.
 WITNESSES = ["connect", "spring", "spark", "burrow", "flink", "tool-calls", "mirror-maker", "franz-go", "sarama", "kafka-go"]
+# These are modules of `imports`. They always run on both brokers.
+WITNESSES += ["import-guide", "import-records", "import-cluster", "import-applications"]
 
 
 def parse_options():
@@ -25,6 +28,7 @@ def parse_options():
                         help="the build of Ottla (default: target/release/ottla)")
     parser.add_argument("--against", choices=["ottla", "kafka"], default="ottla",
                         help="the broker under test (default: ottla)")
+    parser.add_argument("--seed", type=int, default=random.randrange(2**32), help="for random data (default: a random one)")
     options = parser.parse_args()
     for name in options.names:
         if name not in WITNESSES:
@@ -43,10 +47,11 @@ def cpu_seconds():
 
 def passes(name, options):
     start_seconds, start_cpu_seconds = time.monotonic(), cpu_seconds()
-    run = Run(name, options.against, options.binary.resolve())
+    run = Run(name, options.against, options.binary.resolve(), options.seed)
+    module = name.replace("import-", "imports.").replace("-", "_")
     try:
         with run:
-            passed, detail = True, importlib.import_module(name.replace("-", "_")).witness(run)
+            passed, detail = True, importlib.import_module(module).witness(run)
     except Exception as error:
         reason = error if isinstance(error, Failure) else traceback.format_exc()
         passed, detail = False, f"{reason}\n{run.log_tails()}"
@@ -60,7 +65,7 @@ def main():
     # Unwinding ends the processes of the current witness.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     names = options.names or WITNESSES
-    print(f"against {options.against}: {' '.join(names)}", flush=True)
+    print(f"against {options.against}, seed {options.seed}: {' '.join(names)}", flush=True)
     failures = [name for name in names if not passes(name, options)]
     print(f"{len(names) - len(failures)} passed, {len(failures)} failed", *failures)
     sys.exit(1 if failures else 0)

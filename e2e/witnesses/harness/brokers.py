@@ -17,4 +17,6 @@ def launch_command(kind, binary, folder, port, settings):
         topics = ["offsets.topic", "transaction.state.log", "share.coordinator.state.topic"]
         settings = {f"{topic}.num.partitions": 1 for topic in topics} | settings
     options = [f"--binary={binary}", f"--dir={folder}", f"--port={port}", f"--advertise=localhost:{port}"]
+    if "cluster.id" in settings:
+        options.append(f"--cluster-id={settings['cluster.id']}")
     return [LAUNCHER, "launch", kind, *options, *(f"--set={key}={value}" for key, value in settings.items()), "--", "--http=off"]

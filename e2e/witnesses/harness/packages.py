@@ -51,7 +51,7 @@ def compile_java(name, class_path):
     """Compiles java/NAME.java and returns the class path that includes it."""
     classes = PACKAGES / "classes" / name
     flags = [f"-J{flag}" for flag in JVM_FLAGS]
-    output_of(["javac", *flags, "-proc:none", "-cp", class_path, "-d", classes, f"{name}.java"], SOURCES / "java")
+    output_of(["javac", *flags, "-proc:none", "-sourcepath", ".", "-cp", class_path, "-d", classes, f"{name}.java"], SOURCES / "java")
     return f"{classes}:{class_path}"
 
 

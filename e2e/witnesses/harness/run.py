@@ -1,5 +1,6 @@
 """One run of one witness: its folder, its processes and its brokers."""
 
+import random
 import time
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -23,9 +24,10 @@ class Broker:
 class Run(ExitStack):
     """Kills its processes when the `with` block ends. Logs and data stay in the folder until the next run."""
 
-    def __init__(self, name, against, binary):
+    def __init__(self, name, against, binary, seed):
         super().__init__()
         self.against, self.binary = against, binary
+        self.random = random.Random(seed)
         self.folder = empty_folder(ROOT / "target/witnesses" / against / name)
         self.processes, self.brokers = [], []
 
@@ -52,11 +54,15 @@ class Run(ExitStack):
         return self._start_node("apache-kafka", "kafka", settings or {})
 
     def _start_node(self, name, kind, settings):
-        folder, port = empty_folder(self.folder / name), free_port()
-        command = launch_command(kind, self.binary, folder, port, settings)
+        port = free_port()
+        broker = self.spawn_node(name, launch_command(kind, self.binary, empty_folder(self.folder / name), port, settings), port)
+        self.wait_for(f"{name} listens", lambda: listens(port))
+        return broker
+
+    def spawn_node(self, name, command, port):
+        """Starts a command of the launcher, and does not wait for the broker."""
         broker = Broker(self.start(name, command, {"JDK_JAVA_OPTIONS": " ".join(JVM_FLAGS)}), port)
         self.brokers.append(broker)
-        self.wait_for(f"{name} listens", lambda: listens(port))
         return broker
 
     def kill_and_restart(self, *processes):

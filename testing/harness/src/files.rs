@@ -21,7 +21,7 @@ pub fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<(), String> {
 }
 
 /// Opens a log, which is created if it is missing.
-pub(crate) fn append(path: &Path) -> Result<File, String> {
+pub fn append(path: &Path) -> Result<File, String> {
     File::options().create(true).append(true).open(path).map_err(failed("write", path))
 }
 

@@ -90,6 +90,8 @@ pub struct Node {
     pub(crate) start_limit: Duration,
     /// It has the data, the log and the files of the configuration.
     folder: PathBuf,
+    /// The id with which Apache Kafka is formatted, if the node is one of several.
+    cluster_id: Option<String>,
     guard: Option<Guard>,
     /// The length of the log when the process started, in bytes.
     log_start: usize,
@@ -112,6 +114,7 @@ impl Node {
             advertised: None,
             listeners: Vec::new(),
             folder,
+            cluster_id: None,
             guard: None,
             log_start: 0,
             reserved: vec![reserved],

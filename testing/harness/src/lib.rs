@@ -10,6 +10,7 @@ pub mod e2e;
 mod eos;
 mod faults;
 pub mod files;
+mod import;
 pub mod launch;
 mod logins;
 mod pages;
@@ -47,6 +48,8 @@ pub enum Driver {
     Logins(logins::Options),
     /// Compact the same data in Apache Kafka and in Ottla and compare the remaining records.
     Compaction(compaction::Options),
+    /// Import from Apache Kafka, compare the copy with its source, and let applications continue on it.
+    Import(import::Options),
     /// Look at the reference and the broker's pages in a real browser.
     Pages,
     /// Prove exactly-once under `kill -9` of the broker and of the workers.
@@ -77,6 +80,7 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Settings(options) => settings::run(&options),
         Driver::Logins(options) => logins::run(&options),
         Driver::Compaction(options) => compaction::run(&options),
+        Driver::Import(options) => import::run(&options),
         Driver::Pages => pages::run(),
         Driver::Eos(options) => eos::run(&options),
         Driver::Torn(options) => torn::run(&options),

@@ -34,6 +34,9 @@ pub struct NodeOptions {
     /// The address that clients receive.
     #[arg(long, value_name = "HOST:PORT")]
     advertise: Option<String>,
+    /// The id that the nodes of one cluster of Apache Kafka share; Ottla ignores it.
+    #[arg(long, value_name = "ID")]
+    cluster_id: Option<String>,
     /// A setting under Kafka's name; may be given more than once.
     #[arg(long, value_name = "NAME=VALUE", value_parser = setting)]
     set: Vec<(String, String)>,
@@ -50,6 +53,7 @@ impl NodeOptions {
         let mut node = Node::new(program, folder)?;
         node.port = self.port;
         node.advertised = self.advertise;
+        node.cluster_id = self.cluster_id;
         node.settings = self.set;
         Ok(node)
     }

@@ -31,7 +31,8 @@ pub(super) fn command(node: &Node) -> Result<Command, String> {
     };
     if !node.data().join("meta.properties").exists() {
         // 22 digits of Base64. Two clusters of one test need different ids.
-        let cluster_id = format!("ottla-launcher-{:06}A", node.port);
+        let cluster_id =
+            node.cluster_id.clone().unwrap_or_else(|| format!("ottla-launcher-{:06}A", node.port));
         let mut format = java("kafka.tools.StorageTool");
         format.args(["format", "--cluster-id", &cluster_id, "--config"]).arg(&properties);
         process::output(&mut format, node.start_limit)?;
@@ -43,18 +44,25 @@ pub(super) fn command(node: &Node) -> Result<Command, String> {
 
 /// Fetches the broker and its dependencies with Maven, once, and returns the folder of jars.
 pub fn fetch() -> Result<PathBuf, String> {
-    fetch_jars(&process::root().join(format!("target/kafka-{VERSION}")), "kafka_2.13")
+    fetch_jars(&process::root().join(format!("target/kafka-{VERSION}")), &["kafka_2.13"], VERSION)
 }
 
 /// Fetches Kafka's command line tools, which a broker does without, in the same way.
 pub fn fetch_tools() -> Result<PathBuf, String> {
-    fetch_jars(&process::root().join(format!("target/kafka-tools-{VERSION}")), "kafka-tools")
+    fetch_jars(&process::root().join(format!("target/kafka-tools-{VERSION}")), &["kafka-tools"], VERSION)
 }
 
-fn fetch_jars(home: &Path, name: &str) -> Result<PathBuf, String> {
+/// Fetches MirrorMaker 2 in the same way. It is the release that e2e/witnesses runs.
+pub fn fetch_mirror_maker() -> Result<PathBuf, String> {
+    const RELEASE: &str = "4.3.1";
+    let home = process::root().join(format!("target/mirror-maker-{RELEASE}"));
+    fetch_jars(&home, &["connect-mirror", "connect-runtime"], RELEASE)
+}
+
+fn fetch_jars(home: &Path, names: &[&str], release: &str) -> Result<PathBuf, String> {
     let jars = home.join("jars");
     let done = home.join("pom.xml.done");
-    let pom = pom(name);
+    let pom = pom(names, release);
     if files::read(&done).is_ok_and(|fetched| fetched == pom) {
         return Ok(jars);
     }
@@ -66,7 +74,7 @@ fn fetch_jars(home: &Path, name: &str) -> Result<PathBuf, String> {
     Ok(jars)
 }
 
-fn pom(name: &str) -> String {
+fn pom(names: &[&str], release: &str) -> String {
     let dependency = |group: &str, name: &str, version: &str| {
         format!(
             "    <dependency><groupId>{group}</groupId><artifactId>{name}</artifactId>\
@@ -77,7 +85,7 @@ fn pom(name: &str) -> String {
         "<project xmlns=\"http://maven.apache.org/POM/4.0.0\">\n  <modelVersion>4.0.0</modelVersion>\n  \
          <groupId>ottla</groupId><artifactId>judge</artifactId><version>1</version><packaging>pom</packaging>\n  \
          <dependencies>\n{}{}  </dependencies>\n</project>\n",
-        dependency("org.apache.kafka", name, VERSION),
+        names.iter().map(|name| dependency("org.apache.kafka", name, release)).collect::<String>(),
         dependency("org.apache.logging.log4j", "log4j-slf4j-impl", "2.25.5"),
     )
 }

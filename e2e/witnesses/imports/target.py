@@ -1,0 +1,71 @@
+"""The folder or bucket that receives an import, and the commands of Ottla on it."""
+
+import signal
+import subprocess
+
+from harness.brokers import AUTHORIZER
+from harness.checks import check, equal
+from harness.packages import ROOT
+from harness.processes import LIMIT_SECONDS, free_port, listens, output_of
+from harness.run import Broker
+
+# Those of e2e/bucket/store.
+CREDENTIALS = {"AWS_ACCESS_KEY_ID": "ottla", "AWS_SECRET_ACCESS_KEY": "ottla-secret", "NO_PROXY": "127.0.0.1"}
+
+
+def contains(folder, value):
+    """Whether a file has an uncompressed value. This shows the progress of an import without relying on its output."""
+    return subprocess.run(["grep", "-rqsF", value, folder], env={"LC_ALL": "C"}, timeout=LIMIT_SECONDS).returncode == 0
+
+
+def interrupt(process):
+    process.child.send_signal(signal.SIGINT)
+    equal(process.wait(), 0, f"exit code of {process.log.stem} after SIGINT")
+
+
+class Target:
+    def __init__(self, run, name, source_arguments):
+        self.run = run
+        self.folder = run.folder / name
+        self.source_arguments = source_arguments
+        self.arguments = ["--data", self.folder]
+
+    def use_bucket(self):
+        store = [ROOT / "e2e/bucket/store", "versitygw"]
+        output_of(store, ROOT)
+        port = free_port()
+        self.run.start("store", [*store, port, self.folder])
+        self.run.wait_for("the store listens", lambda: listens(port))
+        self.arguments = ["--bucket", "s3://events/copy", "--bucket-endpoint", f"http://127.0.0.1:{port}"]
+
+    def _start(self, *words):
+        name = f"{len(self.run.processes):02}-{words[0]}-{self.folder.name}"
+        return self.run.start(name, [self.run.binary, *words, *self.arguments], CREDENTIALS)
+
+    def start_import(self, *flags):
+        return self._start("import", "kafka", *self.source_arguments, *flags)
+
+    def run_import(self, *flags, code=0, naming=()):
+        """Requires this exit code, and these words in the output."""
+        process = self.start_import(*flags)
+        equal(process.wait(), code, f"exit code of {process.log.stem} with {flags}")
+        equal([word for word in naming if word not in process.output()], [], f"missing in the output of {process.log.stem}")
+
+    def wait_for_value(self, value):
+        self.run.wait_for(f"the import has stored {value}", lambda: contains(self.folder, value))
+
+    def _start_broker(self, settings):
+        port = free_port()
+        flags = [f"--set={key}={value}" for key, value in (AUTHORIZER | settings).items()]
+        return Broker(self._start("serve", f"--listen=127.0.0.1:{port}", "--http=off", *flags), port)
+
+    def serve(self, compacts=False):
+        """Compaction is off by default, because it would change what is compared. Retention runs at once."""
+        prompt = {"log.retention.check.interval.ms": 200, "log.cleaner.backoff.ms": 200}
+        broker = self._start_broker(prompt | {"log.cleaner.enable": str(compacts).lower()})
+        self.run.wait_for("Ottla serves", lambda: "Ottla serves" in broker.process.output())
+        return broker
+
+    def check_not_servable(self):
+        process = self._start_broker({}).process
+        check(process.wait() > 0 and "--finish" in process.output(), "ottla serve does not refuse the unfinished copy and name --finish")
