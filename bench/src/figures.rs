@@ -111,6 +111,7 @@ pub(crate) const CPU_PER_REQUEST: Figure =
 pub(crate) const WRITTEN: Figure =
     Figure::new("bytes written / produced", 2, Quotient("written", "bytes"), 1.0);
 pub(crate) const RESIDENT: Figure = Figure::new("resident memory, MiB", 1, Number("resident"), 1.0);
+pub(crate) const PEAK_MEMORY: Figure = Figure::new("peak memory, MiB", 1, Number("peak"), 1.0);
 pub(crate) const START: Figure = Figure::new("start, ms", 1, Number("start"), 1.0);
 pub(crate) const ADDED_START: Figure = Figure::new("added to the start, ms", 1, Number("added_start"), 1.0);
 pub(crate) const START_BY_SCAN: Figure =
@@ -146,6 +147,7 @@ pub(crate) const COLUMNS: &[Figure] = &[
     START,
     ADDED_START,
     RESIDENT,
+    PEAK_MEMORY,
     Figure::new("program, MiB", 1, Number("program"), 1.0),
     Figure::new("raw scan, ms", 1, Number("scan_ms"), 1.0),
     Figure::new("raw scan, MB/s", 0, Number("scan"), 1.0),

@@ -3,8 +3,9 @@
 use crate::brokers::Broker;
 use crate::figures::{REQUESTS, Sample};
 use crate::results::{Results, Series};
-use crate::work::{Client, Load, Rate, Work};
+use crate::work::{Client, Copier, Load, Rate, Work};
 use crate::{programs, system};
+use ottla_harness::launch::kafka;
 use ottla_harness::process;
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -14,6 +15,7 @@ use transactions::Workers;
 mod background;
 mod clients;
 mod commands;
+mod copy;
 mod fetch;
 mod plain_file;
 mod probe;
@@ -57,6 +59,7 @@ impl Pace {
 pub(crate) fn prepare(work: Work) -> Result<(), String> {
     match (work, work.client()) {
         (Work::Commands, _) => process::install_package("kcat"),
+        (Work::Copy(Copier::MirrorMaker), _) => kafka::fetch_mirror_maker().map(drop),
         (Work::Transactions(_), Some(Client::Librdkafka)) => programs::build_librdkafka("txn/txn"),
         (_, Some(Client::Librdkafka)) => programs::build_librdkafka("data/perf"),
         _ => Ok(()),
@@ -91,6 +94,7 @@ pub(crate) fn run(
         }
         Work::ConsumeWith(client) => with_topic(broker, pace, |trial| clients::consume(trial, client)),
         Work::Commands => commands::compare(broker, pace.data_bytes),
+        Work::Copy(copier) => copy::measure(broker, pace, copier),
         Work::Transactions(transactions) => workers.measure(transactions, broker, pace),
         Work::Start(_) => Err("a start is not measured on a broker that runs".to_owned()),
         Work::Registry(_) => Err("a registry has processes of its own".to_owned()),

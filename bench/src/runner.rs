@@ -34,7 +34,7 @@ pub(crate) struct Selection {
     /// A round measures each case on each side once [default: that of the scenario]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     rounds: Option<u16>,
-    /// The size of the data of `commands`, and half that of `fetch-large-batches`.
+    /// The size of the data of `commands` and `import`, and half that of `fetch-large-batches`.
     #[arg(long, default_value_t = 1000)]
     megabytes: u64,
     /// The size of `registry`: the versions at its start. The requests of a round are in proportion.
@@ -97,7 +97,9 @@ impl Selection {
         let mut text = std::env::var(FLAGS).map_or(String::new(), |flags| format!("{FLAGS}='{flags}' "));
         text += &format!("cargo xtask bench {} --rounds {}", scenario.name, self.rounds(scenario));
         match scenario.cases[0].work {
-            Work::Commands | Work::Readback => text += &format!(" --megabytes {}", self.megabytes),
+            Work::Commands | Work::Readback | Work::Copy(_) => {
+                text += &format!(" --megabytes {}", self.megabytes)
+            }
             Work::Registry(_) => text += &format!(" --versions {}", self.versions),
             Work::Start(_) | Work::ProduceWith { .. } => {}
             _ => text += &format!(" --seconds {}", self.millis(scenario) as f64 / 1e3),

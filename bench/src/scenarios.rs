@@ -5,6 +5,7 @@ use crate::sides::Side::{self, KafkaCache, KafkaFlush, Kfake, OttlaDisk, OttlaOs
 
 mod clients;
 mod fetch;
+mod import;
 mod latency;
 mod partitions;
 mod produce;
@@ -42,6 +43,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         clients::stock_clients(),
         clients::commands(),
         security::security(),
+        import::import(),
     ]
 }
 

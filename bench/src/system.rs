@@ -38,6 +38,11 @@ pub(crate) fn resident_mebibytes(process: u32) -> Result<f64, String> {
     Ok(first_number(process, "status", "VmRSS")? / 1024.0)
 }
 
+/// The most resident memory that a running process has had.
+pub(crate) fn peak_mebibytes(process: u32) -> Result<f64, String> {
+    Ok(first_number(process, "status", "VmHWM")? / 1024.0)
+}
+
 /// All files below a folder. A file that a broker removes meanwhile is skipped.
 pub(crate) fn files_below(folder: &Path) -> Vec<PathBuf> {
     let mut paths = Vec::new();

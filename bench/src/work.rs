@@ -44,6 +44,8 @@ pub(crate) enum Work {
     ConsumeWith(Client),
     /// `ottla produce`, `ottla consume` and kcat.
     Commands,
+    /// Copy a topic of Apache Kafka.
+    Copy(Copier),
     Transactions(Transactions),
     /// Start a process, which no other case shares.
     Start(Start),
@@ -137,6 +139,20 @@ pub(crate) struct Transactions {
     pub(crate) version: u8,
     pub(crate) producers: u32,
     pub(crate) records: u32,
+}
+
+/// A program that copies a topic, or that does one half of this work.
+#[derive(Clone, Copy)]
+pub(crate) enum Copier {
+    /// `ottla import kafka`, with the size of the data divided by this number.
+    Import {
+        divisor: u64,
+    },
+    MirrorMaker,
+    /// Only reads.
+    RawConsumer,
+    /// Only writes.
+    PlainFile,
 }
 
 /// What a schema registry does.
