@@ -132,9 +132,9 @@ class Content:
         return [name for name, exists in traces.items() if not exists]
 
     def administer(self):
-        denial = AclBinding("GROUP", "java-", "PREFIXED", "User:guest", "127.0.0.2", "READ", "DENY")
+        denial = AclBinding("GROUP", "java-", "PREFIXED", "User:partner", "127.0.0.2", "READ", "DENY")
         results(self.admin.create_acls([denial, AclBinding(*REVOKED_ACL)]))
-        self.java.call(self.broker, "quota", "user", "guest", "producer_byte_rate", 1000)
+        self.java.call(self.broker, "quota", "user", "partner", "producer_byte_rate", 1000)
         self.java.call(self.broker, "quota", "user", "former", "request_percentage", 12.5)
         self.java.call(self.broker, "quota", "client-id", None, "consumer_byte_rate", 10**9)
         self.java.call(self.broker, "quota", "ip", "127.0.0.2", "connection_creation_rate", 5)
