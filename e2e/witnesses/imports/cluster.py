@@ -26,7 +26,7 @@ def witness(run):
     migration = Migration(run, brokers[0], target)
     migration.content.create(replicas=3)
     migration.kill_imports()
-    migration.overtake()
     migration.follow([lambda: sources.restart(run, brokers[2]), *[lambda: move_partitions(migration)] * 2])
+    migration.overtake()
     migration.stop_clients()
     return migration.finish()

@@ -114,8 +114,9 @@ class Content:
             last.write(topic, [self.keyed_record(1)])
         last.end(commits=False)
         self.run.wait_for("missing traces of compaction", self.provoke_cleaner, [])
+        # With a retention of 0 the import must assume that it has missed tombstones whenever it pauses inside the topic.
         for topic in COMPACTED:
-            self.admin.configure("TOPIC", topic, {"min.compaction.lag.ms": str(DAY_MS)})
+            self.admin.configure("TOPIC", topic, {"min.compaction.lag.ms": str(DAY_MS), "delete.retention.ms": str(2 * DAY_MS)})
 
     def provoke_cleaner(self):
         for topic in COMPACTED:

@@ -44,6 +44,7 @@ def check_late_compaction(migration):
 
     migration.run.wait_for("offsets after compaction", remaining_offsets, [[0, TOMBSTONE_OFFSET, ABORT_OFFSET], [0]])
     target.run_import("--verify", "all", naming=["--recopy cleaned-too-early"])
+    target.run_import("--finish", code=1, naming=["cleaned-too-early"])
     target.run_import("--recopy", "cleaned-too-early", "--finish", "--verify", "all")
     copy = target.serve()
     actual, expected = (migration.java.table(broker, "describe") for broker in [copy, migration.source])

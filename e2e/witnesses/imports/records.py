@@ -11,15 +11,29 @@ from .target import Target
 from .writers import JavaTransactions, Writer, values
 
 
-def check_selection_and_new_topic_id(run, source, arguments):
+def check_selected_queue(migration):
+    """A copy of one topic, whose share group has accepted every record and must not receive any of them again."""
+    admin = migration.content.admin
+    admin.create("queue")
+    admin.configure("GROUP", "caught-up", {"share.auto.offset.reset": "earliest"})
+    migration.content.writer.write("queue", values("old", 5))
+    migration.java.call(migration.source, "share", "caught-up", "queue", 5)
+    migration.java.wait_for_idle_groups(migration.source)
+    selected = Target(migration.run, "selected", migration.target.source_arguments)
+    selected.run_import("--topics", "que.*", "--finish")
+    copy = selected.serve()
+    equal(list(Admin(migration.run, copy).leaders()), [("queue", 0)], "partitions of a copy with --topics")
+    Writer(copy).write("queue", values("new", 1))
+    equal(migration.java.call(copy, "share", "caught-up", "queue", 1), ["new-0"], "records of the share group")
+    copy.process.kill()
+    results(admin.delete_consumer_groups(["caught-up"]))
+
+
+def check_new_topic_id(run, source, arguments):
     admin = Admin(run, source)
     admin.create("recreated")
     Writer(source).write("recreated", values("old", 5))
-    selected, outdated = (Target(run, name, [*arguments, "--topics", "recr.*"]) for name in ["selected", "outdated"])
-    selected.run_import("--finish")
-    copy = selected.serve()
-    equal(list(Admin(run, copy).leaders()), [("recreated", 0)], "partitions of a copy with --topics")
-    copy.process.kill()
+    outdated = Target(run, "outdated", [*arguments, "--topics", "recreated"])
     outdated.run_import()
     results(admin.delete_topics(["recreated"]))
     run.wait_for("the topic is deleted", lambda: ("recreated", 0) not in admin.leaders())
@@ -65,11 +79,12 @@ def witness(run):
     # The user's password cannot be copied, so the import names the user.
     target.run_import("--dry-run", naming=["ledger", sources.USER])
     check(not target.folder.exists(), "--dry-run has created the folder")
-    check_selection_and_new_topic_id(run, source, arguments)
+    check_selected_queue(migration)
+    check_new_topic_id(run, source, arguments)
     check_late_compaction(migration)
     migration.kill_imports()
-    migration.overtake()
     migration.follow([lambda: sources.restart(run, source)])
+    migration.overtake()
     migration.stop_clients()
     check_active_group(migration)
     check_open_transaction(migration)

@@ -22,6 +22,8 @@ SETTINGS = AUTHORIZER | {
     "auto.create.topics.enable": "false",
     "log.cleaner.backoff.ms": 200,
     "log.cleaner.dedupe.buffer.size": 4 << 20,
+    # After a kill, Kafka serves the records again that DeleteRecords has removed since its last checkpoint.
+    "log.flush.start.offset.checkpoint.interval.ms": 200,
     # Topics inherit it. A copy with the default of seven days would delete their older records.
     "log.retention.ms": 3650 * DAY_MS,
 }
