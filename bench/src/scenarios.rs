@@ -6,6 +6,7 @@ use crate::sides::Side::{self, KafkaCache, KafkaFlush, Kfake, OttlaDisk, OttlaOs
 mod clients;
 mod fetch;
 mod history;
+mod import;
 mod latency;
 mod partitions;
 mod produce;
@@ -44,6 +45,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         clients::stock_clients(),
         clients::commands(),
         security::security(),
+        import::import(),
     ]
 }
 
