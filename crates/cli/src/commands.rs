@@ -192,6 +192,7 @@ mod tests {
         "ottla health",
         "ottla config",
         "ottla import kafka",
+        "ottla import folder",
         "ottla backup",
         "ottla restore",
         "ottla bucket probe",

@@ -92,6 +92,11 @@ impl Failure {
         }
     }
 
+    /// Marks a failure that waiting may mend.
+    pub(crate) fn into_outage(self) -> Failure {
+        Failure { is_outage: true, ..self }
+    }
+
     /// Says in front where it happened.
     pub(crate) fn within(self, place: &str) -> Failure {
         Failure { what: format!("{place}: {}", self.what), ..self }

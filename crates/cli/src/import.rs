@@ -1,5 +1,6 @@
 //! `ottla import`: the ways to fill a new folder or bucket with existing data, at the same offsets.
 
+mod folder;
 mod kafka;
 
 use crate::failure::Failure;
@@ -15,12 +16,14 @@ pub(crate) struct Import {
 #[derive(clap::Subcommand)]
 enum ImportSource {
     Kafka(Box<kafka::ImportKafka>),
+    Folder(folder::ImportFolder),
 }
 
 impl Import {
     pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
         match self.source {
             ImportSource::Kafka(command) => command.run(out).await,
+            ImportSource::Folder(command) => command.run(out),
         }
     }
 }

@@ -12,6 +12,7 @@
 mod apply;
 mod command;
 mod configure;
+mod copy;
 mod delete;
 mod lists;
 mod memory;
@@ -28,6 +29,7 @@ pub use command::{
     ConfigureSubject, ConfigureSubjectReply, DeleteVersions, DeleteVersionsReply, DeletedVersions, Deletion,
     NewVersion, Precondition, RegisterSchema, RegisterSchemaReply, RegistryCommand, SettingsChange,
 };
+pub use copy::{ForeignSchema, ForeignVersion};
 pub use lists::{Piece, SubjectRange};
 pub use policy::Policy;
 pub use references::{Closure, MAX_REFERENCE_VISITS, ResolvedReference};

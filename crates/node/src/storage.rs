@@ -20,8 +20,6 @@ const LOG_TARGET: &str = "ottla::storage";
 /// Bytes of log after which a broker in memory takes a snapshot, which frees old commits.
 const SNAPSHOT_EVERY_IN_MEMORY: u64 = 64 << 20;
 
-/// The log in a bucket is deleted in units of this size. A batch may have half of it.
-const BUCKET_SEGMENT_SIZE: u64 = 32 << 20;
 /// The least number of segments that should fit on the disk when a folder is created.
 const MIN_SEGMENTS: u64 = 16;
 /// The smallest segment in bytes, since a batch must fit into half of one.
@@ -147,7 +145,7 @@ fn location(
         }
         (_, Some(url), false) => Ok((
             Location::Bucket(bucket::connect(url, config, settings)?),
-            Options { segment_size: BUCKET_SEGMENT_SIZE, ..log },
+            Options { segment_size: ottla_store::BucketOptions::SEGMENT_SIZE, ..log },
         )),
         (Storage::Folder(folder), archive, _) => {
             let archive = archive.as_ref().map(|url| bucket::connect(url, config, settings)).transpose()?;

@@ -28,6 +28,7 @@ mod free;
 mod group_store;
 mod history;
 mod history_reader;
+mod import;
 pub mod inspect;
 mod log;
 mod log_core;
@@ -52,6 +53,7 @@ pub use backup::back_up;
 pub use error::{AppendError, LogFailure, OpenError, SnapshotFailure};
 pub use group_store::SpaceLevel;
 pub use history_reader::{HistoryReader, NeededStorage, UnfinishedCopy};
+pub use import::BucketImport;
 pub use log::{EntryRange, Log};
 pub use log_core::CallerWriter;
 #[cfg(unix)]
@@ -64,7 +66,7 @@ pub use ottla_layout::record::{decode as decode_record, encode as encode_record}
 pub use ottla_layout::run::{BatchHead, CutBatch, PartCutter};
 pub use reader::LogReader;
 pub use recent::MemoryReservation;
-pub use recovery::{FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, TornGroup};
+pub use recovery::{FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, StoppedLog, TornGroup};
 pub use remote::DataObjects;
 pub use restore::Restore;
 pub use runs::{PartBatch, PartEnd, PartReport, PartScan, PartSlice, ReadRange, RunError, RunWriter, Runs};

@@ -48,6 +48,9 @@ pub struct BucketOptions {
 }
 
 impl BucketOptions {
+    /// The log in a bucket is deleted in units of this size. A batch may have half of it.
+    pub const SEGMENT_SIZE: u64 = 32 << 20;
+
     /// Options for tests: no heartbeat, and no delay of deletions.
     pub fn new(client: Client, nonce: u64) -> BucketOptions {
         BucketOptions {

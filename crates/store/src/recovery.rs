@@ -17,10 +17,12 @@ mod identity;
 mod replica;
 mod scan;
 mod slot_reader;
+mod stopped;
 
 pub use bucket::{FollowStep, LogFollower};
 pub(crate) use bucket_scan::BucketScan;
 pub(crate) use identity::{read_identity, write_identity};
+pub use stopped::StoppedLog;
 
 use crate::blob::{BlobStore, FileBlobs};
 use crate::error::{LogFailure, OpenError};

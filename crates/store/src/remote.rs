@@ -20,8 +20,8 @@ mod slot_store;
 pub(crate) use archive::Archive;
 pub(crate) use blobs::BucketBlobs;
 pub use data_objects::DataObjects;
-pub(crate) use epoch::{Epoch, WriteError};
-pub(crate) use identity::{BucketIdentity, Usage};
+pub(crate) use epoch::{Epoch, RUNS_PER_EPOCH, WriteError};
+pub(crate) use identity::{BucketIdentity, IMPORT_SLOTS, Usage};
 pub(crate) use requests::{execute, list_slots};
 pub(crate) use slot_store::SlotStore;
 

@@ -67,6 +67,10 @@ pub struct Options {
     /// cluster. Three kills follow, unless --kills says otherwise.
     #[arg(long, value_name = "BINARY")]
     upgrade_from: Option<PathBuf>,
+    /// Begin with one broker on a folder. Stop it under load, import the folder into the bucket, and start the three
+    /// nodes, the first at the broker's address. The kills follow.
+    #[arg(long, conflicts_with = "upgrade_from")]
+    from_folder: bool,
 }
 
 /// Counts of what happened, for one line of output.
@@ -123,6 +127,9 @@ impl Tally {
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     if options.upgrade_from.is_some() && (options.against != CLUSTER || options.kills == 0) {
         return Err("--upgrade-from needs --nodes 3 and at least one kill".to_owned());
+    }
+    if options.from_folder && (options.against != CLUSTER || options.kills == 0) {
+        return Err("--from-folder needs --nodes 3 and at least one kill".to_owned());
     }
     let seed = options.seed.unwrap_or_else(time_as_seed);
     let started = Instant::now();
@@ -185,7 +192,10 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
     let first_binary = options.upgrade_from.clone().or_else(|| options.binary.clone());
     let new_binary = || options.binary.clone().map_or_else(launch::ottla::build, Ok);
     let new_binary = options.upgrade_from.is_some().then(new_binary).transpose()?;
-    let broker = Broker::start(&options.against, first_binary, folder)?;
+    let broker = match options.from_folder {
+        true => Broker::start_before_import(first_binary, folder)?,
+        false => Broker::start(&options.against, first_binary, folder)?,
+    };
     let title = broker.title.clone();
     let scene = Scene {
         folder: folder.to_owned(),
@@ -202,6 +212,7 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
     let ran = pipeline
         .warm_up()
         .and_then(|()| new_binary.map_or(Ok(()), |binary| pipeline.upgrade(&binary)))
+        .and_then(|()| if options.from_folder { pipeline.import_folder() } else { Ok(()) })
         .and_then(|()| pipeline.run_with_kills(kills))
         .and_then(|()| pipeline.drain());
     pipeline.dismiss();

@@ -7,6 +7,7 @@ mod candidate;
 mod changes;
 mod compatibility;
 mod errors;
+mod foreign;
 mod forwarding;
 mod messages;
 mod parsing;
@@ -16,7 +17,9 @@ mod settings;
 mod terms;
 mod validation;
 
+pub use foreign::reprint;
 pub use ottla_core::registry::RegistryCounts;
+pub use parsing::digest;
 pub use terms::{
     Deletion, RegisteredSchema, Registration, RegistryCode, RegistryError, SchemaBody, SubjectConfig,
     SubjectFilter, SubjectVersion, VersionChoice, Visibility,

@@ -13,6 +13,7 @@ mod groups;
 mod meter;
 mod records;
 mod report;
+mod schemas;
 mod source;
 mod target;
 mod topics;
@@ -30,6 +31,7 @@ use meter::Meter;
 use ottla_types::record::{ImportStage, ImportUpdated};
 use ottla_types::{Millis, TopicId, TopicPartition};
 use report::Report;
+use schemas::SchemaOrigin;
 use source::Source;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -43,6 +45,7 @@ const METADATA_INTERVAL: Duration = Duration::from_secs(30);
 /// One run of the command.
 struct Importer {
     source: Source,
+    schemas: SchemaOrigin,
     fetcher: Fetcher,
     target: Target,
     /// As in the log.
@@ -82,7 +85,9 @@ impl ImportKafka {
 
     async fn start(&self) -> Result<Importer, Failure> {
         let config = self.config()?;
-        let mut source = Source::connect(&self.access()?, self.topics.as_deref()).await?;
+        let access = self.access()?;
+        let schemas = self.schemas.origin(&access).await?;
+        let mut source = Source::connect(&access, self.topics.as_deref()).await?;
         let mut target = Target::open(&config)?;
         let mut state = target.begin(&source.cluster_id, self.topics.clone(), config.is_cluster()).await?;
         if state.stage != ImportStage::Copying && (!self.finish || !self.recopy.is_empty()) {
@@ -104,6 +109,7 @@ impl ImportKafka {
             fetcher: Fetcher::new(&source.client, self.rate),
             started: target.wall().await?,
             source,
+            schemas,
             target,
             state,
             created: BTreeMap::new(),
@@ -123,6 +129,7 @@ impl Importer {
         self.copy_topics().await?;
         self.copy_topic_configs().await?;
         self.copy_access().await?;
+        self.copy_schemas().await?;
         self.copy_groups(groups::OffsetRead::Changes).await.map(drop)
     }
 

@@ -62,6 +62,7 @@ pub(crate) struct Request {
 pub(crate) struct RegistryError {
     pub(super) kind: ErrorKind,
     failure: Failure,
+    is_unknown_route: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -106,7 +107,12 @@ impl Request {
 
 impl RegistryError {
     pub(super) fn new(kind: ErrorKind, failure: Failure) -> RegistryError {
-        RegistryError { kind, failure }
+        RegistryError { kind, failure, is_unknown_route: false }
+    }
+
+    /// Whether the status is 404 without an `error_code`, as some registries answer for a route that they lack.
+    pub(crate) fn is_unknown_route(&self) -> bool {
+        self.is_unknown_route
     }
 
     /// The `error_code`, if the registry works and has refused the request.
@@ -247,7 +253,8 @@ impl Endpoint {
             _ => ErrorKind::Unusable,
         };
         let failure = Failure::new(format!("cannot reach the schema registry at {}: {cause}", self.root));
-        RegistryError::new(kind, failure.remedy(remedy))
+        let failure = failure.remedy(remedy);
+        RegistryError::new(kind, if is_tls { failure } else { failure.into_outage() })
     }
 
     fn not_a_registry(&self, why: &str) -> RegistryError {
@@ -270,9 +277,12 @@ impl Endpoint {
                 return RegistryError::new(ErrorKind::Refusal(code), Failure::new(message));
             }
             (status @ (403 | 405 | 409 | 413 | 422), None) => ErrorKind::Refusal(status.into()),
-            _ => return self.not_a_registry(&message),
+            (status, _) => {
+                return RegistryError { is_unknown_route: status == 404, ..self.not_a_registry(&message) };
+            }
         };
-        RegistryError::new(kind, failure)
+        let is_refusal = matches!(kind, ErrorKind::Refusal(_));
+        RegistryError::new(kind, if is_refusal { failure } else { failure.into_outage() })
     }
 
     fn needs_login(&self, message: &str) -> Failure {

@@ -73,6 +73,11 @@ impl Locator {
         self.urls.is_some()
     }
 
+    /// Whether the flag, the variable or the client properties name the registry.
+    pub(crate) fn is_named(&self) -> Result<bool, Failure> {
+        Ok(self.named_urls()?.is_some())
+    }
+
     pub(crate) async fn connect(&self, need: Need) -> Result<RegistryClient, Failure> {
         let mut cluster = self.cluster.clone();
         let mut timeout = cluster.request_timeout();

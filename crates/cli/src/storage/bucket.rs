@@ -42,7 +42,7 @@ enum Action {
     },
 }
 
-pub(super) fn client(url: &str, endpoint: Option<&str>) -> Result<Client, Failure> {
+pub(crate) fn client(url: &str, endpoint: Option<&str>) -> Result<Client, Failure> {
     Ok(Client::new(Arc::new(
         S3Bucket::new(url, endpoint).map_err(|error| Failure::usage(error.to_string()))?,
     )))

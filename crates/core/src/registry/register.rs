@@ -111,7 +111,7 @@ impl Schemas {
     }
 
     /// The digest, or the first number after it that no other schema has.
-    fn free_guid(&self, new: &NewVersion) -> SchemaGuid {
+    pub(super) fn free_guid(&self, new: &NewVersion) -> SchemaGuid {
         let mut guid = SchemaGuid(new.digest.0);
         while !self.fits_guid(new, guid) {
             guid = SchemaGuid(u128::from_be_bytes(guid.0).wrapping_add(1).to_be_bytes());
@@ -151,7 +151,7 @@ impl Schemas {
     }
 }
 
-fn stored(new: &NewVersion, id: SchemaId, guid: SchemaGuid) -> Arc<StoredSchema> {
+pub(super) fn stored(new: &NewVersion, id: SchemaId, guid: SchemaGuid) -> Arc<StoredSchema> {
     let context = names::context_of(&new.subject).to_owned();
     Arc::new(StoredSchema { context, id, guid, digest: new.digest, content: new.content.clone() })
 }

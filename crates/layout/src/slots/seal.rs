@@ -40,6 +40,11 @@ impl Seal {
         bytes.into()
     }
 
+    /// None unless the bytes are an intact seal for this slot.
+    pub fn decode_of_any_log(bytes: &[u8], slot: Slot) -> Option<Seal> {
+        Seal::decode(bytes, u64_at(bytes, 16)?, slot)
+    }
+
     /// None unless the bytes are an intact seal for this log and slot.
     pub fn decode(bytes: &[u8], log_id: u64, slot: Slot) -> Option<Seal> {
         let seal = Seal { slot, nonce: u64_at(bytes, 8)?, is_resignation: *bytes.get(7)? == 1 };

@@ -7,6 +7,7 @@
 
 mod files;
 mod fixture;
+mod folder_import;
 mod interfaces;
 mod program;
 mod s3;

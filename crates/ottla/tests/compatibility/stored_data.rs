@@ -7,9 +7,12 @@ use crate::session::Session;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// An empty line of the answers stands for `kill -9` and a new start.
 fn replay(medium: Medium, fixture: &str) {
-    let storage = Storage::of_fixture(medium, fixture);
+    replay_on(&Storage::of_fixture(medium, fixture), medium, fixture);
+}
+
+/// An empty line of the answers stands for `kill -9` and a new start.
+pub(crate) fn replay_on(storage: &Storage, medium: Medium, fixture: &str) {
     let answers = std::fs::read_to_string(medium.file(fixture, "jsonl")).unwrap();
     let lives: Vec<&str> = answers.split("\n\n").collect();
     assert!(lives.len() > 1 && lives.iter().all(|life| !life.is_empty()));

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
 mod files;
+mod folder_import;
 mod import_kafka;
 mod history;
 mod monitoring;

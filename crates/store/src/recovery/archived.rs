@@ -17,7 +17,7 @@ use ottla_layout::slots::Event;
 use std::io::ErrorKind;
 use std::sync::Arc;
 
-const DIVERGED: OpenError = OpenError::Refused(
+pub(super) const DIVERGED: OpenError = OpenError::Refused(
     "the archive has records that this folder lacks, so the folder is outdated or damaged: \
      use the current folder, or make a new one with `ottla restore --resume`",
 );
@@ -86,7 +86,7 @@ fn bind(medium: &dyn Medium, client: &Client, options: &Options) -> Result<Bucke
 }
 
 /// A group begins with its checksum, which covers the checksum of the group before it.
-fn check_has_group(
+pub(super) fn check_has_group(
     medium: &dyn Medium,
     identity: Identity,
     (position, checksum): (u64, u32),

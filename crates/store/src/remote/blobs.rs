@@ -51,6 +51,11 @@ impl BucketBlobs {
         Ok(BucketBlobs { client: client.clone(), epoch, objects: Arc::new(Mutex::new(objects)) })
     }
 
+    /// The same blobs for an import, which writes a snapshot and must see the runs of its own epoch.
+    pub(crate) fn writing_in(self, epoch: Arc<Epoch>) -> BucketBlobs {
+        BucketBlobs { epoch: Some(epoch), ..self }
+    }
+
     /// The claim whose leader wrote a snapshot.
     pub(crate) fn claim_of_snapshot(&self, position: u64) -> Option<Claim> {
         Some(Claim::parse_snapshot_key(&self.objects.lock().get(&snapshot_name(position))?.key)?.0)
@@ -96,6 +101,7 @@ impl BlobStore for BucketBlobs {
         };
         let (blobs, name) = (self.clone(), name.to_owned());
         Ok(Box::new(ObjectWriter {
+            existing: self.objects.lock().get(&name).filter(|_| run_number(&name).is_some()).cloned(),
             blobs,
             name,
             object: Object { key, size: 0 },
@@ -140,6 +146,8 @@ impl BlobStore for BucketBlobs {
 struct ObjectWriter {
     blobs: BucketBlobs,
     name: String,
+    /// The same run, from an import that was interrupted. Nothing is uploaded then.
+    existing: Option<Object>,
     /// Its size does not count the buffer.
     object: Object,
     buffer: Vec<u8>,
@@ -164,6 +172,9 @@ impl ObjectWriter {
 
 impl BlobWriter for ObjectWriter {
     fn append(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        if self.existing.is_some() {
+            return Ok(());
+        }
         while let Some((fitting, rest)) = bytes.split_at_checked(BUFFER_BYTES - self.buffer.len()) {
             self.buffer.extend_from_slice(fitting);
             self.upload_buffer()?;
@@ -181,7 +192,7 @@ impl BlobWriter for ObjectWriter {
         let client = self.blobs.client.clone();
         // A second snapshot of one position is as good as the first, and nothing is overwritten (C-01).
         let existing = self.blobs.objects.lock().get(&self.name).cloned();
-        if let Some(existing) = existing {
+        if let Some(existing) = existing.or(self.existing.take()) {
             self.object = existing;
         } else if self.upload.is_some() {
             let upload = self.upload_buffer()?;

@@ -19,6 +19,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
+pub(crate) const RUNS_PER_EPOCH: u64 = 1_000_000_000;
 const MAX_KEYS_PER_DELETE: usize = 1000;
 const MAX_NAMED_SLOTS: usize = 32;
 
@@ -73,7 +74,7 @@ impl Epoch {
 
     /// The runs of this epoch have the numbers that follow, so no other leader uses them (C-30).
     pub(crate) fn run_base(&self) -> u64 {
-        u64::from(self.first.claim.epoch) * 1_000_000_000
+        u64::from(self.first.claim.epoch) * RUNS_PER_EPOCH
     }
 
     pub(crate) fn is_deposed(&self) -> bool {
@@ -106,7 +107,7 @@ impl Epoch {
         }
     }
 
-    fn create(&self, slot: Slot, bytes: Bytes) -> io::Result<WriteOutcome> {
+    pub(crate) fn create(&self, slot: Slot, bytes: Bytes) -> io::Result<WriteOutcome> {
         let (mut writer, mut backoff) = (SlotWriter::new(slot, bytes), self.client.backoff());
         loop {
             let response = self.client.retry(|bucket| execute(bucket, &writer.request(), &[]))?;

@@ -5,11 +5,13 @@ use crate::error::OpenError;
 use crate::names::IDENTITY;
 use crate::options::BucketOptions;
 use ottla_bucket::Client;
-use ottla_layout::slots::LOG_FOLDER;
+use ottla_layout::slots::{LOG_FOLDER, Seal, Slot};
 use ottla_layout::{Identity, IdentityError};
 use std::io;
 
 const SECRET: &str = "secret";
+/// The number of slots that an import writes. The first node adds more.
+pub(crate) const IMPORT_SLOTS: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Usage {
@@ -50,9 +52,10 @@ impl BucketIdentity {
             Some(bytes) => bytes,
             None if client.list(LOG_FOLDER, "")?.is_empty() => return Ok(None),
             // Another node may have started meanwhile.
-            None => get()?.ok_or(OpenError::Refused(
-                "the bucket has a log, but its object `identity` was deleted: restore that object",
-            ))?,
+            None => match get()? {
+                Some(bytes) => bytes,
+                None => return Err(OpenError::Refused(why_missing(client)?)),
+            },
         };
         let decoded = match &bytes[..] {
             [identity @ .., 0] => Identity::decode(identity).map(|identity| (identity, Usage::Log)),
@@ -73,4 +76,16 @@ impl BucketIdentity {
         })?;
         Ok(BucketIdentity::read(client)?.ok_or_else(conflict)?)
     }
+}
+
+/// Why a log has no identity. Epoch 0 has no leader, so only an import ends it with a resignation.
+fn why_missing(client: &Client) -> io::Result<&'static str> {
+    let first = client.retry(|bucket| bucket.get(&Slot::default().key(), None))?;
+    let seal = first.and_then(|bytes| Seal::decode_of_any_log(&bytes, Slot::default()));
+    if seal.is_some_and(|seal| seal.is_resignation) && client.list(LOG_FOLDER, "")?.len() <= IMPORT_SLOTS {
+        return Ok(
+            "the import into this bucket is not finished: wait for `ottla import folder`, or run it again",
+        );
+    }
+    Ok("the bucket has a log, but its object `identity` was deleted: restore that object")
 }

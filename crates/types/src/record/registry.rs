@@ -63,7 +63,7 @@ pub struct VersionRegistered {
     pub version: i32,
     /// The id of its schema, in the context of the subject.
     pub id: SchemaId,
-    /// Whether it is soft-deleted; only in a snapshot.
+    /// Whether it is soft-deleted; only in a snapshot or an import.
     pub is_deleted: bool,
     /// The schema, if the context does not have it yet.
     pub schema: Option<Arc<StoredSchema>>,
@@ -120,7 +120,7 @@ pub struct SchemaRestored {
     pub schema: Arc<StoredSchema>,
 }
 
-/// A context in a snapshot. It outlasts its schemas, so that no id is given twice.
+/// A context in a snapshot or an import. It outlasts its schemas, so that no id is given twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContextRestored {
     /// Its name.

@@ -46,6 +46,14 @@ impl Broker {
         Ok(broker)
     }
 
+    /// Starts a single broker that [`Cluster::import_folder`] turns into a cluster.
+    pub(super) fn start_before_import(binary: Option<PathBuf>, run: &Path) -> Result<Broker, String> {
+        let mut cluster = Cluster::new(binary.map_or_else(launch::ottla::build, Ok)?, run)?;
+        cluster.start_on_folder()?;
+        let title = format!("{}, imported from a folder", launch::cluster::TITLE);
+        Ok(Broker { title, secured: None, kind: Kind::Cluster(cluster) })
+    }
+
     /// `kill -9`; in a cluster also SIGTERM. Returns a description of the event.
     pub(crate) fn kill(&mut self) -> String {
         match &mut self.kind {

@@ -34,6 +34,8 @@ pub(super) struct Cluster {
     binary: PathBuf,
     kills: usize,
     pauses: usize,
+    /// Whether the first node runs as a single broker.
+    is_on_folder: bool,
     /// Whether [`Cluster::check`] has seen a data object in the store.
     pub(super) has_written_data_objects: bool,
 }
@@ -55,7 +57,16 @@ impl Cluster {
             }
         }
         let starts = [Instant::now(); NODES];
-        Ok(Cluster { processes, gates, starts, binary, kills: 0, pauses: 0, has_written_data_objects: false })
+        Ok(Cluster {
+            processes,
+            gates,
+            starts,
+            binary,
+            kills: 0,
+            pauses: 0,
+            is_on_folder: false,
+            has_written_data_objects: false,
+        })
     }
 
     fn nodes(&self) -> &[Node] {
@@ -63,7 +74,8 @@ impl Cluster {
     }
 
     pub(super) fn bootstrap(&self) -> String {
-        self.nodes().iter().map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
+        let count = if self.is_on_folder { 1 } else { NODES };
+        self.nodes()[..count].iter().map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
     }
 
     fn leader(&self) -> Option<usize> {
@@ -138,6 +150,33 @@ impl Cluster {
             sleep(Duration::from_millis(20));
         }
         Ok(())
+    }
+
+    /// Runs the first node as a single broker on its folder. Its next start uses the bucket.
+    pub(super) fn start_on_folder(&mut self) -> Result<(), String> {
+        let node = &mut self.processes.nodes[0];
+        let bucket = std::mem::replace(&mut node.storage, Storage::Folder);
+        let started = node.start();
+        node.storage = bucket;
+        self.is_on_folder = true;
+        started
+    }
+
+    /// Stops the single broker, imports its folder, and starts all nodes. Returns the summary of the import.
+    pub(super) fn import_folder(&mut self) -> Result<String, String> {
+        let node = &mut self.processes.nodes[0];
+        node.stop();
+        let mut command = Command::new(&self.binary);
+        command.args(["import", "folder"]).arg(node.data());
+        launch::ottla::use_bucket(&mut command, self.processes.store.port.number);
+        let output = process::capture(&mut command, TIMEOUT)?;
+        let failure = || format!("`ottla import folder` failed: {}", output.stderr.trim());
+        let summary = output.stdout.lines().next().ok_or_else(failure)?;
+        // It starts first, so that the old address keeps its broker id.
+        node.start()?;
+        self.is_on_folder = false;
+        self.restart()?;
+        Ok(summary.to_owned())
     }
 
     /// Nodes that start from here on run `binary`. Returns all nodes, the leader last.

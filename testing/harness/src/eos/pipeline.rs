@@ -147,7 +147,7 @@ impl<'a> Pipeline<'a> {
 
     fn begin(&mut self, role: Role) -> Result<Hand, String> {
         let seed = self.random.u64(..u64::MAX).to_string();
-        let bootstrap = &self.scene.bootstrap;
+        let bootstrap = &self.broker.bootstrap();
         let start = |client: Client, name: String, words: &[&str]| {
             let (running, progress) = self.scene.start(client, &name, words)?;
             Ok(Hand { role, name: format!("{name} ({})", client.name()), running, progress, paused: None })
@@ -198,6 +198,20 @@ impl<'a> Pipeline<'a> {
         let event = self.broker.cluster()?.raise_level()?;
         println!("eos: all nodes were upgraded, followed by {event}");
         self.recover_from(event)
+    }
+
+    /// Turns the single broker into a cluster. No client may give up over that.
+    pub(crate) fn import_folder(&mut self) -> Result<(), String> {
+        self.progress(10 * self.options.gap)?;
+        let restarts = self.deeds.restarts;
+        let summary = self.broker.cluster()?.import_folder()?;
+        self.has_narrow_clients = true;
+        self.recover_from("the import of the folder".to_owned())?;
+        if self.deeds.restarts > restarts {
+            return Err("a client has given up during the import of the folder".to_owned());
+        }
+        println!("eos: all clients have continued after the import, which {summary}");
+        Ok(())
     }
 
     /// Keeps the pipeline full and does something to it after every so many records that were moved.

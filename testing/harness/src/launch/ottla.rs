@@ -44,7 +44,7 @@ pub(super) fn command(binary: &Path, node: &Node) -> Command {
 }
 
 /// The bucket and the credentials are those of e2e/bucket/store.
-fn use_bucket(command: &mut Command, port: u16) -> &mut Command {
+pub(crate) fn use_bucket(command: &mut Command, port: u16) -> &mut Command {
     command.args(["--bucket", "s3://events/test", "--bucket-endpoint", &format!("http://127.0.0.1:{port}")]);
     command.env_remove("OTTLA_DATA").envs([
         ("AWS_ACCESS_KEY_ID", "ottla"),

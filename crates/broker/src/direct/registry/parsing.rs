@@ -14,7 +14,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 /// MD5 of all parts of the content, each after its length. It is stored, so it must never change.
-pub(super) fn digest(content: &SchemaContent) -> SchemaDigest {
+pub fn digest(content: &SchemaContent) -> SchemaDigest {
     let mut md5 = Md5::new();
     let mut part = |tag: u8, bytes: &[u8]| {
         md5.update([tag]);
@@ -34,7 +34,11 @@ pub(super) fn digest(content: &SchemaContent) -> SchemaDigest {
 
 /// Calls the code of a language and counts its time. A panic is an error.
 pub(super) fn guarded<T>(clock: &mut WorkClock, work: impl FnOnce() -> T) -> Result<T, SchemaError> {
-    clock.measure(|| catch_unwind(AssertUnwindSafe(work))).map_err(|_| {
+    clock.measure(|| without_panic(work))
+}
+
+pub(super) fn without_panic<T>(work: impl FnOnce() -> T) -> Result<T, SchemaError> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(|_| {
         SchemaError::Invalid("Ottla has failed on this schema; please report it as a bug".to_owned())
     })
 }

@@ -40,6 +40,7 @@ impl Importer {
         let read = if force || !open.is_empty() { OffsetRead::All } else { OffsetRead::Stable };
         let active = self.copy_groups(read).await?;
         let undecidable = self.find_lost_marker(&open_partitions).await?;
+        self.copy_schemas().await?;
         let written = self.written_topics().await?;
 
         let mut obstacles = Vec::new();

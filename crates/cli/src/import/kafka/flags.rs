@@ -1,5 +1,6 @@
 //! The flags of `ottla import kafka`.
 
+use super::schemas::SchemaFlags;
 use super::verify::Verification;
 use crate::connection::security::SecurityFlags;
 use crate::connection::{ClusterAccess, DEFAULT_TIMEOUT_SECONDS, bootstrap};
@@ -65,6 +66,8 @@ pub(crate) struct ImportKafka {
     timeout: u32,
     #[command(flatten)]
     pub(super) output: OutputFlags,
+    #[command(flatten)]
+    pub(super) schemas: SchemaFlags,
     #[command(flatten)]
     security: SecurityFlags,
 }

@@ -26,6 +26,8 @@ pub(super) struct Report {
     pub(super) inherited: BTreeSet<String>,
     /// The SCRAM users of the source that have no password in the copy.
     pub(super) users: BTreeSet<String>,
+    /// What the registry of the copy lacks, or has in another way.
+    pub(super) schema_warnings: Vec<String>,
     pub(super) copied_bytes: u64,
     pub(super) verification: Option<Verification>,
     /// The offsets that the source has gained during the run.
@@ -111,6 +113,7 @@ impl Report {
         ] {
             notes.extend((!names.is_empty()).then(|| format!("{what}: {}", names.join(", "))));
         }
+        notes.extend(self.schema_warnings.iter().map(|warning| format!("warning: {warning}")));
         notes
     }
 }
@@ -191,6 +194,7 @@ impl Importer {
             "not_copied": Vec::from_iter(left_out),
             "inherited_configs": report.inherited,
             "users_without_password": report.users,
+            "schema_warnings": report.schema_warnings,
             "late_topics": self.state.late_topics,
             "aborted_transactions": report.aborted,
             "active_groups": report.active_groups,

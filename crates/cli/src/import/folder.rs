@@ -1,0 +1,200 @@
+//! `ottla import folder`: the data of a single broker becomes the bucket of a cluster.
+
+use crate::failure::Failure;
+use crate::output::out::{Out, OutputFlags, counted};
+use crate::output::progress::Progress;
+use crate::storage::bucket::client;
+use bytesize::ByteSize;
+use ottla_broker::host::{export_segments, replay};
+use ottla_bucket::{Client, Probe};
+use ottla_core::Shard;
+use ottla_core::config::Settings;
+use ottla_core::nodes::MAX_LEVEL;
+use ottla_layout::run::RunRow;
+use ottla_store::{BucketImport, DiskMedium, OpenError, StoppedLog};
+use ottla_types::record::{LevelRaised, LogRecord, SnapshotUnit};
+use serde::Serialize;
+use serde_json::json;
+use std::ffi::OsString;
+use std::path::Path;
+use std::sync::Arc;
+
+/// About this many rows of the snapshot are in memory at a time.
+const PIECE_ROWS: usize = 4096;
+
+/// Make a cluster from the folder of a stopped broker, a backup or an archive.
+///
+/// The bucket gets all that the source has, with the same offsets: records, groups, producers, open transactions,
+/// users, schemas and dynamic configuration. The source is only read. No node starts on the bucket before the copy is
+/// complete and verified; after an interruption, run the command again.
+#[derive(clap::Args)]
+pub(crate) struct ImportFolder {
+    /// A data folder or a backup; or s3://BUCKET/PREFIX of an archive whose folder is lost.
+    #[arg(value_name = "SOURCE")]
+    source: OsString,
+    /// The bucket and an empty prefix for the cluster.
+    #[arg(long, value_name = "s3://BUCKET/PREFIX")]
+    bucket: String,
+    /// The archive of the folder, if it has one.
+    #[arg(long, value_name = "s3://BUCKET/PREFIX")]
+    archive: Option<String>,
+    /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
+    #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
+    bucket_endpoint: Option<String>,
+    #[command(flatten)]
+    output: OutputFlags,
+}
+
+/// What the new cluster has.
+#[derive(Serialize)]
+struct ClusterContents<'a> {
+    bucket: &'a str,
+    level: i16,
+    /// Of the batches that were read back.
+    bytes: u64,
+    topics: usize,
+    groups: usize,
+    open_transactions: usize,
+    users: usize,
+    schemas: usize,
+}
+
+impl ImportFolder {
+    pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let target = self.client(&self.bucket)?;
+        let mut shard = Shard::new(Settings::default());
+        let source =
+            self.read_source(&mut shard).map_err(|failure| failure.within(&self.source.to_string_lossy()))?;
+        Probe::SHORT.run(&target, &[]).map_err(|error| self.bucket_failure(error))?;
+        let runs = shard.partitions().runs().map(|(run, _)| run).collect();
+        let import =
+            BucketImport::begin(source, runs, &target).map_err(|error| self.bucket_failure(error))?;
+        copy(&import, &mut shard)?;
+        let bytes = verify(&import, &shard).map_err(unfinished)?;
+        import.finish(cluster_rows(&shard)).map_err(unfinished)?;
+        self.report(&shard, bytes, out)
+    }
+
+    fn client(&self, url: &str) -> Result<Client, Failure> {
+        client(url, self.bucket_endpoint.as_deref())
+    }
+
+    fn bucket_failure(&self, error: impl ToString) -> Failure {
+        Failure::new(error.to_string()).within(&self.bucket)
+    }
+
+    fn read_source(&self, shard: &mut Shard) -> Result<StoppedLog, Failure> {
+        let mut apply = |item| replay(shard, &item);
+        let archive = self.archive.as_deref().map(|url| self.client(url)).transpose()?;
+        let log = match self.source.to_str().filter(|source| source.contains("://")) {
+            Some(_) if archive.is_some() => {
+                return Err(Failure::usage("--archive needs a folder as the source"));
+            }
+            Some(url) => StoppedLog::of_archive(&self.client(url)?, &mut apply),
+            None => {
+                StoppedLog::of_folder(Arc::new(lock(Path::new(&self.source))?), archive.as_ref(), &mut apply)
+            }
+        };
+        let log = log.map_err(|error| Failure::new(error.to_string()))?;
+        if shard.partitions().object_bytes() > 0 {
+            return Err(
+                Failure::new("`ottla restore` has not finished this folder").remedy("Restore it again.")
+            );
+        }
+        if shard.import().is_unfinished() {
+            return Err(Failure::new("`ottla import kafka` has not finished this copy")
+                .remedy("Run it with --finish."));
+        }
+        Ok(log)
+    }
+
+    fn report(&self, shard: &Shard, bytes: u64, out: &mut Out) -> Result<(), Failure> {
+        let contents = ClusterContents {
+            bucket: &self.bucket,
+            level: MAX_LEVEL,
+            bytes,
+            topics: shard.catalog().topics().count(),
+            groups: shard.groups().ids().count(),
+            open_transactions: shard.transactions().open_count(),
+            users: shard.users().all().count(),
+            schemas: shard.registry().counts().schemas,
+        };
+        if self.output.is_json() {
+            return Ok(out.json(&json!(contents))?);
+        }
+        let counts = [
+            counted(contents.topics, "topic"),
+            counted(contents.groups, "group"),
+            counted(contents.open_transactions, "open transaction"),
+            counted(contents.users, "user"),
+            counted(contents.schemas, "schema"),
+        ];
+        out.line(format!("copied and verified {}: {}", ByteSize(bytes), counts.join(", ")))?;
+        let endpoint = self.bucket_endpoint.as_ref().map(|url| format!(" --bucket-endpoint {url}"));
+        Ok(out.line(format!(
+            "start each node with the settings of the broker, and: ottla serve --bucket {}{}",
+            self.bucket,
+            endpoint.unwrap_or_default()
+        ))?)
+    }
+}
+
+/// No broker starts on the folder while the medium exists.
+fn lock(folder: &Path) -> Result<DiskMedium, Failure> {
+    if folder.join("meta.properties").exists() {
+        let failure =
+            Failure::new("this is a log directory of Apache Kafka, whose files Ottla does not read");
+        return Err(failure.remedy("`ottla import kafka` copies a running cluster."));
+    }
+    if let Ok(false) = folder.join("identity").try_exists() {
+        let failure = Failure::new("there is no data folder of Ottla");
+        return Err(failure.remedy("Name the folder of the broker's --data, or a complete backup."));
+    }
+    DiskMedium::open_to_read(folder).map_err(|error| Failure::new(error.to_string()))
+}
+
+fn copy(import: &BucketImport, shard: &mut Shard) -> Result<(), Failure> {
+    let in_segments: u64 = shard.partitions().iter().map(|(_, partition)| partition.tail_bytes()).sum();
+    let progress = Progress::bytes("copying", Some(import.run_bytes().map_err(unfinished)? + in_segments));
+    let advance = |bytes| progress.advance(bytes);
+    import.copy_runs(&advance).map_err(unfinished)?;
+    export_segments(shard, &import.reader(), &advance).map_err(interrupted)
+}
+
+/// Returns the number of bytes.
+fn verify(import: &BucketImport, shard: &Shard) -> Result<u64, OpenError> {
+    let mut parts = Vec::new();
+    for (partition, state) in shard.partitions().iter() {
+        parts.extend(state.parts().iter().map(|part| RunRow { partition, part: *part }));
+    }
+    parts.sort_by_key(|row| (row.part.run, row.part.data));
+    let bytes = parts.iter().map(|row| row.part.bytes).sum();
+    let progress = Progress::bytes("verifying", Some(bytes));
+    import.verify(&parts, &|bytes| progress.advance(bytes))?;
+    Ok(bytes)
+}
+
+/// The snapshot of the new cluster. A single broker writes records of every level, so the cluster gets the highest. A
+/// folder from `ottla restore` names the nodes and the settings of its former cluster, which are left out.
+fn cluster_rows(shard: &Shard) -> impl Iterator<Item = LogRecord> + Clone {
+    let pieces = std::iter::successors(Some(shard.snapshot_piece(None, PIECE_ROWS)), |(_, unit)| {
+        (*unit != SnapshotUnit::All).then(|| shard.snapshot_piece(Some(unit), PIECE_ROWS))
+    });
+    let rows = pieces.flat_map(|(rows, _)| rows).filter(|row| !matches!(row, LogRecord::Nodes(_)));
+    std::iter::once(LevelRaised { level: MAX_LEVEL }.into()).chain(rows)
+}
+
+fn unfinished(error: OpenError) -> Failure {
+    match error {
+        OpenError::Damaged { file, offset, what } => {
+            Failure::damaged(format!("the copy of {file} is damaged at offset {offset}: {what}"))
+                .remedy("Check the source with `ottla log verify`, and then import into an empty prefix.")
+        }
+        OpenError::Refused(why) => Failure::new(why),
+        other => interrupted(other),
+    }
+}
+
+fn interrupted(error: impl ToString) -> Failure {
+    Failure::new(error.to_string()).remedy("The import is not finished; the same command continues it.")
+}
