@@ -25,6 +25,8 @@ use tokio::time::timeout;
 
 /// Bytes of the largest frame that is accepted; a larger size is an error.
 const LARGEST_FRAME: usize = 256 << 20;
+/// Bytes that are reserved on the word of the peer. The buffer of a larger frame grows, which copies it.
+const LARGEST_RESERVATION: usize = 8 << 20;
 
 /// An open connection. Requests may be pipelined; dropping it closes the socket.
 pub(crate) struct Connection {
@@ -319,7 +321,7 @@ async fn read_frame(socket: &mut (impl AsyncRead + Unpin)) -> io::Result<(i32, B
     };
     let valid = usize::try_from(size).ok().filter(|size| (4..=LARGEST_FRAME).contains(size));
     let size = valid.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, guess_protocol(size)))?;
-    let mut frame = BytesMut::with_capacity(size.min(1 << 20));
+    let mut frame = BytesMut::with_capacity(size.min(LARGEST_RESERVATION));
     let mut rest = (&mut *socket).take(size as u64);
     while frame.len() < size {
         if rest.read_buf(&mut frame).await? == 0 {
