@@ -122,6 +122,7 @@ fn add_probes(program: &Program, section: &str, lines: &mut Lines) -> Vec<String
     for probe in probes.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let filled = probe
             .replace("$HTTP", &server.http.to_string())
+            .replace("$BOOTSTRAP", &server.address.to_string())
             .replace("$INSTANCE", &instance)
             .replace("$DATA", &data);
         let output = run_probe(&program, &server, workspace.path(), &filled).unwrap_or_else(|why| {

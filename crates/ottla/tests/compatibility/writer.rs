@@ -60,6 +60,10 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
             vec![("LD_PRELOAD", library.into()), ("SECONDS_AHEAD", seconds.to_string().into())];
         program
     };
+    // An import would give a bucket the highest level at once.
+    if let Storage::Folder(folder) = storage {
+        write_import(folder.path(), &ahead(CENTURY));
+    }
     let server = storage.serve(&ahead(CENTURY), &["ottla.cluster.level.max=1"]);
     first.play("idle", &mut Session::log_in(&server), None);
     drop(server);
@@ -100,6 +104,18 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
 
 fn newest_snapshot(storage: &Storage) -> Option<String> {
     storage.files().into_keys().rfind(|name| name.starts_with("snap") && !name.ends_with(".tmp"))
+}
+
+/// The log begins as the copy of an empty cluster.
+fn write_import(folder: &Path, program: &Program) {
+    let source = ottla::Broker::in_memory().start().unwrap();
+    program.output(&[
+        "import",
+        "kafka",
+        &source.bootstrap(),
+        "--finish",
+        &format!("--data={}", folder.display()),
+    ]);
 }
 
 fn write_section(storage: &Storage, program: &Program, player: &mut Player, section: &str) {

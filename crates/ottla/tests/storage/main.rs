@@ -3,8 +3,8 @@
 
 mod files;
 mod folder_import;
-mod import_kafka;
 mod history;
+mod import_kafka;
 mod monitoring;
 mod places;
 mod probe;
