@@ -83,13 +83,7 @@ impl LostOffsets {
     /// Applies a record of the log.
     pub(crate) fn apply(&mut self, record: &LogRecord) {
         match record {
-            LogRecord::Catalog(CatalogRecord::TopicCreated(created)) => {
-                self.add_partitions(created.id, created.partitions)
-            }
-            LogRecord::Catalog(CatalogRecord::PartitionsAdded(added)) => {
-                self.add_partitions(added.id, added.partitions)
-            }
-            LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => self.remove_topic(deleted.id),
+            LogRecord::Catalog(record) => self.apply_catalog(record),
             LogRecord::Offsets(OffsetRecord::OffsetsCommitted(committed)) => {
                 committed.offsets.iter().for_each(|(at, offset)| self.commit(*at, offset.offset));
             }
@@ -112,17 +106,7 @@ impl LostOffsets {
                 }
             }
             // These records do not assign offsets.
-            LogRecord::Catalog(
-                CatalogRecord::ClusterCreated(_)
-                | CatalogRecord::TopicHidden(_)
-                | CatalogRecord::TopicUndeleted(_)
-                | CatalogRecord::HiddenTopicRestored(_)
-                | CatalogRecord::TopicConfigured(_)
-                | CatalogRecord::BrokerConfigured(_)
-                | CatalogRecord::GroupConfigured(_)
-                | CatalogRecord::ClientMetricsConfigured(_),
-            )
-            | LogRecord::Offsets(
+            LogRecord::Offsets(
                 OffsetRecord::OffsetsStaged(_)
                 | OffsetRecord::OffsetsDeleted(_)
                 | OffsetRecord::OffsetsRestored(_)
@@ -155,6 +139,22 @@ impl LostOffsets {
             | LogRecord::DelegationTokens(_)
             | LogRecord::SnapshotReached(_)
             | LogRecord::TimeMarked(_) => {}
+        }
+    }
+
+    fn apply_catalog(&mut self, record: &CatalogRecord) {
+        match record {
+            CatalogRecord::TopicCreated(created) => self.add_partitions(created.id, created.partitions),
+            CatalogRecord::PartitionsAdded(added) => self.add_partitions(added.id, added.partitions),
+            CatalogRecord::TopicDeleted(deleted) => self.remove_topic(deleted.id),
+            CatalogRecord::ClusterCreated(_)
+            | CatalogRecord::TopicHidden(_)
+            | CatalogRecord::TopicUndeleted(_)
+            | CatalogRecord::HiddenTopicRestored(_)
+            | CatalogRecord::TopicConfigured(_)
+            | CatalogRecord::BrokerConfigured(_)
+            | CatalogRecord::GroupConfigured(_)
+            | CatalogRecord::ClientMetricsConfigured(_) => {}
         }
     }
 

@@ -54,29 +54,27 @@ pub(crate) async fn answer(
     };
     let transactional_id = request.transactional_id.as_ref().map(String::from);
     let timeout = Millis(request.transaction_timeout_ms.into());
-    Ok(
-        match ctx.host.submit(session.attributed(InitProducerId { transactional_id, timeout, given })).await?
-        {
-            Ok((producer_id, epoch)) => InitProducerIdResponse {
-                producer_id: producer_id.0,
-                producer_epoch: epoch.0,
-                ..Default::default()
-            },
-            Err(refusal) => {
-                let code = code(refusal.error, version);
-                let transactional_id = request.transactional_id.unwrap_or_default();
-                if let Facts::Aborted { .. } = refusal.facts {
-                    audit::change(
-                        session.caller(),
-                        "open transaction aborted by fencing",
-                        audit::truncate(&transactional_id),
-                    );
-                }
-                ctx.refused(TransactionalId(&transactional_id), code, &refusal);
-                refused(code)
-            }
+    let command = session.attributed(InitProducerId { transactional_id, timeout, given });
+    Ok(match ctx.host.submit(command).await? {
+        Ok((producer_id, epoch)) => InitProducerIdResponse {
+            producer_id: producer_id.0,
+            producer_epoch: epoch.0,
+            ..Default::default()
         },
-    )
+        Err(refusal) => {
+            let code = code(refusal.error, version);
+            let transactional_id = request.transactional_id.unwrap_or_default();
+            if let Facts::Aborted { .. } = refusal.facts {
+                audit::change(
+                    session.caller(),
+                    "open transaction aborted by fencing",
+                    audit::truncate(&transactional_id),
+                );
+            }
+            ctx.refused(TransactionalId(&transactional_id), code, &refusal);
+            refused(code)
+        }
+    })
 }
 
 /// A response with an error has no id and no epoch (T-37).

@@ -1,4 +1,4 @@
-//! A step of `ottla import folder`. The new log has none of the source's segments, so their batches are written to runs.
+//! A step of `ottla import folder`. The new log has none of the source's segments, so their batches go into runs.
 
 use super::rewrite::write_runs;
 use ottla_core::partitions::{PartitionCommand, TailPlan, TailRange};

@@ -4,8 +4,8 @@ use crate::Millis;
 
 /// A destructive change that a client makes while `ottla.history.ms` is set. It changes no state.
 ///
-/// The notes of a command precede all its other records, so the log before a note has the state before the change. After
-/// a crash between them, a note may lack its change; no change lacks its note.
+/// The notes of a command precede all its other records, so the log before a note has the state before the change.
+/// After a crash between them, a note may lack its change; no change lacks its note.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeNoted {
     /// Wall time.

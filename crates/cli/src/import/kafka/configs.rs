@@ -133,6 +133,8 @@ impl Importer {
         let mut configs = Configs::new();
         for entry in result.configs.iter().filter(|entry| entry.config_source == kind.own_source) {
             match &entry.value {
+                // Kafka 4 sets this itself, and each start would warn that it has no effect.
+                Some(value) if kind == CLUSTER && entry.name == *"min.insync.replicas" && *value == *"1" => {}
                 Some(value) => drop(configs.insert(entry.name.to_string(), value.to_string())),
                 None => {
                     let what = format!("{} of {}", &*entry.name, kind.describe(&result.resource_name));

@@ -130,7 +130,7 @@ pub(super) fn some_of(names: &[String]) -> String {
 pub(super) fn late_warning(topic: &str) -> String {
     format!(
         "warning: the copy of topic {topic:?} has lagged for longer than its delete.retention.ms, so it may keep deleted \
-         keys or aborted records; before --finish, run again with --recopy {topic}"
+         keys or aborted records; raise that key in the source, and run again with --recopy {topic}"
     )
 }
 
