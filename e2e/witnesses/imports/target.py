@@ -62,7 +62,9 @@ class Target:
     def serve(self, compacts=False):
         """Compaction is off by default, because it would change what is compared. Retention runs at once."""
         prompt = {"log.retention.check.interval.ms": 200, "log.cleaner.backoff.ms": 200}
-        broker = self._start_broker(prompt | {"log.cleaner.enable": str(compacts).lower()})
+        # A cluster accepts changed settings only with a higher version.
+        cleaner = {"ottla.cluster.settings.version": 1} if compacts else {"log.cleaner.enable": "false"}
+        broker = self._start_broker(prompt | cleaner)
         self.run.wait_for("Ottla serves", lambda: "Ottla serves" in broker.process.output())
         return broker
 
