@@ -189,7 +189,7 @@ fn a_backup_goes_round_the_circle_and_forgets_its_former_cluster() {
     let level = json("cluster level -o json");
     assert_eq!(level["level"], level["highest"]);
     let brokers = &json("cluster describe -o json")["brokers"];
-    assert_eq!(Vec::from_iter(brokers.as_array().unwrap().iter().map(|one| one["id"].clone())), [1, 2]);
+    assert_eq!(Vec::from_iter(brokers.as_array().unwrap().iter().map(|one| one["broker"].clone())), [1, 2]);
 }
 
 /// Only a disk has adopted batches, and a small disk has small segments.

@@ -68,6 +68,23 @@ fn a_cluster_in_use_is_restored() {
 }
 
 #[test]
+fn a_cluster_continues_on_a_restored_copy_and_has_a_history_again() {
+    let world = World::new();
+    let mut bucket = BUCKET.to_owned();
+    for round in 1..=3 {
+        let node = world.serve(&format!("--bucket {bucket} {HISTORY}"));
+        await_history(&world, &bucket);
+        ask(&world, &node, "produce orders", "one\n");
+        assert_eq!(ask(&world, &node, "consume orders --exit-at-end", ""), "one\n".repeat(round));
+        ask(&world, &node, "topic delete orders", "");
+        let until = before(&world, &bucket, "topic deleted");
+        world.out(&format!("restore {bucket} copy-{round} --until {until}"), "");
+        bucket = format!("s3://events/{round}");
+        world.out(&format!("import folder copy-{round} --bucket {bucket}"), "");
+    }
+}
+
+#[test]
 fn what_cannot_be_restored_is_refused_and_leaves_no_folder() {
     let world = World::new();
     world.out("user add ann --data plain", "secret\n");
