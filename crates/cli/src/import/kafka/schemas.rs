@@ -99,7 +99,18 @@ impl Importer {
     pub(super) async fn copy_schemas(&mut self) -> Result<(), Failure> {
         let SourceSchemas { state, warnings } = self.schemas.read(&self.source.client).await?;
         self.report.schema_warnings = warnings;
-        let Some(goal) = state else { return Ok(()) };
+        let Some(goal) = state else {
+            let has_schemas = self.target.read(|shard| shard.registry().counts().schemas > 0).await?;
+            if has_schemas && !matches!(self.schemas, SchemaOrigin::Ignored) {
+                return Err(Failure::new(
+                    "the copy has schemas, and this run cannot read those of the source",
+                )
+                .remedy(
+                    "Repeat --registry or --schemas-topic, or keep them as they are with --no-schemas.",
+                ));
+            }
+            return Ok(());
+        };
         let records = self.target.read(move |shard| shard.registry().records_towards(&goal)).await?;
         for records in records.chunks(RECORDS_PER_APPEND) {
             self.target.append(records.to_vec()).await?;

@@ -194,8 +194,9 @@ fn a_copy_through_the_rest_api_answers_as_its_source() {
         ("PUT /mode/:.test:", json!({"mode": "READONLY"})),
     ]);
     source.import(&flag);
-    // A run that finds no registry removes nothing.
-    source.import("--finish");
+    let forgotten = source.try_import("--finish");
+    assert!(forgotten.status == 1 && forgotten.err.contains("Repeat --registry"), "{forgotten:?}");
+    source.import("--finish --no-schemas");
     let copy = source.serve_copy();
     let lists = ["/schemas?subjectPrefix=:*:", "/schemas?subjectPrefix=:*:&deleted=true", "/contexts"];
     let others =
