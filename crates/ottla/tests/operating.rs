@@ -185,7 +185,7 @@ fn refusals_say_what_to_do() {
     let other = Broker::in_memory().start().unwrap();
     for (flags, advice) in [
         ("--log verbose", "use error, warn, info"),
-        ("--log WARNING --data .", "MirrorMaker"),
+        ("--log WARNING --data .", "ottla import kafka"),
         ("--data damaged", "ottla log salvage"),
         ("--config meta.properties", "did you mean 'num.partitions'"),
         ("--config meta.properties", "one folder"),

@@ -116,15 +116,19 @@ impl Server {
         http_request(self.http, method, path, "")
     }
 
-    /// The value of a metric without labels.
+    /// The value of a metric without labels. None also if the connection is cut, as when a node changes its role.
     pub(crate) fn metric(&self, name: &str) -> Option<f64> {
-        let (_, text) = self.request("GET", "/metrics");
+        let (_, text) = try_request(self.http, "GET", "/metrics", "")?;
         text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
     }
 }
 
 /// Sends JSON or nothing as the user `admin`. Returns the status and the body of the response.
 pub(crate) fn http_request(address: SocketAddr, method: &str, path: &str, body: &str) -> (u16, String) {
+    try_request(address, method, path, body).unwrap()
+}
+
+fn try_request(address: SocketAddr, method: &str, path: &str, body: &str) -> Option<(u16, String)> {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
     let login = format!("authorization: Basic {}", STANDARD.encode("admin:admin"));
@@ -134,9 +138,10 @@ pub(crate) fn http_request(address: SocketAddr, method: &str, path: &str, body: 
         "{method} {path} HTTP/1.0\r\nhost: {address}\r\n{login}\r\n{kind}content-length: {}\r\n\r\n{body}",
         body.len()
     );
-    stream.write_all(request.as_bytes()).unwrap();
+    stream.write_all(request.as_bytes()).ok()?;
     let mut response = Vec::new();
-    stream.read_to_end(&mut response).unwrap();
+    stream.read_to_end(&mut response).ok()?;
     let response = String::from_utf8_lossy(&response);
-    (response[9..12].parse().unwrap(), response.split_once("\r\n\r\n").unwrap().1.to_owned())
+    let (head, body) = response.split_once("\r\n\r\n")?;
+    Some((head[9..12].parse().unwrap(), body.to_owned()))
 }
