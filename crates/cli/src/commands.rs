@@ -194,6 +194,7 @@ mod tests {
         "ottla import kafka",
         "ottla import folder",
         "ottla backup",
+        "ottla history",
         "ottla restore",
         "ottla bucket probe",
         "ottla cost",

@@ -105,3 +105,10 @@ impl UserFolder {
         StartError::Data { place: self.log.place.clone(), source: error.into() }
     }
 }
+
+impl Drop for UserFolder {
+    /// The log then waits until the host has ended. This impl is part of the public interface.
+    fn drop(&mut self) {
+        self.log.host.stop();
+    }
+}

@@ -252,12 +252,6 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "30000",
         "how long after a deletion the broker begins to erase the records from all files; -1 for never",
     ),
-    fixed(
-        "ottla.history.ms",
-        Kind::Long(0, 31_536_000_000),
-        "0",
-        "how far back `ottla restore --until` and `ottla topic undelete` reach; deleted data remains for this long",
-    ),
     BrokerKey {
         name: "ottla.group.bytes",
         kind: Kind::Long(0, i64::MAX),
@@ -266,6 +260,12 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         has_effect: false,
         doc: "accepted, has no effect: groups count against ottla.memory.limit.bytes",
     },
+    fixed(
+        "ottla.history.ms",
+        Kind::Long(0, 31_536_000_000),
+        "0",
+        "how far back `ottla restore --until` and `ottla topic undelete` reach; deleted data remains for this long",
+    ),
     fixed(
         MEMORY_LIMIT,
         Kind::Long(MIN_MEMORY_LIMIT as i64, i64::MAX),
