@@ -29,6 +29,7 @@ class Target:
         self.folder = run.folder / name
         self.source_arguments = source_arguments
         self.arguments = ["--data", self.folder]
+        self.port = None
 
     def use_bucket(self):
         store = [ROOT / "e2e/bucket/store", "versitygw"]
@@ -55,9 +56,10 @@ class Target:
         self.run.wait_for(f"the import has stored {value}", lambda: contains(self.folder, value))
 
     def _start_broker(self, settings):
-        port = free_port()
+        # At another address it would be another node, and a cluster names its killed leader in Metadata for a while.
+        self.port = self.port or free_port()
         flags = [f"--set={key}={value}" for key, value in (AUTHORIZER | settings).items()]
-        return Broker(self._start("serve", f"--listen=127.0.0.1:{port}", "--http=off", *flags), port)
+        return Broker(self._start("serve", f"--listen=127.0.0.1:{self.port}", "--http=off", *flags), self.port)
 
     def serve(self, compacts=False):
         """Compaction is off by default, because it would change what is compared. Retention runs at once."""
