@@ -28,6 +28,10 @@ pub trait Bucket: std::fmt::Debug + Send + Sync {
     fn delete(&self, keys: &[String]) -> io::Result<()>;
     /// What the responses so far have shown about the store.
     fn properties(&self) -> Properties;
+    /// Whether the slots of the log lie in a second, fast store.
+    fn has_wal(&self) -> bool {
+        false
+    }
 }
 
 /// A multipart upload. Dropping it before it is complete aborts it.
