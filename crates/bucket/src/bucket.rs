@@ -21,6 +21,10 @@ pub trait Bucket: std::fmt::Debug + Send + Sync {
     fn upload(&self, key: &str) -> io::Result<Box<dyn Upload>>;
     /// Reads an object, or a non-empty range inside it. None if the key has no object.
     fn get(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>>;
+    /// Many calls of [`Bucket::get`] in one request. None if the store has no such request.
+    fn get_at_once(&self, _reads: &[ObjectRead]) -> io::Result<Option<Vec<Option<Bytes>>>> {
+        Ok(None)
+    }
     /// The objects below `folder`, which ends with a slash, whose keys sort after `after`. The order is arbitrary, and
     /// a store without `start-after` returns the earlier keys too.
     fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>>;
@@ -32,6 +36,21 @@ pub trait Bucket: std::fmt::Debug + Send + Sync {
     fn has_wal(&self) -> bool {
         false
     }
+    /// Whether that store is a database, whose requests cost nothing.
+    fn has_database(&self) -> bool {
+        false
+    }
+    /// Tells of an object that another node has seen to be durable. A database that lacks it accepts no create (C-41).
+    fn note_durable(&self, _object: Object) {}
+}
+
+/// The arguments of [`Bucket::get`].
+#[derive(Clone, Debug)]
+pub struct ObjectRead {
+    /// Relative to the prefix.
+    pub key: String,
+    /// None for the whole object.
+    pub range: Option<Range<u64>>,
 }
 
 /// A multipart upload. Dropping it before it is complete aborts it.

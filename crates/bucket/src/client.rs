@@ -1,7 +1,8 @@
 //! Retries and parallel requests.
 
-use crate::bucket::{Bucket, Object};
+use crate::bucket::{Bucket, Object, ObjectRead};
 use crate::clock::{Clock, SystemClock};
+use crate::lost_writes::LostWrites;
 use bytes::Bytes;
 use std::io;
 use std::ops::Range;
@@ -41,14 +42,14 @@ impl Client {
         let mut backoff = self.backoff();
         loop {
             match attempt(&*self.bucket) {
-                Err(_) if !backoff.has_timed_out() => backoff.pause(),
+                Err(error) if !backoff.has_timed_out() && LostWrites::of(&error).is_none() => backoff.pause(),
                 result => return result,
             }
         }
     }
 
     /// As [`Client::retry`], but an error that the configuration causes is returned at once.
-    pub(crate) fn retry_transient<T>(&self, attempt: impl Fn(&dyn Bucket) -> io::Result<T>) -> io::Result<T> {
+    pub fn retry_transient<T>(&self, attempt: impl Fn(&dyn Bucket) -> io::Result<T>) -> io::Result<T> {
         use io::ErrorKind::{InvalidInput, NotFound, PermissionDenied, Unsupported};
         self.retry(|bucket| match attempt(bucket) {
             Err(error)
@@ -68,7 +69,25 @@ impl Client {
             }
             (found, _) => Ok(found),
         });
-        found?.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("{key} is not in the bucket")))
+        found?.ok_or_else(|| not_found(key))
+    }
+
+    /// As [`Client::read`], in one request or in parallel ones.
+    pub fn read_all(&self, reads: &[ObjectRead]) -> io::Result<Vec<Bytes>> {
+        let Some(found) = self.retry(|bucket| bucket.get_at_once(reads))? else {
+            return self.in_parallel(reads, |read| self.read(&read.key, read.range.clone()));
+        };
+        reads.iter().zip(found).map(|(read, bytes)| bytes.ok_or_else(|| not_found(&read.key))).collect()
+    }
+
+    /// As [`Client::read_all`], for objects that need not exist.
+    pub fn get_all(&self, reads: &[ObjectRead]) -> io::Result<Vec<Option<Bytes>>> {
+        match self.retry(|bucket| bucket.get_at_once(reads))? {
+            Some(found) => Ok(found),
+            None => {
+                self.in_parallel(reads, |read| self.retry(|bucket| bucket.get(&read.key, read.range.clone())))
+            }
+        }
     }
 
     /// As [`Bucket::list`], sorted by key (C-35).
@@ -100,6 +119,10 @@ impl Client {
             Ok(results)
         })
     }
+}
+
+fn not_found(key: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::NotFound, format!("{key} is not in the bucket"))
 }
 
 /// Pauses that double from 20 ms to 1.1 s, before jitter.

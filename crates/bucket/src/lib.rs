@@ -10,18 +10,24 @@ mod client;
 mod clock;
 #[cfg(feature = "s3")]
 mod hedging;
+mod lost_writes;
 mod memory;
 mod probe;
 #[cfg(feature = "s3")]
 mod s3;
 mod scratch;
 mod speed;
+mod wal;
 
-pub use bucket::{Bucket, Creation, Object, Properties, Upload};
+pub use bucket::{Bucket, Creation, Object, ObjectRead, Properties, Upload};
 pub use client::{Backoff, Client};
 pub use clock::{Clock, SystemClock};
+pub use lost_writes::LostWrites;
 pub use memory::{Flaw, MemoryBucket};
 pub use probe::{Probe, ProbeError, ProbeReport, ProbeStep};
 #[cfg(feature = "s3")]
 pub use s3::S3Bucket;
 pub use speed::Speed;
+#[cfg(feature = "postgres")]
+pub use wal::PostgresWal;
+pub use wal::{BucketWal, MemoryDatabase, SplitBucket, WalKind, WalStore};

@@ -133,6 +133,11 @@ impl MemoryBucket {
         self.store.lock()
     }
 
+    /// A request to another store, over this connection.
+    pub(crate) fn round_trip<T>(&self, effect: impl FnOnce() -> T) -> io::Result<T> {
+        self.request("other", "", |_| effect())
+    }
+
     fn request<T>(
         &self,
         class: &'static str,

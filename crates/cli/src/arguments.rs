@@ -30,3 +30,4 @@ mod tests {
         assert!(name_and_value("a").is_err());
     }
 }
+pub(crate) mod wal;

@@ -9,7 +9,7 @@ use crate::output::terminal::say;
 use crate::protocol::{apis, decode, encode, errors, explain, site, tap};
 use crate::records::{consume, produce};
 use crate::serve::show_config;
-use crate::storage::{backup, bucket, cost, history, log, restore};
+use crate::storage::{backup, bucket, cost, history, log, restore, wal};
 use crate::{demo, import, serve};
 use clap::builder::{PathBufValueParser, TypedValueParser, ValueParser};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -72,6 +72,7 @@ enum Command {
     Restore(restore::RestoreCommand),
     History(history::HistoryCommand),
     Bucket(bucket::Bucket),
+    Wal(wal::Wal),
     Cost(cost::Cost),
     Apis(apis::Apis),
     Errors(errors::Errors),
@@ -162,6 +163,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Restore(command) => command.run(out),
             Command::History(command) => command.run(out),
             Command::Bucket(command) => command.run(out).await,
+            Command::Wal(command) => command.run(out),
             Command::Cost(command) => command.run(out),
             Command::Apis(command) => command.run(out),
             Command::Errors(command) => command.run(out),
@@ -197,6 +199,8 @@ mod tests {
         "ottla history",
         "ottla restore",
         "ottla bucket probe",
+        "ottla wal add",
+        "ottla wal remove",
         "ottla cost",
         "ottla completions",
         "ottla man",

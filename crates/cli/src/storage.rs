@@ -7,3 +7,4 @@ pub(crate) mod history;
 pub(crate) mod log;
 pub(crate) mod restore;
 mod source;
+pub(crate) mod wal;

@@ -106,6 +106,11 @@ pub struct Config {
     pub bucket: Option<String>,
     /// The URL of an S3-compatible store. None for `AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`, or else Amazon S3.
     pub bucket_endpoint: Option<String>,
+    /// A fast store for the newest part of the log in `bucket`: `postgres://USER@HOST/DATABASE`, which needs the feature
+    /// `postgres`, or a second bucket.
+    pub wal: Option<String>,
+    /// The URL of the store of that second bucket. None for that of `bucket`.
+    pub wal_endpoint: Option<String>,
     /// The folder has the recent log, and the bucket has a copy of that and all older data.
     pub archive: bool,
     /// The availability zone of a node on a bucket. Clients see it as its rack.
@@ -144,6 +149,8 @@ impl Default for Config {
             storage: Storage::Folder(PathBuf::from("./ottla-data")),
             bucket: None,
             bucket_endpoint: None,
+            wal: None,
+            wal_endpoint: None,
             archive: false,
             zone: None,
             listen_internal: None,

@@ -20,4 +20,5 @@ pub use config::parse_properties;
 pub use config::{BadConfig, Config, Durability, FLAG_KEYS, FlagKey, Http, LogConfig, Storage, without_unit};
 pub use error::{BrokerFailure, StartError, TestError};
 pub use offline::OfflineLog;
+pub use storage::connect_wal;
 pub use users::{NewUser, UserFolder, UserView};

@@ -3,6 +3,8 @@
 mod bucket;
 pub(crate) mod first_user;
 
+pub use bucket::connect_wal;
+
 use crate::config::{BadConfig, Config, Durability, Storage};
 use crate::error::StartError;
 use base64::Engine;
@@ -29,6 +31,8 @@ const MIN_SEGMENT_SIZE: u64 = 4 << 20;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Environment {
     memory: MemoryMedium,
+    /// The client of a bucket with a WAL remembers the slots that the WAL must have.
+    with_wal: std::sync::OnceLock<ottla_bucket::Client>,
     pub(crate) skipped_time: SkippedTime,
     /// See [`Options::is_offline`].
     is_offline: bool,
@@ -144,11 +148,14 @@ fn location(
             Ok((Arc::new(medium).into(), Options { spare_buffers, ..Options::memory() }))
         }
         (_, Some(url), false) => Ok((
-            Location::Bucket(bucket::connect(url, config, settings)?),
+            Location::Bucket(bucket::connect(url, config, settings, environment)?),
             Options { segment_size: ottla_store::BucketOptions::SEGMENT_SIZE, ..log },
         )),
         (Storage::Folder(folder), archive, _) => {
-            let archive = archive.as_ref().map(|url| bucket::connect(url, config, settings)).transpose()?;
+            let archive = archive
+                .as_ref()
+                .map(|url| bucket::connect(url, config, settings, environment))
+                .transpose()?;
             let medium = Arc::new(open_folder(folder, config)?);
             let zero_fill = config.durability == Durability::Disk;
             let log = Options {

@@ -1,5 +1,6 @@
 //! Errors: one enum for each operation.
 
+use ottla_bucket::LostWrites;
 use ottla_layout::record::DecodeError;
 use ottla_layout::{GeometryError, IdentityError};
 use std::io;
@@ -27,7 +28,13 @@ pub enum OpenError {
     },
     /// Requests to the bucket fail.
     #[error("the bucket is not available: {0}")]
-    Bucket(#[from] io::Error),
+    Bucket(#[source] io::Error),
+    /// The WAL cannot be used, or is not that of the bucket. The text says what to do.
+    #[error("{0}")]
+    Wal(String),
+    /// The WAL lacks slots that were acknowledged.
+    #[error(transparent)]
+    Lost(LostWrites),
     /// The folder or the bucket cannot be used in this way. The text says what to do.
     #[error("{0}")]
     Refused(&'static str),
@@ -103,6 +110,12 @@ pub enum OpenError {
 
 fn owner(pid: &Option<u32>) -> String {
     pid.map_or_else(|| "another process".to_owned(), |pid| format!("process {pid}"))
+}
+
+impl From<io::Error> for OpenError {
+    fn from(error: io::Error) -> OpenError {
+        LostWrites::of(&error).cloned().map_or(OpenError::Bucket(error), OpenError::Lost)
+    }
 }
 
 impl OpenError {

@@ -47,6 +47,7 @@ mod snapshot;
 pub mod stalls;
 mod stats;
 pub mod testing;
+mod wal;
 
 pub use backoff::IoBackoff;
 pub use backup::back_up;
@@ -67,8 +68,9 @@ pub use ottla_layout::run::{BatchHead, CutBatch, PartCutter};
 pub use reader::LogReader;
 pub use recent::MemoryReservation;
 pub use recovery::{FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, StoppedLog, TornGroup};
-pub use remote::DataObjects;
+pub use remote::{DataObjects, NextSlot};
 pub use restore::Restore;
 pub use runs::{PartBatch, PartEnd, PartReport, PartScan, PartSlice, ReadRange, RunError, RunWriter, Runs};
 pub use snapshot::{SnapshotWriter, Snapshotter};
 pub use stats::{DURATIONS, Histogram, HistogramView, LogStats};
+pub use wal::{WalAccess, add_wal, attach_wal, remove_wal};

@@ -427,7 +427,9 @@ impl Log {
             // The panic of a thread was reported when it happened.
             let _ = thread.join();
         }
-        result.inspect(|()| self.core.leave_bucket())
+        let result = result.inspect(|()| self.core.leave_bucket());
+        self.core.note_reached();
+        result
     }
 
     /// Begins an empty group if none is open, so that [`Log::end`] moves although nothing is appended: a snapshot of

@@ -3,6 +3,7 @@
 use crate::LogFailure;
 use crate::medium::Medium;
 use ottla_bucket::Client;
+use ottla_layout::slots::Timing;
 use ottla_types::LogPosition;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,6 +51,11 @@ pub struct BucketOptions {
 impl BucketOptions {
     /// The log in a bucket is deleted in units of this size. A batch may have half of it.
     pub const SEGMENT_SIZE: u64 = 32 << 20;
+
+    /// The times of leases and takeovers.
+    pub fn timing(&self) -> Timing {
+        if self.client.bucket.has_database() { Timing::DATABASE } else { Timing::BUCKET }
+    }
 
     /// Options for tests: no heartbeat, and no delay of deletions.
     pub fn new(client: Client, nonce: u64) -> BucketOptions {

@@ -136,9 +136,12 @@ impl LogReader {
         self.core.remote.iter().flat_map(|remote| remote.epoch().client.bucket.properties().requests)
     }
 
-    /// The position and the size of the next slots of this leader from a position on; none without a bucket.
-    pub fn slots_from(&self, position: LogPosition) -> Vec<(u64, u64)> {
-        self.core.slot_store().map_or_else(Vec::new, |store| store.epoch.slots_from(position.0))
+    /// The next slots of this leader from a position on; none without a bucket.
+    pub fn slots_from(&self, position: LogPosition) -> Vec<crate::remote::NextSlot> {
+        let unread = position.0..self.core.durable();
+        self.core
+            .slot_store()
+            .map_or_else(Vec::new, |store| store.epoch.slots_from(unread, &self.core.recent))
     }
 
     /// The durable bytes of the log that its archive lacks; none without an archive.

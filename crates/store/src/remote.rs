@@ -14,14 +14,17 @@ mod blobs;
 mod data_objects;
 mod epoch;
 mod identity;
+mod reached;
 mod requests;
 mod slot_store;
 
 pub(crate) use archive::Archive;
 pub(crate) use blobs::BucketBlobs;
 pub use data_objects::DataObjects;
-pub(crate) use epoch::{Epoch, RUNS_PER_EPOCH, WriteError};
+pub use epoch::NextSlot;
+pub(crate) use epoch::{Epoch, MAX_KEYS_PER_DELETE, RUNS_PER_EPOCH, WriteError};
 pub(crate) use identity::{BucketIdentity, IMPORT_SLOTS, Usage};
+pub(crate) use reached::{note_reached, read_reached};
 pub(crate) use requests::{execute, list_slots};
 pub(crate) use slot_store::SlotStore;
 

@@ -7,7 +7,7 @@ use crate::medium::Medium;
 use crate::names::{ARCHIVED, run_name, segment_name, snapshot_name};
 use crate::recovery::{BucketScan, ReplayItem, write_identity};
 use crate::remote::{BucketBlobs, BucketIdentity, DataObjects, Usage, list_slots};
-use ottla_bucket::Client;
+use ottla_bucket::{Client, ObjectRead};
 use ottla_layout::slots::{Inventory, LOG_FOLDER, SlotObject};
 use ottla_layout::{BLOCK, SegmentHeader};
 use ottla_types::LogPosition;
@@ -22,6 +22,7 @@ pub struct Restore<'a> {
     client: &'a Client,
     found: BucketIdentity,
     scan: BucketScan,
+    reached: u64,
     target: Arc<dyn Medium>,
     progress: &'a dyn Fn(u64),
 }
@@ -40,9 +41,14 @@ impl<'a> Restore<'a> {
     ) -> Result<Restore<'a>, OpenError> {
         let found = BucketIdentity::read(client)?
             .ok_or(OpenError::Refused("there is no log in the bucket: check its name and the prefix"))?;
-        let mut scan = BucketScan::new(client, found)?;
+        let (mut scan, reached) = BucketScan::of_remainder(client, found)?;
         scan.replay_to_end(replay)?;
-        Ok(Restore { client, found, scan, target, progress })
+        Ok(Restore { client, found, scan, reached, target, progress })
+    }
+
+    /// Whether the log is known to have been longer than what its WAL still has.
+    pub fn has_lost_its_end(&self) -> bool {
+        self.scan.follower.slot().position < self.reached
     }
 
     /// Reads these data objects into memory. Call it before [`Restore::copy`], because a leader deletes them soonest.
@@ -121,8 +127,9 @@ impl<'a> Restore<'a> {
         let (identity, geometry) = (self.found.identity, self.found.identity.geometry);
         let mut bytes = vec![0; BLOCK as usize];
         SegmentHeader::of(&identity, number, 1).encode(&mut bytes);
-        let contents =
-            self.client.in_parallel(objects, |object| self.client.read(&object.slot.key(), None))?;
+        let reads =
+            Vec::from_iter(objects.iter().map(|object| ObjectRead { key: object.slot.key(), range: None }));
+        let contents = self.client.read_all(&reads)?;
         for (object, content) in objects.iter().zip(contents) {
             bytes.resize(geometry.offset_of(object.start(geometry)) as usize, 0);
             bytes.extend_from_slice(&content);

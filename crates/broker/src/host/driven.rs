@@ -269,6 +269,8 @@ impl DrivenReplica {
     /// The bucket fails, or the replica has fallen behind the deletions. It must start anew.
     pub fn follow(mut self: Box<Self>, clock: &dyn Fn() -> Millis) -> Result<DrivenNode, OpenError> {
         let mut items = Vec::new();
+        self.follower.set_reported(self.replica.news().end);
+        self.follower.set_next_slots(self.replica.replace_next_slots(Vec::new()));
         match self.follower.read_next(&mut |item| items.push(item))? {
             FollowStep::Advanced => {
                 self.replica.apply(&items, self.follower.end());

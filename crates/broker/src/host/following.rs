@@ -172,9 +172,8 @@ fn follow(
             replica.wait_for_news(news, until_claim.min(poll_interval));
             poll_interval = POLL_INTERVAL.end.min(2 * poll_interval);
         }
-        if let slots @ [_, _, ..] = &replica.replace_next_slots(Vec::new())[..] {
-            follower.set_next_slots(slots);
-        }
+        follower.set_reported(news.end);
+        follower.set_next_slots(replica.replace_next_slots(Vec::new()));
         step = follower.read_next(&mut |item| items.push(item))?;
         match step {
             FollowStep::Advanced if !replica.apply(&items, follower.end()) => return Ok(false),

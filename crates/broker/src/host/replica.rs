@@ -14,7 +14,7 @@ use super::watch::Watchers;
 use super::{HostError, Message, ReadShard};
 use crate::Metrics;
 use ottla_core::{Effect, Effects, Input, RecordPosition, Shard};
-use ottla_store::{EntryRange, ReplayItem};
+use ottla_store::{EntryRange, NextSlot, ReplayItem};
 use ottla_sync::{Condvar, Mutex, MutexGuard};
 use ottla_types::LogPosition;
 use ottla_types::record::{CatalogRecord, LogRecord};
@@ -35,8 +35,8 @@ pub(crate) struct Replica {
     needs_read_index: Notify,
     news: Mutex<LeaderNews>,
     has_news: Condvar,
-    /// The position and the size of the slots that the leader has named last, until the follower takes them.
-    next_slots: Mutex<Vec<(u64, u64)>>,
+    /// The slots that the leader has named last, until the follower takes them.
+    next_slots: Mutex<Vec<NextSlot>>,
 }
 
 struct State {
@@ -185,7 +185,7 @@ impl Replica {
     }
 
     /// Replaces the slots that the leader has named, and returns the earlier ones.
-    pub(crate) fn replace_next_slots(&self, slots: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
+    pub(crate) fn replace_next_slots(&self, slots: Vec<NextSlot>) -> Vec<NextSlot> {
         std::mem::replace(&mut self.next_slots.lock(), slots)
     }
 

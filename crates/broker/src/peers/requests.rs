@@ -15,6 +15,7 @@
 
 use super::network::{ClusterKey, PeerStream};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use ottla_store::NextSlot;
 use ottla_types::LogPosition;
 use ottla_types::record::{Node, NodeAddress};
 use ottla_wire::frame::{self, Frame, RequestHeader};
@@ -39,7 +40,8 @@ const FIRST_BUFFER_BYTES: usize = 1 << 20;
 /// The last version of Fetch that names topics.
 const FETCH_VERSION: i16 = 12;
 /// The name of the log in a Fetch. Offsets are log positions, and a replica reads the bucket. In place of records,
-/// the response has the position and the size of each next slot, as two big-endian numbers of 64 bits.
+/// the response has the position and the size of each next slot, as two big-endian numbers of 64 bits. With a WAL, a
+/// further partition has the content of each of the first slots.
 const LOG_TOPIC: Text = Text::from_static("__cluster_metadata");
 
 /// The internal address of the leader that the log names.
@@ -213,15 +215,20 @@ pub(crate) async fn fetch_end(
     stream: &mut PeerStream,
     known: LogPosition,
     wait: Duration,
-) -> io::Result<(LogPosition, Vec<(u64, u64)>)> {
+) -> io::Result<(LogPosition, Vec<NextSlot>)> {
     let partitions = vec![FetchPartition { fetch_offset: known.0.cast_signed(), ..Default::default() }];
     let topics = vec![FetchTopic { topic: LOG_TOPIC, partitions, ..Default::default() }];
     let request = FetchRequest { max_wait_ms: wait.as_millis() as i32, topics, ..Default::default() };
     let response = call(stream, None, &request, FETCH_VERSION).await?;
-    let log = response.responses.iter().flat_map(|topic| &topic.partitions).next();
-    let log = log.ok_or(io::ErrorKind::InvalidData)?;
-    let slots = log.records.as_ref().map(Records::to_bytes).unwrap_or_default();
-    let slots = slots.chunks_exact(16).map(|mut slot| (slot.get_u64(), slot.get_u64()));
+    let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+    let records = |partition: &PartitionData| partition.records.as_ref().map(Records::to_bytes);
+    let log = partitions.next().ok_or(io::ErrorKind::InvalidData)?;
+    let slots = records(log).unwrap_or_default();
+    let slots = slots.chunks_exact(16).map(|mut slot| NextSlot {
+        position: slot.get_u64(),
+        size: slot.get_u64(),
+        content: partitions.next().and_then(records),
+    });
     Ok((LogPosition(log.high_watermark.cast_unsigned()), slots.collect()))
 }
 
@@ -233,17 +240,16 @@ pub(crate) fn fetch_arguments(request: &FetchRequest) -> (LogPosition, Duration)
 }
 
 /// The response to [`fetch_end`].
-pub(crate) fn fetch_response(end: LogPosition, slots: &[(u64, u64)]) -> FetchResponse {
-    let slots: Bytes = slots
-        .iter()
-        .flat_map(|(position, size)| [position, size])
-        .flat_map(|number| number.to_be_bytes())
-        .collect();
-    let partitions = vec![PartitionData {
+pub(crate) fn fetch_response(end: LogPosition, slots: &[NextSlot]) -> FetchResponse {
+    let names: Bytes =
+        slots.iter().flat_map(|slot| [slot.position, slot.size]).flat_map(u64::to_be_bytes).collect();
+    let partition = |records: Bytes| PartitionData {
         high_watermark: end.0.cast_signed(),
-        records: Some(slots.into()),
+        records: Some(records.into()),
         ..Default::default()
-    }];
+    };
+    let contents = slots.iter().map_while(|slot| slot.content.clone());
+    let partitions = std::iter::once(names).chain(contents).map(partition).collect();
     let responses = vec![FetchableTopicResponse { topic: LOG_TOPIC, partitions, ..Default::default() }];
     FetchResponse { responses, ..Default::default() }
 }

@@ -2,6 +2,7 @@
 
 mod store;
 
+use crate::arguments::wal::WalFlags;
 use crate::connection::Connect;
 use crate::failure::Failure;
 use crate::output::out::Out;
@@ -28,6 +29,8 @@ pub(crate) struct User {
     /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
     #[arg(long, global = true, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
+    #[command(flatten)]
+    wal: WalFlags,
     /// The bucket is the archive of the data folder, as for `ottla serve`.
     #[arg(long, global = true)]
     archive: bool,
@@ -113,6 +116,9 @@ impl User {
             archive: self.archive,
             ..Config::default()
         };
+        if self.bucket.is_some() {
+            self.wal.apply(&mut config);
+        }
         match &self.data {
             Some(folder) => config.set_folder("--data", folder.clone()),
             None if self.archive => return Err(Failure::usage("--archive needs --data and --bucket")),

@@ -1,5 +1,6 @@
 //! `ottla import folder`: the data of a single broker becomes the bucket of a cluster.
 
+use crate::arguments::wal::{WalFlags, new_wal_id};
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags, counted};
 use crate::output::progress::Progress;
@@ -11,7 +12,7 @@ use ottla_core::Shard;
 use ottla_core::config::Settings;
 use ottla_core::nodes::MAX_LEVEL;
 use ottla_layout::run::RunRow;
-use ottla_store::{BucketImport, DiskMedium, OpenError, StoppedLog};
+use ottla_store::{BucketImport, DiskMedium, OpenError, StoppedLog, WalAccess};
 use ottla_types::record::{LevelRaised, LogRecord, SnapshotUnit};
 use serde::Serialize;
 use serde_json::json;
@@ -42,6 +43,8 @@ pub(crate) struct ImportFolder {
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
     #[command(flatten)]
+    wal: WalFlags,
+    #[command(flatten)]
     output: OutputFlags,
 }
 
@@ -66,6 +69,8 @@ impl ImportFolder {
         let source =
             self.read_source(&mut shard).map_err(|failure| failure.within(&self.source.to_string_lossy()))?;
         Probe::SHORT.run(&target, &[]).map_err(|error| self.bucket_failure(error))?;
+        let access = WalAccess::Write { new_id: new_wal_id()? };
+        let target = self.wal.attach(&target, self.bucket_endpoint.as_deref(), access)?;
         let runs = shard.partitions().runs().map(|(run, _)| run).collect();
         let import =
             BucketImport::begin(source, runs, &target).map_err(|error| self.bucket_failure(error))?;
@@ -132,9 +137,10 @@ impl ImportFolder {
         out.line(format!("copied and verified {}: {}", ByteSize(bytes), counts.join(", ")))?;
         let endpoint = self.bucket_endpoint.as_ref().map(|url| format!(" --bucket-endpoint {url}"));
         Ok(out.line(format!(
-            "start each node with the settings of the broker, and: ottla serve --bucket {}{}",
+            "start each node with the settings of the broker, and: ottla serve --bucket {}{}{}",
             self.bucket,
-            endpoint.unwrap_or_default()
+            endpoint.unwrap_or_default(),
+            self.wal.text()
         ))?)
     }
 }

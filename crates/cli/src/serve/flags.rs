@@ -1,6 +1,7 @@
 //! The flags of `ottla serve`, and their environment variables.
 
 use super::logging::LogFormat;
+use crate::arguments::wal::WalFlags;
 use ottla_node::{Durability, Http};
 use std::path::PathBuf;
 
@@ -41,6 +42,8 @@ pub(crate) struct ServeArgs {
     /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     pub(super) bucket_endpoint: Option<String>,
+    #[command(flatten)]
+    pub(super) wal: WalFlags,
     /// Acknowledge from the data folder; the bucket has the older data, and a copy of the rest
     #[arg(long, env = "OTTLA_ARCHIVE", value_parser = clap::builder::BoolishValueParser::new())]
     pub(super) archive: bool,

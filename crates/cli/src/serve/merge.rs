@@ -69,6 +69,7 @@ fn merge_flags(config: &mut Config, args: &ServeArgs) -> Result<(), BadConfig> {
     }
     config.bucket = args.bucket.clone().or(config.bucket.take());
     config.bucket_endpoint = args.bucket_endpoint.clone().or(config.bucket_endpoint.take());
+    args.wal.apply(config);
     config.archive |= args.archive;
     config.zone = args.zone.clone().or(config.zone.take());
     config.listen_internal = args.listen_internal.clone().or(config.listen_internal.take());

@@ -6,6 +6,7 @@ use crate::arguments::position::now_ms;
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags, counted};
 use crate::output::progress::Progress;
+use crate::output::terminal::say;
 use bytesize::ByteSize;
 use ottla_broker::host::{PastState, RestorePoint, Timeline, import_data_objects, replay};
 use ottla_core::Shard;
@@ -103,6 +104,9 @@ impl RestoreCommand {
         let advance = |bytes| progress.advance(bytes);
         let restore =
             Restore::replay(&client, target.clone(), &advance, &mut |item| replay(&mut shard, &item))?;
+        if restore.has_lost_its_end() {
+            say("the WAL has lost acknowledged writes; the folder gets the state before them");
+        }
         let runs = (!self.resume).then(|| shard.partitions().runs().map(|(run, _)| run).collect());
         let objects = restore.data_objects(&Vec::from_iter(shard.partitions().objects()))?;
         restore.copy(&|from, to| shard.partitions().needs_log(from, to), runs.as_ref())?;

@@ -2,10 +2,11 @@
 
 use super::bucket::client;
 use crate::arguments::position::{parse_time, time_text};
+use crate::arguments::wal::WalFlags;
 use crate::failure::Failure;
 use ottla_broker::host::{RestorePoint, TimelineError};
 use ottla_bucket::Client;
-use ottla_store::{DiskMedium, HistoryReader};
+use ottla_store::{DiskMedium, HistoryReader, WalAccess};
 use ottla_types::Millis;
 use std::path::Path;
 use std::sync::Arc;
@@ -18,6 +19,8 @@ pub(super) struct Source {
     /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
+    #[command(flatten)]
+    wal: WalFlags,
 }
 
 impl Source {
@@ -26,7 +29,8 @@ impl Source {
     }
 
     pub(super) fn client(&self) -> Result<Client, Failure> {
-        client(&self.place, self.bucket_endpoint.as_deref())
+        let endpoint = self.bucket_endpoint.as_deref();
+        self.wal.attach(&client(&self.place, endpoint)?, endpoint, WalAccess::Read)
     }
 
     /// The broker of a folder frees no space until the reader is dropped.

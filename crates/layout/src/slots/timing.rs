@@ -3,22 +3,50 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const LEASE: Duration = Duration::from_secs(2);
-/// How long after reading the last slot a follower may claim. The leader's lease has then ended, even if the rates of
-/// the two clocks differ by a tenth (C-17).
-pub const TAKEOVER_AFTER: Duration = Duration::from_millis(2200);
+/// The times on which all nodes of a cluster agree. They follow from the store of the slots.
+#[derive(Clone, Copy, Debug)]
+pub struct Timing {
+    lease: Duration,
+    /// How long after reading the last slot a follower may claim. The leader's lease has then ended, even if the rates
+    /// of the two clocks differ by a tenth (C-17).
+    pub takeover_after: Duration,
+    /// The longest pause of an idle leader that keeps its lease.
+    pub max_heartbeat: Duration,
+}
+
+impl Timing {
+    /// Each heartbeat costs money.
+    pub const BUCKET: Timing = Timing::of_millis(2000, 1500);
+    /// Heartbeats are free and fast.
+    pub const DATABASE: Timing = Timing::of_millis(700, 200);
+
+    const fn of_millis(lease: u64, max_heartbeat: u64) -> Timing {
+        Timing {
+            lease: Duration::from_millis(lease),
+            takeover_after: Duration::from_millis(lease + lease / 10),
+            max_heartbeat: Duration::from_millis(max_heartbeat),
+        }
+    }
+}
+
 const PUT_BURST: u32 = 20;
 
 /// The time during which no other node can lead. It is measured from the first attempt of the last slot in the durable
 /// prefix, because no follower can have read that slot earlier (C-16).
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Lease {
+    length: Duration,
     expires: Duration,
     /// By position: the time of the first attempt, and whether the slot is written.
     in_flight: BTreeMap<u64, (Duration, bool)>,
 }
 
 impl Lease {
+    /// It does not hold before the first slot is written.
+    pub fn new(timing: Timing) -> Lease {
+        Lease { length: timing.lease, expires: Duration::ZERO, in_flight: BTreeMap::new() }
+    }
+
     /// Call this before the first attempt for a slot.
     pub fn begin(&mut self, position: u64, now: Duration) {
         self.in_flight.insert(position, (now, false));
@@ -28,7 +56,7 @@ impl Lease {
     pub fn finish(&mut self, position: u64) {
         self.in_flight.entry(position).and_modify(|(_, is_written)| *is_written = true);
         while let Some(first) = self.in_flight.first_entry().filter(|first| first.get().1) {
-            self.expires = first.remove().0 + LEASE;
+            self.expires = first.remove().0 + self.length;
         }
     }
 
@@ -76,7 +104,7 @@ mod tests {
 
     #[test]
     fn c_06_c_16_the_lease_follows_the_first_attempts_of_the_durable_prefix() {
-        let mut lease = Lease::default();
+        let mut lease = Lease::new(Timing::BUCKET);
         lease.begin(1, 100 * MS);
         lease.begin(2, 500 * MS);
         lease.finish(2);

@@ -38,6 +38,12 @@ impl Config {
             Config::check_path(folder)
                 .map_err(|why| BadConfig::new(origin, format!("'{}': {why}", folder.display())))?;
         }
+        if let Some(url) = &self.wal {
+            ottla_bucket::WalKind::of(url).map_err(|why| BadConfig::new("--wal", why))?;
+            if !self.is_cluster() {
+                return Err(BadConfig::new("--wal", "it needs --bucket, and cannot be used with --archive"));
+            }
+        }
         match (&self.storage, &self.bucket, source) {
             (_, None, _) if self.archive => Err(BadConfig::new("--archive", "it needs --bucket")),
             (Storage::Memory, Some(_), _) => {

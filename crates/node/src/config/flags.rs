@@ -133,6 +133,20 @@ pub const FLAG_KEYS: &[FlagKey] = &[
         field!(bucket_endpoint, show_optional, parse_optional),
     ),
     flag(
+        "wal",
+        "ottla.wal",
+        Kind::Text,
+        "a fast store for the newest part of the log in a bucket: postgres://USER@HOST/DATABASE, or a second bucket",
+        field!(wal, show_optional, parse_wal),
+    ),
+    flag(
+        "wal-endpoint",
+        "ottla.wal.endpoint",
+        Kind::Text,
+        "the URL of the store of that second bucket; without it that of the first",
+        field!(wal_endpoint, show_optional, parse_optional),
+    ),
+    flag(
         "archive",
         "ottla.archive",
         Kind::Boolean,
@@ -261,6 +275,13 @@ fn parse<T: std::str::FromStr<Err: ToString>>(text: &str) -> Result<T, String> {
 
 fn parse_optional<T: std::str::FromStr<Err: ToString>>(text: &str) -> Result<Option<T>, String> {
     (!text.is_empty()).then(|| parse(text)).transpose()
+}
+
+fn parse_wal(text: &str) -> Result<Option<String>, String> {
+    if !text.is_empty() {
+        ottla_bucket::WalKind::of(text)?;
+    }
+    parse_optional(text)
 }
 
 fn parse_boolean(text: &str) -> Result<bool, String> {

@@ -1,26 +1,28 @@
-//! Connects to the bucket of a configuration, and probes it (C-34).
+//! Connects to the bucket and the WAL of a configuration, and probes them (C-34).
 
+use super::{Environment, random};
 use crate::config::{BadConfig, Config};
 use crate::error::StartError;
-use ottla_bucket::{Client, Probe};
+use ottla_bucket::{BucketWal, Client, Probe, WalKind, WalStore};
 use ottla_core::config::Settings;
-use ottla_store::BucketOptions;
+use ottla_store::{BucketOptions, OpenError, WalAccess, attach_wal};
 use std::io;
 
 const LOG_TARGET: &str = "ottla::storage::bucket";
 
 /// The caller sets the nonce.
-pub(super) fn connect(url: &str, config: &Config, settings: &Settings) -> Result<BucketOptions, StartError> {
-    let client = client(url, config.bucket_endpoint.as_deref())
-        .map_err(|error| BadConfig::new("--bucket", error.to_string()))?;
-    let properties = Probe::SHORT
-        .run(&client, &[])
-        .map_err(|source| StartError::Bucket { url: url.to_owned(), source })?;
-    if properties.keeps_versions {
-        tracing::warn!(
-            target: LOG_TARGET,
-            "the bucket has versioning, so deleted objects continue to cost money"
-        );
+pub(super) fn connect(
+    url: &str,
+    config: &Config,
+    settings: &Settings,
+    environment: &Environment,
+) -> Result<BucketOptions, StartError> {
+    let client = match environment.with_wal.get() {
+        Some(client) => client.clone(),
+        None => client_with_wal(url, config)?,
+    };
+    if client.bucket.has_wal() {
+        environment.with_wal.get_or_init(|| client.clone());
     }
     let io = &settings.io;
     Ok(BucketOptions {
@@ -31,6 +33,59 @@ pub(super) fn connect(url: &str, config: &Config, settings: &Settings) -> Result
         delete_delay: io.bucket_delete_delay,
         cache_bytes: io.cluster_cache_bytes,
     })
+}
+
+fn client_with_wal(url: &str, config: &Config) -> Result<Client, StartError> {
+    let endpoint = config.bucket_endpoint.as_deref();
+    let wal_endpoint = config.wal_endpoint.as_deref().or(endpoint);
+    let wal = config.wal.as_ref().map(|url| connect_wal(url, wal_endpoint, true)).transpose()?;
+    let bucket = probed_client("--bucket", url, endpoint, true)?;
+    let access = WalAccess::Write { new_id: u64::from_le_bytes(random()?) };
+    attach_wal(&bucket, wal.as_deref(), access).map_err(|error| match error {
+        OpenError::Bucket(error) => StartError::Bucket { url: url.to_owned(), source: error.into() },
+        error => StartError::Data { place: url.to_owned(), source: error.into() },
+    })
+}
+
+/// A second bucket is probed if the caller `may_write`. PostgreSQL is probed whenever its primary is looked for.
+///
+/// # Errors
+/// The URL is wrong, or the bucket fails the probe.
+pub fn connect_wal(
+    url: &str,
+    endpoint: Option<&str>,
+    may_write: bool,
+) -> Result<Box<dyn WalStore>, StartError> {
+    match WalKind::of(url).map_err(|why| BadConfig::new("--wal", why))? {
+        WalKind::Bucket => Ok(Box::new(BucketWal(probed_client("--wal", url, endpoint, may_write)?.bucket))),
+        WalKind::Postgres => Ok(postgres(url).map_err(|error| BadConfig::new("--wal", error.to_string()))?),
+    }
+}
+
+#[cfg(feature = "postgres")]
+fn postgres(url: &str) -> io::Result<Box<dyn WalStore>> {
+    Ok(Box::new(ottla_bucket::PostgresWal::new(url)?))
+}
+
+#[cfg(not(feature = "postgres"))]
+fn postgres(_url: &str) -> io::Result<Box<dyn WalStore>> {
+    Err(io::Error::other("it needs the cargo feature `postgres`"))
+}
+
+fn probed_client(
+    flag: &str,
+    url: &str,
+    endpoint: Option<&str>,
+    may_write: bool,
+) -> Result<Client, StartError> {
+    let client = client(url, endpoint).map_err(|error| BadConfig::new(flag, error.to_string()))?;
+    let probe = || {
+        Probe::SHORT.run(&client, &[]).map_err(|source| StartError::Bucket { url: url.to_owned(), source })
+    };
+    if may_write && probe()?.keeps_versions {
+        tracing::warn!(target: LOG_TARGET, url, "the bucket has versioning, so deleted objects continue to cost money");
+    }
+    Ok(client)
 }
 
 #[cfg(feature = "s3")]

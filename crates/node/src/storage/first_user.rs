@@ -115,11 +115,12 @@ fn block_on<T: Send>(work: impl Future<Output = T> + Send) -> Option<T> {
 fn advice(config: &Config, mechanism: &str) -> String {
     let endpoint =
         config.bucket_endpoint.as_ref().map_or_else(String::new, |url| format!(" --bucket-endpoint {url}"));
+    let wal = config.wal.as_ref().map_or_else(String::new, |url| format!(" --wal '{url}'"));
     let (stopped, place) = match (&config.storage, &config.bucket) {
         (Storage::Memory, _) => {
             return "add one with `ottla user add` through another listener, or enable PLAIN too".to_owned();
         }
-        (_, Some(url)) if !config.archive => ("all nodes", format!("--bucket {url}{endpoint}")),
+        (_, Some(url)) if !config.archive => ("all nodes", format!("--bucket {url}{endpoint}{wal}")),
         (Storage::Folder(folder), Some(url)) => {
             ("the broker", format!("--data {} --archive --bucket {url}{endpoint}", folder.display()))
         }

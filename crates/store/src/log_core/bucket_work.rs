@@ -39,6 +39,10 @@ impl LogCore {
     /// Returns whether objects were deleted: more may be due then.
     pub(crate) fn work_on_bucket(&self) -> bool {
         let Some(epoch) = self.remote.as_ref().map(Remote::epoch) else { return false };
+        // The WAL may be failing over, and this node may not live to check the new primary.
+        if self.slot_store().is_some_and(|store| !store.holds_lease()) {
+            self.note_reached();
+        }
         let work = || {
             let due = epoch.due_deletions();
             // The archive must have the records that released these objects before it loses the objects.
@@ -53,6 +57,11 @@ impl LogCore {
             tracing::warn!(%error, "background work on the bucket has failed");
             false
         })
+    }
+
+    /// With a WAL: notes the durable end of the log in the bucket.
+    pub(crate) fn note_reached(&self) {
+        self.slot_store().iter().for_each(|store| store.epoch.note_reached(self.durable()));
     }
 
     /// Copies everything that is durable to the archive, if there is one.

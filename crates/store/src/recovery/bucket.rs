@@ -9,10 +9,10 @@ use crate::error::OpenError;
 use crate::names::Listing;
 use crate::options::{BucketOptions, Callbacks, Options};
 use crate::reader::LogReader;
-use crate::remote::{BucketBlobs, BucketIdentity, Epoch, Remote, SlotStore, Usage};
+use crate::remote::{BucketBlobs, BucketIdentity, Epoch, NextSlot, Remote, SlotStore, Usage, note_reached};
 use crate::stats::LogStats;
 use ottla_layout::Identity;
-use ottla_layout::slots::{Event, Slot, SlotObject, TAKEOVER_AFTER};
+use ottla_layout::slots::{Event, Slot, SlotObject};
 use ottla_types::LogPosition;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,6 +21,8 @@ use std::time::Duration;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A follower confirms the end of the log this long before it may claim, so that the claim takes one request.
 const CONFIRM_AHEAD: Duration = Duration::from_millis(400);
+/// With the time of a takeover, it covers the longest pause between two attempts of the leader.
+const OUTAGE_GRACE: Duration = Duration::from_secs(1);
 
 /// Reads the log that another node writes to a bucket, and claims it when that node has become silent.
 pub struct LogFollower {
@@ -35,6 +37,9 @@ pub struct LogFollower {
     /// A slot that no lost object can have occupied, so a claim of it needs no further check.
     confirmed_end: Option<Slot>,
     may_claim: bool,
+    has_session: bool,
+    /// The last slot for which the leader got more time.
+    excused: Option<Slot>,
     /// The position of the last seal that was read, or 0.
     epoch_start: LogPosition,
     /// Exists from the first call of [`LogFollower::reader`].
@@ -83,6 +88,8 @@ impl LogFollower {
             last_at_end: None,
             confirmed_end: None,
             may_claim: true,
+            has_session: false,
+            excused: None,
             epoch_start: LogPosition(0),
             replica: None,
         })
@@ -91,15 +98,25 @@ impl LogFollower {
     /// Reads the next slot and passes its records to `replay`. All of them are durable (C-20). If the slot is free and
     /// the leader's lease has ended, tries to seal it (C-17). After an error, discard the state that `replay` built.
     pub fn read_next(&mut self, replay: &mut dyn FnMut(ReplayItem)) -> Result<FollowStep, OpenError> {
+        self.step(replay).inspect_err(|error| {
+            if let OpenError::Lost(_) = error {
+                note_reached(&self.bucket.client, self.end().0.max(self.scan.reported.unwrap_or(0)));
+            }
+        })
+    }
+
+    fn step(&mut self, replay: &mut dyn FnMut(ReplayItem)) -> Result<FollowStep, OpenError> {
         loop {
             let slot = self.scan.follower.slot();
             if self.may_claim && self.confirmed_end == Some(slot) && self.time_until_claim().is_zero() {
                 self.scan.follower.claim(self.bucket.nonce.wrapping_add(slot.position));
             }
+            let begun = self.bucket.client.clock.now();
             let event = self.scan.next_event(&mut |item| {
                 self.replica.iter().for_each(|replica| replica.add_objects_of(&item));
                 replay(item);
             })?;
+            self.excuse_outage(slot, begun);
             match event {
                 Event::Absent
                     if self.confirmed_end != Some(slot) && self.time_until_claim() <= CONFIRM_AHEAD =>
@@ -118,6 +135,23 @@ impl LogFollower {
         }
     }
 
+    /// A database that has kept this node waiting has kept the leader waiting too. The leader gets the time to find it
+    /// again, once for each slot, so that a failover does not also cut the connections of clients.
+    fn excuse_outage(&mut self, slot: Slot, begun: Duration) {
+        let now = self.bucket.client.clock.now();
+        let was_slow = now > begun + self.bucket.timing().max_heartbeat;
+        let has_session = self.has_session && self.bucket.client.bucket.has_database();
+        if was_slow && has_session && self.excused.replace(slot) != Some(slot) {
+            self.last_slot_read = now + OUTAGE_GRACE;
+        }
+    }
+
+    /// Takes the durable end that the leader has reported last. None without a session.
+    pub fn set_reported(&mut self, end: Option<LogPosition>) {
+        self.has_session = end.is_some();
+        self.scan.reported = self.scan.reported.max(end.map(|end| end.0));
+    }
+
     /// While this is false, [`LogFollower::read_next`] only reads. It is true at first.
     pub fn set_may_claim(&mut self, may_claim: bool) {
         self.may_claim = may_claim;
@@ -130,7 +164,9 @@ impl LogFollower {
             (Event::NewEpoch, _) => {
                 self.epoch_start = self.end();
                 // The leader has resigned a moment ago, so the store cannot have lost a later object yet.
-                let is_recent = self.last_at_end.is_some_and(|at| self.last_slot_read < at + TAKEOVER_AFTER);
+                let is_recent = self
+                    .last_at_end
+                    .is_some_and(|at| self.last_slot_read < at + self.bucket.timing().takeover_after);
                 let has_resigned = !self.scan.follower.has_leader();
                 self.confirmed_end = (is_recent && has_resigned).then(|| self.scan.follower.slot());
             }
@@ -165,7 +201,8 @@ impl LogFollower {
         if !self.scan.follower.has_leader() {
             return Duration::ZERO;
         }
-        (self.last_slot_read + TAKEOVER_AFTER).saturating_sub(self.bucket.client.clock.now())
+        (self.last_slot_read + self.bucket.timing().takeover_after)
+            .saturating_sub(self.bucket.client.clock.now())
     }
 
     /// Call this when the leader has reported that the log ends here. The follower then lists no slots to read ahead.
@@ -175,10 +212,23 @@ impl LogFollower {
     }
 
     /// Call this with the result of the leader's [`LogReader::slots_from`]. The follower reads those in parallel.
-    pub fn set_next_slots(&mut self, slots: &[(u64, u64)]) {
+    /// Only the leader of the current epoch can name a durable slot that was not read yet.
+    pub fn set_next_slots(&mut self, slots: Vec<NextSlot>) {
+        if slots.is_empty() {
+            return;
+        }
         let next = self.scan.follower.slot();
-        let object = |&(position, size): &(u64, u64)| SlotObject { slot: Slot { position, ..next }, size };
-        self.scan.reader.set_next_slots(slots.iter().map(object));
+        let mut to_download = Vec::new();
+        for NextSlot { position, size, content } in
+            slots.into_iter().filter(|slot| slot.position >= next.position)
+        {
+            let slot = Slot { position, ..next };
+            match content {
+                Some(content) => self.scan.reader.add_received(slot, content),
+                None => to_download.push(SlotObject { slot, size }),
+            }
+        }
+        self.scan.reader.set_next_slots(to_download.into_iter());
     }
 
     /// A reader of the batches that were replayed so far, and of all later ones.

@@ -6,11 +6,12 @@ use super::slot_reader::SlotReader;
 use crate::blob::BlobStore;
 use crate::error::OpenError;
 use crate::names::Listing;
-use crate::remote::{BucketBlobs, BucketIdentity, Usage, execute, list_slots};
+use crate::remote::{BucketBlobs, BucketIdentity, Usage, execute, list_slots, read_reached};
 use crate::snapshot::{SnapshotSearch, find_newest};
-use ottla_bucket::Client;
+use ottla_bucket::{Client, LostWrites};
 use ottla_layout::slots::{
-    Event, Follower, LOG_FOLDER, MAX_IN_FLIGHT, Request, Response, Slot, SlotError, SlotObject, groups_of,
+    Event, Fence, Follower, LOG_FOLDER, MAX_IN_FLIGHT, Request, Response, Slot, SlotError, SlotObject,
+    groups_of,
 };
 use ottla_layout::{GROUP_HEADER, Identity, peek_group};
 
@@ -27,6 +28,8 @@ pub(crate) struct BucketScan {
     pub(crate) snapshot: Option<u64>,
     /// The snapshots show that the log reaches this position.
     proven: u64,
+    /// A leader has reported that the log reaches this position. None if the scan takes what a WAL still has.
+    pub(super) reported: Option<u64>,
     pub(crate) records: u64,
     /// The position and the checksum of the last group.
     pub(crate) last_group: Option<(u64, u32)>,
@@ -34,16 +37,42 @@ pub(crate) struct BucketScan {
 }
 
 impl BucketScan {
-    pub(crate) fn new(
+    pub(crate) fn new(client: &Client, found: BucketIdentity) -> Result<BucketScan, OpenError> {
+        BucketScan::with_snapshots_up_to(client, found, &BucketBlobs::load(client, None)?, u64::MAX)
+    }
+
+    /// Also reads a log whose WAL has lost its end. Returns the position that the log is known to have reached.
+    pub(crate) fn of_remainder(
+        client: &Client,
+        found: BucketIdentity,
+    ) -> Result<(BucketScan, u64), OpenError> {
+        if !client.bucket.has_wal() {
+            return Ok((BucketScan::new(client, found)?, 0));
+        }
+        let blobs = BucketBlobs::load(client, None)?;
+        let reached =
+            read_reached(client)?.max(Listing::of(blobs.list()?).snapshots.last().copied().unwrap_or(0));
+        let groups = list_slots(client, LOG_FOLDER, "")?.into_iter().rfind(|object| !object.is_seal());
+        let end = groups.map_or(0, |last| last.end(found.identity.geometry));
+        Ok((
+            BucketScan { reported: None, ..BucketScan::with_snapshots_up_to(client, found, &blobs, end)? },
+            reached,
+        ))
+    }
+
+    fn with_snapshots_up_to(
         client: &Client,
         BucketIdentity { identity, usage }: BucketIdentity,
+        blobs: &BucketBlobs,
+        end: u64,
     ) -> Result<BucketScan, OpenError> {
-        let blobs = BucketBlobs::load(client, None)?;
-        let positions = Listing::of(blobs.list()?).snapshots;
-        let snapshots = find_newest(&blobs, &identity, positions.iter().copied())?;
+        let (positions, later): (Vec<u64>, Vec<u64>) =
+            Listing::of(blobs.list()?).snapshots.iter().partition(|position| **position <= end);
+        let snapshots = find_newest(blobs, &identity, positions.iter().copied())?;
         let last_piece = snapshots.newest.as_ref().map(|pieces| pieces.last);
         let snapshot = snapshots.newest.as_ref().map(|pieces| pieces.first);
-        let damaged: Vec<u64> = snapshots.skipped.iter().map(|skipped| skipped.position).collect();
+        let damaged: Vec<u64> =
+            snapshots.skipped.iter().map(|skipped| skipped.position).chain(later).collect();
         let start =
             snapshot.and_then(|position| Some(Slot { claim: blobs.claim_of_snapshot(position)?, position }));
         let listed = match start {
@@ -57,6 +86,7 @@ impl BucketScan {
             snapshot,
             proven: last_piece.max(positions.last().copied()).unwrap_or(0),
             snapshots,
+            reported: Some(0),
             records: 0,
             last_group: None,
             reader: SlotReader::new(client, damaged, listed),
@@ -69,6 +99,12 @@ impl BucketScan {
         let mut backoff = client.backoff();
         let event = loop {
             let response = self.reader.send(&self.follower.request())?;
+            if matches!(&response, Response::Object(bytes) if Fence::decode(bytes).is_some()) {
+                return Err(OpenError::Refused(
+                    "the log continues in another store: check --wal, or finish `ottla wal add` or `ottla wal remove` by \
+                     running it again",
+                ));
+            }
             let was_absent = response == Response::Absent;
             match self.follower.handle(response).map_err(damaged)? {
                 Some(event) => break event,
@@ -121,18 +157,19 @@ impl BucketScan {
                 later.len() >= MAX_IN_FLIGHT || (is_durable && self.usage == Usage::Log)
             }
         };
+        let reached = match self.reported {
+            Some(reported) => reported.max(read_reached(&self.client)?),
+            None => 0,
+        };
         // The leader may have written the slot meanwhile, and may even have deleted it again.
-        if !(was_written || end.position < self.proven)
+        if !(was_written || end.position < self.proven.max(reached))
             || self.reader.send(&Request::Read(end))? != Response::Absent
         {
             return Ok(());
         }
         match self.reader.send(&Request::ListSnapshots)? {
             Response::NewestSnapshot(position) if position > end.position => Err(OpenError::Outdated),
-            _ => Err(OpenError::Missing {
-                file: end.key(),
-                why: "later objects show that the log continued there".to_owned(),
-            }),
+            _ => Err(missing(&self.client, end.key(), "later objects show that the log continued there")),
         }
     }
 
@@ -187,10 +224,18 @@ fn list_from_snapshot(
     if newest != Response::NewestSnapshot(snapshot.position) {
         return Err(OpenError::Outdated);
     }
-    Err(OpenError::Missing {
-        file: format!("the object before {}", snapshot.key()),
-        why: "the newest snapshot is replayed from it".to_owned(),
-    })
+    Err(missing(
+        client,
+        format!("the object before {}", snapshot.key()),
+        "the newest snapshot is replayed from it",
+    ))
+}
+
+fn missing(client: &Client, key: String, why: &str) -> OpenError {
+    if client.bucket.has_database() {
+        return OpenError::Lost(LostWrites { key });
+    }
+    OpenError::Missing { file: key, why: why.to_owned() }
 }
 
 fn damaged(error: SlotError) -> OpenError {

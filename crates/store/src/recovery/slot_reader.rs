@@ -3,7 +3,7 @@
 
 use crate::remote::{execute, list_slots};
 use bytes::Bytes;
-use ottla_bucket::Client;
+use ottla_bucket::{Client, Object, ObjectRead};
 use ottla_layout::slots::{LOG_FOLDER, Request, Response, Slot, SlotObject};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -71,6 +71,12 @@ impl SlotReader {
         self.slots_in_a_row = 0;
     }
 
+    /// Takes durable groups from the leader in the place of a download.
+    pub(super) fn add_received(&mut self, slot: Slot, content: Bytes) {
+        self.client.bucket.note_durable(Object { key: slot.key(), size: content.len() as u64 });
+        self.prefetched.insert(slot, content);
+    }
+
     pub(super) fn send(&mut self, request: &Request) -> io::Result<Response> {
         let follows_prefetched = std::mem::take(&mut self.was_prefetched);
         match request {
@@ -124,8 +130,8 @@ impl SlotReader {
             bytes <= PREFETCH_BYTES
         });
         let slots: Vec<Slot> = next.map(|object| object.slot).collect();
-        let get = |slot: &Slot| self.client.retry(|bucket| bucket.get(&slot.key(), None));
-        let found = self.client.in_parallel(&slots, get)?;
+        let reads = Vec::from_iter(slots.iter().map(|slot| ObjectRead { key: slot.key(), range: None }));
+        let found = self.client.get_all(&reads)?;
         self.prefetched =
             slots.into_iter().zip(found).filter_map(|(slot, bytes)| Some((slot, bytes?))).collect();
         self.snapshots_after_prefetch = None;

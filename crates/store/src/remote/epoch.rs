@@ -1,27 +1,43 @@
 //! An epoch that this node leads: writes slots, finds the objects of log positions, and deletes objects. A replica
 //! uses it only to find objects.
 
+use super::reached::note_reached;
 use super::requests::{execute, list_slots};
 use crate::error::LogFailure;
 use crate::options::BucketOptions;
+use crate::recent::RecentGroups;
 use bytes::Bytes;
-use ottla_bucket::Client;
-use ottla_layout::Identity;
+use ottla_bucket::{Client, LostWrites, ObjectRead};
 use ottla_layout::data_object::{DATA_FOLDER, parse_key};
 use ottla_layout::slots::{
     Inventory, LOG_FOLDER, Response, Seal, Slot, SlotObject, SlotWriter, WriteOutcome,
 };
+use ottla_layout::{Identity, peek_group};
 use ottla_sync::Mutex;
 use ottla_types::NeededObjects;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 pub(crate) const RUNS_PER_EPOCH: u64 = 1_000_000_000;
-const MAX_KEYS_PER_DELETE: usize = 1000;
+pub(crate) const MAX_KEYS_PER_DELETE: usize = 1000;
 const MAX_NAMED_SLOTS: usize = 32;
+/// With a WAL, a leader sends this many slots to a replica at once, and none after this many bytes.
+const MAX_SENT_SLOTS: usize = 1024;
+const MAX_SENT_BYTES: u64 = 8 << 20;
+
+/// A slot that a leader names to a replica.
+#[derive(Clone, Debug)]
+pub struct NextSlot {
+    /// The position in its key.
+    pub position: u64,
+    /// In bytes.
+    pub size: u64,
+    /// With a WAL: its content, if it is durable and in memory.
+    pub content: Option<Bytes>,
+}
 
 pub(crate) struct Epoch {
     pub(crate) client: Client,
@@ -39,6 +55,8 @@ pub(crate) struct Epoch {
     /// The data objects that the next sweep keeps; none if no sweep is due.
     next_sweep: Mutex<Option<NeededObjects>>,
     is_deposed: AtomicBool,
+    /// The highest position of [`Epoch::note_reached`].
+    noted: AtomicU64,
 }
 
 /// Why a slot was not written.
@@ -65,6 +83,7 @@ impl Epoch {
             deletions: Mutex::default(),
             next_sweep: Mutex::default(),
             is_deposed: false.into(),
+            noted: 0.into(),
         }
     }
 
@@ -83,7 +102,15 @@ impl Epoch {
 
     /// Writes groups to a slot.
     pub(crate) fn write(&self, slot: Slot, bytes: &Bytes) -> Result<(), WriteError> {
-        let error = match self.create(slot, bytes.clone())? {
+        let failure = |error: String| LogFailure { file: slot.key(), doing: "writing", error }.into();
+        let outcome = match self.create(slot, bytes.clone()) {
+            Err(error) if LostWrites::of(&error).is_some() => {
+                self.note_reached(peek_group(bytes).map_or(0, |header| header.durable));
+                return Err(failure(error.to_string()));
+            }
+            outcome => outcome?,
+        };
+        let error = match outcome {
             WriteOutcome::Written => {
                 self.add([SlotObject { slot, size: bytes.len() as u64 }]);
                 return Ok(());
@@ -96,7 +123,14 @@ impl Epoch {
                 "the slot has bytes that this node did not write; `ottla bucket probe` checks the store"
             }
         };
-        Err(LogFailure { file: slot.key(), doing: "writing", error: error.to_owned() }.into())
+        Err(failure(error.to_owned()))
+    }
+
+    /// With a WAL: notes in the bucket that the log is durable up to a position.
+    pub(crate) fn note_reached(&self, position: u64) {
+        if self.client.bucket.has_wal() && self.noted.fetch_max(position, SeqCst) < position {
+            note_reached(&self.client, position);
+        }
     }
 
     /// Seals the epoch, so that a successor need not wait (C-14). All slots before `position` must be written.
@@ -148,19 +182,18 @@ impl Epoch {
         if position < self.first.position {
             self.list_earlier_epochs()?;
         }
-        let pieces = self.locate(position..position + buf.len() as u64)?;
-        let found = self
-            .client
-            .in_parallel(&pieces, |(_, slot, range)| self.client.read(&slot.key(), Some(range.clone())))?;
+        let (starts, reads): (Vec<_>, Vec<_>) =
+            self.locate(position..position + buf.len() as u64)?.into_iter().unzip();
+        let found = self.client.read_all(&reads)?;
         buf.fill(0);
-        for ((start, ..), bytes) in pieces.iter().zip(found) {
+        for (start, bytes) in starts.iter().zip(found) {
             buf[(start - position) as usize..][..bytes.len()].copy_from_slice(&bytes);
         }
         Ok(())
     }
 
     /// The ranges of objects that hold a range of the log, each with its log position.
-    fn locate(&self, range: Range<u64>) -> io::Result<Vec<(u64, Slot, Range<u64>)>> {
+    fn locate(&self, range: Range<u64>) -> io::Result<Vec<(u64, ObjectRead)>> {
         let index = self.index.lock();
         let mut position = range.start;
         let mut pieces = Vec::new();
@@ -177,17 +210,26 @@ impl Epoch {
             };
             let (start, object) = holder.ok_or_else(missing)?;
             let inside = position - start..object.size.min(range.end - start);
-            pieces.extend((!inside.is_empty()).then_some((position, object.slot, inside)));
+            if !inside.is_empty() {
+                pieces.push((position, ObjectRead { key: object.slot.key(), range: Some(inside) }));
+            }
             position = object.end(self.identity.geometry);
         }
         Ok(pieces)
     }
 
-    /// The position and the size of the next slots of this epoch.
-    pub(crate) fn slots_from(&self, position: u64) -> Vec<(u64, u64)> {
+    /// The slots of this epoch from the start of `unread` on. The log is durable up to its end.
+    pub(crate) fn slots_from(&self, unread: Range<u64>, recent: &RecentGroups) -> Vec<NextSlot> {
+        let has_wal = self.client.bucket.has_wal();
+        let mut room = if has_wal { MAX_SENT_BYTES } else { 0 };
         let index = self.index.lock();
-        let slots = index.range(position.max(self.first.position)..).take(MAX_NAMED_SLOTS);
-        slots.map(|(_, object)| (object.slot.position, object.size)).collect()
+        let slots = index.range(unread.start.max(self.first.position)..).map(|(start, object)| {
+            let is_sent = room > 0 && *start < unread.end;
+            room = room.saturating_sub(object.size);
+            let content = is_sent.then(|| recent.get(*start, object.size as usize)).flatten();
+            NextSlot { position: object.slot.position, size: object.size, content }
+        });
+        slots.take(if has_wal { MAX_SENT_SLOTS } else { MAX_NAMED_SLOTS }).collect()
     }
 
     /// The segments that are known to have objects, in order.

@@ -52,7 +52,7 @@ impl SlotStore {
         let progress = Progress {
             next_slot: epoch.first.position,
             last_submit: Duration::ZERO,
-            lease: Lease::default(),
+            lease: Lease::new(options.timing()),
             budget: PutBudget::new(options.puts_per_second),
         };
         SlotStore {
@@ -62,7 +62,7 @@ impl SlotStore {
                 options.cache_bytes,
             )),
             epoch,
-            heartbeat: options.heartbeat,
+            heartbeat: options.heartbeat.map(|pause| pause.min(options.timing().max_heartbeat)),
             has_threads,
             stats,
             progress: Mutex::new(progress),

@@ -2,6 +2,7 @@
 
 use super::schemas::SchemaFlags;
 use super::verify::Verification;
+use crate::arguments::wal::WalFlags;
 use crate::connection::security::SecurityFlags;
 use crate::connection::{ClusterAccess, DEFAULT_TIMEOUT_SECONDS, bootstrap};
 use crate::failure::Failure;
@@ -31,6 +32,8 @@ pub(crate) struct ImportKafka {
     /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
+    #[command(flatten)]
+    wal: WalFlags,
     /// The bucket is the archive of the data folder, as for `ottla serve`.
     #[arg(long, requires_all = ["data", "bucket"])]
     archive: bool,
@@ -91,13 +94,22 @@ impl ImportKafka {
             config.set("--set", name.trim(), value).map_err(wrong)?;
         }
         if self.dry_run {
-            return Ok(Config { storage: Storage::Memory, bucket: None, archive: false, ..config });
+            return Ok(Config {
+                storage: Storage::Memory,
+                bucket: None,
+                wal: None,
+                archive: false,
+                ..config
+            });
         }
         if let Some(folder) = &self.data {
             config.set_folder("--data", folder.clone());
         }
         config.bucket.clone_from(&self.bucket);
         config.bucket_endpoint = self.bucket_endpoint.clone().or(config.bucket_endpoint);
+        if self.bucket.is_some() {
+            self.wal.apply(&mut config);
+        }
         config.archive = self.archive;
         config.check_storage().map_err(wrong)?;
         Ok(config)
@@ -107,7 +119,7 @@ impl ImportKafka {
     pub(super) fn serve_command(&self) -> String {
         let mut words = vec!["ottla serve".to_owned()];
         words.extend(self.data.iter().map(|folder| format!("--data {}", folder.display())));
-        words.extend(self.bucket.iter().map(|bucket| format!("--bucket {bucket}")));
+        words.extend(self.bucket.iter().map(|bucket| format!("--bucket {bucket}{}", self.wal.text())));
         words.extend(self.archive.then(|| "--archive".to_owned()));
         words.join(" ")
     }

@@ -1,0 +1,170 @@
+//! Sends each request of a namespace to the tables that have its keys.
+
+use super::connection::{Parameter, explain};
+use super::pool::{Lane, Pool};
+use super::primary;
+use super::sql::{HIGHEST_DELETED, Namespace, span_of};
+use crate::bucket::{Creation, Object, ObjectRead};
+use crate::wal::database::{Barrier, Commit, Database, ServerId};
+use bytes::Bytes;
+use ottla_sync::Mutex;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+/// The largest value of PostgreSQL, in bytes.
+const MAX_VALUE: u64 = 1 << 30;
+
+#[derive(Debug)]
+pub(super) struct Rows {
+    pool: Arc<Pool>,
+    namespace: Namespace,
+    /// The highest span whose table this process has made sure of.
+    newest_span: Mutex<Option<u64>>,
+}
+
+impl Rows {
+    pub(super) fn new(pool: Arc<Pool>, namespace: Namespace) -> Rows {
+        Rows { pool, namespace, newest_span: Mutex::default() }
+    }
+
+    /// A row of the main table as text. None if there is no such table or row.
+    pub(super) fn note(&self, server: ServerId, key: &str) -> io::Result<Option<String>> {
+        let read = ObjectRead { key: key.to_owned(), range: None };
+        let found = self.select_in(server, None, &[read], Barrier::Without)?;
+        Ok(found.and_then(|mut found| found.pop()?).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+    }
+
+    /// None if the table does not exist.
+    fn query(&self, sql: &str, parameters: &[Parameter<'_>]) -> io::Result<Option<Vec<Row>>> {
+        let commit = self.pool.with(Lane::Others, |connection| connection.query(sql, parameters))?;
+        commit.map(Commit::replicated).transpose()
+    }
+
+    fn gone(&self) -> io::Error {
+        io::Error::other(format!("{} no longer has the table {} or its function", self.url(), self.namespace))
+    }
+
+    fn spans(&self, server: ServerId) -> io::Result<BTreeSet<u64>> {
+        let tables = self.query(&self.namespace.tables(server), &[])?.ok_or_else(|| self.gone())?;
+        let prefix = format!("{}_", self.namespace);
+        let span = |row: &Row| row.try_get::<_, &str>(0).ok()?.strip_prefix(&prefix)?.parse().ok();
+        Ok(tables.iter().filter_map(span).collect())
+    }
+
+    /// A warning does not matter: the commit of the next row covers this one.
+    fn create_span(&self, server: ServerId, span: u64) -> io::Result<()> {
+        self.pool
+            .with(Lane::Writes, |connection| connection.script(&self.namespace.create_span(server, span)))
+            .map(drop)
+    }
+
+    fn select_in(
+        &self,
+        server: ServerId,
+        span: Option<u64>,
+        reads: &[ObjectRead],
+        barrier: Barrier,
+    ) -> io::Result<Option<Vec<Option<Bytes>>>> {
+        let keys: Vec<&str> = reads.iter().map(|read| read.key.as_str()).collect();
+        let ranges = reads.iter().map(|read| read.range.clone().unwrap_or(0..MAX_VALUE));
+        let (offsets, lengths): (Vec<i32>, Vec<i32>) =
+            ranges.map(|range| (range.start as i32, (range.end - range.start) as i32)).unzip();
+        let parameters: [Parameter<'_>; 3] =
+            [(&keys, Type::TEXT_ARRAY), (&offsets, Type::INT4_ARRAY), (&lengths, Type::INT4_ARRAY)];
+        let rows = self.query(&self.namespace.select(server, span, barrier), &parameters)?;
+        let value = |row: Row| Ok(row.try_get::<_, Option<Vec<u8>>>(0).map_err(explain)?.map(Bytes::from));
+        rows.map(|rows| rows.into_iter().map(value).collect()).transpose()
+    }
+}
+
+/// For a request whose statements were all replicated.
+fn replicated<T>(value: T) -> Commit<T> {
+    Commit { value, warning: None }
+}
+
+impl Database for Rows {
+    fn url(&self) -> &str {
+        &self.pool.address.url
+    }
+
+    fn find_primary(&self) -> io::Result<ServerId> {
+        primary::find(&self.pool, self.namespace)
+    }
+
+    fn insert(&self, server: ServerId, key: &str, bytes: &Bytes) -> io::Result<Commit<Creation>> {
+        let span = span_of(key);
+        {
+            let mut newest = self.newest_span.lock();
+            if *newest < Some(span) {
+                self.create_span(server, span)?;
+                *newest = Some(span);
+            }
+        }
+        let sql = self.namespace.insert(server, span);
+        let parameters: [Parameter<'_>; 2] = [(&key, Type::TEXT), (&&bytes[..], Type::BYTEA)];
+        let insert = || self.pool.with(Lane::Writes, |connection| connection.query(&sql, &parameters));
+        let Commit { value, warning } = match insert()? {
+            Some(commit) => commit,
+            None => self.create_span(server, span).and_then(|()| insert())?.ok_or_else(|| self.gone())?,
+        };
+        Ok(Commit { value: if value.is_empty() { Creation::Exists } else { Creation::Created }, warning })
+    }
+
+    fn select(
+        &self,
+        server: ServerId,
+        reads: &[ObjectRead],
+        barrier: Barrier,
+    ) -> io::Result<Commit<Vec<Option<Bytes>>>> {
+        let mut found = Vec::with_capacity(reads.len());
+        for reads in reads.chunk_by(|one, next| span_of(&one.key) == span_of(&next.key)) {
+            found.extend(match self.select_in(server, Some(span_of(&reads[0].key)), reads, barrier)? {
+                Some(values) => values,
+                None => self.select_in(server, None, reads, barrier)?.ok_or_else(|| self.gone())?,
+            });
+        }
+        Ok(replicated(found))
+    }
+
+    /// The main table comes last: it has the seals of the tables that were dropped meanwhile, and its barrier covers all.
+    fn list(&self, server: ServerId, after: &str) -> io::Result<Commit<Vec<Object>>> {
+        let list =
+            |span, barrier| self.query(&self.namespace.list(server, span, barrier), &[(&after, Type::TEXT)]);
+        let mut sizes = BTreeMap::<String, i32>::new();
+        for span in self.spans(server)?.into_iter().map(Some).chain([None]) {
+            let rows = match span {
+                Some(_) => list(span, Barrier::Without)?.unwrap_or_default(),
+                None => list(span, Barrier::With)?.ok_or_else(|| self.gone())?,
+            };
+            for row in rows {
+                sizes.insert(row.try_get(0).map_err(explain)?, row.try_get(1).map_err(explain)?);
+            }
+        }
+        Ok(replicated(
+            sizes.into_iter().map(|(key, size)| Object { key, size: size.unsigned_abs().into() }).collect(),
+        ))
+    }
+
+    fn delete(&self, server: ServerId, keys: &[String]) -> io::Result<Commit<()>> {
+        let Some(highest) = keys.iter().max() else { return Ok(replicated(())) };
+        self.query(&self.namespace.raise_highest_deleted(server), &[(&highest.as_bytes(), Type::BYTEA)])?;
+        let spans: BTreeSet<u64> = keys.iter().map(|key| span_of(key)).collect();
+        for span in spans.iter().copied().map(Some).chain([None]) {
+            self.query(&self.namespace.delete(server, span), &[(&keys, Type::TEXT_ARRAY)])?;
+        }
+        // Earlier tables may have been in use at their turn.
+        for span in self.spans(server)?.iter().take_while(|span| Some(*span) <= spans.last()) {
+            self.pool.with(Lane::Others, |connection| {
+                connection.script(&self.namespace.drop_span(server, *span))
+            })?;
+        }
+        Ok(replicated(()))
+    }
+
+    fn highest_deleted(&self, server: ServerId) -> io::Result<String> {
+        self.note(server, HIGHEST_DELETED)?.ok_or_else(|| self.gone())
+    }
+}

@@ -1,0 +1,185 @@
+//! The tables of a namespace, and the statements on them. Only numbers are ever formatted into a statement.
+//!
+//! An old snapshot of any session keeps deleted rows, but no dropped table. So each *span* of log positions has a table,
+//! which is dropped when only seals remain (C-43). The *main table* keeps those seals. While a span has a table, that
+//! has all its rows, and only it takes new ones.
+
+use crate::wal::database::{Barrier, ServerId};
+use std::fmt;
+
+/// The rows of the main table that are no objects.
+pub(super) const OWNER: &str = "!owner";
+pub(super) const HIGHEST_DELETED: &str = "!deleted";
+
+pub(super) const TIMELINE: &str = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)";
+/// The start time tells servers apart, also behind one address.
+const SERVER_ID: &str = "(date_part('epoch', pg_postmaster_start_time()) * 1000000)::bigint";
+const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED";
+
+const SPAN_POSITIONS: u64 = 32 << 20;
+/// The size of a seal. Rows of at most this size do not keep a table.
+const SEAL_BYTES: usize = 48;
+
+/// The span of a key that ends with a position of 20 digits.
+pub(super) fn span_of(key: &str) -> u64 {
+    key.rsplit('/').next().and_then(|position| position.parse().ok()).unwrap_or(0) / SPAN_POSITIONS
+}
+
+/// Is shown as the name of its main table.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Namespace(pub(super) u64);
+
+impl fmt::Display for Namespace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ottla_wal_{:016x}", self.0)
+    }
+}
+
+impl Namespace {
+    /// The table of a span, or else the main table.
+    fn table(self, span: Option<u64>) -> String {
+        span.map_or_else(|| self.to_string(), |span| format!("{self}_{span}"))
+    }
+
+    fn all_tables(self) -> String {
+        format!("pg_class WHERE relname ~ '^{self}(_[0-9]+)?$' AND pg_table_is_visible(oid)")
+    }
+
+    /// The call that is part of every transaction.
+    fn guard(self, server: ServerId, barrier: Barrier) -> String {
+        format!("{self}_guard({}, {})", server.0, barrier == Barrier::With)
+    }
+
+    /// The barrier locks a row: that is logged and replicated like a write, and leaves no dead row.
+    pub(super) fn create(self, server: ServerId, owner: &str) -> String {
+        let owner: String = owner.bytes().map(|byte| format!("{byte:02x}")).collect();
+        let guard = self.guard(server, Barrier::With);
+        format!(
+            "{BEGIN};
+            CREATE TABLE IF NOT EXISTS {self} (key text COLLATE \"C\" PRIMARY KEY, value bytea NOT NULL);
+            ALTER TABLE {self} ALTER value SET STORAGE EXTERNAL;
+            INSERT INTO {self} VALUES ('{OWNER}', decode('{owner}', 'hex')), ('{HIGHEST_DELETED}', '')
+                ON CONFLICT DO NOTHING;
+            CREATE OR REPLACE FUNCTION {self}_guard(server bigint, barrier boolean) RETURNS boolean AS $$ BEGIN
+                IF {SERVER_ID} <> server OR current_setting('fsync') <> 'on' THEN
+                    RAISE 'the server has changed';
+                END IF;
+                IF barrier THEN
+                    PERFORM FROM {self} WHERE key = '{OWNER}' FOR KEY SHARE;
+                    IF NOT FOUND THEN RAISE 'the table {self} was emptied'; END IF;
+                END IF;
+                RETURN set_config('synchronous_commit', 'on', true) || set_config('client_min_messages', 'warning', true)
+                    IS NOT NULL;
+            END $$ LANGUAGE plpgsql;
+            SELECT {guard};
+            COMMIT"
+        )
+    }
+
+    pub(super) fn remove(self) -> String {
+        format!(
+            "DROP FUNCTION IF EXISTS {self}_guard;
+            DO $$ DECLARE one text; BEGIN
+                FOR one IN SELECT relname FROM {} LOOP EXECUTE format('DROP TABLE %I', one); END LOOP;
+            END $$",
+            self.all_tables()
+        )
+    }
+
+    pub(super) fn status(self) -> String {
+        format!(
+            "SELECT {SERVER_ID} AS id,
+                current_setting('transaction_read_only') = 'on' AS is_read_only,
+                current_setting('fsync') = 'on' AS has_fsync,
+                (SELECT min(relname::text) FROM {} AND relpersistence <> 'p') AS unlogged_table,
+                current_setting('synchronous_standby_names') AS synchronous_names,
+                (SELECT count(*) FROM pg_stat_replication) AS standbys",
+            self.all_tables()
+        )
+    }
+
+    /// Gives the name of each table, and a row without one.
+    pub(super) fn tables(self, server: ServerId) -> String {
+        let guard = self.guard(server, Barrier::Without);
+        format!("SELECT relname::text FROM {} UNION ALL SELECT '' WHERE {guard}", self.all_tables())
+    }
+
+    /// Begins a transaction that makes or drops the table of a span, one at a time.
+    fn lock_span(self, server: ServerId, span: u64) -> String {
+        let guard = self.guard(server, Barrier::Without);
+        format!("{BEGIN}; SELECT {guard}, pg_advisory_xact_lock({})", (self.0 >> 1) ^ span)
+    }
+
+    /// The seals come back, so that they fence a leader that was paused for however long (C-13).
+    pub(super) fn create_span(self, server: ServerId, span: u64) -> String {
+        let first = span * SPAN_POSITIONS;
+        let last = first + (SPAN_POSITIONS - 1);
+        format!(
+            "{};
+            CREATE TABLE IF NOT EXISTS {self}_{span} (LIKE {self} INCLUDING ALL)
+                WITH (autovacuum_enabled = off, toast_tuple_target = 8160);
+            INSERT INTO {self}_{span} SELECT * FROM {self} WHERE right(key, 20) BETWEEN '{first:020}' AND '{last:020}'
+                ON CONFLICT DO NOTHING;
+            COMMIT",
+            self.lock_span(server, span)
+        )
+    }
+
+    /// Leaves a table that has groups, or that a session such as pg_dump uses.
+    pub(super) fn drop_span(self, server: ServerId, span: u64) -> String {
+        let keep_groups = format!(
+            "IF EXISTS (SELECT FROM {self}_{span} WHERE length(value) > {SEAL_BYTES}) THEN RETURN; END IF"
+        );
+        format!(
+            "{};
+            DO $$ BEGIN
+                {keep_groups};
+                LOCK TABLE {self}_{span} NOWAIT;
+                {keep_groups};
+                INSERT INTO {self} SELECT * FROM {self}_{span} ON CONFLICT DO NOTHING;
+                DROP TABLE {self}_{span};
+            EXCEPTION WHEN lock_not_available OR undefined_table THEN RETURN;
+            END $$;
+            COMMIT",
+            self.lock_span(server, span)
+        )
+    }
+
+    /// Takes the key and the value. Gives a row if the key was free.
+    pub(super) fn insert(self, server: ServerId, span: u64) -> String {
+        let guard = self.guard(server, Barrier::Without);
+        format!("INSERT INTO {self}_{span} SELECT $1, $2 WHERE {guard} ON CONFLICT DO NOTHING RETURNING 1")
+    }
+
+    /// Takes arrays of keys, offsets and lengths. Gives a row for each key, in their order.
+    pub(super) fn select(self, server: ServerId, span: Option<u64>, barrier: Barrier) -> String {
+        format!(
+            "SELECT (SELECT substring(value FROM skipped + 1 FOR size) FROM {} WHERE key = wanted COLLATE \"C\")
+            FROM unnest($1, $2, $3) WITH ORDINALITY AS reads (wanted, skipped, size, number)
+            WHERE (SELECT {}) ORDER BY number",
+            self.table(span),
+            self.guard(server, barrier)
+        )
+    }
+
+    /// Takes a key. Gives the later keys with the sizes of their values.
+    pub(super) fn list(self, server: ServerId, span: Option<u64>, barrier: Barrier) -> String {
+        format!(
+            "SELECT key, length(value) FROM {} WHERE key > $1 UNION ALL SELECT '', 0 WHERE NOT {}",
+            self.table(span),
+            self.guard(server, barrier)
+        )
+    }
+
+    /// Takes a key.
+    pub(super) fn raise_highest_deleted(self, server: ServerId) -> String {
+        let guard = self.guard(server, Barrier::Without);
+        format!("UPDATE {self} SET value = greatest(value, $1) WHERE key = '{HIGHEST_DELETED}' AND {guard}")
+    }
+
+    /// Takes an array of keys.
+    pub(super) fn delete(self, server: ServerId, span: Option<u64>) -> String {
+        let guard = self.guard(server, Barrier::With);
+        format!("DELETE FROM {} WHERE key = ANY($1) AND (SELECT {guard})", self.table(span))
+    }
+}

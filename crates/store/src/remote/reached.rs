@@ -1,0 +1,33 @@
+//! Notes in the bucket of how far a log with a WAL has been durable. They tell a node that has just started that the
+//! WAL has lost its end (C-41).
+
+use bytes::Bytes;
+use ottla_bucket::Client;
+use ottla_layout::slots::REACHED_FOLDER;
+use std::io;
+
+/// The highest position that was noted, or 0.
+pub(crate) fn read_reached(client: &Client) -> io::Result<u64> {
+    if !client.bucket.has_wal() {
+        return Ok(0);
+    }
+    let notes = client.list(REACHED_FOLDER, "")?;
+    Ok(notes.iter().filter_map(|note| note.key.strip_prefix(REACHED_FOLDER)?.parse().ok()).max().unwrap_or(0))
+}
+
+/// Notes a position, and deletes the lower ones. A failure is only logged.
+pub(crate) fn note_reached(client: &Client, position: u64) {
+    let key = format!("{REACHED_FOLDER}{position:020}");
+    let noted = client.retry(|bucket| {
+        bucket.create(&key, &Bytes::new())?;
+        let notes = bucket.list(REACHED_FOLDER, "")?.into_iter().map(|note| note.key);
+        let (lower, others): (Vec<_>, Vec<_>) = notes.partition(|other| *other < key);
+        if others.is_empty() {
+            return Err(io::Error::other("the store refuses to create a free key"));
+        }
+        if lower.is_empty() { Ok(()) } else { bucket.delete(&lower) }
+    });
+    if let Err(error) = noted {
+        tracing::warn!(%error, position, "the end of the log was not noted in the bucket");
+    }
+}
