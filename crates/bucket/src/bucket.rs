@@ -53,6 +53,13 @@ pub struct ObjectRead {
     pub range: Option<Range<u64>>,
 }
 
+impl ObjectRead {
+    /// Whether a response has as many bytes as were asked for.
+    pub(crate) fn is_met_by(&self, bytes: &[u8]) -> bool {
+        self.range.as_ref().is_none_or(|range| range.end - range.start == bytes.len() as u64)
+    }
+}
+
 /// A multipart upload. Dropping it before it is complete aborts it.
 pub trait Upload: Send + Sync {
     /// Uploads a part. Parts count from 0, and all but the last have at least 5 MiB.

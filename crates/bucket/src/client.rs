@@ -77,7 +77,13 @@ impl Client {
         let Some(found) = self.retry(|bucket| bucket.get_at_once(reads))? else {
             return self.in_parallel(reads, |read| self.read(&read.key, read.range.clone()));
         };
-        reads.iter().zip(found).map(|(read, bytes)| bytes.ok_or_else(|| not_found(&read.key))).collect()
+        reads
+            .iter()
+            .zip(found)
+            .map(|(read, bytes)| {
+                bytes.filter(|bytes| read.is_met_by(bytes)).ok_or_else(|| not_found(&read.key))
+            })
+            .collect()
     }
 
     /// As [`Client::read_all`], for objects that need not exist.

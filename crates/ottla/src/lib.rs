@@ -30,6 +30,7 @@
 //! | `tls` | listeners with TLS, and OAUTHBEARER; PLAIN, SCRAM and ACLs are always present |
 //! | `http` | the console, metrics and health checks |
 //! | `registry` | the schema registry; it includes `http` |
+//! | `postgres` | the newest part of the log of a cluster in PostgreSQL; it includes `s3` |
 //! | `s3` | the log, or its archive, in an S3-compatible bucket; it includes `tls` |
 //! | `tap` | a proxy that reports every frame |
 //! | `cli` (default) | all of these, configuration files, and the binary |

@@ -83,6 +83,8 @@ pub const REGISTRY_SEEDS: u64 = 6_000_000_000;
 /// The first seed whose history is restored to random instants. The seeds have in turn: a bucket, an archive, a disk,
 /// and a cluster as in [`CLUSTER_SEEDS`].
 pub const HISTORY_SEEDS: u64 = 7_000_000_000;
+/// The first seed of a cluster as in [`NETWORKED_SEEDS`] whose slots lie in a database that fails over.
+pub const WAL_SEEDS: u64 = 8_000_000_000;
 /// The first seed in which an abort of librdkafka may leave several batches of a partition on their way. Some of these
 /// seeds fail: with version 1 of transactions, a late batch can be indistinguishable from one of the next transaction.
 pub const LATE_BATCHES_SEEDS: u64 = 9_000_000_000;
@@ -309,6 +311,8 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("bytes rewritten", get(&figures.rewritten)),
         ("requests that waited for room", get(&figures.waited)),
         ("faults of nodes", get(&figures.node_faults)),
+        ("failovers of the WAL", get(&figures.failovers)),
+        ("refusals of a WAL that has lost slots", get(&figures.refusals_of_wal)),
         ("takeovers", get(&figures.takeovers)),
         ("undeletions", get(&figures.undeletions)),
         ("bytes in data objects", get(&figures.uploaded)),

@@ -7,6 +7,7 @@
 
 mod clock;
 mod events;
+mod lost_writes;
 mod node;
 mod progress;
 
@@ -14,12 +15,13 @@ use crate::client::LATEST;
 use crate::plan::{NODES, Plan, ms};
 use crate::random::Random;
 use crate::world::World;
-use crate::{Report, create_topics, reader, registrar, report, work};
+use crate::{Report, WAL_SEEDS, create_topics, reader, registrar, report, work};
 use events::Cluster;
 use node::Node;
-use ottla_bucket::MemoryBucket;
+use ottla_bucket::{MemoryBucket, MemoryDatabase};
 use progress::Probes;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -30,6 +32,7 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
     let world = Arc::new(World::new(Plan::of(seed), text, unbounded_channel().0));
     let Some((network, plan)) = world.network.clone().zip(world.plan.cluster) else { return report(&world) };
     let (bucket, time) = (MemoryBucket::new(seed), Arc::new(clock::BucketTime::start()));
+    let database = (seed >= WAL_SEEDS).then(|| MemoryDatabase::new(seed));
     let mut nodes = JoinSet::new();
     let start = |number| {
         let (sender, orders) = unbounded_channel();
@@ -38,6 +41,7 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
             network: Arc::clone(&network),
             number,
             bucket: bucket.clone(),
+            database: database.clone(),
             time: Arc::clone(&time),
             orders,
             random: random.fork(),
@@ -56,6 +60,7 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
         tokio::join!(cluster.single_events(&mut probes, &mut events_random), work(&world, &mut random));
     } else {
         bucket.set_faults(plan.bucket_faults);
+        database.iter().for_each(|database| database.set_faults(random.pick(&[2, 10, 30])));
         let mut nemeses = JoinSet::new();
         for _ in 0..2 {
             nemeses.spawn(cluster.clone().random_events(random.fork()));
@@ -64,6 +69,7 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
     }
     world.set_calm(true);
     bucket.set_faults(0);
+    database.iter().for_each(|database| database.set_faults(0));
     (0..NODES).for_each(|node| cluster.recover(node));
     probes.check(None, "the last fault").await;
 
@@ -73,6 +79,10 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
         world.find("the drain does not come to an end".to_owned());
     }
     registrar::audit(&world, &mut random).await;
+    if let Some(database) = &database {
+        world.figures.failovers.store(database.failovers(), Relaxed);
+        lost_writes::check(&world, database).await;
+    }
     if let Some(Err(error)) = nodes.try_join_next() {
         world.find(format!("a node panicked: {error}"));
     }

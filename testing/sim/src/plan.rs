@@ -4,7 +4,7 @@ use crate::pipe::Latency;
 use crate::random::Random;
 use crate::{
     BUCKET_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS, REGISTRY_SEEDS,
-    TAKEOVER_SEEDS,
+    TAKEOVER_SEEDS, WAL_SEEDS,
 };
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
@@ -234,11 +234,11 @@ impl Plan {
             ..LIBRDKAFKA_SEEDS => self.specialize(c),
             LIBRDKAFKA_SEEDS..NETWORKED_SEEDS => self.aborts_without_flush(Purge::OneBatch, c),
             _ if history_of(seed).is_some() => self.specialize(c),
-            REGISTRY_SEEDS..LATE_BATCHES_SEEDS if seed % 2 == 1 => self.specialize(c),
+            REGISTRY_SEEDS..WAL_SEEDS if seed % 2 == 1 => self.specialize(c),
             NETWORKED_SEEDS..LATE_BATCHES_SEEDS => self.networked_cluster(c),
             LATE_BATCHES_SEEDS.. => self.aborts_without_flush(Purge::SeveralBatches, c),
         }
-        self.crew.registrars = if (REGISTRY_SEEDS..LATE_BATCHES_SEEDS).contains(&seed) { 3 } else { 0 };
+        self.crew.registrars = if (REGISTRY_SEEDS..WAL_SEEDS).contains(&seed) { 3 } else { 0 };
     }
 
     /// Lets most runs concentrate on one part of the broker.
@@ -437,7 +437,7 @@ impl Plan {
 /// `ottla.history.ms`, if the brokers of a seed keep a history.
 pub(crate) fn history_of(seed: u64) -> Option<Millis> {
     let window = [16_000, 3000, 16_000, 48_000, 8000][(seed % 5) as usize];
-    (HISTORY_SEEDS..HISTORY_SEEDS + 1_000_000_000).contains(&seed).then_some(Millis(window))
+    (HISTORY_SEEDS..WAL_SEEDS).contains(&seed).then_some(Millis(window))
 }
 
 /// A span in milliseconds.

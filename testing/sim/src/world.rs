@@ -94,6 +94,8 @@ pub(crate) struct Figures {
     /// Requests that waited for room in the tail.
     pub(crate) waited: AtomicU64,
     pub(crate) node_faults: AtomicU64,
+    pub(crate) failovers: AtomicU64,
+    pub(crate) refusals_of_wal: AtomicU64,
     pub(crate) takeovers: AtomicU64,
     /// Bytes of batches that replicas wrote to data objects.
     pub(crate) uploaded: AtomicU64,

@@ -85,3 +85,11 @@ fn a_restored_instant_has_the_state_and_the_batches_of_that_time() {
         assert!(totals[name] > 0, "no {name}");
     }
 }
+
+#[test]
+fn c_40_c_41_c_42_a_cluster_is_exact_through_failovers_of_its_wal_and_stops_after_a_loss() {
+    let totals = totals(ottla_sim::WAL_SEEDS, 3);
+    for name in ["commits", "failovers of the WAL", "refusals of a WAL that has lost slots"] {
+        assert!(totals[name] > 0, "no {name}");
+    }
+}

@@ -114,7 +114,12 @@ impl<D: Database> DatabaseBucket<D> {
         if reads.iter().all(|read| read.range.is_some()) {
             let found =
                 self.request(|server| self.database.select(server, reads, Barrier::Without), |_| Vec::new())?;
-            if found.iter().all(Option::is_some) {
+            // A demoted primary may lack the row, or have a seal that was never replicated in its place.
+            if reads
+                .iter()
+                .zip(&found)
+                .all(|(read, bytes)| bytes.as_ref().is_some_and(|bytes| read.is_met_by(bytes)))
+            {
                 return Ok(found);
             }
         }

@@ -13,7 +13,8 @@
 //! ```
 //! A slot is free either because the log ends there, or because its groups were deleted after a snapshot. Only a
 //! listing of the snapshots distinguishes the two. A seal in a slot of the second kind is void. A leader
-//! knows where its log ends, so its resignation is never void and needs no listing.
+//! knows where its log ends, so its resignation is never void and needs no listing. Nor does the seal that follows
+//! it, because an epoch without a leader never had groups.
 
 use super::inventory::SlotObject;
 use super::names::Slot;
@@ -125,7 +126,8 @@ impl Follower {
             (State::Claiming(seal, writer), response) => {
                 match writer.handle(response) {
                     Some(WriteOutcome::Written) => {
-                        self.state = State::ConfirmingSeal { seal: *seal, is_own: true }
+                        let seal = *seal;
+                        return Ok(self.found_seal(seal, true));
                     }
                     Some(WriteOutcome::Occupied(bytes)) => return self.read(bytes),
                     None => {}
@@ -135,8 +137,9 @@ impl Follower {
             (_, Response::NewestSnapshot(position)) if position > self.slot.position => Event::Outdated,
             (State::ConfirmingEnd, Response::NewestSnapshot(_)) => Event::End,
             (State::ConfirmingSeal { seal, is_own }, Response::NewestSnapshot(_)) => {
-                (self.slot, self.has_leader) = (seal.next_slot(), true);
-                if *is_own { Event::Leader } else { Event::NewEpoch }
+                let is_own = *is_own;
+                let seal = *seal;
+                self.begin_epoch(seal, is_own)
             }
             _ => return Ok(None),
         };
@@ -144,15 +147,24 @@ impl Follower {
         Ok(Some(event))
     }
 
+    /// None if the seal may be void.
+    fn found_seal(&mut self, seal: Seal, is_own: bool) -> Option<Event> {
+        let follows_resignation = !self.has_leader && self.slot.claim.epoch > 0;
+        self.state = State::ConfirmingSeal { seal, is_own };
+        (seal.is_resignation || follows_resignation).then(|| self.begin_epoch(seal, is_own))
+    }
+
+    fn begin_epoch(&mut self, seal: Seal, is_own: bool) -> Event {
+        self.slot = seal.next_slot();
+        self.has_leader = !seal.is_resignation;
+        self.state = State::Reading;
+        if is_own { Event::Leader } else { Event::NewEpoch }
+    }
+
     fn read(&mut self, bytes: Bytes) -> Result<Option<Event>, SlotError> {
         let slot = self.slot;
         if let Some(seal) = Seal::decode(&bytes, self.identity.log_id, slot) {
-            if seal.is_resignation {
-                (self.slot, self.has_leader, self.state) = (seal.next_slot(), false, State::Reading);
-                return Ok(Some(Event::NewEpoch));
-            }
-            self.state = State::ConfirmingSeal { seal, is_own: false };
-            return Ok(None);
+            return Ok(self.found_seal(seal, false));
         }
         let mut place = SlotObject { slot, size: bytes.len() as u64 }.start(self.identity.geometry);
         for group in groups_of(&bytes).map_err(|error| SlotError { slot, reason: error.into() })? {

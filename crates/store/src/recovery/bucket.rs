@@ -11,11 +11,13 @@ use crate::options::{BucketOptions, Callbacks, Options};
 use crate::reader::LogReader;
 use crate::remote::{BucketBlobs, BucketIdentity, Epoch, NextSlot, Remote, SlotStore, Usage, note_reached};
 use crate::stats::LogStats;
+use ottla_bucket::Object;
 use ottla_layout::Identity;
 use ottla_layout::slots::{Event, Slot, SlotObject};
 use ottla_types::LogPosition;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -40,6 +42,8 @@ pub struct LogFollower {
     has_session: bool,
     /// The last slot for which the leader got more time.
     excused: Option<Slot>,
+    /// The blobs, which are listed during the last claim.
+    listing: Option<JoinHandle<std::io::Result<Vec<Object>>>>,
     /// The position of the last seal that was read, or 0.
     epoch_start: LogPosition,
     /// Exists from the first call of [`LogFollower::reader`].
@@ -90,6 +94,7 @@ impl LogFollower {
             may_claim: true,
             has_session: false,
             excused: None,
+            listing: None,
             epoch_start: LogPosition(0),
             replica: None,
         })
@@ -110,6 +115,7 @@ impl LogFollower {
             let slot = self.scan.follower.slot();
             if self.may_claim && self.confirmed_end == Some(slot) && self.time_until_claim().is_zero() {
                 self.scan.follower.claim(self.bucket.nonce.wrapping_add(slot.position));
+                self.begin_listing();
             }
             let begun = self.bucket.client.clock.now();
             let event = self.scan.next_event(&mut |item| {
@@ -133,6 +139,15 @@ impl LogFollower {
                 }
             }
         }
+    }
+
+    /// If the claim succeeds, the log has ended before this listing, which so has every blob that a record names.
+    fn begin_listing(&mut self) {
+        let client = self.bucket.client.clone();
+        let thread = std::thread::Builder::new().name("ottla-list".to_owned());
+        self.listing = (client.parallelism > 1)
+            .then(|| thread.spawn(move || BucketBlobs::listing(&client)).ok())
+            .flatten();
     }
 
     /// A database that has kept this node waiting has kept the leader waiting too. The leader gets the time to find it
@@ -247,9 +262,11 @@ impl LogFollower {
 
     /// After [`FollowStep::Claimed`]: writes the opening group, and returns the log for appending.
     pub fn lead(self, callbacks: Callbacks) -> Result<OpenLog, OpenError> {
-        let LogFollower { bucket, options, identity, scan, .. } = self;
+        let LogFollower { bucket, options, identity, scan, listing, .. } = self;
         let epoch = Arc::new(Epoch::new(&bucket, identity, scan.follower.slot()));
-        let blobs = BucketBlobs::load(&bucket.client, Some(Arc::clone(&epoch)))?;
+        let listed = listing.and_then(|thread| thread.join().ok()?.ok());
+        let listed = listed.map_or_else(|| BucketBlobs::listing(&bucket.client), Ok)?;
+        let blobs = BucketBlobs::of_listing(&bucket.client, Some(Arc::clone(&epoch)), listed);
         let (listing, stats) = (Listing::of(blobs.list()?), Arc::new(LogStats::new()));
         let store =
             Arc::new(SlotStore::new(Arc::clone(&epoch), &bucket, options.threads, Arc::clone(&stats)));

@@ -33,9 +33,21 @@ pub(crate) struct BucketBlobs {
 }
 
 impl BucketBlobs {
-    /// Lists the blobs. A leader leaves out those of later epochs: it may be deposed already, and would delete its
-    /// successor's runs as orphans (C-30).
     pub(crate) fn load(client: &Client, epoch: Option<Arc<Epoch>>) -> io::Result<BucketBlobs> {
+        Ok(BucketBlobs::of_listing(client, epoch, BucketBlobs::listing(client)?))
+    }
+
+    pub(crate) fn listing(client: &Client) -> io::Result<Vec<Object>> {
+        Ok(client.in_parallel(&[SNAPSHOT_FOLDER, RUN_FOLDER], |folder| client.list(folder, ""))?.concat())
+    }
+
+    /// A leader leaves out the blobs of later epochs: it may be deposed already, and would delete its successor's runs
+    /// as orphans (C-30).
+    pub(crate) fn of_listing(
+        client: &Client,
+        epoch: Option<Arc<Epoch>>,
+        listing: Vec<Object>,
+    ) -> BucketBlobs {
         let (max_position, max_run) =
             epoch.as_ref().map_or((u64::MAX, u64::MAX), |epoch| (epoch.first.position, epoch.run_base()));
         let name = |key: &str| match key.strip_prefix(RUN_FOLDER) {
@@ -44,11 +56,8 @@ impl BucketBlobs {
                 .filter(|position| *position <= max_position)
                 .map(if key.ends_with(MANIFEST_SUFFIX) { manifest_name } else { snapshot_name }),
         };
-        let listings =
-            client.in_parallel(&[SNAPSHOT_FOLDER, RUN_FOLDER], |folder| client.list(folder, ""))?;
-        let objects =
-            listings.into_iter().flatten().filter_map(|object| Some((name(&object.key)?, object))).collect();
-        Ok(BucketBlobs { client: client.clone(), epoch, objects: Arc::new(Mutex::new(objects)) })
+        let objects = listing.into_iter().filter_map(|object| Some((name(&object.key)?, object))).collect();
+        BucketBlobs { client: client.clone(), epoch, objects: Arc::new(Mutex::new(objects)) }
     }
 
     /// The same blobs for an import, which writes a snapshot and must see the runs of its own epoch.

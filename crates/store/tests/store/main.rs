@@ -10,3 +10,4 @@ mod log;
 mod run_faults;
 mod runs;
 mod threads;
+mod wal;

@@ -17,7 +17,7 @@ use ottla_broker::{
     AdvertisedAddress, ClusterKey, Context, ContextOptions, ListenerConfig, Membership, NodeOptions,
     PeerListener, Randomness, SecurityProtocol, StreamServer,
 };
-use ottla_bucket::{Client, MemoryBucket};
+use ottla_bucket::{Client, MemoryBucket, MemoryDatabase, SplitBucket};
 use ottla_store::{BucketOptions, LogReader, OpenError};
 use ottla_types::Millis;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -59,6 +59,8 @@ pub(super) struct Node {
     pub(super) number: usize,
     /// The connection of the current process.
     pub(super) bucket: MemoryBucket,
+    /// The WAL.
+    pub(super) database: Option<MemoryDatabase>,
     pub(super) time: Arc<BucketTime>,
     pub(super) orders: UnboundedReceiver<Order>,
     pub(super) random: Random,
@@ -90,11 +92,20 @@ impl Node {
     async fn run_process(&mut self) -> Exit {
         self.bucket = self.bucket.connect(|_| {});
         let clock = Arc::new(ProcessClock::new(Arc::clone(&self.time), self.bucket.clone()));
+        let mut client = Client { clock, ..self.bucket.client() };
+        if let Some(database) = &self.database {
+            client.bucket = Arc::new(SplitBucket {
+                bucket: client.bucket,
+                wal: database.connect(&self.bucket),
+                folder: "log/",
+            });
+        }
         let options = BucketOptions {
             cache_bytes: self.random.pick(&[0, 1 << 20]),
             delete_delay: ms(self.random.pick(&[1000, 60_000])),
-            ..BucketOptions::new(Client { clock, ..self.bucket.client() }, self.random.next())
+            ..BucketOptions::new(client, self.random.next())
         };
+        let heartbeat = HEARTBEAT.min(options.timing().max_heartbeat);
         count(&self.world.figures.lives);
         let started = drive_on_bucket(options, self.world.plan.host(), &|| self.now());
         let mut role = started.map_err(|error| self.note_failure(&error));
@@ -105,7 +116,7 @@ impl Node {
             };
             let joining = tokio::spawn(self.join(node.host().clone(), node.reader()));
             role = match node {
-                DrivenNode::Leader(leader) => Err(self.lead(leader).await),
+                DrivenNode::Leader(leader) => Err(self.lead(leader, heartbeat).await),
                 DrivenNode::Replica(replica) => self.follow(replica).await,
             };
             joining.abort();
@@ -116,7 +127,9 @@ impl Node {
     /// A node that cannot start or follow is a finding, unless the bucket has failed or the node was too slow.
     fn note_failure(&self, error: &OpenError) -> Exit {
         self.say(format_args!("{error}"));
-        if !matches!(error, OpenError::Outdated | OpenError::Bucket(_) | OpenError::Medium { .. }) {
+        if let OpenError::Lost(_) = error {
+            count(&self.world.figures.refusals_of_wal);
+        } else if !matches!(error, OpenError::Outdated | OpenError::Bucket(_) | OpenError::Medium { .. }) {
             self.world.find(format!("the log does not open: {error}"));
         }
         Exit::default()
@@ -192,10 +205,10 @@ impl Node {
         }
     }
 
-    async fn lead(&mut self, mut leader: Box<DrivenHost>) -> Exit {
+    async fn lead(&mut self, mut leader: Box<DrivenHost>, heartbeat: Duration) -> Exit {
         self.say(format_args!("leads from {}", leader.ends().0.0));
         count(&self.world.figures.takeovers);
-        let Err(exit) = self.turn_until_exit(&mut leader).await;
+        let Err(exit) = self.turn_until_exit(&mut leader, heartbeat).await;
         self.world.figures.rewritten.fetch_add(leader.host().metrics().rewritten.get(), Relaxed);
         // The log flushes and resigns when it is dropped.
         if !exit.resigns {
@@ -205,10 +218,14 @@ impl Node {
     }
 
     /// Plays the threads of the state machine, the writer and the jobs.
-    async fn turn_until_exit(&mut self, leader: &mut DrivenHost) -> Result<std::convert::Infallible, Exit> {
+    async fn turn_until_exit(
+        &mut self,
+        leader: &mut DrivenHost,
+        heartbeat: Duration,
+    ) -> Result<std::convert::Infallible, Exit> {
         let wake = Arc::clone(leader.wake());
         let mut write_at: Option<Instant> = None;
-        let mut heartbeat_at = Instant::now() + HEARTBEAT;
+        let mut heartbeat_at = Instant::now() + heartbeat;
         loop {
             if !leader.turn(self.now()) || leader.failure().is_some() || !self.bucket.is_connected() {
                 return Err(Exit::default());
@@ -230,7 +247,7 @@ impl Node {
                     let durable = leader.ends().1;
                     self.write(leader);
                     if leader.ends().1 > durable {
-                        heartbeat_at = Instant::now() + HEARTBEAT;
+                        heartbeat_at = Instant::now() + heartbeat;
                     }
                 }
                 () = wake.notified() => {}
