@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 const LIST: &str = "testing/sim/planted/bugs.toml";
 /// The environment variable that wakes a bug.
 const SWITCH: &str = "OTTLA_PLANTED";
-/// The crate that every other one can ask, and what it is given.
-const ASKED: &str = "crates/types/src/lib.rs";
+/// The crate that others can ask, one that does not depend on it, and what both are given.
+const ASKED: [&str; 2] = ["crates/types/src/lib.rs", "crates/bucket/src/lib.rs"];
 const ASK: &str = r#"
 extern crate self as ottla_types;
 /// Whether the planted bug of this name is awake.
@@ -145,7 +145,9 @@ fn plant(root: &Path, bugs: &[Bug]) -> Result<PathBuf, String> {
 fn planted_files(root: &Path, bugs: &[Bug]) -> Result<BTreeMap<String, String>, String> {
     let mut files = BTreeMap::new();
     let read = |name: &str| files::read(&root.join(name));
-    files.insert(ASKED.to_owned(), format!("{}{ASK}", read(ASKED)?));
+    for asked in ASKED {
+        files.insert(asked.to_owned(), format!("{}{ASK}", read(asked)?));
+    }
     for bug in bugs {
         for Change { file, find, put } in &bug.change {
             if !files.contains_key(file) {
