@@ -130,7 +130,7 @@ fn ask_wal<T>(
         .map_err(|error| OpenError::Wal(format!("--wal {}: {error}", wal.url())))
 }
 
-/// Returns the fence that the slot has afterwards, which may be that of a faster process. None if it has another object.
+/// Returns the fence that the slot has afterwards, which may be that of a faster process. None for another object.
 fn fence_bucket(
     bucket: &Client,
     wal: &dyn WalStore,

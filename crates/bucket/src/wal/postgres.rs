@@ -3,11 +3,13 @@
 
 mod address;
 mod connection;
+mod error;
 mod password;
 mod pool;
 mod primary;
 mod rows;
 mod sql;
+mod status;
 mod tls;
 
 use super::WalStore;
@@ -63,9 +65,4 @@ impl WalStore for PostgresWal {
         primary::find(&self.0, namespace)?;
         self.0.with(Lane::Writes, |connection| connection.script(&namespace.remove()))?.replicated()
     }
-}
-
-/// An error that only a change of the configuration mends.
-fn invalid(why: impl ToString) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidInput, why.to_string())
 }

@@ -1,7 +1,6 @@
 //! Reads a URL of libpq: `postgres://USER@HOST:PORT,HOST:PORT/DATABASE?NAME=VALUE`.
 
-use super::connection::with_causes;
-use super::invalid;
+use super::error::{invalid, with_causes};
 use super::password::Password;
 use super::tls::{Tls, TlsSettings};
 use crate::wal::WalKind;

@@ -1,6 +1,6 @@
 //! The password: from `PGPASSWORD`, or from a password file of libpq.
 
-use super::invalid;
+use super::error::invalid;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 

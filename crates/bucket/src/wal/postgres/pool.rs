@@ -2,7 +2,7 @@
 
 use super::address::Address;
 use super::connection::Connection;
-use super::primary::Status;
+use super::status::Status;
 use ottla_sync::{Condvar, Mutex};
 use std::io;
 

@@ -1,6 +1,7 @@
 //! Sends each request of a namespace to the tables that have its keys.
 
-use super::connection::{Parameter, explain};
+use super::connection::Parameter;
+use super::error::explain;
 use super::pool::{Lane, Pool};
 use super::primary;
 use super::sql::{HIGHEST_DELETED, Namespace, span_of};
@@ -129,7 +130,7 @@ impl Database for Rows {
         Ok(replicated(found))
     }
 
-    /// The main table comes last: it has the seals of the tables that were dropped meanwhile, and its barrier covers all.
+    /// The main table comes last: it has the seals of tables that were dropped meanwhile, and its barrier covers all.
     fn list(&self, server: ServerId, after: &str) -> io::Result<Commit<Vec<Object>>> {
         let list =
             |span, barrier| self.query(&self.namespace.list(server, span, barrier), &[(&after, Type::TEXT)]);

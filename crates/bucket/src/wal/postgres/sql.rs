@@ -1,8 +1,8 @@
 //! The tables of a namespace, and the statements on them. Only numbers are ever formatted into a statement.
 //!
-//! An old snapshot of any session keeps deleted rows, but no dropped table. So each *span* of log positions has a table,
-//! which is dropped when only seals remain (C-43). The *main table* keeps those seals. While a span has a table, that
-//! has all its rows, and only it takes new ones.
+//! An old snapshot of any session keeps deleted rows, but no dropped table. So each *span* of log positions has a
+//! table, which is dropped when only seals remain (C-43). The *main table* keeps those seals. While a span has a table,
+//! that has all its rows, and only it takes new ones.
 
 use crate::wal::database::{Barrier, ServerId};
 use std::fmt;

@@ -1,6 +1,6 @@
 //! TLS to the server, by libpq's `sslmode`.
 
-use super::invalid;
+use super::error::invalid;
 use futures_util::future::BoxFuture;
 use ottla_tls::{Identity, Passwords, ServerVerifier, Store, Trust};
 use rustls::ClientConfig;
