@@ -14,6 +14,8 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 /// Some stores accept one write a second to a key (C-05).
 const MAX_PAUSE: Duration = Duration::from_millis(1100);
+/// After a failover, the leader must write again before a replica takes it for silent.
+const MAX_PAUSE_WITH_DATABASE: Duration = Duration::from_millis(250);
 
 /// A bucket, with requests that are repeated for ten seconds.
 #[derive(Clone, Debug)]
@@ -34,7 +36,13 @@ impl Client {
 
     /// The pauses between attempts that begin now.
     pub fn backoff(&self) -> Backoff<'_> {
-        Backoff { clock: &*self.clock, deadline: self.clock.now() + RETRY_TIMEOUT, pause: FIRST_PAUSE }
+        let max_pause = if self.bucket.has_database() { MAX_PAUSE_WITH_DATABASE } else { MAX_PAUSE };
+        Backoff {
+            clock: &*self.clock,
+            deadline: self.clock.now() + RETRY_TIMEOUT,
+            pause: FIRST_PAUSE,
+            max_pause,
+        }
     }
 
     /// Repeats an attempt until it succeeds. After the timeout, returns its last error.
@@ -131,12 +139,13 @@ fn not_found(key: &str) -> io::Error {
     io::Error::new(io::ErrorKind::NotFound, format!("{key} is not in the bucket"))
 }
 
-/// Pauses that double from 20 ms to 1.1 s, before jitter.
+/// Pauses that double from 20 ms to at most 1.1 s, before jitter.
 #[derive(Debug)]
 pub struct Backoff<'a> {
     clock: &'a dyn Clock,
     deadline: Duration,
     pause: Duration,
+    max_pause: Duration,
 }
 
 impl Backoff<'_> {
@@ -148,6 +157,6 @@ impl Backoff<'_> {
     /// Sleeps until the next attempt.
     pub fn pause(&mut self) {
         self.clock.sleep(self.clock.with_jitter(self.pause));
-        self.pause = (self.pause * 2).min(MAX_PAUSE);
+        self.pause = (self.pause * 2).min(self.max_pause);
     }
 }

@@ -23,7 +23,7 @@ use std::time::Duration;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A follower confirms the end of the log this long before it may claim, so that the claim takes one request.
 const CONFIRM_AHEAD: Duration = Duration::from_millis(400);
-/// With the time of a takeover, it covers the longest pause between two attempts of the leader.
+/// The time for a leader to connect to a new primary and to check it.
 const OUTAGE_GRACE: Duration = Duration::from_secs(1);
 
 /// Reads the log that another node writes to a bucket, and claims it when that node has become silent.
@@ -154,9 +154,11 @@ impl LogFollower {
     /// again, once for each slot, so that a failover does not also cut the connections of clients.
     fn excuse_outage(&mut self, slot: Slot, begun: Duration) {
         let now = self.bucket.client.clock.now();
-        let was_slow = now > begun + self.bucket.timing().max_heartbeat;
-        let has_session = self.has_session && self.bucket.client.bucket.has_database();
-        if was_slow && has_session && self.excused.replace(slot) != Some(slot) {
+        // A long outage also ends the session.
+        let timing = self.bucket.timing();
+        let was_slow =
+            now > begun + if self.has_session { timing.max_heartbeat } else { timing.takeover_after };
+        if was_slow && self.bucket.client.bucket.has_database() && self.excused.replace(slot) != Some(slot) {
             self.last_slot_read = now + OUTAGE_GRACE;
         }
     }

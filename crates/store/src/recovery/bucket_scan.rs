@@ -26,7 +26,7 @@ pub(crate) struct BucketScan {
     pub(crate) snapshots: SnapshotSearch,
     /// The position of the snapshot that is used.
     pub(crate) snapshot: Option<u64>,
-    /// The snapshots show that the log reaches this position.
+    /// The snapshots, or the notes of a WAL, show that the log reaches this position.
     proven: u64,
     /// A leader has reported that the log reaches this position. None if the scan takes what a WAL still has.
     pub(super) reported: Option<u64>,
@@ -38,7 +38,9 @@ pub(crate) struct BucketScan {
 
 impl BucketScan {
     pub(crate) fn new(client: &Client, found: BucketIdentity) -> Result<BucketScan, OpenError> {
-        BucketScan::with_snapshots_up_to(client, found, &BucketBlobs::load(client, None)?, u64::MAX)
+        let scan =
+            BucketScan::with_snapshots_up_to(client, found, &BucketBlobs::load(client, None)?, u64::MAX)?;
+        Ok(BucketScan { proven: scan.proven.max(read_reached(client)?), ..scan })
     }
 
     /// Also reads a log whose WAL has lost its end. Returns the position that the log is known to have reached.

@@ -246,7 +246,11 @@ fn c_41_a_database_from_a_backup_is_refused_after_a_stop() {
     let database = MemoryDatabase::new(1);
     write(&mut open(process(&bucket, &database)).unwrap().0, &[small(1), small(2), small(3)]);
     database.fail_over(3);
-    assert_refused(open(process(&bucket, &database)), LOST);
+    // The node must not begin to serve as a replica first.
+    let options = BucketOptions::new(process(&bucket, &database), unique());
+    let mut follower = LogFollower::open(options, quiet()).unwrap();
+    let mut steps = std::iter::repeat_with(|| follower.read_next(&mut drop));
+    assert_refused(steps.find(|step| !matches!(step, Ok(FollowStep::Advanced))).unwrap(), LOST);
 }
 
 #[test]

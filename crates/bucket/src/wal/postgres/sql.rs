@@ -93,7 +93,7 @@ impl Namespace {
                 current_setting('fsync') = 'on' AS has_fsync,
                 (SELECT min(relname::text) FROM {} AND relpersistence <> 'p') AS unlogged_table,
                 current_setting('synchronous_standby_names') AS synchronous_names,
-                (SELECT count(*) FROM pg_stat_replication) AS standbys",
+                (SELECT count(*) FROM pg_stat_replication WHERE application_name <> 'pg_basebackup') AS standbys",
             self.all_tables()
         )
     }
