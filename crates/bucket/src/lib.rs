@@ -13,7 +13,7 @@ mod hedging;
 mod memory;
 mod probe;
 #[cfg(feature = "s3")]
-mod s3;
+mod cloud;
 mod scratch;
 mod speed;
 
@@ -23,5 +23,5 @@ pub use clock::{Clock, SystemClock};
 pub use memory::{Flaw, MemoryBucket};
 pub use probe::{Probe, ProbeError, ProbeReport, ProbeStep};
 #[cfg(feature = "s3")]
-pub use s3::S3Bucket;
+pub use cloud::S3Bucket;
 pub use speed::Speed;

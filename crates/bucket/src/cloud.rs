@@ -3,7 +3,7 @@
 mod credentials;
 mod errors;
 mod observer;
-mod settings;
+mod amazon;
 
 use crate::bucket::{Bucket, Creation, Object, Properties, Upload};
 use crate::hedging::{Hedging, Request};
@@ -17,7 +17,7 @@ use object_store::path::Path;
 use object_store::{Error, GetOptions, ObjectStore, PutMode};
 use observer::Observer;
 use ottla_sync::Mutex;
-use settings::invalid;
+use amazon::invalid;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
@@ -82,8 +82,8 @@ fn parse_url(url: &str) -> Option<(&str, Path)> {
 }
 
 fn connect(bucket: &str, endpoint: Option<&str>, observer: &Observer) -> io::Result<AmazonS3> {
-    let variables = settings::variables();
-    let builder = settings::builder(bucket, endpoint, &variables)?;
+    let variables = amazon::variables();
+    let builder = amazon::builder(bucket, endpoint, &variables)?;
     let source = Source::of(&variables);
     source.log(&variables);
     let builder = match source {

@@ -3,7 +3,7 @@
 //! object_store renews a token inside the request that finds it five minutes from its end. All other requests wait,
 //! and fail if the renewal fails. A slow token service would so outlast the lease of a leader.
 
-use super::settings::Variables;
+use super::amazon::Variables;
 use object_store::CredentialProvider;
 use object_store::aws::{AwsCredential, AwsCredentialProvider};
 use ottla_sync::{Mutex, MutexGuard};
