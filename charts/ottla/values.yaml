@@ -27,12 +27,16 @@ cluster:
 
 # The log of a cluster. With the mode single, the archive of the volume.
 bucket:
-  # s3://BUCKET/PREFIX
+  # s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX
   url: ""
-  # Empty for Amazon S3.
+  # Empty for the cloud's own service.
   endpoint: ""
+  # For s3://.
   region: ""
-  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Leave it empty if serviceAccountName has a role.
+  # For az://: the storage account.
+  account: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, with GOOGLE_SERVICE_ACCOUNT_KEY, or with
+  # AZURE_STORAGE_ACCOUNT_KEY. Leave it empty if serviceAccountName has a role.
   credentialsSecret: ""
 
 # Broker keys, such as num.partitions: 3. They go into a ConfigMap; give secrets with extraEnv.

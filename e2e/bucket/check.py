@@ -1,6 +1,6 @@
-"""Uses the binary with real S3-compatible servers, as docs/guide/buckets.md describes.
+"""Uses the binary with S3-compatible servers, Azurite and a mock of Google, as docs/guide/buckets.md describes.
 
-    python3 e2e/bucket/check.py versitygw|moto [CHECK...]
+    python3 e2e/bucket/check.py versitygw|moto|azurite|gcs-mock [CHECK...]
 """
 
 import json
@@ -15,8 +15,8 @@ import tempfile
 import time
 
 from harness import Node, Proxy, World, leader_of, start_cluster, wait_until
+from services import AZURE, AZURE_KEY, SECRET, azure_sas
 
-URL = "s3://events/shop"
 # More than ottla.cluster.inline.max.bytes.
 LARGE_RECORD_BYTES = 200_000
 
@@ -43,25 +43,24 @@ class Topic:
 
 
 def refusals(world):
-    def refused(text, flags=f"--bucket {URL}", **variables):
+    def refused(text, flags=f"--bucket {world.url}", **variables):
         said = world.ottla(f"serve --listen 0 --http off {flags}", fails=True, **variables)
         assert text in said, said
         print("   ", said.splitlines()[-1])
 
-    assert "can hold a log" in world.ottla(f"bucket probe {URL}")
+    assert "can hold a log" in world.ottla(f"bucket probe {world.url}")
     refused("is not s3://", "--bucket events")
-    refused("is not an endpoint", f"--bucket {URL} --bucket-endpoint localhost:9000")
-    refused("add --archive", f"--bucket {URL} --data data")
+    refused("is not an endpoint", f"--bucket {world.url} --bucket-endpoint localhost:9000")
+    refused("add --archive", f"--bucket {world.url} --data data")
     refused("nodes of a cluster", "--zone a")
-    refused("does not exist", "--bucket s3://missing")
-    if world.store != "moto":  # It accepts any credentials.
-        refused("access is denied", AWS_SECRET_ACCESS_KEY="wrong")
-    for text, header, value in [
-        ("clock", "Date", "Thu, 01 Jan 2015 00:00:00 GMT"),
-        ("lifecycle", "x-amz-expiration", 'expiry-date="Fri, 01 Jan 2100 00:00:00 GMT", rule-id="old"'),
-        ("object lock", "x-amz-object-lock-mode", "COMPLIANCE"),
-    ]:
-        world.proxy.extra_headers = {header: value}
+    refused("does not exist", f"--bucket {world.service.scheme}://missing")
+    if world.store != "moto":  # It accepts any credentials and any checksum.
+        refused("access is denied", **{world.service.secret_variable: "d3Jvbmc="})
+        world.proxy.changes_bodies = True
+        refused("Crc64Mismatch" if world.service is AZURE else "BadDigest")
+        world.proxy.changes_bodies = False
+    for text, headers in ({"clock": {"Date": "Thu, 01 Jan 2015 00:00:00 GMT"}} | world.service.harmful_headers).items():
+        world.proxy.extra_headers = headers
         refused(text)
     world.proxy.extra_headers, world.proxy.hides_conflicts = {}, True
     refused("could lose acknowledged records")
@@ -75,15 +74,15 @@ def tls(world):
     context.load_cert_chain(world.folder / "store.pem", world.folder / "key.pem")
     proxy = Proxy(world.proxy.store_port, context)
     proxy.lock = world.proxy.lock
-    world.environment["AWS_ENDPOINT_URL_S3"] = f"https://127.0.0.1:{proxy.server_port}"
-    assert "certificate" in world.ottla(f"bucket probe {URL}", fails=True)
+    world.environment |= world.service.endpoint(f"https://127.0.0.1:{proxy.server_port}")
+    assert "certificate" in world.ottla(f"bucket probe {world.url}", fails=True)
     world.environment["SSL_CERT_FILE"] = "store.pem"
-    world.ottla(f"demo -b {leader_of(Node(world, f'--bucket {URL}')).address}")
+    world.ottla(f"demo -b {leader_of(Node(world, f'--bucket {world.url}')).address}")
 
 
 def takeovers(world):
     """A kill, a pause and a stop of the leader."""
-    nodes = [Node(world, f"--bucket {URL}") for _ in range(3)]
+    nodes = [Node(world, f"--bucket {world.url}") for _ in range(3)]
     leader = leader_of(*nodes)
     topic = Topic(world, leader)
     for event in [signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM]:
@@ -105,7 +104,7 @@ def takeovers(world):
 
 def zones(world):
     """Each node serves the clients of its zone. A node with the address of another one only stands by."""
-    nodes = {zone: Node(world, f"--bucket {URL} --zone {zone}") for zone in "abc"}
+    nodes = {zone: Node(world, f"--bucket {world.url} --zone {zone}") for zone in "abc"}
     wait_until(lambda: all(node.role() for node in nodes.values()), "all nodes serve")
     cluster = json.loads(world.ottla(f"cluster describe -o json -b {nodes['c'].address}"))
     assert sorted(broker["rack"] for broker in cluster["brokers"]) == list(nodes), cluster
@@ -118,14 +117,14 @@ def zones(world):
         assert node.metric("ottla_topic_fetched_records_total") == 100
         assert (node.metric("kafka_brokers"), node.metric("ottla_is_leader")) == (3, node.leads())
         assert all(f"PLAINTEXT://{other.address}" in node.page("/") for other in nodes.values())
-    clone = Node(world, f"--bucket {URL} --advertise {nodes['a'].address}")
+    clone = Node(world, f"--bucket {world.url} --advertise {nodes['a'].address}")
     wait_until(lambda: "advertises the same address" in clone.log.read_text(), "the clone is refused")
 
 
 def isolation(world):
     """A leader that hears from no replica hands over. If no node takes over, it leads again."""
-    leader = leader_of(Node(world, f"--bucket {URL}"))
-    replicas = [Node(world, f"--bucket {URL}") for _ in range(2)]
+    leader = leader_of(Node(world, f"--bucket {world.url}"))
+    replicas = [Node(world, f"--bucket {world.url}") for _ in range(2)]
     wait_until(lambda: all(node.is_replica() for node in replicas), "the replicas have joined")
     topic = Topic(world, leader)
     topic.produce(leader, 10)
@@ -141,12 +140,12 @@ def isolation(world):
 
 def faults_and_restore(world):
     """Enough data for runs with multipart uploads, while every tenth request has a fault."""
-    node = leader_of(Node(world, f"--bucket {URL} --set ottla.tail.max.bytes=1 --set ottla.bucket.delete.delay.ms=0"))
+    node = leader_of(Node(world, f"--bucket {world.url} --set ottla.tail.max.bytes=1 --set ottla.bucket.delete.delay.ms=0"))
     topic, world.proxy.fault_rate = Topic(world, node), 0.1
     topic.produce(node, 800, 100_000)
     wait_until(lambda: "freed log segments" in node.log.read_text(), "the log is rewritten")
     node.kill()
-    world.ottla(f"restore {URL} copy")
+    world.ottla(f"restore {world.url} copy")
     topic.check(leader_of(Node(world, "--data copy")))
     world.proxy.fault_rate = 0
     node.start()
@@ -155,7 +154,7 @@ def faults_and_restore(world):
 
 def data_objects(world):
     """Replicas write large batches to the bucket themselves, and rewrite them to runs for the leader."""
-    leader, *replicas = nodes = start_cluster(world, f"--bucket {URL} --set ottla.tail.max.batches=32")
+    leader, *replicas = nodes = start_cluster(world, f"--bucket {world.url} --set ottla.tail.max.batches=32")
     topic, world.proxy.fault_rate = Topic(world, leader), 0.1
     for node in replicas * 2:
         topic.produce(node, 2, LARGE_RECORD_BYTES)
@@ -163,7 +162,7 @@ def data_objects(world):
     for node in nodes:
         topic.check(node)
     world.proxy.fault_rate = 0
-    world.ottla(f"restore {URL} copy")
+    world.ottla(f"restore {world.url} copy")
     assert leader.metric("ottla_runs") == 0, "the batches have left their data objects before the restore"
     topic.check(leader_of(Node(world, "--data copy")))
 
@@ -185,7 +184,7 @@ def data_objects(world):
 def level(world):
     """A rolling upgrade. Data objects are written only after the operator has raised the level."""
     old_version = "--set ottla.cluster.level.max=1"
-    nodes = start_cluster(world, f"--bucket {URL} {old_version}")
+    nodes = start_cluster(world, f"--bucket {world.url} {old_version}")
     topic, command = Topic(world, nodes[0]), f"cluster level -o json -b {nodes[1].address}"
     for node in reversed(nodes):
         world.ottla(f"{command} 2", fails=True)
@@ -208,7 +207,7 @@ def level(world):
     wait_until(produce_and_count_uploads, "a replica writes a data object")
     topic.check(nodes[1])
     world.ottla(f"{command} 1", fails=True)
-    said = world.ottla(f"serve --listen 0 --http off --bucket {URL} {old_version}", fails=True)
+    said = world.ottla(f"serve --listen 0 --http off --bucket {world.url} {old_version}", fails=True)
     assert "level" in said, said
     print("   ", said.splitlines()[-1])
     check_cost(world, nodes)
@@ -230,7 +229,7 @@ def check_cost(world, nodes):
 
 def outage(world):
     """The bucket is away for longer than a request is repeated."""
-    nodes = [Node(world, f"--bucket {URL}") for _ in range(2)]
+    nodes = [Node(world, f"--bucket {world.url}") for _ in range(2)]
     topic = Topic(world, leader := leader_of(*nodes))
     topic.produce(leader, 10)
     replica = nodes[nodes[0] is leader]
@@ -244,7 +243,7 @@ def outage(world):
 
 
 def archive(world):
-    node = leader_of(Node(world, f"--data data --bucket {URL} --archive --set ottla.tail.max.batches=4"))
+    node = leader_of(Node(world, f"--data data --bucket {world.url} --archive --set ottla.tail.max.batches=4"))
     topic = Topic(world, node)
     for _ in range(6):
         topic.produce(node, 100)
@@ -259,20 +258,59 @@ def archive(world):
     wait_until(lambda: leader_of(node).metric("ottla_archive_lag_bytes") == 0, "the archive catches up")
     node.kill()
     shutil.rmtree(world.folder / "data")
-    world.ottla(f"restore {URL} data --resume")
+    world.ottla(f"restore {world.url} data --resume")
     node.start()
     topic.produce(leader_of(node), 100)
     topic.check(node)
     node.process.terminate()
     assert node.process.wait(30) == 0
-    world.ottla(f"restore {URL} copy")
+    world.ottla(f"restore {world.url} copy")
     topic.check(leader_of(Node(world, "--data copy")))
 
 
-CHECKS = {
-    check.__name__: check
-    for check in [refusals, tls, takeovers, zones, isolation, faults_and_restore, data_objects, level, outage, archive]
-}
+def commands(world):
+    """The commands that use a bucket while no node runs."""
+    node = leader_of(Node(world, "--data data"))
+    topic = Topic(world, node)
+    topic.produce(node, 100)
+    node.kill()
+    world.ottla(f"import folder data --bucket {world.url}")
+    world.ottla(f"user add admin --bucket {world.url}", "password\n")
+    assert "admin" in world.ottla(f"user list --bucket {world.url}")
+    node = leader_of(Node(world, f"--bucket {world.url} --set ottla.history.ms=3600000"))
+    topic.check(node)
+    world.ottla(f"topic delete orders -b {node.address}")
+    node.process.terminate()
+    assert node.process.wait(30) == 0
+    assert "orders" in world.ottla(f"history {world.url}")
+    assert "--bucket" in world.ottla(f"serve --data {world.url}", fails=True)
+
+
+def secrets(world):
+    """The most detailed log has no credentials, also if requests fail."""
+    hidden, variants = [SECRET, AZURE_KEY], [{}]
+    if world.service is AZURE:
+        sas = azure_sas("rwdl")
+        hidden.append(sas.partition("sig=")[2])
+        variants += [
+            {"AZURE_STORAGE_ACCOUNT_KEY": "", "AZURE_STORAGE_CONNECTION_STRING": f"AccountName=ottla;AccountKey={AZURE_KEY}"},
+            {"AZURE_STORAGE_CONNECTION_STRING": "", "AZURE_STORAGE_SAS_TOKEN": sas},
+        ]
+    for number, variables in enumerate(variants):
+        world.environment |= variables
+        world.proxy.is_down = False
+        node = leader_of(Node(world, f"--bucket {world.url}-{number} --log trace"))
+        world.proxy.is_down = True
+        said = world.ottla(f"bucket probe {world.url}", fails=True)
+        node.kill()
+        said += node.log.read_text()
+        assert "credentials for the bucket" in said and "503" in said, said
+        assert not any(secret in said for secret in hidden), said
+
+
+SETUP_CHECKS = [refusals, tls, commands, secrets]
+SERVING_CHECKS = [takeovers, zones, isolation, faults_and_restore, data_objects, level, outage, archive]
+CHECKS = {check.__name__: check for check in SETUP_CHECKS + SERVING_CHECKS}
 
 if __name__ == "__main__":
     store, *names = sys.argv[1:] or sys.exit(__doc__)

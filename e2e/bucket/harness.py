@@ -13,6 +13,8 @@ import threading
 import time
 import urllib.request
 
+from services import FOREIGN_VARIABLES, SERVICES, azure_sas
+
 HERE = pathlib.Path(__file__).resolve().parent
 OTTLA = os.environ.get("OTTLA_BINARY", HERE.parents[1] / "target/release/ottla")
 # Below the ports that the system gives to outgoing connections: a node leaves its port unbound while it replays.
@@ -46,8 +48,10 @@ class Relay(http.server.BaseHTTPRequestHandler):
         fault = random.choice(["503", "409", "lost", "twice", "slow"]) if random.random() < proxy.fault_rate else None
         if proxy.is_down or fault == "503":
             return self.reply(503)
-        if fault == "409" and "If-None-Match" in self.headers:
+        if fault == "409" and ("If-None-Match" in self.headers or "x-goog-if-generation-match" in self.headers):
             return self.reply(409)
+        if proxy.changes_bodies and self.command == "PUT":
+            body = body[::-1]
         time.sleep(0.4 if fault == "slow" else proxy.delay)
         for _ in range(2 if fault == "twice" and self.command == "PUT" else 1):
             with proxy.lock, contextlib.closing(http.client.HTTPConnection("127.0.0.1", proxy.store_port)) as store:
@@ -56,10 +60,11 @@ class Relay(http.server.BaseHTTPRequestHandler):
                 content = response.read()
         if fault == "lost":
             self.close_connection = True
-        elif response.status == 412 and proxy.hides_conflicts:
+        elif response.status in (409, 412) and proxy.hides_conflicts:
             self.reply(200, {"ETag": '"0"'})
         else:
-            self.reply(response.status, dict(response.getheaders()) | proxy.extra_headers, content)
+            headers = [*response.getheaders(), *proxy.extra_headers.items()]
+            self.reply(response.status, {name.lower(): value for name, value in headers}, content)
 
     def reply(self, status, headers=(), content=b""):
         self.send_response_only(status)
@@ -77,6 +82,7 @@ class Proxy(http.server.ThreadingHTTPServer):
     request_queue_size = 256
     lock = contextlib.nullcontext()
     fault_rate, delay, is_down, hides_conflicts, extra_headers = 0, 0, False, False, {}
+    changes_bodies = False
 
     def __init__(self, store_port, tls=None):
         super().__init__(("127.0.0.1", 0), Relay)
@@ -96,12 +102,11 @@ class World(contextlib.ExitStack):
         super().__init__()
         self.store, self.folder, port = store, folder, free_port()
         self.proxy = Proxy(port)
-        self.environment = os.environ | {
-            "AWS_ACCESS_KEY_ID": "ottla",
-            "AWS_SECRET_ACCESS_KEY": "ottla-secret",
-            "AWS_ENDPOINT_URL_S3": f"http://127.0.0.1:{self.proxy.server_port}",
-            "NO_PROXY": "127.0.0.1",
-        }
+        self.service = SERVICES[store]
+        self.url = f"{self.service.scheme}://events/shop"
+        self.environment = {name: value for name, value in os.environ.items() if not name.startswith(FOREIGN_VARIABLES)}
+        self.environment |= self.service.credentials | self.service.endpoint(f"http://127.0.0.1:{self.proxy.server_port}")
+        self.environment["NO_PROXY"] = "127.0.0.1"
         subprocess.run([HERE / "store", store], check=True)
         self.spawn(folder / "store.out", HERE / "store", store, port, folder / "store")
         wait_until(lambda: listens(port), f"{store} listens")
@@ -109,6 +114,9 @@ class World(contextlib.ExitStack):
             # moto checks If-None-Match and writes in two steps. Without this lock it sometimes fails the probe.
             self.proxy.lock = threading.Lock()
             urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}/events", method="PUT"))
+        if store == "azurite":
+            container = f"http://127.0.0.1:{port}/ottla/events?restype=container&{azure_sas('wc')}"
+            urllib.request.urlopen(urllib.request.Request(container, method="PUT"))
 
     def spawn(self, log, *words):
         with open(log, "a") as out:

@@ -37,6 +37,7 @@ CLIENTS = {
 # Values that the chart must refuse, with a part of its message.
 REFUSED = {
     "mode=cluster": "needs bucket.url",
+    "bucket.url=az://events": "needs bucket.account",
     "tsl.enabled=true": "tsl",
     "tls.secret=tls": "without tls.enabled",
     "tls.enabled=true": "needs tls.secret",
@@ -206,11 +207,21 @@ def store_listens():
         return probe.connect_ex(("127.0.0.1", 9000)) == 0
 
 
+def check_cloud_credentials():
+    for values, variables in {
+        "bucket.url=gs://events": ["GOOGLE_SERVICE_ACCOUNT_KEY"],
+        "bucket.url=az://events,bucket.account=shop": ["AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT_KEY"],
+    }.items():
+        text = subprocess.check_output(["helm", "template", CHART, "--set", f"{values},bucket.credentialsSecret=s"], text=True)
+        assert all(f"name: {name}" in text for name in variables) and "AWS_" not in text, text
+
+
 def main(names):
     assert {file.stem for file in HERE.glob("variants/*")} == CLIENTS.keys()
     for values, message in REFUSED.items():
         done = subprocess.run(["helm", "template", CHART, "--set", values], capture_output=True, text=True)
         assert done.returncode != 0 and message in done.stderr, f"{values}: {done.stderr}"
+    check_cloud_credentials()
     secrets = make_secrets()
     subprocess.Popen([HERE.parent / "bucket/store", "versitygw", "9000", SCRATCH / "store"], stdout=subprocess.DEVNULL)
     wait_until(store_listens, "the store listens")

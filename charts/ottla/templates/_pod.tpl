@@ -52,8 +52,15 @@ resources: {{- toYaml .Values.resources | nindent 2 }}
 - name: AWS_REGION
   value: {{ quote . }}
 {{- end }}
+{{- with .Values.bucket.account }}
+- name: AZURE_STORAGE_ACCOUNT_NAME
+  value: {{ quote . }}
+{{- end }}
+{{- $keys := list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+{{- if hasPrefix "gs://" .Values.bucket.url }}{{ $keys = list "GOOGLE_SERVICE_ACCOUNT_KEY" }}{{ end }}
+{{- if hasPrefix "az://" .Values.bucket.url }}{{ $keys = list "AZURE_STORAGE_ACCOUNT_KEY" }}{{ end }}
 {{- with $secret := .Values.bucket.credentialsSecret }}
-{{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+{{- range $keys }}
 - name: {{ . }}
   valueFrom: {secretKeyRef: {name: {{ quote $secret }}, key: {{ . }}}}
 {{- end }}

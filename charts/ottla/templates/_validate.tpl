@@ -7,6 +7,9 @@
 {{- if and $isCluster (not .Values.bucket.url) }}
   {{- fail "the mode cluster needs bucket.url, such as s3://events/shop" }}
 {{- end }}
+{{- if and (hasPrefix "az://" .Values.bucket.url) (not .Values.bucket.account) }}
+  {{- fail "a bucket.url with az:// needs bucket.account" }}
+{{- end }}
 {{- if and $tls.enabled (not $tls.secret) }}
   {{- fail "tls.enabled needs tls.secret, the name of a Secret with the key and the certificate" }}
 {{- end }}

@@ -1,69 +1,83 @@
-//! A bucket of S3 or a compatible store, through the library object_store, whose own retries are off (C-05).
+//! A bucket of S3, Google Cloud Storage or Azure Blob Storage, through the library object_store, whose own retries are
+//! off (C-05).
 
+mod amazon;
+mod azure;
+mod checksums;
 mod credentials;
 mod errors;
+mod executor;
+mod google;
 mod observer;
-mod amazon;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod upload;
 
 use crate::bucket::{Bucket, Creation, Object, Properties, Upload};
 use crate::hedging::{Hedging, Request};
+use crate::service::Service;
 use bytes::Bytes;
-use credentials::{BackgroundRenewal, Source};
-use errors::explain;
+use errors::ErrorText;
+use executor::{Executor, Store, with_timeout};
 use futures_util::{StreamExt, TryStreamExt};
-use object_store::aws::AmazonS3;
-use object_store::multipart::{MultipartStore, PartId};
+use object_store::client::ReqwestConnector;
 use object_store::path::Path;
-use object_store::{Error, GetOptions, ObjectStore, PutMode};
-use observer::Observer;
-use ottla_sync::Mutex;
-use amazon::invalid;
-use std::collections::BTreeMap;
+use object_store::{Error, GetOptions, PutMode};
+use settings::{Location, Network, Settings};
 use std::io;
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, mpsc};
-use std::time::Duration;
-use tokio::runtime::{Handle, Runtime};
+use std::sync::Arc;
+use tokio::runtime::Runtime;
+use upload::CloudUpload;
 
-/// A request may take this long, and a second more for each [`MIN_BYTES_PER_SECOND`] of its body.
-const TIMEOUT: Duration = Duration::from_secs(5);
-const MIN_BYTES_PER_SECOND: u64 = 512 << 10;
+/// The objects below `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`. It sends no request.
+///
+/// Credentials come from the `AWS_…`, `GOOGLE_…` or `AZURE_…` variables, or else from the identity of the machine.
+/// `endpoint` overrides the one that those variables name.
+///
+/// # Errors
+/// An address or a variable has the wrong form, or the system refuses threads.
+pub fn open(url: &str, endpoint: Option<&str>) -> io::Result<Arc<dyn Bucket>> {
+    open_with_threads(url, endpoint, std::thread::available_parallelism().map_or(1, usize::from))
+}
 
-/// The objects below `s3://BUCKET/PREFIX`.
-pub struct S3Bucket {
+/// As [`open`], with this many threads for TLS and checksums instead of one for each core. It uses between 2 and 16.
+///
+/// # Errors
+/// As [`open`].
+pub fn open_with_threads(url: &str, endpoint: Option<&str>, threads: usize) -> io::Result<Arc<dyn Bucket>> {
+    // The program may have chosen a provider already.
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+    let network = Network(Arc::new(ReqwestConnector::default()));
+    Ok(Arc::new(CloudBucket::new(
+        url,
+        &Settings { endpoint, variables: settings::variables(), network, threads },
+    )?))
+}
+
+struct CloudBucket {
     url: String,
     prefix: Path,
     executor: Executor,
-    observer: Observer,
     hedging: Arc<Hedging>,
     runtime: Option<Runtime>,
 }
 
-impl S3Bucket {
-    /// Sends no request. Region and credentials come from the `AWS_…` variables, web identity, the container or the
-    /// instance. `endpoint` overrides `AWS_ENDPOINT_URL_S3` and `AWS_ENDPOINT_URL`.
-    ///
-    /// # Errors
-    /// An address has the wrong form, or the system refuses threads.
-    pub fn new(url: &str, endpoint: Option<&str>) -> io::Result<S3Bucket> {
-        let (name, prefix) =
-            parse_url(url).ok_or_else(|| invalid(url, "s3://BUCKET or s3://BUCKET/PREFIX"))?;
-        // The program may have chosen a provider already.
-        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-        let observer = Observer::default();
-        let store = connect(name, endpoint, &observer)?;
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(2)
-            .thread_name("ottla-s3")
-            .enable_all()
-            .build()?;
-        let executor = Executor { store, handle: runtime.handle().clone() };
-        Ok(S3Bucket {
+impl CloudBucket {
+    fn new(url: &str, settings: &Settings<'_>) -> io::Result<CloudBucket> {
+        let Location { service, bucket, prefix } = Location::parse(url)?;
+        let connection = match service {
+            Service::S3 | Service::S3Express => amazon::connect(bucket, settings)?,
+            Service::Google => google::connect(bucket, settings)?,
+            Service::Azure => azure::connect(bucket, settings)?,
+        };
+        let runtime = executor::start_runtime(settings.threads)?;
+        let executor = Executor { connection, handle: runtime.handle().clone() };
+        Ok(CloudBucket {
             url: url.to_owned(),
             prefix,
             executor,
-            observer,
             hedging: Arc::default(),
             runtime: Some(runtime),
         })
@@ -74,29 +88,7 @@ impl S3Bucket {
     }
 }
 
-fn parse_url(url: &str) -> Option<(&str, Path)> {
-    let rest = url.strip_prefix("s3://")?;
-    let (name, prefix) = rest.split_once('/').unwrap_or((rest, ""));
-    let is_name = name.len() >= 3 && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
-    is_name.then_some((name, Path::parse(prefix).ok()?))
-}
-
-fn connect(bucket: &str, endpoint: Option<&str>, observer: &Observer) -> io::Result<AmazonS3> {
-    let variables = amazon::variables();
-    let builder = amazon::builder(bucket, endpoint, &variables)?;
-    let source = Source::of(&variables);
-    source.log(&variables);
-    let builder = match source {
-        Source::Keys => builder,
-        _ => {
-            let tokens = Arc::clone(builder.clone().build().map_err(explain)?.credentials());
-            builder.with_credentials(Arc::new(BackgroundRenewal::new(tokens)))
-        }
-    };
-    builder.with_http_connector(observer.clone()).build().map_err(explain)
-}
-
-impl Bucket for S3Bucket {
+impl Bucket for CloudBucket {
     fn url(&self) -> &str {
         &self.url
     }
@@ -109,22 +101,12 @@ impl Bucket for S3Bucket {
     fn create_hedged(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
         let (path, bytes, hedging) = (self.path(key), bytes.clone(), Arc::clone(&self.hedging));
         self.executor.run(|store| async move {
-            conflict_as_exists(hedging.run(|| create(store.clone(), path.clone(), bytes.clone())).await)
+            conflict_as_exists(hedging.run(|| create(Arc::clone(&store), path.clone(), bytes.clone())).await)
         })
     }
 
     fn upload(&self, key: &str) -> io::Result<Box<dyn Upload>> {
-        let path = self.path(key);
-        let target = self.executor.run(|store| async move {
-            let id = with_timeout(0, store.create_multipart(&path)).await?;
-            Ok((path, id))
-        })?;
-        Ok(Box::new(S3Upload {
-            executor: self.executor.clone(),
-            target,
-            parts: Mutex::default(),
-            has_ended: false.into(),
-        }))
+        Ok(Box::new(CloudUpload::begin(self.executor.clone(), self.path(key))?))
     }
 
     fn get(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>> {
@@ -139,7 +121,7 @@ impl Bucket for S3Bucket {
     }
 
     fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
-        let (store, folder) = (&self.executor.store, self.path(folder));
+        let (store, folder) = (&self.executor.connection.store, self.path(folder));
         let mut listing = match after {
             "" => store.list(Some(&folder)),
             after => store.list_with_offset(Some(&folder), &self.path(after)),
@@ -160,27 +142,42 @@ impl Bucket for S3Bucket {
 
     fn delete(&self, keys: &[String]) -> io::Result<()> {
         let paths: Vec<_> = keys.iter().map(|key| Ok(self.path(key))).collect();
-        let deletions = self.executor.store.delete_stream(futures_util::stream::iter(paths).boxed());
-        self.executor.run(|_| with_timeout(16 << 20, deletions.map_ok(drop).try_collect()))
+        self.executor.run(|store| async move {
+            let mut deletions = store.delete_stream(futures_util::stream::iter(paths).boxed());
+            loop {
+                match with_timeout(16 << 20, deletions.try_next()).await {
+                    Ok(None) => return Ok(()),
+                    Ok(Some(_)) => {}
+                    // Google and Azure report each key that has no object.
+                    Err(error @ Error::NotFound { .. }) if !ErrorText::of(&error).lacks_bucket() => {}
+                    Err(error) => return Err(error),
+                }
+            }
+        })
     }
 
     fn properties(&self) -> Properties {
-        self.observer.properties().clone()
+        self.executor.connection.observer.properties().clone()
     }
 }
 
-/// HTTP 409 is an error here. The conflict may be with another attempt of a hedged request, which must continue.
-fn create(store: AmazonS3, path: Path, bytes: Bytes) -> Request<Creation, Error> {
+/// A conflict is an error here. It may be with another attempt of a hedged request, which must continue.
+fn create(store: Arc<dyn Store>, path: Path, bytes: Bytes) -> Request<Creation, Error> {
     Box::pin(async move {
         match with_timeout(bytes.len() as u64, store.put_opts(&path, bytes.into(), PutMode::Create.into()))
             .await
         {
             Ok(_) => Ok(Creation::Created),
-            // object_store wraps its own error for HTTP 304 and 412.
-            Err(Error::AlreadyExists { source, .. }) if source.is::<Error>() => Ok(Creation::Exists),
+            Err(error @ Error::AlreadyExists { .. }) if proves_object(&error) => Ok(Creation::Exists),
             Err(error) => Err(error),
         }
     })
+}
+
+/// Azure reports an existing object with HTTP 409, which otherwise means a conflict with a request in flight.
+fn proves_object(error: &Error) -> bool {
+    let text = ErrorText::of(error);
+    matches!(text.status(), Some(304 | 412)) || text.code() == Some("BlobAlreadyExists")
 }
 
 fn conflict_as_exists(result: Result<Creation, Error>) -> Result<Creation, Error> {
@@ -190,103 +187,15 @@ fn conflict_as_exists(result: Result<Creation, Error>) -> Result<Creation, Error
     }
 }
 
-impl std::fmt::Debug for S3Bucket {
+impl std::fmt::Debug for CloudBucket {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.url)
     }
 }
 
-impl Drop for S3Bucket {
+impl Drop for CloudBucket {
     fn drop(&mut self) {
         // The last owner may be a task of another runtime, which must not block.
         self.runtime.take().into_iter().for_each(Runtime::shutdown_background);
     }
-}
-
-struct S3Upload {
-    executor: Executor,
-    /// The key and the id of the upload.
-    target: (Path, String),
-    parts: Mutex<BTreeMap<usize, PartId>>,
-    /// It was completed or aborted.
-    has_ended: AtomicBool,
-}
-
-impl Upload for S3Upload {
-    fn put_part(&self, number: usize, bytes: &Bytes) -> io::Result<()> {
-        let ((path, id), bytes) = (self.target.clone(), bytes.clone());
-        let part = self.executor.run(|store| async move {
-            with_timeout(bytes.len() as u64, store.put_part(&path, &id, number, bytes.into())).await
-        })?;
-        self.parts.lock().insert(number, part);
-        Ok(())
-    }
-
-    fn complete(&self) -> io::Result<()> {
-        let (path, id) = self.target.clone();
-        let parts: Vec<_> = self.parts.lock().values().cloned().collect();
-        // Some stores copy the parts now.
-        let size = parts.len() as u64 * (2 << 20);
-        self.executor.run(|store| async move {
-            match with_timeout(size, store.complete_multipart(&path, &id, parts)).await {
-                // An earlier attempt may have succeeded without a response. No other writer uses the key.
-                Err(error @ (Error::Precondition { .. } | Error::NotFound { .. })) => {
-                    let first_byte = GetOptions::new().with_range(Some(0..1));
-                    with_timeout(0, store.get_opts(&path, first_byte)).await.map(drop).map_err(|_| error)
-                }
-                result => result.map(drop),
-            }
-        })?;
-        self.has_ended.store(true, Relaxed);
-        Ok(())
-    }
-
-    fn abort(&self) -> io::Result<()> {
-        let (path, id) = self.target.clone();
-        self.executor.run(|store| async move {
-            match with_timeout(0, store.abort_multipart(&path, &id)).await {
-                Err(Error::NotFound { .. }) => Ok(()),
-                result => result,
-            }
-        })?;
-        self.has_ended.store(true, Relaxed);
-        Ok(())
-    }
-}
-
-impl Drop for S3Upload {
-    fn drop(&mut self) {
-        if !*self.has_ended.get_mut() {
-            // After a failure, as after a crash, the bucket's rule for incomplete uploads removes the parts.
-            let _ = self.abort();
-        }
-    }
-}
-
-/// Runs requests on the bucket's own threads, so that any thread may wait for them.
-#[derive(Clone)]
-struct Executor {
-    store: AmazonS3,
-    handle: Handle,
-}
-
-impl Executor {
-    fn run<T: Send + 'static, F>(&self, request: impl FnOnce(AmazonS3) -> F) -> io::Result<T>
-    where
-        F: Future<Output = Result<T, Error>> + Send + 'static,
-    {
-        let ((sender, result), request) = (mpsc::sync_channel(1), request(self.store.clone()));
-        self.handle.spawn(async move { drop(sender.send(request.await)) });
-        result.recv().map_err(|_| io::Error::other("the request was cancelled"))?.map_err(explain)
-    }
-}
-
-async fn with_timeout<T>(
-    body_bytes: u64,
-    request: impl Future<Output = Result<T, Error>>,
-) -> Result<T, Error> {
-    let limit = TIMEOUT + Duration::from_secs(body_bytes / MIN_BYTES_PER_SECOND);
-    let timed_out =
-        |_| Error::Generic { store: "S3", source: format!("no response within {limit:?}").into() };
-    tokio::time::timeout(limit, request).await.map_err(timed_out)?
 }

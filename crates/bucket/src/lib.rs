@@ -1,4 +1,4 @@
-//! The requests that Ottla sends to an S3-compatible store, and the probe that a store has to pass.
+//! The requests that Ottla sends to an object store, and the probe that a store has to pass.
 //! It must not know what the objects contain.
 //!
 //! A [`Bucket`] makes one attempt for each call, and blocks the calling thread. A [`Client`] repeats attempts and runs
@@ -9,19 +9,20 @@ mod bucket;
 mod client;
 mod clock;
 #[cfg(feature = "s3")]
+mod cloud;
+#[cfg(feature = "s3")]
 mod hedging;
 mod memory;
 mod probe;
-#[cfg(feature = "s3")]
-mod cloud;
 mod scratch;
+mod service;
 mod speed;
 
 pub use bucket::{Bucket, Creation, Object, Properties, Upload};
 pub use client::{Backoff, Client};
 pub use clock::{Clock, SystemClock};
+#[cfg(feature = "s3")]
+pub use cloud::{open, open_with_threads};
 pub use memory::{Flaw, MemoryBucket};
 pub use probe::{Probe, ProbeError, ProbeReport, ProbeStep};
-#[cfg(feature = "s3")]
-pub use cloud::S3Bucket;
 pub use speed::Speed;

@@ -9,6 +9,7 @@ pub use error::ProbeError;
 use crate::bucket::Properties;
 use crate::client::Client;
 use crate::scratch;
+use crate::service::Right;
 use checks::Checks;
 use std::fmt;
 use std::time::Duration;
@@ -111,7 +112,7 @@ impl Probe {
             tracing::warn!(%error, folder = checks.folder, "the objects of the probe remain until a later probe");
         }
         let races = result?;
-        deleted.map_err(|error| ProbeError::of(error, "deleting objects", "s3:DeleteObject"))?;
+        deleted.map_err(|error| ProbeError::of(error, "deleting objects", Right::Delete))?;
         Ok(ProbeReport { properties: client.bucket.properties(), races })
     }
 

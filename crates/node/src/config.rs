@@ -102,9 +102,10 @@ pub struct Config {
     pub registry: Option<String>,
     /// Where data is kept.
     pub storage: Storage,
-    /// `s3://BUCKET/PREFIX`. It takes the place of `storage`, unless `archive` is set. It needs the feature `s3`.
+    /// `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`. It takes the place of `storage`,
+    /// unless `archive` is set. It needs the feature `s3`.
     pub bucket: Option<String>,
-    /// The URL of an S3-compatible store. None for `AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`, or else Amazon S3.
+    /// The URL of the store. None for the one of the environment, such as `AWS_ENDPOINT_URL_S3`, or else the cloud.
     pub bucket_endpoint: Option<String>,
     /// The folder has the recent log, and the bucket has a copy of that and all older data.
     pub archive: bool,

@@ -30,7 +30,7 @@
 //! | `tls` | listeners with TLS, and OAUTHBEARER; PLAIN, SCRAM and ACLs are always present |
 //! | `http` | the console, metrics and health checks |
 //! | `registry` | the schema registry; it includes `http` |
-//! | `s3` | the log, or its archive, in an S3-compatible bucket; it includes `tls` |
+//! | `s3` | the log, or its archive, in a bucket of S3, Google Cloud Storage or Azure; it includes `tls` |
 //! | `tap` | a proxy that reports every frame |
 //! | `cli` (default) | all of these, configuration files, and the binary |
 #![forbid(unsafe_code)]

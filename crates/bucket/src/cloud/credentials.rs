@@ -1,103 +1,65 @@
-//! Where the credentials come from, and their renewal in the background.
+//! Logs where the credentials come from, and renews them in the background.
 //!
-//! object_store renews a token inside the request that finds it five minutes from its end. All other requests wait,
+//! object_store renews a token inside the request that finds it near its end. All other requests wait,
 //! and fail if the renewal fails. A slow token service would so outlast the lease of a leader.
 
-use super::amazon::Variables;
+use super::errors::ErrorText;
 use object_store::CredentialProvider;
-use object_store::aws::{AwsCredential, AwsCredentialProvider};
 use ottla_sync::{Mutex, MutexGuard};
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// After this time a request starts a renewal. While the token is good, object_store answers from its cache.
 const RENEW_AFTER: Duration = Duration::from_secs(10);
-/// How long a token is used after object_store has last returned it: less than the five minutes that it had left.
-const USE_FOR: Duration = Duration::from_secs(240);
+/// How long a token is used after object_store has last returned it: less than the four minutes that a token
+/// of Google had left. The others had five.
+const USE_FOR: Duration = Duration::from_secs(225);
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(30);
+const LOG_TARGET: &str = "ottla_bucket::s3::credentials";
 
-/// The sources that object_store knows, in the order in which it chooses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Source {
-    Keys,
-    WebIdentity,
-    Container,
-    Instance,
+type Provider<C> = Arc<dyn CredentialProvider<Credential = C>>;
+
+pub(super) fn log_source(source: &str) {
+    tracing::info!(target: LOG_TARGET, source, "credentials for the bucket");
 }
 
-impl Source {
-    pub(super) fn of(variables: &Variables) -> Source {
-        let has = |name| variables.contains_key(name);
-        if has("AWS_ACCESS_KEY_ID") || has("AWS_SECRET_ACCESS_KEY") {
-            Source::Keys
-        } else if has("AWS_WEB_IDENTITY_TOKEN_FILE") && has("AWS_ROLE_ARN") {
-            Source::WebIdentity
-        } else if has("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
-            || (has("AWS_CONTAINER_CREDENTIALS_FULL_URI") && has("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"))
-        {
-            Source::Container
-        } else {
-            Source::Instance
-        }
-    }
-
-    /// Logs the source, and the variables that ask for another one.
-    pub(super) fn log(self, variables: &Variables) {
-        let source = match self {
-            Source::Keys => "AWS_ACCESS_KEY_ID",
-            Source::WebIdentity => "web identity",
-            Source::Container => "the container's role",
-            Source::Instance => "the instance's role",
-        };
-        tracing::info!(source, "credentials for the bucket");
-        for (variable, advice) in self.unused(variables) {
-            tracing::warn!("{variable} has no effect, and the credentials come from {source}: {advice}");
-        }
-    }
-
-    fn unused(self, variables: &Variables) -> impl Iterator<Item = (&'static str, &'static str)> {
-        let requests = [
-            ("AWS_PROFILE", "profiles are not read; use `aws configure export-credentials --format env`"),
-            ("AWS_WEB_IDENTITY_TOKEN_FILE", "set AWS_ROLE_ARN too"),
-            ("AWS_CONTAINER_CREDENTIALS_FULL_URI", "set AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE too"),
-        ];
-        requests
-            .into_iter()
-            .filter(move |(name, _)| self == Source::Instance && variables.contains_key(*name))
-    }
+/// Warns of a variable that asks for another source than the one in use.
+pub(super) fn log_unused(variable: &str, source: &str, advice: &str) {
+    tracing::warn!(target: LOG_TARGET, "{variable} has no effect, and the credentials come from {source}: {advice}");
 }
 
 /// Answers with the last token, and renews it in a task of its own.
-#[derive(Clone, Debug)]
-pub(super) struct BackgroundRenewal {
-    source: AwsCredentialProvider,
-    last: Arc<Mutex<Option<Token>>>,
+pub(super) struct BackgroundRenewal<C> {
+    source: Provider<C>,
+    last: Arc<Mutex<Option<Token<C>>>>,
 }
 
-#[derive(Debug)]
-struct Token {
-    credential: Arc<AwsCredential>,
+struct Token<C> {
+    credential: Arc<C>,
     received: Instant,
     next_renewal: Instant,
 }
 
-impl BackgroundRenewal {
-    pub(super) fn new(source: AwsCredentialProvider) -> BackgroundRenewal {
+impl<C: Send + Sync + 'static> BackgroundRenewal<C> {
+    pub(super) fn new(source: Provider<C>) -> BackgroundRenewal<C> {
         BackgroundRenewal { source, last: Arc::default() }
     }
 
-    fn last(&self) -> MutexGuard<'_, Option<Token>> {
+    fn last(&self) -> MutexGuard<'_, Option<Token<C>>> {
         self.last.lock()
     }
 
-    fn usable(&self) -> Option<Arc<AwsCredential>> {
+    fn usable(&self) -> Option<Arc<C>> {
         let now = Instant::now();
         let mut last = self.last();
         let token = last.as_mut().filter(|token| now < token.received + USE_FOR)?;
         if now >= token.next_renewal {
             token.next_renewal = now + RENEW_AFTER;
-            tokio::spawn(self.clone().renew());
+            let renewal =
+                BackgroundRenewal { source: Arc::clone(&self.source), last: Arc::clone(&self.last) };
+            tokio::spawn(renewal.renew());
         }
         Some(Arc::clone(&token.credential))
     }
@@ -105,16 +67,17 @@ impl BackgroundRenewal {
     async fn renew(self) {
         let error = match tokio::time::timeout(RENEWAL_TIMEOUT, self.fetch()).await {
             Ok(Ok(_)) => return,
-            Ok(Err(error)) => super::explain(error).to_string(),
+            Ok(Err(error)) => ErrorText::of(&error).cause(),
             Err(_) => format!("no response within {RENEWAL_TIMEOUT:?}"),
         };
         tracing::warn!(
+            target: LOG_TARGET,
             error,
             "cannot renew the credentials for the bucket; the last ones are used for some minutes"
         );
     }
 
-    async fn fetch(&self) -> object_store::Result<Arc<AwsCredential>> {
+    async fn fetch(&self) -> object_store::Result<Arc<C>> {
         let credential = self.source.get_credential().await?;
         let received = Instant::now();
         *self.last() = Some(Token {
@@ -127,10 +90,10 @@ impl BackgroundRenewal {
 }
 
 #[async_trait::async_trait]
-impl CredentialProvider for BackgroundRenewal {
-    type Credential = AwsCredential;
+impl<C: Send + Sync + 'static> CredentialProvider for BackgroundRenewal<C> {
+    type Credential = C;
 
-    async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
+    async fn get_credential(&self) -> object_store::Result<Arc<C>> {
         match self.usable() {
             Some(credential) => Ok(credential),
             None => self.fetch().await,
@@ -138,9 +101,17 @@ impl CredentialProvider for BackgroundRenewal {
     }
 }
 
+/// It shows no token.
+impl<C> fmt::Debug for BackgroundRenewal<C> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("BackgroundRenewal")
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use object_store::aws::AwsCredential;
     use tokio::time::sleep;
 
     /// Answers after five seconds, with its key or else an error.
@@ -181,23 +152,5 @@ mod tests {
         *service.0.lock() = None;
         sleep(USE_FOR).await;
         assert!(renewal.get_credential().await.is_err(), "a token that may have expired is not used");
-    }
-
-    #[test]
-    fn variables_that_fall_through_to_the_instance_are_named() {
-        let judge = |names: &[&str]| {
-            let variables = names.iter().map(|name| (format!("AWS_{name}"), "x".to_owned())).collect();
-            let source = Source::of(&variables);
-            (source, source.unused(&variables).count())
-        };
-        assert_eq!(judge(&["PROFILE"]), (Source::Instance, 1));
-        assert_eq!(judge(&["PROFILE", "ACCESS_KEY_ID"]), (Source::Keys, 0));
-        assert_eq!(
-            judge(&["WEB_IDENTITY_TOKEN_FILE", "CONTAINER_CREDENTIALS_FULL_URI"]),
-            (Source::Instance, 2)
-        );
-        assert_eq!(judge(&["WEB_IDENTITY_TOKEN_FILE", "ROLE_ARN"]), (Source::WebIdentity, 0));
-        let pod = ["CONTAINER_CREDENTIALS_FULL_URI", "CONTAINER_AUTHORIZATION_TOKEN_FILE"];
-        assert_eq!(judge(&pod), (Source::Container, 0));
     }
 }

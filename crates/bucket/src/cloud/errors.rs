@@ -1,48 +1,108 @@
 //! Turns the errors of object_store into a kind and a short text. The library reports most refusals of listings and
-//! deletes as generic errors, so the kind is taken from the store's error code.
+//! deletes as generic errors, and does not export their types, so status and code are taken from the text.
 
+use crate::service::{RequestError, Service};
 use object_store::Error;
 use std::io::{self, ErrorKind};
 
 const ARCHIVED_ADVICE: &str = "a lifecycle rule or an archive tier has moved the object to a storage class that \
                                cannot be read at once: remove the rule, and restore the object to a standard class";
+const RETAINED_ADVICE: &str =
+    "a retention policy, a hold or a snapshot prevents deletion: choose a bucket without them";
+const STATUS: &str = "status code: ";
+/// It precedes the code or the status of one key in a bulk delete.
+const KEY_CODE: &str = "(code: ";
+const MAX_CAUSE_CHARS: usize = 600;
 
-/// Keeps only code and message of a store's error document, because the rest may repeat the session token.
-pub(super) fn explain(error: Error) -> io::Error {
-    let text = error.to_string();
-    let between = |start: &str, end: char| text.split_once(start)?.1.split(end).next();
-    let code = between("<Code>", '<');
-    let kind = kind(&error, &text, code.or_else(|| between("(code: ", ')')));
-    if let Some(code) = code {
-        let message = between("<Message>", '<').unwrap_or_default();
-        return match code {
-            "InvalidObjectState" => io::Error::new(kind, format!("{code}: {message}; {ARCHIVED_ADVICE}")),
-            _ => io::Error::new(kind, format!("{code}: {message}")),
-        };
-    }
-    let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |error| error.source());
-    match causes.last().map(ToString::to_string) {
-        Some(cause) if !text.contains(&cause) => io::Error::new(kind, format!("{text}: {cause}")),
-        _ => io::Error::new(kind, text),
-    }
+pub(super) fn explain(service: Service, error: &Error) -> io::Error {
+    let text = ErrorText::of(error);
+    RequestError { service, kind: text.kind(), cause: text.cause() }.into()
 }
 
-fn kind(error: &Error, text: &str, code: Option<&str>) -> ErrorKind {
-    let has_status = |status: &str| text.contains(&format!("status code: {status}"));
-    match (error, code) {
-        (_, Some("InvalidObjectState")) => ErrorKind::Other,
-        (Error::NotFound { .. }, _) | (_, Some("NoSuchBucket")) => ErrorKind::NotFound,
-        (Error::PermissionDenied { .. } | Error::Unauthenticated { .. }, _) | (_, Some("AccessDenied")) => {
-            ErrorKind::PermissionDenied
+/// The whole text of an error, with the body of the response. It may contain credentials.
+pub(super) struct ErrorText(String);
+
+impl ErrorText {
+    pub(super) fn of(error: &Error) -> ErrorText {
+        let text = error.to_string();
+        let causes = std::iter::successors(Some(error as &dyn std::error::Error), |error| error.source());
+        match causes.last().map(ToString::to_string) {
+            Some(cause) if !text.contains(&cause) => ErrorText(format!("{text}: {cause}")),
+            _ => ErrorText(text),
         }
-        (_, Some("AuthorizationHeaderMalformed" | "InvalidArgument" | "InvalidRequest")) => {
-            ErrorKind::InvalidInput
+    }
+
+    fn between(&self, start: &str, end: char) -> Option<&str> {
+        self.0.split_once(start)?.1.split([end, '\n']).next()
+    }
+
+    pub(super) fn status(&self) -> Option<u16> {
+        self.between(STATUS, ' ').or_else(|| self.between(KEY_CODE, ')'))?.parse().ok()
+    }
+
+    pub(super) fn code(&self) -> Option<&str> {
+        self.between("<Code>", '<').or_else(|| self.between(KEY_CODE, ')'))
+    }
+
+    pub(super) fn lacks_bucket(&self) -> bool {
+        matches!(self.code(), Some("NoSuchBucket" | "ContainerNotFound"))
+    }
+
+    /// One line that may be logged.
+    pub(super) fn cause(&self) -> String {
+        let summary = self.summary();
+        let unsigned = summary.split("sig=").next().unwrap_or_default();
+        let line: String = unsigned.chars().filter(|c| !c.is_control()).take(MAX_CAUSE_CHARS).collect();
+        match self.code() {
+            Some("InvalidObjectState" | "BlobArchived") => format!("{line}; {ARCHIVED_ADVICE}"),
+            Some("RetentionPolicyNotMet" | "409") => format!("{line}; {RETAINED_ADVICE}"),
+            _ => line,
         }
-        _ if text.contains("redirect without LOCATION") => ErrorKind::InvalidInput,
-        _ if has_status("403") => ErrorKind::PermissionDenied,
-        _ if has_status("429") => ErrorKind::ResourceBusy,
-        _ if has_status("501") => ErrorKind::Unsupported,
-        _ => ErrorKind::Other,
+    }
+
+    /// Keeps only known fields of a body, because the rest may repeat a token or a signed URL.
+    fn summary(&self) -> String {
+        let fields = match self.0.split_once(STATUS) {
+            _ if self.0.contains("<Code>") => {
+                ["<Code>", "<Message>", "<Details>"].map(|tag| self.between(tag, '<'))
+            }
+            Some((request, _)) => {
+                let description =
+                    self.0.split_once("\"error_description\"").and_then(|(_, rest)| rest.split('"').nth(1));
+                [request.split(" - ").next(), self.between(STATUS, ':'), description]
+            }
+            None => return self.0.clone(),
+        };
+        Vec::from_iter(fields.into_iter().flatten()).join(": ")
+    }
+
+    fn kind(&self) -> ErrorKind {
+        match (self.status(), self.code()) {
+            (_, Some("InvalidObjectState" | "NoSuchUpload")) => ErrorKind::Other,
+            (Some(400 | 404), _) if self.0.contains("token request") => ErrorKind::PermissionDenied,
+            (Some(404), _) | (_, Some("NoSuchBucket")) => ErrorKind::NotFound,
+            (Some(401 | 403), _) | (_, Some("AccessDenied" | "ExpiredToken" | "InvalidToken")) => {
+                ErrorKind::PermissionDenied
+            }
+            (
+                _,
+                Some(
+                    "AuthorizationHeaderMalformed"
+                    | "InvalidArgument"
+                    | "InvalidRequest"
+                    | "InvalidBucketName",
+                ),
+            )
+            | (Some(400), None | Some("InvalidResourceName" | "InvalidUri" | "OutOfRangeInput")) => {
+                ErrorKind::InvalidInput
+            }
+            _ if self.0.contains("redirect without LOCATION") => ErrorKind::InvalidInput,
+            (Some(429), _) => ErrorKind::ResourceBusy,
+            (Some(501), _) | (_, Some("FeatureNotYetSupportedForHierarchicalNamespaceAccounts")) => {
+                ErrorKind::Unsupported
+            }
+            _ => ErrorKind::Other,
+        }
     }
 }
 
@@ -54,7 +114,10 @@ mod tests {
     fn an_archived_object_has_its_own_advice() {
         let document =
             "<Error><Code>InvalidObjectState</Code><Message>not valid</Message><Token>t0k</Token></Error>";
-        let error = explain(Error::PermissionDenied { path: "run/1".to_owned(), source: document.into() });
+        let error = explain(
+            Service::S3,
+            &Error::PermissionDenied { path: "run/1".to_owned(), source: document.into() },
+        );
         assert_eq!(error.kind(), ErrorKind::Other);
         assert_eq!(error.to_string(), format!("InvalidObjectState: not valid; {ARCHIVED_ADVICE}"));
     }

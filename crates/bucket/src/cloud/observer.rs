@@ -1,32 +1,50 @@
 //! Counts the HTTP requests of a bucket, and reads its properties from the response headers. The headers need no
-//! permission to read the bucket's configuration. It also makes the completion of a multipart upload conditional, for
-//! which object_store has no public method.
+//! permission to read the bucket's configuration. It also adds what object_store has no setting for: checksums, the
+//! condition on the completion of a multipart upload, and hedging of the request for a session.
 
+use super::checksums::{self, SharedKey};
+use super::settings::Network;
 use crate::bucket::Properties;
+use crate::hedging::Hedging;
+use crate::service::Service;
+use futures_util::FutureExt;
 use object_store::ClientOptions;
-use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpRequest, HttpResponse, HttpService, ReqwestConnector,
-};
+use object_store::client::{HttpClient, HttpConnector, HttpError, HttpRequest, HttpResponse, HttpService};
 use ottla_sync::{Mutex, MutexGuard};
 use reqwest::StatusCode;
 use reqwest::header::{HeaderValue, IF_NONE_MATCH};
 use std::sync::Arc;
 
-#[derive(Clone, Debug, Default)]
-pub(super) struct Observer(Arc<Mutex<Properties>>);
+const LOG_TARGET: &str = "ottla_bucket::s3::observer";
+const LOCK_HEADERS: [&str; 3] =
+    ["x-amz-object-lock-mode", "x-goog-object-lock-mode", "x-ms-immutability-policy-until-date"];
+/// Google has no such header.
+const VERSION_HEADERS: [&str; 2] = ["x-amz-version-id", "x-ms-version-id"];
+
+#[derive(Clone, Debug)]
+pub(super) struct Observer {
+    pub(super) service: Service,
+    pub(super) shared_key: Option<Arc<SharedKey>>,
+    network: Network,
+    properties: Arc<Mutex<Properties>>,
+}
 
 impl Observer {
+    pub(super) fn new(service: Service, network: Network) -> Observer {
+        Observer { service, shared_key: None, network, properties: Arc::default() }
+    }
+
     pub(super) fn properties(&self) -> MutexGuard<'_, Properties> {
-        self.0.lock()
+        self.properties.lock()
     }
 
     fn count(&self, request: &HttpRequest) {
-        let query = request.uri().query().unwrap_or_default();
+        let has = |parameter| has_parameter(request, parameter);
         let class = match request.method().as_str() {
-            "GET" if query.contains("list-type=") => "list",
+            "GET" if has("list-type=") || has("comp=list") => "list",
             "GET" => "get",
             "DELETE" => "delete",
-            "POST" if query.starts_with("delete") => "delete",
+            "POST" if has("delete") || has("comp=batch") => "delete",
             _ => "put",
         };
         *self.properties().requests.entry(class).or_default() += 1;
@@ -37,15 +55,17 @@ impl Observer {
             |name| response.headers().get(name)?.to_str().ok().filter(|value| !["", "null"].contains(value));
         let mut properties = self.properties();
         properties.date = header("date").and_then(|date| httpdate::parse_http_date(date).ok());
-        properties.locks_objects |= header("x-amz-object-lock-mode").is_some();
-        properties.keeps_versions |= header("x-amz-version-id").is_some();
+        properties.locks_objects |= LOCK_HEADERS.into_iter().any(|name| header(name).is_some());
+        properties.keeps_versions |= VERSION_HEADERS.into_iter().any(|name| header(name).is_some());
         if let Some(region) = header("x-amz-bucket-region").filter(|_| !response.status().is_success()) {
             properties.region = Some(region.to_owned());
         }
-        if let Some(rule) = header("x-amz-expiration").filter(|value| value.contains("expiry-date"))
+        let expiration = header("x-amz-expiration").filter(|value| value.contains("expiry-date"));
+        if let Some(rule) = expiration.or(header("x-goog-expiration"))
             && !std::mem::replace(&mut properties.expires_objects, true)
         {
             tracing::error!(
+                target: LOG_TARGET,
                 rule,
                 "a lifecycle rule of the bucket will delete objects of the log; remove the rule"
             );
@@ -53,16 +73,17 @@ impl Observer {
     }
 }
 
+fn has_parameter(request: &HttpRequest, beginning: &str) -> bool {
+    request.uri().query().is_some_and(|query| query.split('&').any(|pair| pair.starts_with(beginning)))
+}
+
 impl HttpConnector for Observer {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(ObservedClient {
-            observer: self.clone(),
-            client: ReqwestConnector::default().connect(options)?,
-        }))
+        Ok(HttpClient::new(ObservedClient { observer: self.clone(), client: self.network.connect(options)? }))
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct ObservedClient {
     observer: Observer,
     client: HttpClient,
@@ -72,6 +93,17 @@ impl ObservedClient {
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         self.observer.count(&request);
         self.client.execute(request).await.inspect(|response| self.observer.inspect(response))
+    }
+
+    /// object_store renews a session every four minutes inside a request, and all others wait, hedges too. One slow
+    /// response would so outlast the lease of a leader.
+    async fn create_session(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let attempt = || {
+            let client = self.clone();
+            let request = request.clone();
+            async move { client.send(request).await }.boxed()
+        };
+        Hedging::default().run(attempt).await
     }
 
     /// A bucket policy may demand the condition. A store that does not know it here gets the request without it, which
@@ -89,10 +121,19 @@ impl ObservedClient {
 
 #[async_trait::async_trait]
 impl HttpService for ObservedClient {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let names_upload = request.uri().query().is_some_and(|query| query.starts_with("uploadId="));
-        if request.method() == "POST" && names_upload {
-            return self.complete_upload(request).await;
+    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        match (self.observer.service, request.method().as_str()) {
+            (Service::S3 | Service::S3Express, "POST") if has_parameter(&request, "uploadId=") => {
+                return self.complete_upload(request).await;
+            }
+            (Service::S3Express, "GET") if has_parameter(&request, "session") => {
+                return self.create_session(request).await;
+            }
+            (Service::Google, "PUT") => checksums::add_for_google(&mut request).await?,
+            (Service::Azure, "PUT") if !has_parameter(&request, "comp=blocklist") => {
+                checksums::add_for_azure(&mut request, self.observer.shared_key.as_deref()).await?;
+            }
+            _ => {}
         }
         self.send(request).await
     }

@@ -4,6 +4,7 @@ use super::error::ProbeError;
 use crate::bucket::{Bucket, Creation, Upload};
 use crate::client::Client;
 use crate::scratch;
+use crate::service::Right;
 use bytes::Bytes;
 use std::io::{self, ErrorKind};
 use std::ops::Range;
@@ -63,26 +64,21 @@ impl<'a> Checks<'a> {
         let (client, first, second) = (self.client, format!("{}0", self.folder), self.new_key("1"));
         let is_listed = |key: &str, after: &str| {
             let listing = client.retry_transient(|bucket| bucket.list(&self.folder, after));
-            let listing = listing.map_err(|error| ProbeError::of(error, "listing", "s3:ListBucket"))?;
+            let listing = listing.map_err(|error| ProbeError::of(error, "listing", Right::List))?;
             Ok::<_, ProbeError>(listing.iter().any(|object| object.key == key))
         };
         require(is_listed(&first, "")?, "a new object was not listed")?;
         let range = get(client, &first, Some(3..6))?;
         require(range.as_deref() == Some(b"345"), "a read of a range returned other bytes")?;
-        let missing = client.retry_transient(|bucket| bucket.get(&second, None)).map_err(|error| {
-            let right =
-                "s3:ListBucket on the bucket without a condition on s3:prefix, so that the answer is 404";
-            ProbeError::of(error, "reading a key that has no object", right)
-        })?;
+        let missing = client
+            .retry_transient(|bucket| bucket.get(&second, None))
+            .map_err(|error| ProbeError::of(error, "reading a key that has no object", Right::ReadMissing))?;
         require(missing.is_none(), "a read of a key that has no object returned one")?;
         let other = Bytes::from_static(b"other");
         create(client, &second, &other)?;
         // A store that ignores start-after does no harm, because the client filters.
         require(is_listed(&second, &first)?, "a listing with start-after lacked a later object")?;
-        require(
-            create(client, &first, &other)? == Creation::Exists,
-            "a PUT with If-None-Match replaced an object",
-        )
+        require(create(client, &first, &other)? == Creation::Exists, "a conditional PUT replaced an object")
     }
 
     /// A create or delete that timed out may still take effect later, and a good store then fails an attempt. So each
@@ -95,7 +91,7 @@ impl<'a> Checks<'a> {
             // The log deletes many keys at once, and some of them twice.
             let keys = [format!("{key}-absent"), key.clone()];
             let deleted = self.client.retry_transient(|bucket| bucket.delete(&keys));
-            deleted.map_err(|error| ProbeError::of(error, "deleting objects", "s3:DeleteObject"))?;
+            deleted.map_err(|error| ProbeError::of(error, "deleting objects", Right::Delete))?;
             create(self.client, &key, &second)?;
             if get(self.client, &key, None)?.as_ref() == Some(&second) {
                 return Ok(());
@@ -111,7 +107,7 @@ impl<'a> Checks<'a> {
         let body = Bytes::from(period.repeat(size.div_ceil(period.len()))).slice(..size);
         let upload = self.upload_parts(&key, &body)?;
         let completed = self.client.retry_transient(|_| upload.complete());
-        completed.map_err(|error| ProbeError::of(error, "completing a multipart upload", "s3:PutObject"))?;
+        completed.map_err(|error| ProbeError::of(error, "completing a multipart upload", Right::Upload))?;
         // The end of each part, with the beginning of the next one.
         for end in (PART_BYTES..size).step_by(PART_BYTES).chain([size]) {
             let range = end.saturating_sub(8)..size.min(end + 8);
@@ -125,12 +121,11 @@ impl<'a> Checks<'a> {
         let key = self.new_key("aborted");
         let upload = self.upload_parts(&key, &Bytes::new())?;
         let aborted = self.client.retry_transient(|_| upload.abort());
-        aborted
-            .map_err(|error| ProbeError::of(error, "aborting a multipart upload", "s3:AbortMultipartUpload"))
+        aborted.map_err(|error| ProbeError::of(error, "aborting a multipart upload", Right::Abort))
     }
 
     fn upload_parts(&self, key: &str, body: &Bytes) -> Result<Box<dyn Upload>, ProbeError> {
-        let refused = |error| ProbeError::of(error, "a multipart upload", "s3:PutObject");
+        let refused = |error| ProbeError::of(error, "a multipart upload", Right::Upload);
         let upload = self.client.retry_transient(|bucket| bucket.upload(key)).map_err(refused)?;
         let parts: Vec<_> = body.chunks(PART_BYTES).map(|part| body.slice_ref(part)).enumerate().collect();
         let put =
@@ -189,7 +184,7 @@ fn create(client: &Client, key: &str, bytes: &Bytes) -> io::Result<Creation> {
 
 fn get(client: &Client, key: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, ProbeError> {
     let found = client.retry_transient(|bucket| bucket.get(key, range.clone()));
-    found.map_err(|error| ProbeError::of(error, "reading an object", "s3:GetObject"))
+    found.map_err(|error| ProbeError::of(error, "reading an object", Right::Read))
 }
 
 fn require(holds: bool, violation: &str) -> Result<(), ProbeError> {

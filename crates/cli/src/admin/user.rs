@@ -25,7 +25,7 @@ pub(crate) struct User {
     /// Use this bucket of a cluster whose nodes are all stopped; a new prefix gets an empty log.
     #[arg(long, global = true, value_name = "s3://BUCKET/PREFIX")]
     bucket: Option<String>,
-    /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
+    /// Address of the store [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud]
     #[arg(long, global = true, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
     /// The bucket is the archive of the data folder, as for `ottla serve`.

@@ -29,7 +29,7 @@ const PIECE_ROWS: usize = 4096;
 /// complete and verified; after an interruption, run the command again.
 #[derive(clap::Args)]
 pub(crate) struct ImportFolder {
-    /// A data folder or a backup; or s3://BUCKET/PREFIX of an archive whose folder is lost.
+    /// A data folder or a backup; or the bucket (s3://, gs:// or az://) of an archive whose folder is lost.
     #[arg(value_name = "SOURCE")]
     source: OsString,
     /// The bucket and an empty prefix for the cluster.
@@ -38,7 +38,7 @@ pub(crate) struct ImportFolder {
     /// The archive of the folder, if it has one.
     #[arg(long, value_name = "s3://BUCKET/PREFIX")]
     archive: Option<String>,
-    /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
+    /// Address of the store [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud]
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
     #[command(flatten)]

@@ -35,10 +35,10 @@ pub(crate) struct ServeArgs {
     /// Keep everything in memory; the data is lost when the broker stops
     #[arg(long, env = "OTTLA_MEMORY", value_parser = clap::builder::BoolishValueParser::new())]
     pub(super) memory: bool,
-    /// Keep everything in an S3-compatible bucket; all nodes on the same bucket form a cluster
+    /// Keep everything in a bucket (s3://, gs:// or az://); all nodes on the same bucket form a cluster
     #[arg(long, value_name = "s3://BUCKET/PREFIX", env = "OTTLA_BUCKET")]
     pub(super) bucket: Option<String>,
-    /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
+    /// Address of the store [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud]
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     pub(super) bucket_endpoint: Option<String>,
     /// Acknowledge from the data folder; the bucket has the older data, and a copy of the rest

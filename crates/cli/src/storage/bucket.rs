@@ -4,7 +4,7 @@ use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
 use crate::output::terminal::say;
 use crate::signals::stop_signal;
-use ottla_bucket::{Client, Probe, ProbeError, ProbeReport, ProbeStep, S3Bucket, Speed};
+use ottla_bucket::{Client, Probe, ProbeError, ProbeReport, ProbeStep, Speed};
 use serde_json::json;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 /// The least time between two lines about races.
 const RACE_LINE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Check an S3-compatible store.
+/// Check an object store.
 #[derive(clap::Args)]
 pub(crate) struct Bucket {
     #[command(subcommand)]
@@ -27,11 +27,11 @@ enum Action {
     /// It sends about 650 PUT requests with 350 MiB below PREFIX/probe/, and deletes the objects again, also after
     /// Ctrl-C. On a slow store it begins no further race after 45 s.
     Probe {
-        /// The bucket and the prefix.
+        /// The bucket and the prefix; also gs://BUCKET/PREFIX or az://CONTAINER/PREFIX.
         #[arg(value_name = "s3://BUCKET/PREFIX", env = "OTTLA_BUCKET")]
         bucket: String,
         /// Address of the store; repeat it to let writers race through several [default: AWS_ENDPOINT_URL_S3,
-        /// AWS_ENDPOINT_URL, else Amazon S3]
+        /// GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud]
         #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
         bucket_endpoint: Vec<String>,
         /// Also measure latency and throughput, with 256 MiB more.
@@ -43,9 +43,7 @@ enum Action {
 }
 
 pub(crate) fn client(url: &str, endpoint: Option<&str>) -> Result<Client, Failure> {
-    Ok(Client::new(Arc::new(
-        S3Bucket::new(url, endpoint).map_err(|error| Failure::usage(error.to_string()))?,
-    )))
+    ottla_bucket::open(url, endpoint).map(Client::new).map_err(|error| Failure::usage(error.to_string()))
 }
 
 /// Probes the store, and measures it if `measures` is set.

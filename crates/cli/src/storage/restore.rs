@@ -47,7 +47,7 @@ impl RestoreCommand {
         }
         if self.source.is_folder() {
             return Err(Failure::usage(format!(
-                "{} is not of the form s3://BUCKET/PREFIX",
+                "{} is not of the form s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX",
                 self.source.place
             ))
             .remedy("For a folder, give --until TIME, or copy its present state with `ottla backup`."));

@@ -12,10 +12,10 @@ use std::sync::Arc;
 
 #[derive(clap::Args)]
 pub(super) struct Source {
-    /// A data folder, or s3://BUCKET/PREFIX of a cluster or an archive.
+    /// A data folder, or the bucket (s3://, gs:// or az://) of a cluster or an archive.
     #[arg(value_name = "SOURCE")]
     pub(super) place: String,
-    /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
+    /// Address of the store [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud]
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
 }

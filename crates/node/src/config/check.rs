@@ -18,7 +18,7 @@ impl Config {
         let scheme = text.trim_start().split_once(":/").map(|(scheme, _)| scheme).filter(is_scheme);
         let advice = match scheme.map(str::to_ascii_lowercase).as_deref() {
             None => return Ok(()),
-            Some("s3") => {
+            Some("s3" | "gs" | "az") => {
                 "`serve` and `user` take a bucket with --bucket, and `ottla restore` copies one into a folder"
             }
             Some("file") => "leave out file:",

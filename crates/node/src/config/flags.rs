@@ -122,14 +122,14 @@ pub const FLAG_KEYS: &[FlagKey] = &[
         "bucket",
         "ottla.bucket",
         Kind::Text,
-        "keep all data in a bucket, given as s3://BUCKET/PREFIX",
+        "keep all data in a bucket, given as s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX",
         field!(bucket, show_optional, parse_optional),
     ),
     flag(
         "bucket-endpoint",
         "ottla.bucket.endpoint",
         Kind::Text,
-        "the URL of the store; without it AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3",
+        "the URL of the store; without it AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud",
         field!(bucket_endpoint, show_optional, parse_optional),
     ),
     flag(

@@ -35,7 +35,7 @@ pub(super) fn connect(url: &str, config: &Config, settings: &Settings) -> Result
 
 #[cfg(feature = "s3")]
 fn client(url: &str, endpoint: Option<&str>) -> io::Result<Client> {
-    Ok(Client::new(std::sync::Arc::new(ottla_bucket::S3Bucket::new(url, endpoint)?)))
+    Ok(Client::new(ottla_bucket::open(url, endpoint)?))
 }
 
 #[cfg(not(feature = "s3"))]

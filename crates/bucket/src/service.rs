@@ -1,0 +1,142 @@
+//! The kinds of object stores, and what an operator can do about the errors of each.
+
+use std::fmt;
+use std::io::{self, ErrorKind};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "s3"), expect(dead_code, reason = "only the clients of the stores name a service"))]
+pub(crate) enum Service {
+    S3,
+    /// A directory bucket of Amazon S3, whose requests are authorized by a session.
+    S3Express,
+    Google,
+    Azure,
+}
+
+/// What a request must be allowed to do.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Right {
+    Read,
+    ReadMissing,
+    List,
+    Delete,
+    Upload,
+    Abort,
+}
+
+impl Service {
+    pub(crate) fn name_of(self, right: Right) -> &'static str {
+        match (self, right) {
+            (Service::S3, Right::Read) => "s3:GetObject",
+            (Service::S3, Right::ReadMissing) => {
+                "s3:ListBucket on the bucket without a condition on s3:prefix, so that the answer is 404"
+            }
+            (Service::S3, Right::List) => "s3:ListBucket",
+            (Service::S3, Right::Delete) => "s3:DeleteObject",
+            (Service::S3, Right::Upload) => "s3:PutObject",
+            (Service::S3, Right::Abort) => "s3:AbortMultipartUpload",
+            (Service::S3Express, _) => "s3express:CreateSession in the mode ReadWrite",
+            (Service::Google, Right::Read) => "storage.objects.get",
+            (Service::Google, Right::ReadMissing | Right::List) => "storage.objects.list",
+            (Service::Google, Right::Delete) => "storage.objects.delete",
+            (Service::Google, Right::Upload) => "storage.multipartUploads.create",
+            (Service::Google, Right::Abort) => "storage.multipartUploads.abort",
+            (Service::Azure, _) => "the role Storage Blob Data Contributor, or the permissions rwdl of a SAS",
+        }
+    }
+
+    /// For an error of the first request, when nothing is known to be right.
+    pub(crate) fn advice(self, kind: ErrorKind) -> &'static str {
+        match (kind, self) {
+            (ErrorKind::NotFound, Service::Azure) => {
+                "the container does not exist: create it, or correct its name or AZURE_STORAGE_ACCOUNT_NAME"
+            }
+            (ErrorKind::NotFound, _) => "the bucket does not exist: create it, or correct its name",
+            (ErrorKind::PermissionDenied, Service::S3) => {
+                "access is denied: check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and the rights to put, get, list \
+                 and delete"
+            }
+            (ErrorKind::PermissionDenied, Service::S3Express) => {
+                "access is denied: check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and the right \
+                 s3express:CreateSession"
+            }
+            (ErrorKind::PermissionDenied, Service::Google) => {
+                "access is denied: check GOOGLE_APPLICATION_CREDENTIALS or the other credentials in use, and the \
+                 role roles/storage.objectUser"
+            }
+            (ErrorKind::PermissionDenied, Service::Azure) => {
+                "access is denied: check AZURE_STORAGE_ACCOUNT_NAME, AZURE_STORAGE_ACCOUNT_KEY or the other \
+                 credentials in use, and the role Storage Blob Data Contributor"
+            }
+            (ErrorKind::InvalidInput | ErrorKind::Unsupported, Service::S3 | Service::S3Express) => {
+                "the store refuses the request: check the endpoint and AWS_REGION, or set AWS_CHECKSUM_ALGORITHM to \
+                 sha256 or none"
+            }
+            (ErrorKind::InvalidInput | ErrorKind::Unsupported, Service::Google) => {
+                "the store refuses the request: check the name of the bucket, and that the endpoint serves the XML API"
+            }
+            (ErrorKind::InvalidInput | ErrorKind::Unsupported, Service::Azure) => {
+                "the store refuses the request: check the endpoint and the name of the container"
+            }
+            (_, Service::S3 | Service::S3Express) => {
+                "the store cannot be used: check the endpoint and AWS_REGION, and that there are credentials"
+            }
+            (_, Service::Google) => {
+                "the store cannot be used: check the endpoint, and that there are credentials, such as \
+                 GOOGLE_APPLICATION_CREDENTIALS"
+            }
+            (_, Service::Azure) => {
+                "the store cannot be used: check the endpoint and AZURE_STORAGE_ACCOUNT_NAME, and that there are \
+                 credentials, such as AZURE_STORAGE_ACCOUNT_KEY"
+            }
+        }
+    }
+
+    /// For a store that accepts objects, but not another operation.
+    pub(crate) fn advice_if_unsupported(self) -> &'static str {
+        match self {
+            Service::S3 | Service::S3Express => {
+                "if that is because of the checksum, set AWS_CHECKSUM_ALGORITHM to another one of crc64nvme, sha256 \
+                 and none; otherwise choose another store"
+            }
+            Service::Google => {
+                "choose a bucket of the class Standard, at an endpoint that serves the XML API"
+            }
+            Service::Azure => "choose an account for block blobs without a hierarchical namespace",
+        }
+    }
+}
+
+/// The content of the `io::Error` of a request to an object store.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) struct RequestError {
+    pub(crate) service: Service,
+    pub(crate) kind: ErrorKind,
+    /// What the store or the network has reported. It is one line without credentials.
+    pub(crate) cause: String,
+}
+
+impl RequestError {
+    pub(crate) fn inside(error: &io::Error) -> Option<&RequestError> {
+        error.get_ref()?.downcast_ref()
+    }
+
+    pub(crate) fn with_advice(&self) -> String {
+        format!("{} ({})", self.service.advice(self.kind), self.cause)
+    }
+}
+
+impl fmt::Display for RequestError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.kind {
+            ErrorKind::PermissionDenied | ErrorKind::NotFound => f.write_str(&self.with_advice()),
+            _ => f.write_str(&self.cause),
+        }
+    }
+}
+
+impl From<RequestError> for io::Error {
+    fn from(error: RequestError) -> io::Error {
+        io::Error::new(error.kind, error)
+    }
+}
