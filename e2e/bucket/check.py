@@ -15,7 +15,7 @@ import tempfile
 import time
 
 from harness import Node, Proxy, World, leader_of, start_cluster, wait_until
-from services import AZURE, AZURE_KEY, SECRET, azure_sas
+from services import AZURE, AZURE_KEY, SECRET, container_sas
 
 # More than ottla.cluster.inline.max.bytes.
 LARGE_RECORD_BYTES = 200_000
@@ -290,7 +290,7 @@ def secrets(world):
     """The most detailed log has no credentials, also if requests fail."""
     hidden, variants = [SECRET, AZURE_KEY], [{}]
     if world.service is AZURE:
-        sas = azure_sas("rwdl")
+        sas = container_sas()
         hidden.append(sas.partition("sig=")[2])
         variants += [
             {"AZURE_STORAGE_ACCOUNT_KEY": "", "AZURE_STORAGE_CONNECTION_STRING": f"AccountName=ottla;AccountKey={AZURE_KEY}"},

@@ -13,7 +13,7 @@ import threading
 import time
 import urllib.request
 
-from services import FOREIGN_VARIABLES, SERVICES, azure_sas
+from services import FOREIGN_VARIABLES, SERVICES, account_sas
 
 HERE = pathlib.Path(__file__).resolve().parent
 OTTLA = os.environ.get("OTTLA_BINARY", HERE.parents[1] / "target/release/ottla")
@@ -115,7 +115,7 @@ class World(contextlib.ExitStack):
             self.proxy.lock = threading.Lock()
             urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}/events", method="PUT"))
         if store == "azurite":
-            container = f"http://127.0.0.1:{port}/ottla/events?restype=container&{azure_sas('wc')}"
+            container = f"http://127.0.0.1:{port}/ottla/events?restype=container&{account_sas()}"
             urllib.request.urlopen(urllib.request.Request(container, method="PUT"))
 
     def spawn(self, log, *words):

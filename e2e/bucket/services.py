@@ -8,6 +8,8 @@ import urllib.parse
 SECRET = "ottla-secret"
 AZURE_KEY = base64.b64encode(SECRET.encode()).decode()
 LATER = "Fri, 01 Jan 2100 00:00:00 GMT"
+SAS_EXPIRY = "2100-01-01T00:00:00Z"
+SAS_VERSION = "2019-12-12"
 # The variables of the caller that could lead to a real store.
 FOREIGN_VARIABLES = ("AWS_", "AZURE_", "GOOGLE_", "GCE_", "IDENTITY_", "OTTLA_BUCKET", "OTTLA_WAL")
 
@@ -54,9 +56,16 @@ AZURE = Service(
 SERVICES = {"versitygw": S3, "moto": S3, "gcs-mock": GOOGLE, "azurite": AZURE}
 
 
-def azure_sas(permissions):
-    """A shared access signature for the account of Azurite."""
-    expiry, version = "2100-01-01T00:00:00Z", "2019-12-12"
-    signed = f"ottla\n{permissions}\nb\nsco\n\n{expiry}\n\n\n{version}\n"
+def account_sas():
+    """It may create a container. Azurite answers a bulk delete with this kind of signature with HTTP 500."""
+    return sas(f"ottla\nc\nb\nc\n\n{SAS_EXPIRY}\n\n\n{SAS_VERSION}\n", sp="c", ss="b", srt="c")
+
+
+def container_sas():
+    return sas(f"rwdl\n\n{SAS_EXPIRY}\n/blob/ottla/events\n\n\n\n{SAS_VERSION}\nc\n\n\n\n\n\n", sp="rwdl", sr="c")
+
+
+def sas(signed, **fields):
+    """A shared access signature of Azure."""
     signature = base64.b64encode(hmac.digest(SECRET.encode(), signed.encode(), "sha256"))
-    return urllib.parse.urlencode({"sv": version, "ss": "b", "srt": "sco", "sp": permissions, "se": expiry, "sig": signature})
+    return urllib.parse.urlencode(fields | {"sv": SAS_VERSION, "se": SAS_EXPIRY, "sig": signature})

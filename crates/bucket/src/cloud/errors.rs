@@ -9,6 +9,7 @@ const ARCHIVED_ADVICE: &str = "a lifecycle rule or an archive tier has moved the
                                cannot be read at once: remove the rule, and restore the object to a standard class";
 const RETAINED_ADVICE: &str =
     "a retention policy, a hold or a snapshot prevents deletion: choose a bucket without them";
+const CHANGED_ADVICE: &str = "the body was changed on its way: check proxies and the network";
 const STATUS: &str = "status code: ";
 /// It precedes the code or the status of one key in a bulk delete.
 const KEY_CODE: &str = "(code: ";
@@ -56,6 +57,7 @@ impl ErrorText {
         match self.code() {
             Some("InvalidObjectState" | "BlobArchived") => format!("{line}; {ARCHIVED_ADVICE}"),
             Some("RetentionPolicyNotMet" | "409") => format!("{line}; {RETAINED_ADVICE}"),
+            Some("BadDigest" | "Crc64Mismatch") => format!("{line}; {CHANGED_ADVICE}"),
             _ => line,
         }
     }

@@ -305,9 +305,13 @@ fn a_wrong_variable_is_named_without_its_value() {
 #[test]
 fn a_wrong_address_is_refused_without_its_credentials() {
     let settings = |endpoint| Script::default().settings(endpoint, &CREDENTIALS);
-    for url in
-        ["gcs://events", "gs://", "gs://events/a//b", "az://events/shop?sig=hush0000", "s3://a:hush0000@events"]
-    {
+    for url in [
+        "gcs://events",
+        "gs://",
+        "gs://events/a//b",
+        "az://events/shop?sig=hush0000",
+        "s3://a:hush0000@events",
+    ] {
         assert_is_refused(url, &settings(ENDPOINT), "az://CONTAINER/PREFIX");
     }
     assert_is_refused("az://account.blob.example/events", &settings(ENDPOINT), "name of a container");
