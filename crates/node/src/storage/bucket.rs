@@ -90,7 +90,7 @@ fn probed_client(
 
 #[cfg(feature = "s3")]
 fn client(url: &str, endpoint: Option<&str>) -> io::Result<Client> {
-    Ok(Client::new(std::sync::Arc::new(ottla_bucket::S3Bucket::new(url, endpoint)?)))
+    Ok(Client::new(ottla_bucket::open(url, endpoint)?))
 }
 
 #[cfg(not(feature = "s3"))]

@@ -1,0 +1,201 @@
+//! A bucket of S3, Google Cloud Storage or Azure Blob Storage, through the library object_store, whose own retries are
+//! off (C-05).
+
+mod amazon;
+mod azure;
+mod checksums;
+mod credentials;
+mod errors;
+mod executor;
+mod google;
+mod observer;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod upload;
+
+use crate::bucket::{Bucket, Creation, Object, Properties, Upload};
+use crate::hedging::{Hedging, Request};
+use crate::service::Service;
+use bytes::Bytes;
+use errors::ErrorText;
+use executor::{Executor, Store, with_timeout};
+use futures_util::{StreamExt, TryStreamExt};
+use object_store::client::ReqwestConnector;
+use object_store::path::Path;
+use object_store::{Error, GetOptions, PutMode};
+use settings::{Location, Network, Settings};
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+use tokio::runtime::Runtime;
+use upload::CloudUpload;
+
+/// The objects below `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`. It sends no request.
+///
+/// Credentials come from the `AWS_…`, `GOOGLE_…` or `AZURE_…` variables, or else from the identity of the machine.
+/// `endpoint` overrides the one that those variables name.
+///
+/// # Errors
+/// An address or a variable has the wrong form, or the system refuses threads.
+pub fn open(url: &str, endpoint: Option<&str>) -> io::Result<Arc<dyn Bucket>> {
+    open_with_threads(url, endpoint, std::thread::available_parallelism().map_or(1, usize::from))
+}
+
+/// As [`open`], with this many threads for TLS and checksums instead of one for each core. It uses between 2 and 16.
+///
+/// # Errors
+/// As [`open`].
+pub fn open_with_threads(url: &str, endpoint: Option<&str>, threads: usize) -> io::Result<Arc<dyn Bucket>> {
+    // The program may have chosen a provider already.
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+    let network = Network(Arc::new(ReqwestConnector::default()));
+    Ok(Arc::new(CloudBucket::new(
+        url,
+        &Settings { endpoint, variables: settings::variables(), network, threads },
+    )?))
+}
+
+struct CloudBucket {
+    url: String,
+    prefix: Path,
+    executor: Executor,
+    hedging: Arc<Hedging>,
+    runtime: Option<Runtime>,
+}
+
+impl CloudBucket {
+    fn new(url: &str, settings: &Settings<'_>) -> io::Result<CloudBucket> {
+        let Location { service, bucket, prefix } = Location::parse(url)?;
+        let connection = match service {
+            Service::S3 | Service::S3Express => amazon::connect(bucket, settings)?,
+            Service::Google => google::connect(bucket, settings)?,
+            Service::Azure => azure::connect(bucket, settings)?,
+        };
+        let runtime = executor::start_runtime(settings.threads)?;
+        let executor = Executor { connection, handle: runtime.handle().clone() };
+        Ok(CloudBucket {
+            url: url.to_owned(),
+            prefix,
+            executor,
+            hedging: Arc::default(),
+            runtime: Some(runtime),
+        })
+    }
+
+    fn path(&self, key: &str) -> Path {
+        self.prefix.parts().chain(Path::from(key).parts()).collect()
+    }
+}
+
+impl Bucket for CloudBucket {
+    fn url(&self) -> &str {
+        &self.url
+    }
+
+    fn create(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
+        let (path, bytes) = (self.path(key), bytes.clone());
+        self.executor.run(|store| async move { conflict_as_exists(create(store, path, bytes).await) })
+    }
+
+    fn create_hedged(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
+        let (path, bytes, hedging) = (self.path(key), bytes.clone(), Arc::clone(&self.hedging));
+        self.executor.run(|store| async move {
+            conflict_as_exists(hedging.run(|| create(Arc::clone(&store), path.clone(), bytes.clone())).await)
+        })
+    }
+
+    fn upload(&self, key: &str) -> io::Result<Box<dyn Upload>> {
+        Ok(Box::new(CloudUpload::begin(self.executor.clone(), self.path(key))?))
+    }
+
+    fn get(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>> {
+        let (path, options) = (self.path(key), GetOptions::new().with_range(range));
+        self.executor.run(|store| async move {
+            match with_timeout(0, store.get_opts(&path, options)).await {
+                Ok(found) => with_timeout(found.range.end - found.range.start, found.bytes()).await.map(Some),
+                Err(Error::NotFound { .. }) => Ok(None),
+                Err(error) => Err(error),
+            }
+        })
+    }
+
+    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
+        let (store, folder) = (&self.executor.connection.store, self.path(folder));
+        let mut listing = match after {
+            "" => store.list(Some(&folder)),
+            after => store.list_with_offset(Some(&folder), &self.path(after)),
+        };
+        let prefix = format!("{}/", self.prefix);
+        self.executor.run(|_| async move {
+            let mut objects = Vec::new();
+            while let Some(object) = with_timeout(4 << 20, listing.try_next()).await? {
+                let key = object.location.as_ref();
+                objects.push(Object {
+                    key: key.strip_prefix(&prefix).unwrap_or(key).to_owned(),
+                    size: object.size,
+                });
+            }
+            Ok(objects)
+        })
+    }
+
+    fn delete(&self, keys: &[String]) -> io::Result<()> {
+        let paths: Vec<_> = keys.iter().map(|key| Ok(self.path(key))).collect();
+        self.executor.run(|store| async move {
+            let mut deletions = store.delete_stream(futures_util::stream::iter(paths).boxed());
+            loop {
+                match with_timeout(16 << 20, deletions.try_next()).await {
+                    Ok(None) => return Ok(()),
+                    Ok(Some(_)) => {}
+                    // Google and Azure report each key that has no object.
+                    Err(error @ Error::NotFound { .. }) if !ErrorText::of(&error).lacks_bucket() => {}
+                    Err(error) => return Err(error),
+                }
+            }
+        })
+    }
+
+    fn properties(&self) -> Properties {
+        self.executor.connection.observer.properties().clone()
+    }
+}
+
+/// A conflict is an error here. It may be with another attempt of a hedged request, which must continue.
+fn create(store: Arc<dyn Store>, path: Path, bytes: Bytes) -> Request<Creation, Error> {
+    Box::pin(async move {
+        match with_timeout(bytes.len() as u64, store.put_opts(&path, bytes.into(), PutMode::Create.into()))
+            .await
+        {
+            Ok(_) => Ok(Creation::Created),
+            Err(error @ Error::AlreadyExists { .. }) if proves_object(&error) => Ok(Creation::Exists),
+            Err(error) => Err(error),
+        }
+    })
+}
+
+/// Azure reports an existing object with HTTP 409, which otherwise means a conflict with a request in flight.
+fn proves_object(error: &Error) -> bool {
+    let text = ErrorText::of(error);
+    matches!(text.status(), Some(304 | 412)) || text.code() == Some("BlobAlreadyExists")
+}
+
+fn conflict_as_exists(result: Result<Creation, Error>) -> Result<Creation, Error> {
+    match result {
+        Err(Error::AlreadyExists { .. }) => Ok(Creation::Exists),
+        result => result,
+    }
+}
+
+impl std::fmt::Debug for CloudBucket {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.url)
+    }
+}
+
+impl Drop for CloudBucket {
+    fn drop(&mut self) {
+        // The last owner may be a task of another runtime, which must not block.
+        self.runtime.take().into_iter().for_each(Runtime::shutdown_background);
+    }
+}
