@@ -32,7 +32,17 @@ impl Authority {
     /// Writes a new key and its certificate to one file in the authority's folder, and returns the path. The subject is
     /// `CN=common_name`, and the certificate is valid for localhost and 127.0.0.1.
     pub fn issue(&self, file_name: &str, common_name: &str) -> Result<String, String> {
-        let hosts = ["localhost".to_owned(), "127.0.0.1".to_owned()];
+        self.issue_for(file_name, common_name, &["localhost", "127.0.0.1"])
+    }
+
+    /// Like [`Authority::issue`], for other hosts.
+    pub(crate) fn issue_for(
+        &self,
+        file_name: &str,
+        common_name: &str,
+        hosts: &[&str],
+    ) -> Result<String, String> {
+        let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
         let mut params = CertificateParams::new(hosts).map_err(describe)?;
         params.distinguished_name.push(DnType::CommonName, common_name);
         let key = KeyPair::generate().map_err(describe)?;

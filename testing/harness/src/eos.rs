@@ -5,14 +5,19 @@ use crate::{files, launch};
 use broker::Broker;
 use clap::Args;
 use clap::builder::ArgPredicate;
+use cluster::Wal;
+use database::EventCounts;
+use deeds::Deeds;
 use ottla_checker::lines::Reader;
-use pipeline::{Deeds, GROUP, INPUT, MIX, OUTPUT, Pipeline};
+use pipeline::{GROUP, INPUT, MIX, OUTPUT, Pipeline};
 use programs::{Client, Ledger, Scene};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 pub(crate) mod broker;
 mod cluster;
+mod database;
+mod deeds;
 pub(crate) mod evidence;
 mod line;
 mod pipeline;
@@ -71,6 +76,9 @@ pub struct Options {
     /// nodes, the first at the broker's address. The kills follow.
     #[arg(long, conflicts_with = "upgrade_from")]
     from_folder: bool,
+    /// Give the three nodes this store for the slots of their log.
+    #[arg(long, value_enum, requires = "nodes", conflicts_with_all = ["upgrade_from", "from_folder"])]
+    wal: Option<Wal>,
 }
 
 /// Counts of what happened, for one line of output.
@@ -82,6 +90,7 @@ struct Tally {
     committed: u64,
     aborted: u64,
     deeds: Deeds,
+    database_events: EventCounts,
     has_data_objects: bool,
 }
 
@@ -93,6 +102,7 @@ impl Tally {
         self.committed += other.committed;
         self.aborted += other.aborted;
         self.deeds.add(other.deeds);
+        self.database_events.add(other.database_events);
         self.has_data_objects |= other.has_data_objects;
     }
 
@@ -108,7 +118,7 @@ impl Tally {
             longest_wait,
         } = self.deeds;
         format!(
-            "{} records moved, {} transactions committed and {} aborted, {} lines of history; {} events: \
+            "{} records moved, {} transactions committed and {} aborted, {} lines of history; {} events: {}\
              broker killed or stopped {broker_kills} times ({double_kills} in recovery) and paused or cut off {broker_pauses}; \
              workers killed {worker_kills} times and paused {worker_pauses} ({zombies} came back to a successor), \
              {restarts} gave up; all clients had continued at most {:.1} s after an event",
@@ -116,7 +126,8 @@ impl Tally {
             self.committed,
             self.aborted,
             self.lines,
-            broker_kills + broker_pauses,
+            broker_kills + broker_pauses + self.database_events.total() as u64,
+            self.database_events.describe(),
             longest_wait.as_secs_f64(),
         )
     }
@@ -163,6 +174,9 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         [] if options.against == CLUSTER && !all.has_data_objects => {
             Err("no replica has written a data object".to_owned())
         }
+        [] if all.database_events.total() > 0 && all.database_events.cancelled_waits == 0 => {
+            Err("no commit has waited for the stopped standby".to_owned())
+        }
         [] => Ok(()),
         failed => Err(format!("rounds with seeds {failed:?} failed")),
     }
@@ -192,9 +206,10 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
     let first_binary = options.upgrade_from.clone().or_else(|| options.binary.clone());
     let new_binary = || options.binary.clone().map_or_else(launch::ottla::build, Ok);
     let new_binary = options.upgrade_from.is_some().then(new_binary).transpose()?;
-    let broker = match options.from_folder {
-        true => Broker::start_before_import(first_binary, folder)?,
-        false => Broker::start(&options.against, first_binary, folder)?,
+    let broker = match options.wal {
+        Some(wal) => Broker::start_with_wal(wal, first_binary, folder)?,
+        None if options.from_folder => Broker::start_before_import(first_binary, folder)?,
+        None => Broker::start(&options.against, first_binary, folder)?,
     };
     let title = broker.title.clone();
     let scene = Scene {
@@ -220,6 +235,7 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
     let records = pipeline.fed;
     let deeds = pipeline.deeds;
     let has_data_objects = pipeline.broker.has_written_data_objects();
+    let database_events = pipeline.broker.database_events();
     drop(pipeline);
     let text = scene.ledger.text();
     let history = folder.join("history.jsonl");
@@ -233,7 +249,7 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
     }
     let (committed, aborted) = scene.ledger.transactions();
     let lines = text.lines().count() as u64;
-    Ok((Tally { title, records, lines, committed, aborted, deeds, has_data_objects }, found))
+    Ok((Tally { title, records, lines, committed, aborted, deeds, database_events, has_data_objects }, found))
 }
 
 /// What the checker finds.

@@ -5,14 +5,15 @@ use crate::process::{self, Guard, ReservedPort};
 use crate::{files, raw};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::process::{Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
 
 pub mod apicurio;
-pub(crate) mod cluster;
+pub mod cluster;
 pub(crate) mod command_line;
 pub mod kafka;
 pub mod ottla;
+pub mod postgres;
 pub(crate) mod secured;
 pub(crate) mod store;
 
@@ -76,6 +77,8 @@ pub struct Node {
     pub program: Program,
     /// The folder by default.
     pub storage: Storage,
+    /// The value of `--wal`.
+    pub(crate) wal: Option<String>,
     /// Further arguments of `ottla serve`.
     pub flags: Vec<String>,
     /// Under Kafka's names. They win over the settings of the launcher.
@@ -107,6 +110,7 @@ impl Node {
             start_limit: Duration::from_secs(if matches!(program, Program::Kafka) { 240 } else { 30 }),
             program,
             storage: Storage::Folder,
+            wal: None,
             flags: Vec::new(),
             settings: Vec::new(),
             environment: Vec::new(),
@@ -185,9 +189,14 @@ impl Node {
 
     /// Like [`Node::spawn`], but returns when the broker answers requests.
     pub fn start(&mut self) -> Result<(), String> {
+        self.spawn()?;
+        self.await_ready()
+    }
+
+    fn await_ready(&mut self) -> Result<(), String> {
         let address = self.address();
-        let limit = self.start_limit;
-        let outcome = self.spawn()?.await_ready(limit, || raw::api_versions(address).map(drop));
+        let guard = self.guard.as_mut().ok_or("the node does not run")?;
+        let outcome = guard.await_ready(self.start_limit, || raw::api_versions(address).map(drop));
         outcome.map_err(|why| self.failure(&why))
     }
 
@@ -206,6 +215,12 @@ impl Node {
     /// Sends SIGTERM, and waits for the end of the process.
     pub(crate) fn stop(&mut self) {
         self.guard = None;
+    }
+
+    /// Waits until the process ends by itself.
+    pub(crate) fn await_end(&mut self, limit: Duration) -> Result<ExitStatus, String> {
+        let status = self.guard.take().ok_or("the node does not run")?.wait(Instant::now() + limit)?;
+        status.ok_or_else(|| self.failure(&format!("still runs after {} s", limit.as_secs())))
     }
 
     /// Fails if the process has ended by itself.

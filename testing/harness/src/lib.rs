@@ -26,6 +26,7 @@ mod streams;
 mod tls;
 mod tools;
 mod torn;
+mod wal;
 
 /// A test driver with its options.
 #[derive(clap::Subcommand)]
@@ -54,6 +55,8 @@ pub enum Driver {
     Pages,
     /// Prove exactly-once under `kill -9` of the broker and of the workers.
     Eos(eos::Options),
+    /// Let PostgreSQL fail, and configure it wrongly, under a cluster with `--wal`.
+    Wal(wal::Options),
     /// Show whether librdkafka's abort without a flush tears the next transaction, on Apache Kafka and on Ottla.
     Torn(torn::Options),
     /// Play stores, keys and certificates of keytool and OpenSSL to Apache Kafka and to Ottla.
@@ -83,6 +86,7 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Import(options) => import::run(&options),
         Driver::Pages => pages::run(),
         Driver::Eos(options) => eos::run(&options),
+        Driver::Wal(options) => wal::run(&options),
         Driver::Torn(options) => torn::run(&options),
         Driver::Tls(options) => tls::run(&options),
         Driver::Faults(options) => faults::run(&options),

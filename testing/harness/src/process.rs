@@ -62,6 +62,22 @@ pub fn run<S: AsRef<OsStr>>(folder: &Path, words: &[S]) -> Result<(), String> {
     }
 }
 
+/// Polls until the condition holds or fails. `what` names the awaited thing in the error.
+pub fn wait_until(
+    limit: Duration,
+    what: &str,
+    mut condition: impl FnMut() -> Result<bool, String>,
+) -> Result<(), String> {
+    let begun = Instant::now();
+    while !condition()? {
+        if begun.elapsed() > limit {
+            return Err(format!("not within {} s: {what}", limit.as_secs()));
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    Ok(())
+}
+
 /// Installs a Debian package unless its command of the same name is there.
 pub fn install_package(package: &str) -> Result<(), String> {
     let root = root();
@@ -96,9 +112,13 @@ impl Guard {
     /// Starts the command in a process group of its own. Call it from the main thread: on Linux the child receives a
     /// signal to end when the thread that started it is gone.
     pub fn start(command: &mut Command) -> Result<Guard, String> {
+        Guard::start_with_signal(command, Signal::TERM)
+    }
+
+    /// Like [`Guard::start`], with the signal that the child receives when that thread is gone.
+    pub(crate) fn start_with_signal(command: &mut Command, signal: Signal) -> Result<Guard, String> {
         command.process_group(0);
-        #[cfg(target_os = "linux")]
-        end_with_parent(command);
+        end_with_parent(command, signal);
         let child = command.spawn().map_err(|e| format!("cannot start {command:?}: {e}"))?;
         Ok(Guard { child })
     }
@@ -191,13 +211,16 @@ impl Drop for Guard {
     }
 }
 
+#[cfg(not(target_os = "linux"))]
+fn end_with_parent(_: &mut Command, _: Signal) {}
+
 #[cfg(target_os = "linux")]
-fn end_with_parent(command: &mut Command) {
+fn end_with_parent(command: &mut Command, signal: Signal) {
     // SAFETY: the closure runs between fork and exec and makes one system call that is safe there; it allocates
     // nothing.
     unsafe {
-        command.pre_exec(|| {
-            rustix::process::set_parent_process_death_signal(Some(Signal::TERM))?;
+        command.pre_exec(move || {
+            rustix::process::set_parent_process_death_signal(Some(signal))?;
             Ok(())
         });
     }

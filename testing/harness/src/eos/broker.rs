@@ -1,6 +1,7 @@
 //! The broker under test, killed and started again on the same folder and port.
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, Wal};
+use super::database::EventCounts;
 use crate::launch::secured::{self, Credential, Secured};
 use crate::launch::{self, Node, Program};
 use std::path::{Path, PathBuf};
@@ -14,7 +15,7 @@ pub(crate) struct Broker {
 }
 
 enum Kind {
-    Cluster(Cluster),
+    Cluster(Box<Cluster>),
     Single(Box<Node>),
 }
 
@@ -25,7 +26,10 @@ impl Broker {
             "ottla-bucket" => Broker {
                 title: launch::cluster::TITLE.to_owned(),
                 secured: None,
-                kind: Kind::Cluster(Cluster::new(binary.map_or_else(launch::ottla::build, Ok)?, run)?),
+                kind: Kind::Cluster(Box::new(Cluster::new(
+                    binary.map_or_else(launch::ottla::build, Ok)?,
+                    run,
+                )?)),
             },
             "kafka" | "ottla" | "ottla-secured" => {
                 let mut node = Node::new(Program::named(against, binary)?, run.join("broker"))?;
@@ -51,7 +55,20 @@ impl Broker {
         let mut cluster = Cluster::new(binary.map_or_else(launch::ottla::build, Ok)?, run)?;
         cluster.start_on_folder()?;
         let title = format!("{}, imported from a folder", launch::cluster::TITLE);
-        Ok(Broker { title, secured: None, kind: Kind::Cluster(cluster) })
+        Ok(Broker { title, secured: None, kind: Kind::Cluster(Box::new(cluster)) })
+    }
+
+    /// Starts a cluster with `--wal`.
+    pub(super) fn start_with_wal(wal: Wal, binary: Option<PathBuf>, run: &Path) -> Result<Broker, String> {
+        let mut cluster = Cluster::new(binary.map_or_else(launch::ottla::build, Ok)?, run)?;
+        let title = format!("{} and {}", launch::cluster::TITLE, cluster.start_wal(wal, run)?);
+        cluster.restart()?;
+        Ok(Broker { title, secured: None, kind: Kind::Cluster(Box::new(cluster)) })
+    }
+
+    pub(super) fn database_events(&self) -> EventCounts {
+        let Kind::Cluster(cluster) = &self.kind else { return EventCounts::default() };
+        cluster.database.as_ref().map(|database| database.counts.clone()).unwrap_or_default()
     }
 
     /// `kill -9`; in a cluster also SIGTERM. Returns a description of the event.

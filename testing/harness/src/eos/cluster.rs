@@ -1,7 +1,9 @@
 //! Three nodes on one bucket. Each reaches the store through a relay that can hold its bytes back.
 //! As replicas, two of them write every batch to a data object, and one sends small batches to the leader.
 
+use super::database::Database;
 use crate::launch::cluster::announcement;
+use crate::launch::store::Store;
 use crate::launch::{self, Node, Program, Storage};
 use crate::process::{self, Guard};
 use std::io::{Read, Write};
@@ -25,8 +27,19 @@ const STORE_DELAY: Duration = Duration::from_millis(8);
 /// The longest time for a node to serve after its start, and for a command.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The store of the log's slots, if that is not the bucket.
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Wal {
+    /// A primary with a synchronous standby, which fail three times for each kill of a node
+    Postgres,
+    /// A second store, which has the pauses and cuts of the first
+    S3,
+}
+
 pub(super) struct Cluster {
     processes: launch::cluster::Cluster,
+    pub(super) database: Option<Database>,
+    wal_store: Option<Store>,
     /// One for each node. It is locked while the node is cut off from the store.
     gates: Vec<Arc<RwLock<()>>>,
     /// When each node was started last.
@@ -48,7 +61,8 @@ impl Cluster {
         let mut gates = Vec::new();
         for (index, node) in processes.nodes.iter_mut().enumerate() {
             let gate = Arc::default();
-            let port = relay(processes.store.port.number, Arc::clone(&gate)).map_err(|e| e.to_string())?;
+            let port = relay(processes.store.port.number, Arc::clone(&gate), STORE_DELAY)
+                .map_err(|e| e.to_string())?;
             gates.push(gate);
             node.storage = Storage::Bucket(port);
             node.set(SETTINGS);
@@ -59,6 +73,8 @@ impl Cluster {
         let starts = [Instant::now(); NODES];
         Ok(Cluster {
             processes,
+            database: None,
+            wal_store: None,
             gates,
             starts,
             binary,
@@ -67,6 +83,30 @@ impl Cluster {
             is_on_folder: false,
             has_written_data_objects: false,
         })
+    }
+
+    /// Starts the store of the slots, and returns its name.
+    pub(super) fn start_wal(&mut self, wal: Wal, folder: &Path) -> Result<&'static str, String> {
+        if wal == Wal::Postgres {
+            self.database = Some(Database::new(self.processes.start_postgres(folder)?));
+            return Ok("PostgreSQL");
+        }
+        let store = self.wal_store.insert(Store::start(&folder.join("wal-store"))?);
+        self.processes.set_wal(Some("s3://events/wal"));
+        for (node, gate) in self.processes.nodes.iter_mut().zip(&self.gates) {
+            let port =
+                relay(store.port.number, Arc::clone(gate), STORE_DELAY / 4).map_err(|e| e.to_string())?;
+            node.flags.push(format!("--wal-endpoint=http://{}", process::local(port)));
+        }
+        Ok("a second bucket")
+    }
+
+    /// Returns a description of the event.
+    pub(super) fn disturb_database(&mut self, random: &mut fastrand::Rng) -> Result<String, String> {
+        self.database
+            .as_mut()
+            .ok_or("the cluster has no database")?
+            .disturb(&mut self.processes.nodes, random)
     }
 
     fn nodes(&self) -> &[Node] {
@@ -111,9 +151,11 @@ impl Cluster {
         let turn = self.pauses % 5;
         self.pauses += 1;
         let index = (self.leader().unwrap_or(0) + turn / 2) % NODES;
+        let wal_store = self.wal_store.as_ref().filter(|_| self.pauses % 10 == 5).map(|store| &store.guard);
         let (paused, event) = match turn {
             0 | 2 => (self.nodes()[index].process(), format!("a pause of {}", self.describe(index))),
             1 | 3 => (None, format!("a cut between the store and {}", self.describe(index))),
+            _ if wal_store.is_some() => (wal_store, "a pause of the second store".to_owned()),
             _ => (Some(&self.processes.store.guard), "a pause of the store".to_owned()),
         };
         let _cut = paused.is_none().then(|| self.gates[index].write());
@@ -226,7 +268,7 @@ impl Cluster {
 }
 
 /// Returns the relay's port. Requests that were held back still arrive, even if their sender has given up.
-fn relay(store_port: u16, gate: Arc<RwLock<()>>) -> std::io::Result<u16> {
+fn relay(store_port: u16, gate: Arc<RwLock<()>>, delay: Duration) -> std::io::Result<u16> {
     let listener = TcpListener::bind(process::local(0))?;
     let port = listener.local_addr()?.port();
     spawn(move || {
@@ -234,18 +276,18 @@ fn relay(store_port: u16, gate: Arc<RwLock<()>>) -> std::io::Result<u16> {
             let Ok(far) = TcpStream::connect(process::local(store_port)).map(Arc::new) else { continue };
             for (from, to) in [(Arc::clone(&near), Arc::clone(&far)), (far, near)] {
                 let gate = Arc::clone(&gate);
-                spawn(move || copy(&from, &to, &gate));
+                spawn(move || copy(&from, &to, &gate, delay));
             }
         }
     });
     Ok(port)
 }
 
-fn copy(mut from: &TcpStream, mut to: &TcpStream, gate: &RwLock<()>) -> std::io::Result<()> {
+fn copy(mut from: &TcpStream, mut to: &TcpStream, gate: &RwLock<()>, delay: Duration) -> std::io::Result<()> {
     to.set_nodelay(true)?;
     let mut buffer = vec![0; 1 << 20];
     while let Ok(len @ 1..) = from.read(&mut buffer) {
-        sleep(STORE_DELAY);
+        sleep(delay);
         drop(gate.read());
         to.write_all(&buffer[..len])?;
     }

@@ -2,6 +2,9 @@
 
 use super::Options;
 use super::broker::Broker;
+use super::cluster::Wal;
+use super::database::EVENTS_PER_KILL;
+use super::deeds::Deeds;
 use super::programs::{Client, Scene};
 use super::progress::Progress;
 use crate::program::Running;
@@ -35,37 +38,6 @@ const STUCK: Duration = Duration::from_secs(60);
 const LONG_PAUSE: u64 = 8500;
 /// How long a worker that resumes after its successor took over may run before it is ended: it should be fenced.
 const ZOMBIE: Duration = Duration::from_secs(5);
-
-/// What was done to the pipeline.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Deeds {
-    pub(crate) broker_kills: u64,
-    /// Of those, kills while the broker recovered from the one before.
-    pub(crate) double_kills: u64,
-    pub(crate) broker_pauses: u64,
-    pub(crate) worker_kills: u64,
-    pub(crate) worker_pauses: u64,
-    /// Paused workers whose successor was running when they resumed.
-    pub(crate) zombies: u64,
-    /// Workers that ended by themselves, because their client could not continue, and were started again.
-    pub(crate) restarts: u64,
-    /// The longest time from an event until all clients had continued.
-    pub(crate) longest_wait: Duration,
-}
-
-impl Deeds {
-    /// Adds those of another round.
-    pub(crate) fn add(&mut self, other: Deeds) {
-        self.broker_kills += other.broker_kills;
-        self.double_kills += other.double_kills;
-        self.broker_pauses += other.broker_pauses;
-        self.worker_kills += other.worker_kills;
-        self.worker_pauses += other.worker_pauses;
-        self.zombies += other.zombies;
-        self.restarts += other.restarts;
-        self.longest_wait = self.longest_wait.max(other.longest_wait);
-    }
-}
 
 /// The task of a worker process.
 #[derive(Clone, Copy)]
@@ -220,7 +192,14 @@ impl<'a> Pipeline<'a> {
             let gap = 1 + self.random.u64(..=2 * self.options.gap);
             self.progress(gap)?;
             std::thread::sleep(Duration::from_millis(self.random.u64(..20)));
-            self.disturb(kill)?;
+            let has_database = self.options.wal == Some(Wal::Postgres);
+            if has_database {
+                self.disturb_database()?;
+            }
+            // These events take the longest, so most of them give way to those of the database.
+            if !has_database || kill < 2 || self.random.u64(..5) == 0 {
+                self.disturb(kill)?;
+            }
             self.kill_broker()?;
         }
         self.progress(1 + self.options.gap)
@@ -323,6 +302,14 @@ impl<'a> Pipeline<'a> {
             4 if self.random.u64(..2) == 0 => self.pause_broker(),
             _ => Ok(()),
         }
+    }
+
+    fn disturb_database(&mut self) -> Result<(), String> {
+        for _ in 0..EVENTS_PER_KILL {
+            let event = self.broker.cluster()?.disturb_database(&mut self.random)?;
+            self.recover_from(event)?;
+        }
+        Ok(())
     }
 
     fn kill_broker(&mut self) -> Result<(), String> {

@@ -1,24 +1,22 @@
 //! Three nodes of Ottla on one bucket, with the store of that bucket.
 
+use super::postgres::{PASSWORD, Pair};
 use super::store::Store;
 use super::{Node, Program, Storage};
 use std::path::Path;
 
 pub(crate) const TITLE: &str = "Ottla, three nodes on a bucket";
 
-pub(crate) struct Cluster {
+/// The processes are stopped when this is dropped.
+pub struct Cluster {
     /// Declared first, so that the nodes stop while the store still runs.
-    pub(crate) nodes: Vec<Node>,
+    pub nodes: Vec<Node>,
     pub(crate) store: Store,
 }
 
 impl Cluster {
     /// Starts the store, but no node.
-    pub(crate) fn new(
-        program: &Program,
-        folder: &Path,
-        settings: &[(String, String)],
-    ) -> Result<Cluster, String> {
+    pub fn new(program: &Program, folder: &Path, settings: &[(String, String)]) -> Result<Cluster, String> {
         let store = Store::start(&folder.join("store"))?;
         let mut nodes = Vec::new();
         for number in 1..=3 {
@@ -31,15 +29,34 @@ impl Cluster {
         Ok(Cluster { nodes, store })
     }
 
+    /// The port of the bucket's store on 127.0.0.1.
+    pub fn store_port(&self) -> u16 {
+        self.store.port.number
+    }
+
+    /// Starts PostgreSQL with its logs in this folder. The nodes use it from their next start on.
+    pub fn start_postgres(&mut self, logs: &Path) -> Result<Pair, String> {
+        Pair::start(logs).inspect(|pair| self.use_postgres(pair))
+    }
+
+    pub(crate) fn use_postgres(&mut self, pair: &Pair) {
+        self.set_wal(Some(&pair.url()));
+        self.nodes.iter_mut().for_each(|node| node.environment.push(("PGPASSWORD", PASSWORD.to_owned())));
+    }
+
+    pub(crate) fn set_wal(&mut self, url: Option<&str>) {
+        self.nodes.iter_mut().for_each(|node| node.wal = url.map(str::to_owned));
+    }
+
     /// Kills the nodes that run, and starts all in their order. So the first one leads.
-    pub(crate) fn start(&mut self) -> Result<(), String> {
+    pub fn start(&mut self) -> Result<(), String> {
         self.nodes.iter_mut().rev().for_each(Node::kill);
         self.nodes.iter_mut().try_for_each(Node::start)
     }
 }
 
 /// The index of the running node that has announced the highest epoch.
-pub(crate) fn leader(nodes: &[Node]) -> Option<usize> {
+pub fn leader(nodes: &[Node]) -> Option<usize> {
     let epochs = nodes.iter().enumerate().filter_map(|(index, node)| Some((epoch(node)?, index)));
     epochs.max().map(|(_, index)| index)
 }

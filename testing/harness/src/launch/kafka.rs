@@ -1,6 +1,6 @@
 //! Apache Kafka itself, fetched from Maven and run as one combined KRaft node: the judge beside Ottla.
 
-use super::Node;
+use super::{Node, Program};
 use crate::{files, process};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -40,6 +40,36 @@ pub(super) fn command(node: &Node) -> Result<Command, String> {
     let mut command = java("kafka.Kafka");
     command.arg(properties);
     Ok(command)
+}
+
+/// Starts three combined nodes. Each partition has three replicas, of which two must be in sync.
+pub fn start_cluster(folder: &Path) -> Result<Vec<Node>, String> {
+    let mut nodes = Vec::new();
+    let mut voters = Vec::new();
+    for id in 1..=3 {
+        let mut node = Node::new(Program::Kafka, folder.join(format!("node-{id}")))?;
+        let controller = process::local(node.reserve_port()?);
+        voters.push(format!("{id}@{controller}"));
+        node.cluster_id = Some("ottla-launcher-threeAA".to_owned());
+        node.set([("listeners", node.bound_listeners(&format!(",CONTROLLER://{controller}")))]);
+        node.set([
+            ("node.id", id),
+            ("default.replication.factor", 3),
+            ("min.insync.replicas", 2),
+            ("offsets.topic.replication.factor", 3),
+            ("transaction.state.log.replication.factor", 3),
+            ("transaction.state.log.min.isr", 2),
+            // Deleted topics free their space at once.
+            ("log.segment.delete.delay.ms", 200),
+        ]);
+        nodes.push(node);
+    }
+    for node in &mut nodes {
+        node.set([("controller.quorum.voters", voters.join(","))]);
+        node.spawn()?;
+    }
+    nodes.iter_mut().try_for_each(Node::await_ready)?;
+    Ok(nodes)
 }
 
 /// Fetches the broker and its dependencies with Maven, once, and returns the folder of jars.

@@ -5,6 +5,9 @@ use crate::process;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The bucket of e2e/bucket/store, and the prefix of the nodes.
+pub(crate) const BUCKET: &str = "s3://events/test";
+
 /// The binary that `OTTLA_BINARY` names, or else the place of the release build.
 pub fn binary() -> PathBuf {
     std::env::var_os("OTTLA_BINARY").map_or_else(|| process::built("release/ottla"), PathBuf::from)
@@ -26,6 +29,7 @@ pub(super) fn command(binary: &Path, node: &Node) -> Command {
         Storage::Memory => command.arg("--memory"),
         Storage::Bucket(port) => use_bucket(&mut command, port),
     };
+    command.args(node.wal.iter().map(|url| format!("--wal={url}"))).env_remove("PGPASSWORD");
     // Each setting is given only if it is needed, because clients see which ones differ from the defaults.
     if node.listeners.is_empty() {
         command.args(node.advertised.iter().map(|address| format!("--advertise={address}")));
@@ -43,10 +47,14 @@ pub(super) fn command(binary: &Path, node: &Node) -> Command {
     command
 }
 
-/// The bucket and the credentials are those of e2e/bucket/store.
 pub(crate) fn use_bucket(command: &mut Command, port: u16) -> &mut Command {
-    command.args(["--bucket", "s3://events/test", "--bucket-endpoint", &format!("http://127.0.0.1:{port}")]);
-    command.env_remove("OTTLA_DATA").envs([
+    use_store(command.args(["--bucket", BUCKET]), port)
+}
+
+/// The credentials are those of e2e/bucket/store.
+pub(crate) fn use_store(command: &mut Command, port: u16) -> &mut Command {
+    command.args(["--bucket-endpoint", &format!("http://127.0.0.1:{port}")]);
+    command.env_remove("OTTLA_DATA").env_remove("OTTLA_WAL").envs([
         ("AWS_ACCESS_KEY_ID", "ottla"),
         ("AWS_SECRET_ACCESS_KEY", "ottla-secret"),
         ("NO_PROXY", "127.0.0.1"),

@@ -1,5 +1,6 @@
 //! An S3-compatible server (versitygw) for brokers with a bucket.
 
+use crate::files;
 use crate::process::{self, Guard, ReservedPort};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -16,12 +17,17 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    pub(super) fn start(folder: &Path) -> Result<Store, String> {
+    pub(crate) fn start(folder: &Path) -> Result<Store, String> {
         let port = ReservedPort::new()?;
         let mut command = Command::new(process::root().join("e2e/bucket/store"));
         command.arg("versitygw").arg(port.number.to_string()).arg(folder).stdout(Stdio::null());
+        let log = folder.with_extension("log");
+        files::write(&log, "")?;
+        command.stderr(files::append(&log)?);
         let mut guard = Guard::start(&mut command)?;
-        guard.await_port(START_LIMIT, port.number).map_err(|why| format!("versitygw {why}"))?;
+        guard
+            .await_port(START_LIMIT, port.number)
+            .map_err(|why| format!("versitygw {why}; see {}", log.display()))?;
         Ok(Store { guard, port, folder: folder.to_owned() })
     }
 

@@ -1,0 +1,225 @@
+//! The servers of one case, the records that they have acknowledged, and the checks that all cases use.
+
+use super::requests::{self, LIMIT, Record, TOPIC};
+use crate::launch::cluster::{self, Cluster};
+use crate::launch::postgres::{PASSWORD, Pair};
+use crate::launch::{self, Node, Program};
+use crate::{files, process};
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+/// How long the nodes are watched for something that must not happen.
+const OBSERVATION: Duration = Duration::from_millis(1000);
+
+/// One thread for each node, which ends when its record is acknowledged.
+pub(super) struct PendingWrites(Vec<JoinHandle<Result<Record, String>>>);
+
+pub(super) struct Deployment {
+    pub(super) cluster: Cluster,
+    pub(super) pair: Pair,
+    pub(super) binary: PathBuf,
+    pub(super) folder: PathBuf,
+    pub(super) acknowledged: Vec<Record>,
+}
+
+impl Deployment {
+    /// Starts the bucket and PostgreSQL, but no node.
+    pub(super) fn new(binary: &Path, folder: &Path) -> Result<Deployment, String> {
+        let mut cluster = Cluster::new(&Program::Ottla(binary.to_owned()), folder, &[])?;
+        let pair = cluster.start_postgres(folder)?;
+        let binary = binary.to_owned();
+        Ok(Deployment { cluster, pair, binary, folder: folder.to_owned(), acknowledged: Vec::new() })
+    }
+
+    /// Starts all nodes, and writes a record through each.
+    pub(super) fn start(&mut self) -> Result<(), String> {
+        self.cluster.start()?;
+        self.create_topic()?;
+        self.write_and_verify()
+    }
+
+    /// Stops the nodes with SIGTERM.
+    pub(super) fn stop(&mut self) -> Result<(), String> {
+        self.check_nodes()?;
+        self.cluster.nodes.iter_mut().rev().for_each(Node::stop);
+        Ok(())
+    }
+
+    pub(super) fn check_nodes(&mut self) -> Result<(), String> {
+        self.cluster.nodes.iter_mut().try_for_each(Node::check)
+    }
+
+    /// Kills the leader and starts it again.
+    pub(super) fn restart_leader(&mut self) -> Result<(), String> {
+        self.check_nodes()?;
+        let leader = cluster::leader(&self.cluster.nodes).ok_or("no node leads")?;
+        self.cluster.nodes[leader].start()
+    }
+
+    fn running_nodes(&self) -> impl Iterator<Item = SocketAddr> {
+        self.cluster.nodes.iter().filter(|node| node.process().is_some()).map(Node::address)
+    }
+
+    /// Runs a command of `ottla` as a client of the first node.
+    pub(super) fn client(&self, words: &[&str]) -> Result<String, String> {
+        self.client_of(self.cluster.nodes[0].address(), words)
+    }
+
+    fn client_of(&self, node: SocketAddr, words: &[&str]) -> Result<String, String> {
+        process::output(Command::new(&self.binary).args(words).args(["-b", &node.to_string()]), LIMIT)
+    }
+
+    /// A command of `ottla` that can reach both stores. The caller names them.
+    pub(super) fn command(&self, words: &[&str]) -> Command {
+        let mut command = Command::new(&self.binary);
+        launch::ottla::use_store(command.args(words), self.cluster.store_port()).env("PGPASSWORD", PASSWORD);
+        command
+    }
+
+    pub(super) fn create_topic(&self) -> Result<(), String> {
+        self.client(&["topic", "create", TOPIC, "--partitions=1", "--if-not-exists"]).map(drop)
+    }
+
+    pub(super) fn begin_writes(&self) -> PendingWrites {
+        let write = |node| requests::produce(node, format!("{:032x}", fastrand::u128(..)));
+        PendingWrites(self.running_nodes().map(|node| std::thread::spawn(move || write(node))).collect())
+    }
+
+    /// Waits for the acknowledgements. Then every node must serve these records, and no earlier one may be missing.
+    pub(super) fn finish_writes(&mut self, writes: PendingWrites) -> Result<(), String> {
+        for write in writes.0 {
+            process::wait_until(2 * LIMIT, "a write", || self.check_nodes().map(|()| write.is_finished()))?;
+            let record = write.join().map_err(|_| "a producer has panicked")??;
+            for node in self.running_nodes() {
+                let mut batch = String::new();
+                process::wait_until(LIMIT, &format!("offset {} on {node}", record.offset), || {
+                    batch = requests::fetch(node, record.offset, LIMIT).unwrap_or_default();
+                    Ok(!batch.is_empty())
+                })?;
+                expect_text(&batch, &record.value)?;
+            }
+            self.acknowledged.push(record);
+        }
+        self.verify(self.running_nodes().next().ok_or("no node runs")?)
+    }
+
+    pub(super) fn write_and_verify(&mut self) -> Result<(), String> {
+        self.finish_writes(self.begin_writes())
+    }
+
+    /// Fails unless a consumer reads each acknowledged record at its offset, and no other value.
+    pub(super) fn verify(&self, node: SocketAddr) -> Result<(), String> {
+        let text = self.client_of(node, &["consume", TOPIC, "--exit-at-end", r"--format=%o %s\n"])?;
+        let stored: BTreeSet<(&str, &str)> = text.lines().filter_map(|line| line.split_once(' ')).collect();
+        for Record { offset, value } in &self.acknowledged {
+            if !stored.contains(&(offset.to_string().as_str(), value.as_str())) {
+                return Err(format!("the acknowledged record at offset {offset} is lost"));
+            }
+        }
+        let values: BTreeSet<&str> = self.acknowledged.iter().map(|record| record.value.as_str()).collect();
+        match stored.iter().find(|(_, value)| !values.contains(value)) {
+            Some((offset, _)) => Err(format!("the record at offset {offset} was not sent to this cluster")),
+            None => Ok(()),
+        }
+    }
+
+    /// Fails if a node acknowledges or shows one of the writes. `action` is repeated meanwhile.
+    pub(super) fn expect_hidden(
+        &mut self,
+        writes: &PendingWrites,
+        when: &str,
+        mut action: impl FnMut(&Pair) -> Result<(), String>,
+    ) -> Result<(), String> {
+        let end = self.acknowledged.iter().map(|record| record.offset + 1).max().unwrap_or(0);
+        let begun = Instant::now();
+        while begun.elapsed() < OBSERVATION {
+            for node in self.running_nodes() {
+                action(&self.pair)?;
+                std::thread::sleep(OBSERVATION / 50);
+                if requests::fetch(node, end, OBSERVATION / 10).is_some_and(|batch| !batch.is_empty()) {
+                    return Err(format!("Fetch on {node} shows an unreplicated record {when}"));
+                }
+                if requests::end_offset(node, OBSERVATION / 10).is_some_and(|offset| offset > end) {
+                    return Err(format!("ListOffsets on {node} counts an unreplicated record {when}"));
+                }
+            }
+        }
+        if writes.0.iter().any(JoinHandle::is_finished) {
+            return Err(format!("a node has acknowledged an unreplicated record {when}"));
+        }
+        self.check_nodes()
+    }
+
+    /// Stops the standby, and returns writes that wait for it.
+    pub(super) fn write_without_standby(&mut self) -> Result<PendingWrites, String> {
+        self.pair.standby.kill();
+        let writes = self.begin_writes();
+        self.expect_hidden(&writes, "while the standby is stopped", |_| Ok(()))?;
+        Ok(writes)
+    }
+
+    /// Each cancelled wait makes a row visible that only the primary has.
+    pub(super) fn cancel_waits(&mut self, writes: &PendingWrites, when: &str) -> Result<(), String> {
+        self.expect_hidden(writes, when, |pair| pair.primary.cancel_waits().map(drop))
+    }
+
+    /// Returns writes whose rows are visible on the primary, and missing on the standby.
+    pub(super) fn write_unreplicated_rows(&mut self) -> Result<PendingWrites, String> {
+        let writes = self.write_without_standby()?;
+        process::wait_until(LIMIT, "a commit that waits", || Ok(self.pair.primary.cancel_waits()? > 0))?;
+        self.cancel_waits(&writes, "after cancelled waits")?;
+        Ok(writes)
+    }
+
+    pub(super) fn expect_no_password_in_logs(&self) -> Result<(), String> {
+        let mut logs = self.cluster.nodes.iter().map(Node::log).filter(|log| log.exists());
+        logs.try_for_each(|log| expect_no_password(&files::read(&log)?, &log.display().to_string()))
+    }
+}
+
+impl Drop for Deployment {
+    /// A node whose database is down would take seconds to stop.
+    fn drop(&mut self) {
+        self.cluster.nodes.iter_mut().for_each(Node::kill);
+    }
+}
+
+/// The case of letters does not matter.
+pub(super) fn expect_text(text: &str, part: &str) -> Result<(), String> {
+    let is_found = text.to_lowercase().contains(&part.to_lowercase());
+    if is_found { Ok(()) } else { Err(format!("{part:?} is missing in {text:?}")) }
+}
+
+pub(super) fn expect_no_password(text: &str, place: &str) -> Result<(), String> {
+    // No escaping changes this part.
+    let plain = PASSWORD.rsplit(':').next().unwrap_or(PASSWORD);
+    if text.contains(plain) { Err(format!("{place} shows the password")) } else { Ok(()) }
+}
+
+/// Waits until the node ends with an error whose last lines have this text.
+pub(super) fn expect_failure(node: &mut Node, reason: &str) -> Result<(), String> {
+    let status = node.await_end(LIMIT).map_err(|why| format!("expected {reason:?}, but {why}"))?;
+    let output = node.output();
+    if status.code().is_none_or(|code| code == 0) || output.contains("panicked") {
+        return Err(format!("expected {reason:?}, but the node has ended with {status}: {output}"));
+    }
+    let lines: Vec<&str> = output.lines().collect();
+    expect_text(&lines[lines.len().saturating_sub(5)..].join("\n"), reason)
+}
+
+/// Starts the node, which must end for this reason before it serves.
+pub(super) fn expect_refusal(node: &mut Node, reason: &str) -> Result<(), String> {
+    node.spawn()?;
+    process::wait_until(LIMIT, &format!("a refusal with {reason:?}"), || {
+        let has_ended = node.check().is_err();
+        match cluster::announcement(node) {
+            Some(line) => Err(format!("expected a refusal with {reason:?}, but: {line}")),
+            None => Ok(has_ended),
+        }
+    })?;
+    expect_failure(node, reason)
+}

@@ -1,0 +1,83 @@
+//! A row that the primary shows may be missing on the standby, or on the disk.
+
+use super::commands::restore;
+use super::deployment::{Deployment, expect_failure, expect_refusal};
+use super::tables::TABLES;
+
+const LOSS: &str = "has lost acknowledged writes";
+
+pub(super) fn stopped_standby(deployment: &mut Deployment) -> Result<(), String> {
+    deployment.start()?;
+    let writes = deployment.write_unreplicated_rows()?;
+    deployment.pair.restart_primary()?;
+    deployment.expect_hidden(&writes, "after a restart of the primary", |_| Ok(()))?;
+    deployment.cancel_waits(&writes, "after a restart of the primary and cancelled waits")?;
+    deployment.pair.start_standby()?;
+    deployment.finish_writes(writes)
+}
+
+/// Nodes that start or take over can read rows that a failover then takes back. That is no loss.
+pub(super) fn unreplicated_rows(deployment: &mut Deployment) -> Result<(), String> {
+    deployment.start()?;
+    let writes = deployment.write_unreplicated_rows()?;
+    deployment.cluster.nodes[2].spawn()?;
+    deployment.cancel_waits(&writes, "after the restart of a replica")?;
+    deployment.cluster.nodes[0].spawn()?;
+    for _ in 0..3 {
+        deployment.cancel_waits(&writes, "after the restart of the leader")?;
+    }
+    deployment.pair.fail_over()?;
+    deployment.finish_writes(writes)?;
+    deployment.stop()?;
+    deployment.start()
+}
+
+pub(super) fn asynchronous_failover(deployment: &mut Deployment) -> Result<(), String> {
+    deployment.start()?;
+    let replicated = deployment.acknowledged.len();
+    deployment.pair.primary.set("synchronous_standby_names", "")?;
+    deployment.pair.standby.kill();
+    deployment.write_and_verify()?;
+    deployment.pair.fail_over()?;
+    deployment.cluster.nodes.iter_mut().try_for_each(|node| expect_failure(node, LOSS))?;
+    deployment.acknowledged.truncate(replicated);
+    restore(deployment, "rest", &[])?;
+    expect_refusal(&mut deployment.cluster.nodes[0], LOSS)
+}
+
+pub(super) fn unsafe_server(deployment: &mut Deployment) -> Result<(), String> {
+    let refuse_without_fsync = |deployment: &mut Deployment| {
+        deployment.pair.primary.set("fsync", "off")?;
+        expect_refusal(&mut deployment.cluster.nodes[0], "fsync")?;
+        deployment.pair.primary.set("fsync", "on")
+    };
+    refuse_without_fsync(deployment)?;
+    deployment.start()?;
+    deployment.stop()?;
+    refuse_without_fsync(deployment)?;
+    let tables = deployment.pair.primary.sql(&format!("SELECT oid::regclass FROM {TABLES}"))?;
+    // Without any table, the one empty name fails.
+    for table in tables.split('\n') {
+        deployment.pair.primary.sql(&format!("ALTER TABLE {table} SET UNLOGGED"))?;
+        expect_refusal(&mut deployment.cluster.nodes[0], "unlogged")
+            .map_err(|why| format!("{table}: {why}"))?;
+        deployment.pair.primary.sql(&format!("ALTER TABLE {table} SET LOGGED"))?;
+    }
+    deployment.start()
+}
+
+/// The default of the server changes under open sessions, and that of the role before new ones.
+pub(super) fn synchronous_commit(deployment: &mut Deployment) -> Result<(), String> {
+    deployment.start()?;
+    deployment.pair.primary.set("synchronous_commit", "off")?;
+    let writes = deployment.write_without_standby()?;
+    deployment.pair.start_standby()?;
+    deployment.finish_writes(writes)?;
+    deployment.stop()?;
+    deployment.pair.primary.set("synchronous_commit", "on")?;
+    deployment.pair.primary.sql("ALTER ROLE ottla SET synchronous_commit = off")?;
+    deployment.start()?;
+    let writes = deployment.write_without_standby()?;
+    deployment.pair.fail_over()?;
+    deployment.finish_writes(writes)
+}

@@ -1,0 +1,104 @@
+//! The tables of a cluster: their size, and to which bucket they belong.
+
+use super::deployment::{Deployment, expect_refusal};
+use super::requests::{self, LIMIT};
+use crate::launch::cluster::Cluster;
+use crate::launch::{Node, Program};
+use crate::process::{self, Guard};
+use std::process::Stdio;
+use std::time::Instant;
+
+/// The end of a query for Ottla's tables.
+pub(super) const TABLES: &str = "pg_class WHERE relkind = 'r' AND relname LIKE 'ottla_wal%'";
+
+/// VACUUM frees no row that an old snapshot can see, so DELETE alone would let the tables grow with the load.
+pub(super) fn bounded_size(deployment: &mut Deployment) -> Result<(), String> {
+    const HOLD: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_sleep(3600)";
+    const IS_HELD: &str =
+        "SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND backend_xmin IS NOT NULL";
+    for node in &mut deployment.cluster.nodes {
+        node.set([("ottla.snapshot.bytes", 1 << 20), ("ottla.bucket.delete.delay.ms", 0)]);
+        // All records go through PostgreSQL, and soon into runs.
+        node.set([("ottla.cluster.inline.bytes.per.second", 1 << 30), ("ottla.tail.max.batches", 256)]);
+    }
+    deployment.start()?;
+    let mut psql = deployment.pair.primary.client("psql")?;
+    let _session = Guard::start(psql.args(["-Xc", HOLD]).stdout(Stdio::null()).stderr(Stdio::null()))?;
+    deployment.pair.primary.await_true(IS_HELD)?;
+    write_several_times_the_peak(deployment)?;
+    deployment.pair.primary.await_true(IS_HELD)?;
+    deployment.stop()?;
+    deployment.start()
+}
+
+/// Writes until the tables have taken in three times their largest size.
+fn write_several_times_the_peak(deployment: &mut Deployment) -> Result<(), String> {
+    const MAX_PEAK_BYTES: u64 = 256 << 20;
+    let primary = &deployment.pair.primary;
+    // PostgreSQL cannot compress this.
+    let padding: String = std::iter::repeat_with(fastrand::alphanumeric).take(30_000).collect();
+    let first_position = primary.log_position()?;
+    let begun = Instant::now();
+    let mut written = 0;
+    let mut peak = 1;
+    while written < 3 * peak {
+        if peak > MAX_PEAK_BYTES || begun.elapsed() > 5 * LIMIT {
+            return Err(format!("the tables have grown to {peak} bytes after {written} bytes of records"));
+        }
+        let write = |(index, node): (usize, &Node)| {
+            let address = node.address();
+            let value = format!("{written}-{index}-{padding}");
+            std::thread::spawn(move || requests::produce(address, value))
+        };
+        let writes: Vec<_> =
+            deployment.cluster.nodes.iter().cycle().take(64).enumerate().map(write).collect();
+        for write in writes {
+            deployment.acknowledged.push(write.join().map_err(|_| "a producer has panicked")??);
+            written += padding.len() as u64;
+        }
+        peak = peak.max(primary.number(&format!("SELECT sum(pg_total_relation_size(oid)) FROM {TABLES}"))?);
+    }
+    if primary.log_position()? - first_position < written {
+        return Err("the records have not gone through PostgreSQL".to_owned());
+    }
+    println!("wal: the tables had at most {} MiB during {} MiB of records", peak >> 20, written >> 20);
+    Ok(())
+}
+
+/// A node with no or another `--wal` is refused, whether the cluster runs or not, and does no harm.
+pub(super) fn other_wal(deployment: &mut Deployment) -> Result<(), String> {
+    deployment.pair.primary.sql("ALTER DATABASE postgres OWNER TO ottla")?;
+    deployment.start()?;
+    let url = deployment.pair.url();
+    let endpoint = format!("--wal-endpoint=http://{}", process::local(deployment.cluster.store_port()));
+    for _ in ["running", "stopped"] {
+        let node = &mut deployment.cluster.nodes[2];
+        for wal in [None, Some(url.replace("/ottla?", "/postgres?"))] {
+            node.wal = wal;
+            expect_refusal(node, "--wal")?;
+        }
+        node.wal = Some("s3://events/wal".to_owned());
+        node.flags.push(endpoint.clone());
+        expect_refusal(node, "--wal")?;
+        node.flags.pop();
+        deployment.stop()?;
+    }
+    deployment.cluster.set_wal(Some(&url));
+    deployment.start()
+}
+
+/// Their buckets have the same name in two stores.
+pub(super) fn two_clusters(deployment: &mut Deployment) -> Result<(), String> {
+    let program = Program::Ottla(deployment.binary.clone());
+    let mut other = Cluster::new(&program, &deployment.folder.join("other"), &[])?;
+    other.use_postgres(&deployment.pair);
+    let mut other_records = Vec::new();
+    // Each starts twice, and the other one runs meanwhile.
+    for _ in 0..4 {
+        deployment.stop()?;
+        deployment.start()?;
+        std::mem::swap(&mut deployment.cluster, &mut other);
+        std::mem::swap(&mut deployment.acknowledged, &mut other_records);
+    }
+    deployment.write_and_verify()
+}
