@@ -112,6 +112,12 @@ pub(crate) const WRITTEN: Figure =
     Figure::new("bytes written / produced", 2, Quotient("written", "bytes"), 1.0);
 pub(crate) const DISK_BY_PRODUCED: Figure =
     Figure::new("disk space / bytes produced", 2, Quotient("disk_bytes", "bytes"), 1.0);
+pub(crate) const DATABASE_SHARE: Figure =
+    Figure::new("bytes through PostgreSQL / produced", 3, Quotient("database_bytes", "bytes"), 1.0);
+pub(crate) const TAKEOVER: Figure = Figure::new("takeover, s", 2, Number("takeover"), 1.0);
+pub(crate) const LONGEST_WAIT: Figure = Figure::new("longest wait, s", 2, Number("longest"), 1e-6);
+pub(crate) const MONTHLY_COST: Figure =
+    Figure::new("requests to the bucket, $ a month", 2, Quotient("dollars", "seconds"), 30.0 * 86_400.0);
 pub(crate) const RESIDENT: Figure = Figure::new("resident memory, MiB", 1, Number("resident"), 1.0);
 pub(crate) const PEAK_MEMORY: Figure = Figure::new("peak memory, MiB", 1, Number("peak"), 1.0);
 pub(crate) const START: Figure = Figure::new("start, ms", 1, Number("start"), 1.0);
@@ -144,6 +150,9 @@ pub(crate) const COLUMNS: &[Figure] = &[
     Figure::new("client CPU, us/transaction", 0, Quotient("client_cpu", "transactions"), 1e6).pooled(),
     WRITTEN,
     DISK_BY_PRODUCED,
+    DATABASE_SHARE,
+    TAKEOVER,
+    MONTHLY_COST,
     Figure::new("backlog read, MB/s", 0, Number("drained"), 1.0),
     Figure::new("compaction and deletion, s", 1, Number("compaction"), 1.0),
     Figure::new("disk at the end, MiB", 0, Number("disk"), 1.0),

@@ -3,7 +3,7 @@
 use crate::brokers::Broker;
 use crate::figures::{REQUESTS, Sample};
 use crate::results::{Results, Series};
-use crate::work::{Client, Copier, Load, Rate, Work};
+use crate::work::{Client, ClusterWork, Copier, Load, Rate, Work};
 use crate::{programs, system};
 use ottla_harness::launch::kafka;
 use ottla_harness::process;
@@ -14,6 +14,7 @@ use transactions::Workers;
 
 mod background;
 mod clients;
+pub(crate) mod cluster;
 mod commands;
 mod copy;
 mod fetch;
@@ -23,6 +24,7 @@ mod produce;
 pub(crate) mod registry;
 pub(crate) mod start;
 pub(crate) mod transactions;
+mod worker;
 
 /// The length and the speed of a measurement.
 #[derive(Clone, Copy, Default)]
@@ -61,7 +63,9 @@ pub(crate) fn prepare(work: Work) -> Result<(), String> {
         (Work::Commands, _) => process::install_package("kcat"),
         (Work::Copy(Copier::MirrorMaker), _) => kafka::fetch_mirror_maker().map(drop),
         (Work::Transactions(_), Some(Client::Librdkafka)) => programs::build_librdkafka("txn/txn"),
-        (_, Some(Client::Librdkafka)) => programs::build_librdkafka("data/perf"),
+        (Work::Cluster(ClusterWork::Librdkafka { .. }), _) | (_, Some(Client::Librdkafka)) => {
+            programs::build_librdkafka("data/perf")
+        }
         _ => Ok(()),
     }
 }
@@ -100,6 +104,7 @@ pub(crate) fn run(
         Work::Copy(copier) => copy::measure(broker, pace, copier),
         Work::Transactions(transactions) => workers.measure(transactions, broker, pace),
         Work::Start(_) => Err("a start is not measured on a broker that runs".to_owned()),
+        Work::Cluster(_) => Err("a cluster has processes of its own".to_owned()),
         Work::Registry(_) => Err("a registry has processes of its own".to_owned()),
     }
 }

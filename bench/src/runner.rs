@@ -3,6 +3,7 @@
 
 use crate::brokers::{Broker, FLAGS, PROMPT_CLEANUP};
 use crate::figures::{REQUESTS, Sample};
+use crate::measure::cluster::Clusters;
 use crate::measure::registry::Registries;
 use crate::measure::start::Starts;
 use crate::measure::transactions::Workers;
@@ -121,6 +122,7 @@ pub(crate) struct Runner<'a> {
     workers: Workers,
     starts: Starts,
     registries: Registries,
+    clusters: Clusters,
     started: Instant,
 }
 
@@ -147,6 +149,7 @@ impl<'a> Runner<'a> {
             workers: Workers::default(),
             starts: Starts::default(),
             registries: Registries::default(),
+            clusters: Clusters::default(),
             started: Instant::now(),
         })
     }
@@ -162,6 +165,11 @@ impl<'a> Runner<'a> {
             java: sides.iter().any(|side| side.is_kafka() || *side == Side::Apicurio).then(java_version),
             measurements: Vec::new(),
         };
+        if matches!(cases[0].work, Work::Cluster(_)) {
+            self.brokers.clear();
+            sides.into_iter().for_each(|side| self.run_alone(scenario, &cases, side, &mut results));
+            return Some(results);
+        }
         let shares_brokers = !matches!(cases[0].work, Work::Start(_) | Work::Registry(_));
         for side in sides.into_iter().filter(|side| shares_brokers && !is_fresh(scenario, *side)) {
             if let Err(why) = self.start(side) {
@@ -181,6 +189,21 @@ impl<'a> Runner<'a> {
         Some(results)
     }
 
+    /// Measures all rounds of one case before the next case, so that light loads precede the rewriting of heavy ones.
+    fn run_alone(&mut self, scenario: &Scenario, cases: &[Case], side: Side, results: &mut Results) {
+        for case in cases.iter().filter(|case| case.sides.contains(&side)) {
+            let mut case = Case { sides: vec![side], ..case.clone() };
+            if let Schedule::WarmUp { millis } = &mut case.schedule {
+                // These warm-ups are long, so they follow --seconds.
+                *millis = *millis * self.selection.millis(scenario) / scenario.millis;
+            }
+            for round in 0..self.selection.rounds(scenario) {
+                self.round(scenario, std::slice::from_ref(&case), round, results);
+            }
+        }
+        self.clusters = Clusters::default();
+    }
+
     fn round(&mut self, scenario: &Scenario, cases: &[Case], round: usize, results: &mut Results) {
         let mut overloaded = BTreeSet::new();
         for case in cases {
@@ -189,6 +212,7 @@ impl<'a> Runner<'a> {
                 let millis = match case.schedule {
                     Schedule::Calibration { .. } | Schedule::WarmUp { .. } if round > 0 => continue,
                     Schedule::Calibration { millis } | Schedule::WarmUp { millis } => millis,
+                    Schedule::FirstRound if round > 0 => continue,
                     Schedule::KafkaEveryThirdRound if side.is_kafka() && !round.is_multiple_of(3) => continue,
                     _ if results.has_failed(&series) || overloaded.contains(&side) => continue,
                     _ => self.selection.millis(scenario),
@@ -240,6 +264,9 @@ impl<'a> Runner<'a> {
         }
         if let Work::Registry(work) = case.work {
             return self.registries.measure(work, side, other, self.selection.versions);
+        }
+        if let Work::Cluster(work) = case.work {
+            return self.clusters.measure(work, side, pace.millis);
         }
         if is_fresh(scenario, side) {
             let mut broker = Broker::start(side, other, &[PROMPT_CLEANUP, case.properties].concat())?;

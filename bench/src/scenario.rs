@@ -70,6 +70,7 @@ pub(crate) struct Case {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Schedule {
     EveryRound,
+    FirstRound,
     /// In every round, but on Apache Kafka only in every third.
     KafkaEveryThirdRound,
     /// Once before the rounds, to find a rate for later cases.

@@ -4,6 +4,7 @@ use crate::scenario::Scenario;
 use crate::sides::Side::{self, KafkaCache, KafkaFlush, Kfake, OttlaDisk, OttlaOs, Sink, SinkDiscard};
 
 mod clients;
+mod cluster;
 mod fetch;
 mod history;
 mod import;
@@ -46,6 +47,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         clients::commands(),
         security::security(),
         import::import(),
+        cluster::cluster(),
     ]
 }
 

@@ -28,6 +28,10 @@ pub(crate) enum Side {
     OttlaSnapshots,
     /// Ottla, synced, with a history of one minute
     OttlaHistory,
+    /// Three nodes of Ottla, PostgreSQL with a synchronous standby, and versitygw with 50 ms added to each request
+    OttlaCluster,
+    /// Three nodes of Apache Kafka with three replicas: it acknowledges from their page caches
+    KafkaCluster,
     /// The build of Ottla that --other names, synced
     OtherDisk,
     /// The build of Ottla that --other names, from the page cache
@@ -79,7 +83,7 @@ impl Side {
     }
 
     pub(crate) fn is_kafka(self) -> bool {
-        matches!(self, Side::KafkaFlush | Side::KafkaCache | Side::KafkaTls)
+        matches!(self, Side::KafkaFlush | Side::KafkaCache | Side::KafkaTls | Side::KafkaCluster)
     }
 
     pub(crate) fn is_kfake(self) -> bool {

@@ -53,6 +53,8 @@ pub(crate) enum Work {
     Start(Start),
     /// Requests to a schema registry, whose processes no other work shares.
     Registry(RegistryWork),
+    /// Work on three nodes, while no other side runs.
+    Cluster(ClusterWork),
 }
 
 impl Work {
@@ -155,6 +157,40 @@ pub(crate) enum Copier {
     RawConsumer,
     /// Only writes.
     PlainFile,
+}
+
+/// What is measured on three nodes.
+#[derive(Clone, Copy)]
+pub(crate) enum ClusterWork {
+    /// A statement of PostgreSQL, without Ottla.
+    Insert,
+    Java(JavaLoad),
+    /// Produce as fast as answers allow.
+    Librdkafka {
+        is_idempotent: bool,
+    },
+    Takeover,
+    /// The requests to the bucket without a client.
+    Idle,
+}
+
+/// A load of e2e/bench/cluster/Load.java.
+#[derive(Clone, Copy)]
+pub(crate) struct JavaLoad {
+    pub(crate) kind: &'static str,
+    /// 0 is no limit.
+    pub(crate) bytes_per_second: u32,
+    /// The producer's `NAME=VALUE`, separated by spaces.
+    pub(crate) settings: &'static str,
+}
+
+impl JavaLoad {
+    /// Records without a wait for their answers.
+    pub(crate) const STREAM: JavaLoad = JavaLoad { kind: "stream", bytes_per_second: 0, settings: "" };
+    /// One record at a time.
+    pub(crate) const ACKNOWLEDGE: JavaLoad = JavaLoad { kind: "acknowledge", ..JavaLoad::STREAM };
+    pub(crate) const TRANSACT: JavaLoad =
+        JavaLoad { kind: "transact", settings: "transactional.id=bench", ..JavaLoad::STREAM };
 }
 
 /// What a schema registry does.

@@ -1,17 +1,16 @@
 //! Measurements of transactions. Each client is one process that receives case after case (e2e/bench/txn/README.md).
 
 use super::Pace;
+use super::worker::Worker;
 use crate::brokers::Broker;
 use crate::figures::Sample;
 use crate::work::{Client, Transactions};
 use crate::{programs, system};
 use ottla_harness::launch::kafka;
-use ottla_harness::process::{self, Guard};
+use ottla_harness::process;
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Write};
-use std::process::{Command, Stdio};
-use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Duration;
 
 /// The client programs. Each starts when it is needed, and anew after a failure.
 #[derive(Default)]
@@ -28,76 +27,48 @@ impl Workers {
             // This also waits for the coordinators.
             process::output(programs::load().args(["topics", &broker.address]), Duration::from_secs(60))?;
         }
-        let mut worker = self.0.remove(&work.client).map_or_else(|| Worker::start(work.client), Ok)?;
+        let mut worker = self.0.remove(&work.client).map_or_else(|| start(work.client), Ok)?;
         if pace.warm_millis > 0 {
-            worker.measure(work, broker, pace.warm_millis)?;
+            measure(&mut worker, work, broker, pace.warm_millis)?;
         }
-        let sample = worker.measure(work, broker, pace.millis)?;
+        let sample = measure(&mut worker, work, broker, pace.millis)?;
         self.0.insert(work.client, worker);
         Ok(sample)
     }
 }
 
-struct Worker {
-    guard: Guard,
-    lines: Receiver<String>,
+fn start(client: Option<Client>) -> Result<Worker, String> {
+    let mut command = match client {
+        None => programs::load(),
+        Some(Client::Java) => programs::java(&kafka::fetch()?),
+        Some(Client::Librdkafka) => Command::new(programs::librdkafka("txn/txn")),
+    };
+    match client {
+        None => command.arg("worker"),
+        Some(Client::Java) => command.arg(process::root().join("e2e/bench/txn/Txn.java")),
+        Some(Client::Librdkafka) => &mut command,
+    };
+    Worker::start(&mut command)
 }
 
-impl Worker {
-    fn start(client: Option<Client>) -> Result<Worker, String> {
-        let mut command = match client {
-            None => programs::load(),
-            Some(Client::Java) => programs::java(&kafka::fetch()?),
-            Some(Client::Librdkafka) => Command::new(programs::librdkafka("txn/txn")),
-        };
-        match client {
-            None => command.arg("worker"),
-            Some(Client::Java) => command.arg(process::root().join("e2e/bench/txn/Txn.java")),
-            Some(Client::Librdkafka) => &mut command,
-        };
-        let mut guard = Guard::start(command.stdin(Stdio::piped()).stdout(Stdio::piped()))?;
-        let stdout = BufReader::new(guard.child().stdout.take().ok_or("the client has no output")?);
-        let (sender, lines) = channel();
-        std::thread::spawn(move || {
-            stdout.lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
-        });
-        Ok(Worker { guard, lines })
-    }
-
-    /// The CPU times are those between `go` and `done`.
-    fn measure(&mut self, work: Transactions, broker: &Broker, millis: u64) -> Result<Sample, String> {
-        let limit = Duration::from_millis(millis) + Duration::from_secs(40);
-        let Transactions { version, producers, records, .. } = work;
-        self.ask(
-            &format!("cell {} {version} {producers} {records} {millis}", broker.address),
-            "ready",
-            limit,
-        )?;
-        let broker_before = system::cpu_seconds(broker.id())?;
-        let client_before = system::cpu_seconds(self.guard.id())?;
-        let line = self.ask("go", "done ", limit)?;
-        let broker_cpu = system::cpu_seconds(broker.id())? - broker_before;
-        let client_cpu = system::cpu_seconds(self.guard.id())? - client_before;
-        let mut sample = read(&line)?;
-        sample.add("broker_cpu", broker_cpu);
-        sample.add("client_cpu", client_cpu);
-        Ok(sample)
-    }
-
-    /// Writes a line, and returns the next line that begins with `answer`.
-    fn ask(&mut self, request: &str, answer: &str, limit: Duration) -> Result<String, String> {
-        let stdin = self.guard.child().stdin.as_mut().ok_or("the client has no input")?;
-        writeln!(stdin, "{request}").map_err(|e| format!("the client has ended: {e}"))?;
-        let deadline = Instant::now() + limit;
-        loop {
-            let line = self.lines.recv_timeout(deadline.saturating_duration_since(Instant::now()));
-            match line.map_err(|e| format!("the client does not answer: {e}"))? {
-                line if line.starts_with(answer) => return Ok(line),
-                line if line.starts_with("error ") => return Err(line),
-                _ => {}
-            }
-        }
-    }
+/// The CPU times are those between `go` and `done`.
+fn measure(worker: &mut Worker, work: Transactions, broker: &Broker, millis: u64) -> Result<Sample, String> {
+    let limit = Duration::from_millis(millis) + Duration::from_secs(40);
+    let Transactions { version, producers, records, .. } = work;
+    worker.ask(
+        &format!("cell {} {version} {producers} {records} {millis}", broker.address),
+        "ready",
+        limit,
+    )?;
+    let broker_before = system::cpu_seconds(broker.id())?;
+    let client_before = system::cpu_seconds(worker.guard.id())?;
+    let line = worker.ask("go", "done ", limit)?;
+    let broker_cpu = system::cpu_seconds(broker.id())? - broker_before;
+    let client_cpu = system::cpu_seconds(worker.guard.id())? - client_before;
+    let mut sample = read(&line)?;
+    sample.add("broker_cpu", broker_cpu);
+    sample.add("client_cpu", client_cpu);
+    Ok(sample)
 }
 
 /// Reads `done SECONDS T,C T,C ...`: the microseconds of each transaction and of its commit call.

@@ -1,5 +1,6 @@
 // Producing and consuming with librdkafka, as fast as it goes: one run, one line of NAME=NUMBER words on stdout.
 //   perf produce HOST:PORT TOPIC RECORD COUNT    acks=all, idempotent; the first fifth is not counted
+//   perf produce-default ...                     the same with the default, which is not idempotent
 //   perf consume HOST:PORT TOPIC PARTITION COUNT
 // The few functions of librdkafka's stable C interface that are used are declared here, so that only the library itself is needed.
 #include <stdint.h>
@@ -78,8 +79,8 @@ static rd_kafka_t *open_client(int kind, const char *broker, const char *const (
     return client;
 }
 
-static int produce(const char *broker, const char *topic, size_t size, long count) {
-    static const char *const settings[][2] = {{"enable.idempotence", "true"}, {"log_level", "2"}, {NULL, NULL}};
+static int produce(const char *broker, const char *topic, size_t size, long count, const char *idempotence) {
+    const char *const settings[][2] = {{"enable.idempotence", idempotence}, {"log_level", "2"}, {NULL, NULL}};
     rd_kafka_t *client = open_client(PRODUCER, broker, settings);
     if (!client) return 1;
     rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, NULL);
@@ -135,9 +136,11 @@ static int consume(const char *broker, const char *topic, int partition, long co
 
 int main(int count, char **words) {
     int outcome = 1;
-    if (count == 6 && strcmp(words[1], "produce") == 0) outcome = produce(words[2], words[3], atol(words[4]), atol(words[5]));
+    if (count == 6 && strcmp(words[1], "produce") == 0) outcome = produce(words[2], words[3], atol(words[4]), atol(words[5]), "true");
+    else if (count == 6 && strcmp(words[1], "produce-default") == 0)
+        outcome = produce(words[2], words[3], atol(words[4]), atol(words[5]), "false");
     else if (count == 6 && strcmp(words[1], "consume") == 0) outcome = consume(words[2], words[3], atoi(words[4]), atol(words[5]));
-    else fprintf(stderr, "usage: perf produce HOST:PORT TOPIC RECORD COUNT | perf consume HOST:PORT TOPIC PARTITION COUNT\n");
+    else fprintf(stderr, "usage: perf produce[-default] HOST:PORT TOPIC RECORD COUNT | perf consume HOST:PORT TOPIC PARTITION COUNT\n");
     fflush(stdout);
     // Everything is measured; taking clients down takes seconds and tells nothing.
     _Exit(outcome);

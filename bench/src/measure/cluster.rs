@@ -1,0 +1,199 @@
+//! Measurements on three nodes. Only one cluster runs at a time.
+
+use super::probe;
+use super::worker::Worker;
+use crate::brokers::{DataFolder, FLAGS};
+use crate::figures::Sample;
+use crate::programs;
+use crate::sides::Side;
+use crate::work::{ClusterWork, JavaLoad};
+use ottla_harness::launch::cluster::{self, Cluster};
+use ottla_harness::launch::postgres::Pair;
+use ottla_harness::launch::{Node, Program, Storage, kafka, ottla};
+use ottla_harness::{files, process};
+use relay::Relay;
+use std::process::Command;
+use std::sync::Arc;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+mod insert;
+mod relay;
+
+/// As in e2e/bench/cluster/Load.java.
+const RECORD_BYTES: u32 = 1024;
+/// The longest time of a command, and the longest time by which a load may exceed its length.
+const LIMIT: Duration = Duration::from_secs(120);
+
+/// The cluster that runs. It starts when it is needed, and anew after a failure.
+#[derive(Default)]
+pub(crate) struct Clusters(Option<Deployment>);
+
+impl Clusters {
+    pub(crate) fn measure(&mut self, work: ClusterWork, side: Side, millis: u64) -> Result<Sample, String> {
+        // A cluster that has had load still rewrites and deletes.
+        let running =
+            self.0.take().filter(|running| running.side == side && !matches!(work, ClusterWork::Idle));
+        let mut deployment = running.map_or_else(|| Deployment::start(side), Ok)?;
+        deployment.topic_number += 1;
+        deployment.administer(&["create", "--partitions=6", "--replication-factor=3"])?;
+        let sample = match work {
+            ClusterWork::Insert => insert::measure(&deployment.ottla()?.pair.primary, millis),
+            ClusterWork::Java(load) => deployment.java(load, millis),
+            ClusterWork::Librdkafka { is_idempotent } => deployment.librdkafka(is_idempotent, millis),
+            ClusterWork::Takeover => deployment.takeover(),
+            ClusterWork::Idle => deployment.idle(20 * Duration::from_millis(millis)),
+        }?;
+        deployment.administer(&["delete"])?;
+        // What the system still has to write would slow down the next measurement.
+        rustix::fs::sync();
+        self.0 = Some(deployment);
+        Ok(sample)
+    }
+}
+
+struct OttlaCluster {
+    cluster: Cluster,
+    pair: Pair,
+    relay: Arc<Relay>,
+}
+
+enum Servers {
+    Ottla(Box<OttlaCluster>),
+    Kafka(Vec<Node>),
+}
+
+struct Deployment {
+    side: Side,
+    java: Worker,
+    /// Each measurement has a new topic.
+    topic_number: u32,
+    servers: Servers,
+    /// Declared after `servers`, so that they stop first.
+    _data: Vec<DataFolder>,
+}
+
+impl Deployment {
+    fn start(side: Side) -> Result<Deployment, String> {
+        let folder = files::fresh_folder(&format!("bench/{side}"))?;
+        let mut data = vec![DataFolder(folder.join("store"))];
+        let mut java = programs::java(&kafka::fetch()?);
+        let java = Worker::start(java.arg(process::root().join("e2e/bench/cluster/Load.java")))?;
+        let servers = if side.is_kafka() {
+            let nodes = kafka::start_cluster(&folder)?;
+            data.extend(nodes.iter().map(|node| DataFolder(node.data())));
+            Servers::Kafka(nodes)
+        } else {
+            let mut cluster = Cluster::new(&Program::Ottla(ottla::binary()), &folder, &[])?;
+            let pair = cluster.start_postgres(&folder)?;
+            let relay = Relay::start(cluster.store_port()).map_err(|error| error.to_string())?;
+            for node in &mut cluster.nodes {
+                node.storage = Storage::Bucket(relay.port);
+                node.flags
+                    .extend(std::env::var(FLAGS).unwrap_or_default().split_whitespace().map(str::to_owned));
+            }
+            cluster.start()?;
+            Servers::Ottla(Box::new(OttlaCluster { cluster, pair, relay }))
+        };
+        Ok(Deployment { side, java, topic_number: 0, servers, _data: data })
+    }
+
+    fn ottla(&mut self) -> Result<&mut OttlaCluster, String> {
+        match &mut self.servers {
+            Servers::Ottla(ottla) => Ok(ottla),
+            Servers::Kafka(_) => Err("only Ottla has this measurement".to_owned()),
+        }
+    }
+
+    fn bootstrap(&self) -> String {
+        let nodes = match &self.servers {
+            Servers::Ottla(ottla) => &ottla.cluster.nodes,
+            Servers::Kafka(nodes) => nodes,
+        };
+        nodes.iter().map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
+    }
+
+    fn topic(&self) -> String {
+        format!("load-{}", self.topic_number)
+    }
+
+    fn administer(&self, words: &[&str]) -> Result<(), String> {
+        let mut command = Command::new(ottla::binary());
+        command.arg("topic").args(words).args([&self.topic(), "-b", &self.bootstrap()]);
+        process::output(&mut command, LIMIT).map(drop)
+    }
+
+    fn prepare_java(&mut self, load: JavaLoad, millis: u64) -> Result<(), String> {
+        let JavaLoad { kind, bytes_per_second, settings } = load;
+        let rate = bytes_per_second / RECORD_BYTES;
+        let line = format!(
+            "{kind} {} {millis} {rate} bootstrap.servers={} {settings}",
+            self.topic(),
+            self.bootstrap()
+        );
+        self.java.ask(&line, "ready", LIMIT).map(drop)
+    }
+
+    fn finish_java(&mut self, millis: u64) -> Result<Sample, String> {
+        let line = self.java.receive("done ", LIMIT + Duration::from_millis(millis))?;
+        Sample::read(line.trim_start_matches("done "))
+    }
+
+    fn database_bytes(&mut self) -> Result<Option<u64>, String> {
+        self.ottla().ok().map(|ottla| ottla.pair.primary.log_position()).transpose()
+    }
+
+    fn java(&mut self, load: JavaLoad, millis: u64) -> Result<Sample, String> {
+        self.prepare_java(load, millis)?;
+        let before = self.database_bytes()?;
+        self.java.send("go")?;
+        let mut sample = self.finish_java(millis)?;
+        if let Some((before, after)) = before.zip(self.database_bytes()?) {
+            sample.add("database_bytes", (after - before) as f64);
+        }
+        Ok(sample)
+    }
+
+    /// The program ends after a number of records, which takes about `millis` at 100 MB/s.
+    fn librdkafka(&self, is_idempotent: bool, millis: u64) -> Result<Sample, String> {
+        let mut command = Command::new(programs::librdkafka("data/perf"));
+        command.arg(if is_idempotent { "produce" } else { "produce-default" });
+        command.args([self.bootstrap(), self.topic(), RECORD_BYTES.to_string(), (100 * millis).to_string()]);
+        Sample::read(&process::output(&mut command, LIMIT)?)
+    }
+
+    /// The Java client sends meanwhile, so its longest wait is that of the takeover.
+    fn takeover(&mut self) -> Result<Sample, String> {
+        const LOAD_MILLIS: u64 = 2000;
+        self.prepare_java(JavaLoad::ACKNOWLEDGE, LOAD_MILLIS)?;
+        let nodes = &self.ottla()?.cluster.nodes;
+        let leader = cluster::leader(nodes).ok_or("no node leads")?;
+        let survivor = nodes[(leader + 1) % nodes.len()].address();
+        probe::first_record(survivor)?;
+        self.java.send("go")?;
+        sleep(Duration::from_millis(LOAD_MILLIS / 4));
+        let begun = Instant::now();
+        self.ottla()?.cluster.nodes[leader].kill();
+        probe::first_record(survivor)?;
+        let seconds = begun.elapsed().as_secs_f64();
+        let mut sample = self.finish_java(LOAD_MILLIS)?;
+        sample.add("takeover", seconds);
+        self.ottla()?.cluster.nodes[leader].start()?;
+        Ok(sample)
+    }
+
+    fn idle(&mut self, time: Duration) -> Result<Sample, String> {
+        let ottla = self.ottla()?;
+        let write = || ottla.cluster.nodes.iter().try_for_each(|node| probe::first_record(node.address()));
+        write()?;
+        sleep(time / 10);
+        let before = ottla.relay.dollars();
+        sleep(time);
+        let mut sample = Sample::default();
+        sample.add("dollars", ottla.relay.dollars() - before);
+        sample.add("seconds", time.as_secs_f64());
+        // Nodes that have ended would cost nothing too.
+        write()?;
+        Ok(sample)
+    }
+}

@@ -1,0 +1,78 @@
+//! A relay in front of the store, which delays and counts requests. It does not limit their bytes.
+
+use ottla_harness::process;
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::thread::{sleep, spawn};
+use std::time::Duration;
+
+/// Half of it passes before the store receives a request, and half before the node receives the answer.
+const DELAY: Duration = Duration::from_millis(50);
+/// The prices of Amazon S3 Standard, as in `ottla cost`.
+const DOLLARS_PER_GET: f64 = 0.4e-6;
+const DOLLARS_PER_PUT: f64 = 5e-6;
+
+pub(super) struct Relay {
+    pub(super) port: u16,
+    gets: AtomicU32,
+    /// With the listings and all other requests.
+    puts: AtomicU32,
+}
+
+impl Relay {
+    pub(super) fn start(store_port: u16) -> io::Result<Arc<Relay>> {
+        let listener = TcpListener::bind(process::local(0))?;
+        let relay = Arc::new(Relay { port: listener.local_addr()?.port(), gets: 0.into(), puts: 0.into() });
+        let shared = Arc::clone(&relay);
+        spawn(move || {
+            for node in listener.incoming().flatten() {
+                let relay = Arc::clone(&shared);
+                spawn(move || relay.serve(&node, &TcpStream::connect(process::local(store_port))?));
+            }
+        });
+        Ok(relay)
+    }
+
+    /// The price of all requests so far.
+    pub(super) fn dollars(&self) -> f64 {
+        f64::from(self.gets.load(SeqCst)) * DOLLARS_PER_GET
+            + f64::from(self.puts.load(SeqCst)) * DOLLARS_PER_PUT
+    }
+
+    /// In HTTP/1.1, requests and answers alternate. So each begins where the direction changes.
+    fn serve(&self, node: &TcpStream, store: &TcpStream) -> io::Result<()> {
+        let is_requesting = AtomicBool::new(false);
+        let on_request = |bytes: &[u8]| {
+            if !is_requesting.swap(true, SeqCst) {
+                let line =
+                    String::from_utf8_lossy(bytes.split(|byte| *byte == b'\n').next().unwrap_or(bytes));
+                let is_get =
+                    (line.starts_with("GET ") || line.starts_with("HEAD ")) && !line.contains("list-type");
+                (if is_get { &self.gets } else { &self.puts }).fetch_add(1, SeqCst);
+                sleep(DELAY / 2);
+            }
+        };
+        let on_answer = |_: &[u8]| {
+            if is_requesting.swap(false, SeqCst) {
+                sleep(DELAY / 2);
+            }
+        };
+        std::thread::scope(|scope| {
+            scope.spawn(|| copy(store, node, on_answer));
+            copy(node, store, on_request)
+        })
+    }
+}
+
+fn copy(mut from: &TcpStream, mut to: &TcpStream, before_write: impl Fn(&[u8])) -> io::Result<()> {
+    to.set_nodelay(true)?;
+    let mut buffer = vec![0; 256 << 10];
+    while let Ok(len @ 1..) = from.read(&mut buffer) {
+        before_write(&buffer[..len]);
+        to.write_all(&buffer[..len])?;
+    }
+    to.shutdown(Shutdown::Write)
+}
