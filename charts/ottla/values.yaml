@@ -35,6 +35,18 @@ bucket:
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Leave it empty if serviceAccountName has a role.
   credentialsSecret: ""
 
+# For the mode cluster: a fast store for the newest part of the log. docs/guide/wal.md says how to add or remove it later.
+wal:
+  # postgres://USER@HOST:PORT/DATABASE?sslmode=verify-full without a password, or s3://BUCKET/PREFIX.
+  url: ""
+  # For s3://. That store gets the credentials of the bucket.
+  endpoint: ""
+  # A Secret with the password for PostgreSQL, and its key.
+  passwordSecret: ""
+  passwordKey: password
+  # A Secret whose key ca.crt signs the certificate of PostgreSQL. The chart adds it to the URL as sslrootcert.
+  caSecret: ""
+
 # Broker keys, such as num.partitions: 3. They go into a ConfigMap; give secrets with extraEnv.
 config: {}
 

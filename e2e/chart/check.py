@@ -4,6 +4,7 @@ import base64
 import hashlib
 import http.client
 import json
+import os
 import pathlib
 import socket
 import ssl
@@ -33,10 +34,14 @@ CLIENTS = {
     "single-secured": {"security.protocol": "SASL_SSL"} | TLS | SCRAM,
     "cluster": {},
     "cluster-secured": {"security.protocol": "SASL_SSL"} | TLS | SCRAM,
+    "cluster-wal": {"security.protocol": "SASL_SSL"} | TLS | SCRAM,
 }
 # Values that the chart must refuse, with a part of its message.
 REFUSED = {
     "mode=cluster": "needs bucket.url",
+    "wal.url=postgres://ottla@localhost/ottla": "needs mode=cluster",
+    "wal.passwordSecret=wal": "unless wal.url begins with postgres://",
+    "mode=cluster,bucket.url=s3://events,wal.url=postgres://ottla:secret@localhost/ottla": "must not contain a password",
     "tsl.enabled=true": "tsl",
     "tls.secret=tls": "without tls.enabled",
     "tls.enabled=true": "needs tls.secret",
@@ -59,12 +64,14 @@ def make_secrets():
     signed = ["-CA", "ca.crt", "-CAkey", "ca.key", "-addext", "basicConstraints=CA:FALSE"]
     certificate("ca")
     certificate("client", *signed)
+    certificate("database", *signed, "-addext", "subjectAltName=DNS:localhost")
     certificate("tls", *signed, "-addext", f"subjectAltName=DNS:ottla.{DOMAIN},DNS:*.ottla-nodes.{DOMAIN},DNS:*.kafka.example")
     tls = {name: (SCRATCH / name).read_text() for name in ("tls.key", "tls.crt", "ca.crt")}
     salt = uuid.uuid4().hex
     return {
         "ottla-tls": tls | {"tls-combined.pem": tls["tls.key"] + tls["tls.crt"]},
         "ottla-users": {"admin": PASSWORD, "alice": "another password\n"},
+        "ottla-wal": {"password": PASSWORD},
         "ottla-plain": {"users.txt": f"carol = sha256:{salt}:{hashlib.sha256((salt + PASSWORD).encode()).hexdigest()}\n"},
         "ottla-bucket": {"AWS_ACCESS_KEY_ID": "ottla", "AWS_SECRET_ACCESS_KEY": "ottla-secret"},
     }
@@ -175,6 +182,29 @@ def check_monitoring(release):
         assert release.select(budget["spec"]["selector"]["matchLabels"]) == release.pods
 
 
+def start_postgres():
+    """One server with TLS, which ends with the sandbox. Returns a function that runs a query."""
+    programs = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres")).parent
+    home = SCRATCH / "postgres"
+    home.mkdir()
+    SCRATCH.chmod(0o711)
+    (home / "password").write_text(PASSWORD)
+    (home / "server.pem").write_text((SCRATCH / "database.key").read_text() + (SCRATCH / "database.crt").read_text())
+    # PostgreSQL refuses to run as root.
+    user = 65534
+    for path in (home, *home.iterdir()):
+        os.chown(path, user, user)
+        path.chmod(0o700)
+
+    def run(program, *words):
+        return subprocess.check_output([programs / program, *words], cwd=home, user=user, env={"PGPASSWORD": PASSWORD}, text=True)
+
+    run("initdb", "--no-sync", "--auth=scram-sha-256", "--username=ottla", "--pwfile=password", "--encoding=UTF8", "data")
+    settings = "--ssl=on --ssl_cert_file=../server.pem --ssl_key_file=../server.pem --dynamic_shared_memory_type=mmap -k ''"
+    run("pg_ctl", "start", "--pgdata=data", "--log=log", f"--options={settings}")
+    return lambda query: run("psql", "-XAtc", query, "postgres://ottla@localhost/postgres").strip()
+
+
 def check_variant(name, secrets):
     file = HERE / "variants" / f"{name}.yaml"
     values = yaml.safe_load(file.read_text())
@@ -183,7 +213,10 @@ def check_variant(name, secrets):
         hosts = [("127.0.0.1", "localhost store.example"), *release.host_names()]
         (SCRATCH / "hosts").write_text("".join(f"{address} {host}\n" for address, host in hosts))
         release.folder.mkdir()
+        query = start_postgres() if "wal" in values else None
         release.install()
+        if query:
+            assert query("SELECT count(*) > 0 FROM pg_tables WHERE tablename LIKE 'ottla_wal%'") == "t"
         check_monitoring(release)
         check_clients(release, config, values)
         check_registry(release, values)

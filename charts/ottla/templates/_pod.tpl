@@ -41,6 +41,13 @@ resources: {{- toYaml .Values.resources | nindent 2 }}
 {{- end }}
 {{- with .Values.bucket.url }}{{ $flags = append $flags (print "--bucket=" .) }}{{ end }}
 {{- with .Values.bucket.endpoint }}{{ $flags = append $flags (print "--bucket-endpoint=" .) }}{{ end }}
+{{- with $url := (.Values.wal).url }}
+  {{- if $.Values.wal.caSecret }}
+    {{- $url = print $url (ternary "&" "?" (contains "?" $url)) "sslrootcert=/etc/ottla/wal-ca/ca.crt" }}
+  {{- end }}
+  {{- $flags = append $flags (print "--wal=" $url) }}
+{{- end }}
+{{- with (.Values.wal).endpoint }}{{ $flags = append $flags (print "--wal-endpoint=" .) }}{{ end }}
 {{- toYaml $flags }}
 {{- end }}
 
@@ -57,6 +64,10 @@ resources: {{- toYaml .Values.resources | nindent 2 }}
 - name: {{ . }}
   valueFrom: {secretKeyRef: {name: {{ quote $secret }}, key: {{ . }}}}
 {{- end }}
+{{- end }}
+{{- with (.Values.wal).passwordSecret }}
+- name: PGPASSWORD
+  valueFrom: {secretKeyRef: {name: {{ quote . }}, key: {{ default "password" $.Values.wal.passwordKey | quote }}}}
 {{- end }}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}
@@ -80,6 +91,9 @@ resources: {{- toYaml .Values.resources | nindent 2 }}
     - {name: first-users, mountPath: /etc/ottla/first-users, readOnly: true}
     {{- if eq $root.Values.mode "single" }}
     - {name: data, mountPath: /var/lib/ottla}
+    {{- end }}
+    {{- if ($root.Values.wal).caSecret }}
+    - {name: wal-ca, mountPath: /etc/ottla/wal-ca, readOnly: true}
     {{- end }}
     {{- with $root.Values.extraVolumeMounts }}
     {{- toYaml . | nindent 4 }}

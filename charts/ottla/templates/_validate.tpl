@@ -7,6 +7,21 @@
 {{- if and $isCluster (not .Values.bucket.url) }}
   {{- fail "the mode cluster needs bucket.url, such as s3://events/shop" }}
 {{- end }}
+{{- with .Values.wal }}
+  {{- $url := default "" .url }}
+  {{- if and $url (not $isCluster) }}
+    {{- fail "wal.url needs mode=cluster" }}
+  {{- end }}
+  {{- if regexMatch "://[^/@]*:[^@]*@|[?&]password=" $url }}
+    {{- fail "wal.url must not contain a password: name a Secret in wal.passwordSecret" }}
+  {{- end }}
+  {{- if and (or .passwordSecret .caSecret) (not (hasPrefix "postgres" $url)) }}
+    {{- fail "wal.passwordSecret and wal.caSecret have no effect unless wal.url begins with postgres://" }}
+  {{- end }}
+  {{- if and .endpoint (not (hasPrefix "s3" $url)) }}
+    {{- fail "wal.endpoint has no effect unless wal.url begins with s3://" }}
+  {{- end }}
+{{- end }}
 {{- if and $tls.enabled (not $tls.secret) }}
   {{- fail "tls.enabled needs tls.secret, the name of a Secret with the key and the certificate" }}
 {{- end }}

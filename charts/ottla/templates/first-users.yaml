@@ -37,6 +37,10 @@ spec:
       volumes:
         - name: first-users
           secret: {secretName: {{ quote .Values.sasl.firstUsers.secret }}}
+        {{- with (.Values.wal).caSecret }}
+        - name: wal-ca
+          secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -131,6 +131,9 @@ spec:
             {{- if .Values.sasl.plainUsersSecret }}
             - {name: plain-users, mountPath: /etc/ottla/plain-users, readOnly: true}
             {{- end }}
+            {{- if (.Values.wal).caSecret }}
+            - {name: wal-ca, mountPath: /etc/ottla/wal-ca, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -148,6 +151,10 @@ spec:
         {{- with .Values.sasl.plainUsersSecret }}
         - name: plain-users
           secret: {secretName: {{ quote . }}}
+        {{- end }}
+        {{- with (.Values.wal).caSecret }}
+        - name: wal-ca
+          secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
