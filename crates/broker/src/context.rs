@@ -130,7 +130,7 @@ impl Context {
             fetch_sessions: FetchSessions::new(randomness.clone()),
             request_budget: RequestBudget::of(&limits, Some(reader.clone())),
             response_budget: ResponseBudget::new(limits.max_response_bytes),
-            work: Work::new(&limits, !reader.is_driven()),
+            work: Work::new(&limits, (!reader.is_driven()).then(|| host.threads().io)),
             registry: Arc::new(RegistryResources::new(settings.memory.scale(registry::CACHE_BYTES))),
             deleted_topics: DeletedTopics::default(),
             open_connections: OpenConnections::default(),

@@ -21,6 +21,7 @@ mod live_tokens;
 mod lock;
 mod machine;
 mod mailbox;
+mod outbox;
 mod past_state;
 pub(crate) mod randomness;
 mod refused_batches;
@@ -28,8 +29,10 @@ mod replica;
 mod restore;
 mod rewrite;
 mod segment_export;
+mod shared_shard;
 mod snapshots;
 mod space;
+mod start;
 pub(crate) mod stored;
 mod submission;
 mod tail;
@@ -57,21 +60,25 @@ pub use clock::SkippedTime;
 pub use driven::{DrivenHost, DrivenNode, DrivenReplica, drive, drive_on_bucket};
 pub use following::{ClusterHost, ReplicaHost, start_on_bucket};
 pub use import::{imported_record, marker_of};
-pub use machine::{HostOptions, RunningHost, StartError, start, start_ahead};
+pub use machine::HostOptions;
 pub use past_state::PastState;
 pub use replica::replay;
 pub use restore::import_data_objects;
 pub use segment_export::export_segments;
 pub use snapshots::Snapshots;
+pub use start::{RunningHost, StartError, start, start_ahead};
 pub use timeline::{RestorePoint, Timeline, TimelineError};
 pub use watch::{Watch, Watchers};
 
 use crate::Metrics;
 use crate::observe::trace::{Notes, Stage};
 use leader::Leader;
+use ottla_core::config::ThreadPlan;
 use ottla_core::partitions::{Produce, ProduceReply};
 use ottla_core::{Command, Shard};
+use ottla_sync::Mutex;
 use ottla_types::{LogPosition, Millis};
+use shared_shard::SharedShard;
 use std::sync::Arc;
 use submission::{ProduceSubmission, Submission, Submitted};
 use tokio::sync::oneshot;
@@ -216,7 +223,8 @@ impl Host {
     }
 
     /// As [`Host::read`], for a look at topics, configuration, rights and nodes only. On a disk it does not wait for
-    /// the records of partitions, transactions, groups and offsets.
+    /// the records of partitions, transactions, groups and offsets. Between two turns it needs no lock, and the time
+    /// that it gets is that of the last turn.
     ///
     /// # Errors
     /// The host is gone.
@@ -224,6 +232,11 @@ impl Host {
         &self,
         look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
     ) -> Result<R, HostError> {
+        let mut look = Some(look);
+        let seen = self.shared_shard().and_then(|shared| {
+            shared.try_read(|view| Some(look.take_if(|_| view.may_show_catalog())?(&view.shard, view.now)))?
+        });
+        let Some(look) = look else { return seen.ok_or(HostError::Gone) };
         self.read_as(if self.replica().is_some() { Message::Read } else { Message::ReadCatalog }, look).await
     }
 
@@ -258,6 +271,21 @@ impl Host {
             drop(seen.send(result));
         })))?;
         arrived.await.map_err(|_| HostError::Gone)
+    }
+
+    /// As [`Host::peek`], on this thread and in parallel with other readers. None if that is not possible at the
+    /// moment; the caller then peeks.
+    pub(crate) fn try_peek<R>(&self, look: impl FnOnce(&Shard, &Mutex<Watchers>) -> R) -> Option<R> {
+        let shared = self.shared_shard()?;
+        shared.try_read(|view| look(&view.shard, &shared.watchers))
+    }
+
+    /// A request that is traced sends messages, which note its stages.
+    fn shared_shard(&self) -> Option<&SharedShard> {
+        match &self.backend {
+            Backend::Leader(leader) if self.traced.is_none() => leader.shared_shard(),
+            _ => None,
+        }
     }
 
     /// Waits until everything the log holds now is durable: after it, what was peeked at before may be sent to clients.
@@ -300,6 +328,11 @@ impl Host {
     /// Settings that need no command to be read.
     pub(crate) fn settings(&self) -> &LiveSettings {
         &self.settings
+    }
+
+    /// The numbers of threads, by the settings that were in force when the host started.
+    pub fn threads(&self) -> ThreadPlan {
+        self.settings.threads
     }
 
     /// Figures since the start.

@@ -76,7 +76,8 @@ impl Server {
         let served = listeners.iter().map(|(_, served)| served.clone()).collect();
         let context = Arc::new(Context { listeners: served, ..context });
         let has_tls = listeners.iter().any(|(_, served)| served.tls.is_some());
-        let handshakes = has_tls.then(HandshakeThread::start).transpose()?;
+        let handshakes =
+            has_tls.then(|| HandshakeThread::start(context.host.threads().handshakes())).transpose()?;
         let shared = SharedByListeners { open: Arc::default(), budget: Arc::clone(&context.request_budget) };
         let mut tasks = Vec::with_capacity(listeners.len());
         for (socket, served) in listeners {

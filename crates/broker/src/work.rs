@@ -49,10 +49,11 @@ pub(crate) enum Pool {
 }
 
 impl Pool {
-    fn start(self) -> Option<Runtime> {
+    fn start(self, io_threads: usize) -> Option<Runtime> {
         let (name, threads) = match self {
-            Pool::Answers => ("ottla-answers", 2),
-            Pool::Batches => ("ottla-batches", 2),
+            Pool::Answers => ("ottla-answers", io_threads),
+            Pool::Batches => ("ottla-batches", io_threads),
+            // The memory limit counts one match and few parsed schemas, and no record waits for these two.
             Pool::Patterns => ("ottla-patterns", 1),
             Pool::Schemas => ("ottla-schemas", 2),
         };
@@ -76,6 +77,7 @@ pub(crate) struct Work(Arc<Resources>);
 struct Resources {
     /// None in a simulation.
     runtimes: Option<[OnceLock<Option<Runtime>>; 4]>,
+    io_threads: usize,
     answers: AnswerBudget,
     waiting_batches: Semaphore,
     waiting_lists: Semaphore,
@@ -156,9 +158,11 @@ impl Drop for AbortOnDrop {
 }
 
 impl Work {
-    pub(crate) fn new(limits: &Limits, has_threads: bool) -> Work {
+    /// A simulation has no `io_threads`.
+    pub(crate) fn new(limits: &Limits, io_threads: Option<usize>) -> Work {
         Work(Arc::new(Resources {
-            runtimes: has_threads.then(Default::default),
+            runtimes: io_threads.map(|_| Default::default()),
+            io_threads: io_threads.unwrap_or(0),
             answers: AnswerBudget::new(limits.max_answer_build_bytes),
             waiting_batches: Semaphore::new(MAX_WAITING_BATCHES),
             waiting_lists: Semaphore::new(MAX_WAITING_LISTS),
@@ -195,7 +199,7 @@ impl Work {
     }
 
     fn runtime(&self, pool: Pool) -> Option<&Runtime> {
-        self.0.runtimes.as_ref()?[pool as usize].get_or_init(|| pool.start()).as_ref()
+        self.0.runtimes.as_ref()?[pool as usize].get_or_init(|| pool.start(self.0.io_threads)).as_ref()
     }
 
     /// A clock for the patterns or batches of one request.
@@ -267,7 +271,10 @@ mod tests {
             }
             names
         };
-        Work::new(&Limits::default(), has_threads).run(Box::pin(request), AnswerCharge::default()).await.0
+        Work::new(&Limits::default(), has_threads.then_some(2))
+            .run(Box::pin(request), AnswerCharge::default())
+            .await
+            .0
     }
 
     #[tokio::test]
@@ -283,7 +290,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_request_that_is_dropped_ends_in_its_pool() {
-        let work = Work::new(&Limits::default(), true);
+        let work = Work::new(&Limits::default(), Some(2));
         let (started, has_started) = oneshot::channel();
         let (alive, has_ended) = oneshot::channel::<()>();
         let endless = async move {

@@ -24,6 +24,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex};
+use std::task::{Poll, Waker};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -113,13 +114,16 @@ fn start(medium: Arc<dyn Medium>) -> RunningHost {
 }
 
 fn start_with(medium: Arc<dyn Medium>, log: Options) -> RunningHost {
-    let options = HostOptions {
+    host::start(medium, options(log)).unwrap()
+}
+
+fn options(log: Options) -> HostOptions {
+    HostOptions {
         settings: Settings::default(),
         log,
         cluster_id: "ottla-test-cluster-id0".to_owned(),
         snapshots: Snapshots::every(u64::MAX),
-    };
-    host::start(medium, options).unwrap()
+    }
 }
 
 fn create(host: &Host, name: &str) -> impl Future<Output = Result<CreateTopicsReply, HostError>> + use<> {
@@ -471,4 +475,26 @@ async fn the_catalog_shows_no_topic_that_is_not_durable() {
     assert_eq!(seen.await, Ok(1));
     host.stop();
     thread.join().unwrap();
+}
+
+#[test]
+fn the_catalog_is_read_without_a_turn_only_while_it_is_durable_and_the_host_runs() {
+    fn poll_once<T>(future: impl Future<Output = T>) -> Poll<T> {
+        std::pin::pin!(future).poll(&mut std::task::Context::from_waker(Waker::noop()))
+    }
+    let mut driven =
+        host::drive(Arc::new(MemoryMedium::new()), options(Options::memory()), Millis(0)).unwrap();
+    let host = driven.host().clone();
+    let count = || poll_once(host.read_catalog(|shard, _| shard.catalog().topics().count()));
+    assert!(poll_once(create(&host, "a")).is_pending());
+    driven.turn(Millis(0));
+    assert_eq!(count(), Poll::Pending, "a crash could undo the topic");
+    driven.write();
+    driven.turn(Millis(0));
+    assert_eq!(count(), Poll::Ready(Ok(1)));
+    host.stop();
+    assert!(!driven.turn(Millis(0)));
+    assert_eq!(count(), Poll::Pending);
+    driven.finish();
+    assert_eq!(count(), Poll::Ready(Err(HostError::Gone)));
 }

@@ -45,7 +45,7 @@ mod sync {
     }
 }
 
-use lock::{Machine, MachineLock, Run};
+use lock::{FollowUp, Machine, MachineLock, Run};
 use std::time::Duration;
 use sync::{Arc, AtomicUsize, Condvar, Mutex, Ordering};
 
@@ -65,6 +65,7 @@ enum Item {
 struct Replies {
     queue: Arc<Mutex<Vec<Item>>>,
     waiting: Arc<AtomicUsize>,
+    outbox: Vec<Arc<Message>>,
 }
 
 impl Machine for Replies {
@@ -81,10 +82,7 @@ impl Machine for Replies {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
             match item {
                 Item::Stop => return Run::Ended,
-                Item::Message(message) => {
-                    *message.handled.lock().unwrap() = true;
-                    message.reply.notify_one();
-                }
+                Item::Message(message) => self.outbox.push(message),
             }
         }
     }
@@ -93,7 +91,19 @@ impl Machine for Replies {
         (Duration::MAX, i64::MAX)
     }
 
-    fn finish(&mut self) {}
+    fn follow_up(&mut self) -> FollowUp {
+        let outbox = std::mem::take(&mut self.outbox);
+        Box::new(move || {
+            for message in outbox {
+                *message.handled.lock().unwrap() = true;
+                message.reply.notify_one();
+            }
+        })
+    }
+
+    fn finish(&mut self) {
+        self.follow_up()();
+    }
 }
 
 #[derive(Clone)]
@@ -127,7 +137,11 @@ fn check(submitters: usize, runs_in_a_row: usize, preemptions: usize) {
     model.check(move || {
         let lock = Arc::new(MachineLock::new(runs_in_a_row));
         let queue = Arc::new(Mutex::new(Vec::new()));
-        lock.install(Replies { queue: Arc::clone(&queue), waiting: Arc::clone(lock.waiting()) });
+        lock.install(Replies {
+            outbox: Vec::new(),
+            queue: Arc::clone(&queue),
+            waiting: Arc::clone(lock.waiting()),
+        });
         let host = Host { lock: Arc::clone(&lock), queue };
         let timers = loom::thread::spawn(move || lock.run_timers());
         let others: Vec<_> = (1..submitters)

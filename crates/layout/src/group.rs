@@ -9,6 +9,7 @@
 //!     torn, and a later group calls it durable ─▶ damage: the log is refused
 //! ```
 
+use crate::checksum::PartialChecksum;
 use crate::geometry::align_up;
 use crate::identity::Identity;
 use crate::read::{put, u16_at, u32_at, u64_at};
@@ -90,6 +91,11 @@ pub enum GroupError {
 /// Writes the header into the first 64 bytes of `group`, which holds the entries after it and no padding, and returns
 /// the checksum that the next group chains to.
 pub fn seal_group(header: &GroupHeader, group: &mut [u8]) -> u32 {
+    seal_group_from(header, group, PartialChecksum::default())
+}
+
+/// As [`seal_group`], without reading the entries again that `known` covers.
+pub fn seal_group_from(header: &GroupHeader, group: &mut [u8], known: PartialChecksum) -> u32 {
     debug_assert_eq!(header.len(), group.len() as u64);
     put(group, 4, MAGIC);
     put(group, 8, &GROUP_FORMAT.to_le_bytes());
@@ -103,7 +109,7 @@ pub fn seal_group(header: &GroupHeader, group: &mut [u8]) -> u32 {
     put(group, 52, &header.entries.to_le_bytes());
     put(group, 56, &header.previous.to_le_bytes());
     put(group, 60, &[0; 4]);
-    let checksum = crc32c::crc32c(group.get(4..).unwrap_or_default());
+    let checksum = known.complete(group.get(4..).unwrap_or_default(), GROUP_HEADER - 4);
     put(group, 0, &checksum.to_le_bytes());
     checksum
 }

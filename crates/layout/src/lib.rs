@@ -5,6 +5,7 @@
 //! the code. Tags and versions are frozen: a change is a new version, and the old one can still be read.
 #![forbid(unsafe_code)]
 
+mod checksum;
 pub mod data_object;
 pub mod explain;
 mod geometry;
@@ -20,10 +21,11 @@ pub mod slots;
 pub mod snapshot;
 mod span;
 
+pub use checksum::PartialChecksum;
 pub use geometry::{BLOCK, Geometry, GeometryError, align_up};
 pub use group::{
     Entry, GROUP_CAP, GROUP_FORMAT, GROUP_HEADER, Group, GroupError, GroupHeader, open_group, peek_group,
-    seal_group,
+    seal_group, seal_group_from,
 };
 pub use identity::{IDENTITY_LEN, Identity, IdentityError};
 pub use segment::{SEGMENT_FORMAT, SegmentError, SegmentHeader};

@@ -13,6 +13,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 const LOG_TARGET: &str = "ottla::broker";
+/// A test suite runs many brokers at once, so their threads do not follow the machine.
+const EMBEDDED_CORES: usize = 2;
 /// How long a leader that has handed over lets the other nodes claim the log first.
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
 /// The pause between two attempts of a node that has served to reach its bucket.
@@ -225,7 +227,8 @@ fn open(
 impl Builder {
     fn from_storage(storage: Storage) -> Builder {
         let listen = "127.0.0.1:0".to_owned();
-        let config = Config { listen, http: Http::Off, storage, ..Config::default() };
+        let config =
+            Config { listen, http: Http::Off, storage, cores: Some(EMBEDDED_CORES), ..Config::default() };
         Builder { config, settings: Vec::new() }
     }
 

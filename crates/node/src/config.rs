@@ -116,6 +116,8 @@ pub struct Config {
     pub advertise_internal: Option<String>,
     /// When a write is acknowledged.
     pub durability: Durability,
+    /// The cores that the default numbers of threads follow. None for all that the process may use.
+    pub cores: Option<usize>,
     /// How many exchanges of each connection are recorded from the start; none to record nothing.
     pub trace: Option<usize>,
     /// What `ottla serve` logs.
@@ -149,6 +151,7 @@ impl Default for Config {
             listen_internal: None,
             advertise_internal: None,
             durability: Durability::Disk,
+            cores: None,
             trace: None,
             log: LogConfig::default(),
             broker: BTreeMap::new(),
@@ -246,6 +249,7 @@ impl Config {
     pub fn settings(&self) -> Result<Settings, BadConfig> {
         let process = Process {
             memory_bytes: process::memory_bytes(),
+            cores: process::cores(self.cores),
             is_in_cluster: self.is_cluster(),
             has_records_in_memory: self.storage == Storage::Memory,
         };

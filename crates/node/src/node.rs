@@ -20,8 +20,6 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 const LOG_TARGET: &str = "ottla::node";
-/// Limit of the threads that read the disk for consumers.
-const MAX_READER_THREADS: usize = 16;
 /// How long a stop waits for reads from the disk. They keep the data folder locked.
 const READS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long new connections wait for a node that joins its cluster. It covers a takeover, because franz-go fails its
@@ -97,15 +95,18 @@ impl Node {
         kind: fn(JoinHandle<T>) -> HostThread,
         key: Option<ClusterKey>,
     ) -> Result<(Node, OpenLog), StartError> {
+        let threads = host.threads();
         let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(2)
-            .max_blocking_threads(MAX_READER_THREADS)
+            .worker_threads(threads.network)
+            .max_blocking_threads(threads.readers())
             .thread_name("ottla-net")
             .enable_all()
             .build()
             .inspect_err(|_| host.stop())
             .map_err(|source| StartError::System { what: "threads", source })?;
-        host.write_on(runtime.handle());
+        if threads.network > 1 {
+            host.write_on(runtime.handle());
+        }
         let node = Node {
             description,
             failure,

@@ -135,7 +135,7 @@ fn location(
     settings: &Settings,
     environment: &Environment,
 ) -> Result<(Location, Options), StartError> {
-    let disk = Options::disk();
+    let disk = Options { read_ahead_threads: settings.threads().io, ..Options::disk() };
     let spare_buffers = settings.memory.scale(disk.spare_buffers);
     let log = Options { recent: settings.io.recent_bytes, spare_buffers, ..disk };
     match (&config.storage, &config.bucket, config.archive) {

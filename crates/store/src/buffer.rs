@@ -206,7 +206,8 @@ impl Buffer {
         self.resize(align_up(self.len as u64) as usize);
     }
 
-    fn reserve(&mut self, capacity: usize) {
+    /// Makes room for `capacity` bytes in all.
+    pub(crate) fn reserve(&mut self, capacity: usize) {
         if capacity <= self.capacity() {
             return;
         }

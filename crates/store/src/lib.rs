@@ -55,7 +55,7 @@ pub use group_store::SpaceLevel;
 pub use history_reader::{HistoryReader, NeededStorage, UnfinishedCopy};
 pub use import::BucketImport;
 pub use log::{EntryRange, Log};
-pub use log_core::CallerWriter;
+pub use log_core::{Assembler, CallerWriter};
 #[cfg(unix)]
 pub use medium::DiskMedium;
 pub use medium::{FreeingPermit, Medium, MediumFile, MemoryMedium, ReadMode};

@@ -6,14 +6,14 @@ mod history;
 use crate::error::{AppendError, LogFailure};
 use crate::free::{FreeQueue, FreeTarget};
 use crate::group_store::{GroupSlot, Reservation, SpaceLevel};
-use crate::log_core::{CallerWriter, LogCore, Maintenance, State};
+use crate::log_core::{Assembler, CallerWriter, LogCore, Maintenance, State};
 use crate::reader::LogReader;
 use crate::runs::Runs;
 use crate::snapshot::Snapshotter;
 use crate::stalls::StallTimer;
 use ottla_layout::GROUP_HEADER;
 use ottla_layout::history::StorageUnit;
-use ottla_layout::record::{encode, patch_batch};
+use ottla_layout::record::encode;
 use ottla_sync::MutexGuard;
 use ottla_types::record::{LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, NeededObjects};
@@ -23,6 +23,9 @@ use std::thread::JoinHandle;
 
 /// Bytes that may wait for the writer. Beyond this, the log is not [ready](Log::is_ready) for more.
 const BACKLOG: usize = 24 << 20;
+/// Batches are copied later once a group has this many bytes and a batch an eighth of them. Below that, a copy costs
+/// less than the queue. With small segments the threshold is lower.
+const LARGE_GROUP: usize = 32 << 10;
 
 /// The positions of an appended record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,8 +63,10 @@ impl Log {
         let mut log = Log { core, head: Vec::new(), driven, threads: Vec::new(), closed: false };
         if !driven {
             log.spawn("ottla-wal", |core| core.write_until_stopped())?;
-            log.core.read_ahead.begin();
-            log.spawn("ottla-ahead", |core| core.read_ahead.run(&core.read_pool, &core.stats.syncs))?;
+            for _ in 0..log.core.options.read_ahead_threads {
+                log.core.read_ahead.begin();
+                log.spawn("ottla-ahead", |core| core.read_ahead.run(&core.read_pool, &core.stats.syncs))?;
+            }
             log.spawn("ottla-fill", |core| core.maintain_until_stopped())?;
             if log.core.remote.is_some() {
                 log.spawn("ottla-bucket", |core| core.work_on_bucket_until_stopped())?;
@@ -93,24 +98,22 @@ impl Log {
         let core = Arc::clone(&self.core);
         let (slot, mut state) = self.slot(&core, len + 4)?;
         let open = state.open_at(slot, &core.pool);
-        let start = open.position;
-        let buffer = &mut open.buffer;
-        let entry = buffer.len();
-        buffer.write(&(len as u32).to_le_bytes());
-        buffer.write(&self.head);
-        let body = buffer.len();
-        buffer.write(payload);
+        let position = LogPosition(open.end());
+        let batch = match record {
+            LogRecord::Partitions(PartitionRecord::BatchAppended(batch)) => Some(batch),
+            _ => None,
+        };
+        let large_group = LARGE_GROUP.min(limit as usize / 32);
+        if payload.len() >= large_group / 8 && open.content.len() + len >= large_group {
+            open.content.defer_copies();
+        }
+        open.content.push(&self.head, batch);
         open.entries += 1;
-        let at = |offset: usize| LogPosition(start + offset as u64);
-        let end = at(buffer.len());
-        let mut payload = None;
-        if let LogRecord::Partitions(PartitionRecord::BatchAppended(batch)) = record {
-            patch_batch(batch, &mut buffer.as_mut()[body..]);
-            payload = Some(at(body));
-        } else {
+        let end = LogPosition(open.end());
+        if batch.is_none() {
             core.note_reference(record);
         }
-        Ok(EntryRange { position: at(entry), payload, end })
+        Ok(EntryRange { position, payload: batch.map(|_| LogPosition(end.0 - payload.len() as u64)), end })
     }
 
     /// Finds a slot with reserved space for an entry of `len` bytes, length field included; waits for one if there is
@@ -194,6 +197,11 @@ impl Log {
     /// Asks the writer to write the appended records. A busy writer takes all of them when it is done.
     pub fn kick(&self) {
         self.core.kick();
+    }
+
+    /// Takes the place of [`Log::kick`] for a caller that wants to spare the writer the copying of large batches.
+    pub fn assembler(&self) -> Assembler {
+        Assembler::new(&self.core)
     }
 
     /// Without threads: writes, syncs, prepares and frees until there is nothing to do.

@@ -2,16 +2,20 @@
 //!
 //! `log_core/state.rs` holds what changes under the lock, `writer.rs` seals groups and hands them to the store,
 //! `caller.rs` lets other threads do that while the log is idle, `in_flight.rs` orders what the store has finished,
+//! `content.rs` and `assembler.rs` copy large batches outside the locks,
 //! `maintenance.rs`, `bucket_work.rs` and `history_work.rs` do the background work.
 
+mod assembler;
 mod bucket_work;
 mod caller;
+mod content;
 mod history_work;
 mod in_flight;
 mod maintenance;
 mod state;
 mod writer;
 
+pub use assembler::Assembler;
 pub use caller::CallerWriter;
 pub(crate) use maintenance::Maintenance;
 pub(crate) use state::{OpenGroup, State};
@@ -196,10 +200,16 @@ impl LogCore {
 
     /// Asks for the open group to be written.
     pub(crate) fn kick(&self) {
-        let mut state = self.lock();
-        if state.open.is_some() {
-            state.kicked = true;
-            self.wake_writer(&state);
+        self.kick_and_unlock(self.lock());
+    }
+
+    fn kick_and_unlock(&self, mut state: MutexGuard<'_, State>) {
+        state.kicked |= state.open.is_some();
+        let wakes_writer = state.open.is_some() && state.writer_waits && !state.callers.is_writing;
+        // The wake-up is a system call, and the state machine needs this lock for each record.
+        drop(state);
+        if wakes_writer {
+            self.work.notify_one();
         }
     }
 

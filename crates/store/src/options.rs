@@ -92,6 +92,8 @@ pub struct Options {
     pub zero_fill: bool,
     /// The log has threads of its own. Without them, work is only done in [`crate::Log::drive`].
     pub threads: bool,
+    /// With threads: how many of them read ahead for consumers. Each adds two ranges to those that are kept.
+    pub read_ahead_threads: usize,
     /// A command has opened the log without the settings of its broker. Nothing may expire or be rewritten then.
     pub is_offline: bool,
     /// The random number (log id) of a new folder, for reproducible runs; `None` for a random one.
@@ -109,6 +111,7 @@ impl Options {
             spare_buffers: 32 << 20,
             zero_fill: true,
             threads: true,
+            read_ahead_threads: 2,
             is_offline: false,
             log_id: None,
         }
@@ -116,7 +119,13 @@ impl Options {
 
     /// Settings for memory: small segments, and no second copy of what is in memory anyway.
     pub fn memory() -> Options {
-        Options { segment_size: 4 << 20, recent: 0, zero_fill: false, ..Options::disk() }
+        Options {
+            segment_size: 4 << 20,
+            recent: 0,
+            read_ahead_threads: 1,
+            zero_fill: false,
+            ..Options::disk()
+        }
     }
 }
 

@@ -25,7 +25,7 @@ use std::time::{Duration, Instant};
 pub(crate) const SHIFT: usize = 64;
 /// The key of the log, whose ranges are positions. No run has this number.
 pub(crate) const LOG_KEY: u64 = u64::MAX;
-/// Ranges that are kept; the oldest is dropped first.
+/// Ranges that are kept with up to two threads; the oldest is dropped first.
 const KEPT: usize = 4;
 /// Bytes of the largest range.
 const LARGEST: u64 = 5 << 18;
@@ -33,8 +33,8 @@ const LARGEST: u64 = 5 << 18;
 const LARGE: u64 = 128 << 10;
 /// One of this many named ranges that find no free place takes that of the oldest.
 const EVICTION_INTERVAL: u32 = 64;
-/// Readers whose positions are kept.
-const READERS: usize = 16;
+/// Readers whose positions are kept, for each range that is.
+const READERS_PER_RANGE: usize = 4;
 
 /// The longest pause between two ranges, so that the log's syncs are not slowed down.
 const PAUSE: Duration = Duration::from_millis(16);
@@ -93,8 +93,8 @@ struct FetchTable {
     jobs: VecDeque<(ReadSource, Range<u64>)>,
     /// Named ranges that found no place since one last did.
     refused: u32,
-    /// A thread does the jobs.
-    has_thread: bool,
+    /// The threads that do the jobs.
+    threads: usize,
     stop: bool,
 }
 
@@ -107,7 +107,9 @@ pub(crate) struct ReadAhead {
     /// The largest gap between two reads of one reader, and by how much the second one may be larger, in bytes.
     slack: u64,
     table: Mutex<FetchTable>,
-    /// Wakes the thread that reads.
+    /// The backoff of all threads, and when one last began a job.
+    pace: Mutex<Option<(IoBackoff, Instant)>>,
+    /// Wakes a thread that reads.
     work: Condvar,
     /// Wakes readers that wait for a range.
     read: Condvar,
@@ -118,7 +120,15 @@ impl ReadAhead {
     pub(crate) fn new(segment_size: u64) -> ReadAhead {
         let large = LARGE.min(segment_size / 16);
         let (table, work, read) = Default::default();
-        ReadAhead { access_counts: AccessCounts::new(), large, slack: large / 2, table, work, read }
+        ReadAhead {
+            access_counts: AccessCounts::new(),
+            large,
+            slack: large / 2,
+            table,
+            pace: Mutex::default(),
+            work,
+            read,
+        }
     }
 
     fn table(&self) -> MutexGuard<'_, FetchTable> {
@@ -144,7 +154,7 @@ impl ReadAhead {
     /// Records a read. If its reader is sequential, the next range is read ahead: by the thread, or by the caller if
     /// there is no thread.
     pub(crate) fn note_read(&self, source: ReadSource, range: &Range<u64>, pool: &Arc<Pool>) {
-        if self.add_job(source, range) && !self.table().has_thread {
+        if self.add_job(source, range) && self.table().threads == 0 {
             self.read_next(pool);
         }
     }
@@ -158,7 +168,7 @@ impl ReadAhead {
         };
         let before = table.ends.iter().position(follows);
         before.and_then(|before| table.ends.remove(before));
-        if table.ends.len() >= READERS {
+        if table.ends.len() >= READERS_PER_RANGE * table.places() {
             table.ends.pop_front();
         }
         table.ends.push_back((key, range.end));
@@ -190,14 +200,15 @@ impl ReadAhead {
             return;
         }
         table.refused += 1;
-        if (table.fetched.len() == KEPT && table.refused < EVICTION_INTERVAL) || !table.make_space() {
+        if (table.fetched.len() == table.places() && table.refused < EVICTION_INTERVAL) || !table.make_space()
+        {
             return;
         }
         table.refused = 0;
         table.fetched.push_back(FetchedRange { key, range: range.clone(), bytes: None });
         table.jobs.push_back((source, range));
         self.work.notify_one();
-        if !table.has_thread {
+        if table.threads == 0 {
             drop(table);
             self.read_next(pool);
         }
@@ -208,16 +219,15 @@ impl ReadAhead {
         self.table().fetched.retain(|fetched| fetched.bytes.is_none() || !fetched.covers(key, range));
     }
 
-    /// From now on a thread runs [`ReadAhead::run`].
+    /// From now on one more thread runs [`ReadAhead::run`].
     pub(crate) fn begin(&self) {
-        self.table().has_thread = true;
+        self.table().threads += 1;
     }
 
-    /// The body of the thread: does the jobs until it is stopped. It pauses while the log's syncs are slow, since
+    /// The body of a thread: does the jobs until it is stopped. It pauses while the log's syncs are slow, since
     /// producers that wait for syncs have priority over lagging consumers.
     pub(crate) fn run(&self, pool: &Arc<Pool>, syncs: &Histogram) {
-        let mut backoff = IoBackoff::new(syncs.view(), PAUSE);
-        let mut last = Instant::now();
+        *self.pace.lock() = Some((IoBackoff::new(syncs.view(), PAUSE), Instant::now()));
         loop {
             let mut table = self.table();
             while table.jobs.is_empty() && !table.stop {
@@ -227,12 +237,15 @@ impl ReadAhead {
                 return;
             }
             drop(table);
-            if last.elapsed() > QUIET {
-                backoff.begin(syncs.view());
+            // Threads pause one after the other, so that more of them do not read more from a disk that is slow.
+            if let Some((backoff, last)) = &mut *self.pace.lock() {
+                if last.elapsed() > QUIET {
+                    backoff.begin(syncs.view());
+                }
+                std::thread::sleep(backoff.pause(syncs.view()));
+                *last = Instant::now();
             }
-            std::thread::sleep(backoff.pause(syncs.view()));
             self.read_next(pool);
-            last = Instant::now();
         }
     }
 
@@ -259,7 +272,7 @@ impl ReadAhead {
         self.read.notify_all();
     }
 
-    /// Ends the thread.
+    /// Ends the threads.
     pub(crate) fn stop(&self) {
         let mut table = self.table();
         table.stop = true;
@@ -272,12 +285,16 @@ impl ReadAhead {
 }
 
 impl FetchTable {
+    fn places(&self) -> usize {
+        KEPT.max(2 * self.threads)
+    }
+
     /// Drops the oldest range if there are too many; false if all are still being read, or the thread has ended.
     fn make_space(&mut self) -> bool {
         if self.stop {
             return false;
         }
-        if self.fetched.len() < KEPT {
+        if self.fetched.len() < self.places() {
             return true;
         }
         let oldest = self.fetched.iter().position(|fetched| fetched.bytes.is_some());

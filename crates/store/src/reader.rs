@@ -131,6 +131,11 @@ impl LogReader {
         self.core.slot_store().is_some_and(|store| store.epoch.is_deposed())
     }
 
+    /// Whether no other node can have led up to this moment (C-16). Always true without a bucket.
+    pub fn holds_lease(&self) -> bool {
+        self.core.slot_store().is_none_or(|store| store.holds_lease())
+    }
+
     /// The requests to the bucket by their class; none without a bucket.
     pub fn bucket_requests(&self) -> impl Iterator<Item = (&'static str, u64)> {
         self.core.remote.iter().flat_map(|remote| remote.epoch().client.bucket.properties().requests)
@@ -268,16 +273,22 @@ impl LogReader {
         Ok(())
     }
 
-    /// Whether a position of a disk is so old that few readers will want it at about the same time.
-    fn is_cold(&self, position: u64) -> bool {
-        !self.has_bucket() && position + 2 * self.core.store.segment_size() < self.core.durable()
+    /// Whether the first read of a range of a disk bypasses the page cache. It does if the range is so old that few
+    /// readers will want it at about the same time. So does that of one large batch: what the system would read ahead
+    /// often belongs to other partitions.
+    fn bypasses_cache(&self, position: u64, span: Span) -> bool {
+        let store = &self.core.store;
+        let is_old = position + 2 * store.segment_size() < self.core.durable();
+        !self.has_bucket() && (is_old || (span == Span::OneBatch && !store.is_memory()))
     }
 
-    /// Begins to read a batch that a reader will want next, if it is large and not likely to be in memory.
+    /// Begins to read a batch that a reader will want next, if it is large, on a disk, and has had no reader.
     pub fn read_ahead(&self, position: LogPosition, len: usize) {
         let (ahead, range) = (&self.core.read_ahead, position.0..position.0 + len as u64);
         if len as u64 >= ahead.large
-            && self.is_cold(range.start)
+            && self.bypasses_cache(range.start, Span::OneBatch)
+            && range.end <= self.core.durable()
+            && self.recent(position, len).is_none()
             && ahead.access_counts.count(LOG_KEY, &range) == 0
         {
             let blocks = range.start / BLOCK * BLOCK..align_up(range.end);
@@ -305,8 +316,8 @@ impl LogReader {
         if found.is_none() && mode == ReadMode::NonBlocking {
             return Err(io::ErrorKind::WouldBlock.into());
         }
-        // Like that of a run, the first reader of old data bypasses the page cache.
-        let is_direct = ahead.access_counts.add(LOG_KEY, &range) == 0 && self.is_cold(position);
+        // Like that of a run, the first reader may bypass the page cache.
+        let is_direct = ahead.access_counts.add(LOG_KEY, &range) == 0 && self.bypasses_cache(position, span);
         let bytes = match found {
             Some(bytes) if store.is_live(store.segment_of(position)) => bytes,
             // The error of a freed segment comes from the store.

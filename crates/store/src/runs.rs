@@ -101,6 +101,11 @@ impl Runs {
         self.files.add(number);
     }
 
+    /// Begins to write a run under the next number. Several threads may do so at once.
+    pub fn next_writer(&self) -> Result<RunWriter, RunError> {
+        self.writer(self.files.take_number(self.numbers.start))
+    }
+
     /// Begins to write run `number`, which must be new.
     pub fn writer(&self, number: u64) -> Result<RunWriter, RunError> {
         if !self.numbers.contains(&number) {

@@ -9,6 +9,7 @@ mod clients;
 mod process;
 mod registry;
 mod security;
+mod serial;
 mod topics_and_groups;
 
 use crate::App;
@@ -100,6 +101,7 @@ impl Collector for Scrape {
         broker::requests(self.app.broker.metrics(), &mut encoder)?;
         broker::connections(&self.app, &mut encoder)?;
         broker::log(&self.app, &mut encoder)?;
+        serial::write(self.app.broker.metrics(), &mut encoder)?;
         security::listeners(self.app.broker.listeners(), &mut encoder)?;
         security::access(&self.app.broker, &mut encoder)?;
         clients::write(self.app.broker.telemetry(), &mut encoder)?;

@@ -403,6 +403,8 @@ impl Plan {
             ("log.cleaner.backoff.ms", self.cleaner.backoff.to_string()),
             ("log.retention.check.interval.ms", "5000".to_owned()),
             ("log.roll.ms", self.part_span.to_string()),
+            // In two of five seeds, jobs are divided into shares.
+            ("num.io.threads", [2, 4, 2, 8, 2][(self.seed % 5) as usize].to_string()),
             // In a third of the seeds every partition that is not compacted is adopted, and in a third some are.
             ("ottla.adopt.min.batch.bytes", [65_536, 0, 600][(self.seed % 3) as usize].to_string()),
             ("ottla.rewrite.buffer.bytes", "65536".to_owned()),

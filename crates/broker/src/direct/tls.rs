@@ -49,7 +49,7 @@ impl ConsoleTls {
     /// # Errors
     /// The handshake fails or takes too long.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<(PeerStream, Option<String>)> {
-        let thread = self.thread.get_or_try_init(async || HandshakeThread::start()).await?;
+        let thread = self.thread.get_or_try_init(async || HandshakeThread::start(1)).await?;
         let connection =
             thread.handshakes(self.current().await?).accept(stream).await.map_err(io::Error::other)?;
         Ok((connection.stream, connection.client_name))

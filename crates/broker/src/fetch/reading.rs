@@ -29,6 +29,7 @@ use crate::host::{Host, HostError, Watch};
 use crate::net::{ResponseBudget, ResponseCharge};
 use crate::observe::metrics::count_as_wait;
 use bytes::Bytes;
+use ottla_core::Shard;
 use ottla_core::partitions::{Isolation, ReadPlan};
 use ottla_store::LogReader;
 use ottla_types::{Offset, TopicPartition};
@@ -155,15 +156,14 @@ impl RecordReader<'_> {
         let bounds = ReadBounds { max_bytes: bounds.max_bytes.min(self.budget.most()), ..bounds };
         let (plans, watch) = if reads.len() > PIECE_PARTITIONS {
             Box::pin(self.plan_in_pieces(reads, bounds, may_wait)).await?
+        } else if let Some(planned) = self.host.try_peek(|shard, watchers| {
+            plan_all(shard, reads, bounds, may_wait, |partitions| watchers.lock().watch(partitions))
+        }) {
+            planned
         } else {
             let reads = Arc::clone(reads);
             let look = self.host.peek(move |shard, _, watchers| {
-                let mut planner = Planner::new(reads.len(), bounds);
-                planner.add(shard, &reads);
-                let plans = planner.finish();
-                let waits = may_wait && !plans.is_enough(bounds.min_bytes);
-                let watch = waits.then(|| watchers.watch(plans.readable_partitions())).flatten();
-                (plans, watch)
+                plan_all(shard, &reads, bounds, may_wait, |partitions| watchers.watch(partitions))
             });
             look.await?
         };
@@ -282,6 +282,22 @@ impl RecordReader<'_> {
             }
         }
     }
+}
+
+/// Plans all partitions at one moment, and calls `watch` with them if the read has to wait for more.
+fn plan_all(
+    shard: &Shard,
+    reads: &[PartitionRead],
+    bounds: ReadBounds,
+    may_wait: bool,
+    watch: impl FnOnce(Vec<TopicPartition>) -> Option<Watch>,
+) -> (Plans, Option<Watch>) {
+    let mut planner = Planner::new(reads.len(), bounds);
+    planner.add(shard, reads);
+    let plans = planner.finish();
+    let waits = may_wait && !plans.is_enough(bounds.min_bytes);
+    let watch = waits.then(|| watch(plans.readable_partitions())).flatten();
+    (plans, watch)
 }
 
 fn records(at: TopicPartition, mut plan: ReadPlan, stored: StoredBatches) -> PartitionRecords {

@@ -2,9 +2,10 @@
 //! log writes. If the medium, the clock and the network follow from a seed, so does the whole run.
 
 use super::following::{forget_unused_objects, read_to_end, replica_host};
-use super::machine::{Machine, OpenLogFn, Ready, open_at, prepare};
+use super::machine::{Machine, OpenLogFn, Ready, prepare};
 use super::mailbox::Wakeup;
 use super::replica::Replica;
+use super::start::open_at;
 use super::stored::read_plan;
 use super::{Host, HostOptions, SkippedTime};
 use bytes::Bytes;

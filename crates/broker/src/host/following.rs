@@ -3,8 +3,9 @@
 
 use super::clock::{Clock, SkippedTime};
 use super::import::check_servable;
-use super::machine::{HostOptions, RunningHost, StartError, launch};
+use super::machine::HostOptions;
 use super::replica::{Replica, replay};
+use super::start::{RunningHost, StartError, launch};
 use super::{Backend, Host};
 use ottla_core::Shard;
 use ottla_core::nodes::check_settings;

@@ -14,11 +14,13 @@
 
 use super::mailbox::Mailbox;
 use super::snapshots::{HistoryTime, SnapshotInProgress, Snapshots};
+use crate::Metrics;
 use ottla_core::Shard;
 use ottla_store::{Log, RecoveryReport, Snapshotter};
 use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, Millis};
 use std::ops::Range;
+use std::sync::Arc;
 use tokio::sync::oneshot;
 
 /// Bytes that a batch takes in a snapshot.
@@ -50,6 +52,7 @@ pub(super) struct Housekeeping {
     wants_checkpoint: bool,
     history_time: HistoryTime,
     commands: Mailbox,
+    metrics: Arc<Metrics>,
 }
 
 impl Housekeeping {
@@ -58,6 +61,7 @@ impl Housekeeping {
         recovered: &RecoveryReport,
         when: Snapshots,
         commands: Mailbox,
+        metrics: Arc<Metrics>,
     ) -> Housekeeping {
         Housekeeping {
             snapshotter: log.snapshotter(),
@@ -74,6 +78,7 @@ impl Housekeeping {
             wants_checkpoint: false,
             history_time: HistoryTime::default(),
             commands,
+            metrics,
         }
     }
 
@@ -149,6 +154,7 @@ impl Housekeeping {
             self.commands.clone(),
             threads,
             self.when.piece,
+            Arc::clone(&self.metrics),
         ) {
             Ok(taking) if is_checkpoint => self.taking = Some(taking.into_checkpoint(shard, self.position)),
             Ok(taking) => self.taking = Some(taking),

@@ -2,6 +2,7 @@
 
 use super::mailbox::Mailbox;
 use super::rewrite::Workers;
+use super::shared_shard::SharedShard;
 use super::{HostError, Message};
 use ottla_store::CallerWriter;
 use std::sync::{Arc, OnceLock};
@@ -10,6 +11,7 @@ use tokio::runtime::{Handle, Id};
 #[derive(Debug)]
 pub(super) struct Leader {
     mailbox: Mailbox,
+    shard: Arc<SharedShard>,
     pub(super) workers: Arc<Workers>,
     writer: Option<CallerWriter>,
     /// Only its threads write. Those of an embedding program must not wait for the disk.
@@ -17,8 +19,18 @@ pub(super) struct Leader {
 }
 
 impl Leader {
-    pub(super) fn new(mailbox: Mailbox, workers: Arc<Workers>, writer: Option<CallerWriter>) -> Leader {
-        Leader { mailbox, workers, writer, runtime: OnceLock::new() }
+    pub(super) fn new(
+        mailbox: Mailbox,
+        shard: Arc<SharedShard>,
+        workers: Arc<Workers>,
+        writer: Option<CallerWriter>,
+    ) -> Leader {
+        Leader { mailbox, shard, workers, writer, runtime: OnceLock::new() }
+    }
+
+    /// None while messages wait, so that a read overtakes none.
+    pub(super) fn shared_shard(&self) -> Option<&SharedShard> {
+        self.mailbox.is_empty().then_some(&self.shard)
     }
 
     pub(super) fn write_on(&self, runtime: &Handle) {

@@ -14,7 +14,7 @@ use crate::quota::{ClientQuotas, ConnectionLimits};
 use batch_rules::BatchRules;
 use ottla_core::Shard;
 use ottla_core::catalog::{OFFSETS_TOPIC, TopicRef};
-use ottla_core::config::is_of_absent_part;
+use ottla_core::config::{ThreadPlan, is_of_absent_part};
 use ottla_types::Millis;
 use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, Node};
 use std::sync::atomic::{AtomicI16, AtomicI64, Ordering};
@@ -24,6 +24,8 @@ use warnings::Warnings;
 /// Settings that connections read without a command.
 #[derive(Debug)]
 pub(crate) struct LiveSettings {
+    /// As at the start: pools keep their sizes.
+    pub(super) threads: ThreadPlan,
     batch_rules: BatchRules,
     connections: ConnectionLimits,
     /// Wall time when the machine last ran.
@@ -45,6 +47,7 @@ impl LiveSettings {
     /// The settings of a shard that was replayed.
     pub(super) fn new(shard: &Shard) -> LiveSettings {
         let settings = LiveSettings {
+            threads: shard.catalog().settings().threads(),
             batch_rules: BatchRules::new(shard),
             connections: ConnectionLimits::new(shard.catalog().settings()),
             now: AtomicI64::new(0),
@@ -175,12 +178,16 @@ mod tests {
 
     #[test]
     fn a_key_without_effect_is_logged_once() {
-        let given = [("num.io.threads", "4"), ("num.partitions", "3"), ("log.preallocate", "true")];
+        let given = [
+            ("num.recovery.threads.per.data.dir", "4"),
+            ("num.partitions", "3"),
+            ("log.preallocate", "true"),
+        ];
         let given = given.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
         let mut shard = Shard::new(Settings::from_configs(&given).unwrap());
         let live = LiveSettings::new(&shard);
         let named = || live.warnings.logged_keys.lock().iter().copied().collect::<Vec<_>>();
-        assert_eq!(named(), ["log.preallocate", "num.io.threads"]);
+        assert_eq!(named(), ["log.preallocate", "num.recovery.threads.per.data.dir"]);
         let configs = vec![
             ("background.threads".to_owned(), "7".to_owned()),
             ("max.connections".to_owned(), "9".to_owned()),
@@ -189,7 +196,7 @@ mod tests {
         let at = ottla_types::LogPosition(4096);
         shard.apply(ottla_core::RecordPosition { position: at, payload: at }, &record);
         live.applied(&shard, &record);
-        assert_eq!(named(), ["background.threads", "log.preallocate", "num.io.threads"]);
+        assert_eq!(named(), ["background.threads", "log.preallocate", "num.recovery.threads.per.data.dir"]);
         let open = OpenCounts { all: 9, of_listener: 9, of_address: 9 };
         let admission = live.connections().admit("PLAINTEXT", IpAddr::from([127, 0, 0, 1]), open);
         assert_eq!(admission, Admission::Rejected("max.connections (9) are open already".to_owned()));

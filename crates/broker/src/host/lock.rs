@@ -33,10 +33,16 @@ use super::sync::{
 use std::sync::{PoisonError, TryLockError};
 use std::time::Duration;
 
+/// The part of a run that needs no lock.
+pub(super) type FollowUp = Box<dyn FnOnce()>;
+
 /// A state machine that threads run in turn.
 pub(super) trait Machine {
     /// Handles the messages that wait and the timers that are due.
     fn run(&mut self) -> Run;
+
+    /// What the thread of the last run does after it has released the lock.
+    fn follow_up(&mut self) -> FollowUp;
 
     /// How long nothing needs to be done without a message, and the time at which that ends, in milliseconds.
     fn sleep(&mut self) -> (Duration, i64);
@@ -48,6 +54,10 @@ pub(super) trait Machine {
 impl<M: Machine + ?Sized> Machine for Box<M> {
     fn run(&mut self) -> Run {
         (**self).run()
+    }
+
+    fn follow_up(&mut self) -> FollowUp {
+        (**self).follow_up()
     }
 
     fn sleep(&mut self) -> (Duration, i64) {
@@ -129,7 +139,7 @@ impl<M: Machine> MachineLock<M> {
                 // A run has panicked: the timer thread ends the machine.
                 Err(TryLockError::Poisoned(_)) => return self.wake_timer_thread(),
                 Ok(mut machine) => match self.run_once(&mut machine) {
-                    Some(true) => {}
+                    Some(true) => unlock(machine),
                     Some(false) => return self.wake_timer_thread(),
                     // It is not installed yet, or it has ended.
                     None => return,
@@ -183,7 +193,7 @@ impl<M: Machine> MachineLock<M> {
         {
             let (span, alarm) = machine.sleep();
             self.alarm.store(alarm, Ordering::Relaxed);
-            drop(guard);
+            unlock(guard);
             fence(Ordering::SeqCst);
             if self.waiting.load(Ordering::Relaxed) == 0 {
                 park_timeout(span);
@@ -202,6 +212,15 @@ impl<M: Machine> MachineLock<M> {
         if let Some(mut machine) = machine.filter(|_| !panicked) {
             machine.finish();
         }
+    }
+}
+
+/// Releases the lock after a run, and does what the run has left. [`Machine::finish`] does that for the last run.
+fn unlock<M: Machine>(mut machine: MutexGuard<'_, Option<M>>) {
+    let follow_up = machine.as_mut().map(M::follow_up);
+    drop(machine);
+    if let Some(follow_up) = follow_up {
+        follow_up();
     }
 }
 

@@ -1,46 +1,36 @@
 //! The state machine with its log: handles commands one after the other. The core judges a command, the log stores its
 //! records, and its reply is sent when they are durable.
 
-use super::clock::{Clock, SkippedTime};
 use super::deferred::DeferredCommands;
-use super::erasure::{Erasure, mark_of};
+use super::erasure::Erasure;
 use super::events::EventLog;
 use super::history::HistoryTimer;
 use super::housekeeping::Housekeeping;
 use super::import::check_servable;
 use super::live_settings::LiveSettings;
-use super::lock::{self, MachineLock, Run};
 use super::mailbox::{Inbox, Mailbox, Wakeup, mailbox};
+use super::outbox::{DelayedSend, Outbox};
 use super::refused_batches::RefusedBatches;
-use super::replica::{record_position, replay};
+use super::replica::record_position;
 use super::rewrite::Rewriter;
+use super::shared_shard::OwnedShard;
 use super::snapshots::Snapshots;
 use super::space::Space;
 use super::submission::Pending;
 use super::tail::Throttle;
 use super::waiting::WaitingProduces;
-use super::{Backend, Deliver, Host, Leader, Message, ReadShard, TraceNotes, Watchers, reach};
+use super::{Backend, Host, Leader, Message, ReadShard, TraceNotes, reach};
 use crate::Metrics;
 use crate::observe::trace::Stage;
 use ottla_core::config::Settings;
 use ottla_core::{Effect, Effects, Input, Reply, Shard, TicketId};
 use ottla_store::stalls::StallTimer;
-use ottla_store::{
-    AppendError, Callbacks, Location, Log, LogReader, OpenError, OpenLog, Options, RecoveryReport, ReplayItem,
-};
+use ottla_store::{AppendError, Callbacks, Log, OpenError, OpenLog, Options, RecoveryReport};
 use ottla_types::record::{CatalogRecord, ClusterCreated, LogRecord};
 use ottla_types::{LogPosition, Millis};
 use std::collections::{BTreeMap, VecDeque};
-use std::io;
 use std::sync::Arc;
-use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
 use tokio::sync::watch;
-
-/// Runs that a thread does in a row after it has queued a message.
-const RUNS_IN_A_ROW: usize = 8;
-/// A turn begins with no further message after this long, so that the runs in a row end within about 10 ms.
-const TURN_TIME: Duration = Duration::from_millis(1);
 
 /// How a host runs.
 #[derive(Clone, Debug)]
@@ -55,125 +45,10 @@ pub struct HostOptions {
     pub snapshots: Snapshots,
 }
 
-/// Why a host could not start.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// The log cannot be opened: it is in use, damaged, or cannot be read or written.
-    #[error(transparent)]
-    Log(#[from] OpenError),
-    /// The system gives no thread.
-    #[error("cannot start a thread: {0}")]
-    Thread(#[from] io::Error),
-    /// The settings of the node do not fit its cluster. The text names the keys.
-    #[error("{0}")]
-    Settings(String),
-}
-
-/// A host that runs, with what belongs to it.
-#[derive(Debug)]
-pub struct RunningHost<T = ()> {
-    /// The handle.
-    pub host: Host,
-    /// Reads batches from the log.
-    pub reader: LogReader,
-    /// Holds a message once the log has failed. The process should end then: what memory says may not be on disk.
-    pub failure: watch::Receiver<Option<String>>,
-    /// What was found in the log.
-    pub recovered: RecoveryReport,
-    /// The log and its medium, in a few words.
-    pub description: String,
-    /// The thread, which ends after [`Host::stop`].
-    pub thread: JoinHandle<T>,
-}
-
-/// Replays the log, then starts the host's thread. On a bucket, it waits for as long as another node leads.
-///
-/// # Errors
-/// The log cannot be opened, or the system gives no thread.
-pub fn start(location: impl Into<Location>, options: HostOptions) -> Result<RunningHost, StartError> {
-    start_ahead(location.into(), options, SkippedTime::default())
-}
-
-/// As [`start`], with clocks that a test can advance.
-///
-/// # Errors
-/// As for [`start`].
-pub fn start_ahead(
-    location: Location,
-    options: HostOptions,
-    skipped: SkippedTime,
-) -> Result<RunningHost, StartError> {
-    launch(Shard::new(options.settings.clone()), open_at(location, options.log), options, skipped)
-}
-
-/// Opens the log at a location and replays it into a shard.
-pub(super) fn open_at(location: Location, options: Options) -> impl OpenLogFn {
-    move |shard: &mut Shard, callbacks| {
-        let mut erasure_mark = None;
-        let open = Log::open(location, options, callbacks, &mut |item| {
-            if let ReplayItem::Entry(at, record) = &item
-                && let Some(deletion) = shard.partitions().deletion(shard.catalog(), record)
-            {
-                erasure_mark = erasure_mark.max(mark_of(shard, deletion, at.position));
-            }
-            replay(shard, &item);
-        })?;
-        open.log.set_erasure_mark(erasure_mark.max(open.log.erasure_mark()));
-        Ok(open)
-    }
-}
-
 /// Opens a log for appending, and brings the shard to the state at its end.
 pub(super) trait OpenLogFn: FnOnce(&mut Shard, Callbacks) -> Result<OpenLog, OpenError> {}
 
 impl<F: FnOnce(&mut Shard, Callbacks) -> Result<OpenLog, OpenError>> OpenLogFn for F {}
-
-/// Opens the log, and starts the host's thread.
-pub(super) fn launch(
-    shard: Shard,
-    open: impl OpenLogFn,
-    options: HostOptions,
-    skipped: SkippedTime,
-) -> Result<RunningHost, StartError> {
-    let clock = Clock::start(skipped);
-    let lock = Arc::new(MachineLock::new(RUNS_IN_A_ROW));
-    let wakeup = Wakeup::Lock(Arc::clone(&lock));
-    let Ready { machine, host, failure, recovered } = prepare(shard, open, options, &|| clock.now(), wakeup)?;
-    let (reader, description) = (machine.log.reader(), machine.log.describe());
-    lock.install(Box::new(ClockedMachine { machine, clock }));
-    let thread =
-        std::thread::Builder::new().name("ottla-shard".to_owned()).spawn(move || lock.run_timers())?;
-    Ok(RunningHost { host, reader, failure, recovered, description, thread })
-}
-
-/// The state machine with the clock that it runs by.
-struct ClockedMachine {
-    machine: Machine,
-    clock: Clock,
-}
-
-impl lock::Machine for ClockedMachine {
-    fn run(&mut self) -> Run {
-        let now = self.clock.now();
-        self.machine.set_wall_offset(now, self.clock.wall_offset(now));
-        let begun = Instant::now();
-        if !self.machine.run_while(now, || begun.elapsed() < TURN_TIME) {
-            return Run::Ended;
-        }
-        let next_timer = self.machine.next_timer().filter(|due| now < *due);
-        Run::Continues(next_timer.map(|due| due.0))
-    }
-
-    fn sleep(&mut self) -> (Duration, i64) {
-        let now = self.clock.now();
-        let span = self.machine.idle_time(now);
-        (span, now.after(Millis(i64::try_from(span.as_millis()).unwrap_or(i64::MAX))).0)
-    }
-
-    fn finish(&mut self) {
-        self.machine.finish();
-    }
-}
 
 /// A host that has replayed its log and does nothing yet.
 pub(super) struct Ready {
@@ -218,7 +93,13 @@ pub(super) fn prepare(
         refused_batches: RefusedBatches::default(),
         space: Space::new(log.reader()),
         durable: log.durable(),
-        housekeeping: Housekeeping::new(&log, &recovered, options.snapshots, mailbox.clone()),
+        housekeeping: Housekeeping::new(
+            &log,
+            &recovered,
+            options.snapshots,
+            mailbox.clone(),
+            Arc::clone(&metrics),
+        ),
         erasure: Erasure::new(&shard, &recovered),
         deferred: DeferredCommands::default(),
         waits_for_log: false,
@@ -226,7 +107,8 @@ pub(super) fn prepare(
         catalog_end: LogPosition(0),
         is_offline: options.log.is_offline,
         mailbox: mailbox.clone(),
-        shard,
+        shard: OwnedShard::new(shard, log.reader()),
+        outbox: Outbox::new(log.assembler()),
         log,
         inbox,
         failure,
@@ -234,13 +116,13 @@ pub(super) fn prepare(
         tickets: BTreeMap::new(),
         next_ticket: 0,
         held: VecDeque::new(),
-        watchers: Watchers::default(),
         events: EventLog::default(),
         refused: false,
         failed: false,
     };
     machine.begin(now(), options.cluster_id);
-    let leader = Leader::new(mailbox, Arc::clone(&machine.rewriter.workers), machine.log.caller_writer());
+    let workers = Arc::clone(&machine.rewriter.workers);
+    let leader = Leader::new(mailbox, machine.shard.shared(), workers, machine.log.caller_writer());
     let host = Host { backend: Backend::Leader(Arc::new(leader)), metrics, settings, traced: None };
     Ok(Ready { machine, host, failure: failure_seen, recovered })
 }
@@ -251,26 +133,9 @@ fn most_waiting(shard: &Shard) -> u64 {
     io.queued_request_bytes.saturating_sub(io.max_request_bytes) as u64 / 12 * 11
 }
 
-/// Something to send when the log is durable to a position.
-enum DelayedSend {
-    /// The reply to a command.
-    Reply(Pending, Reply, TraceNotes),
-    /// The result of a read of the shard.
-    Read(Deliver),
-}
-
-impl DelayedSend {
-    fn send(self) {
-        match self {
-            DelayedSend::Reply(pending, reply, traced) => pending.send(reply, &traced),
-            DelayedSend::Read(deliver) => deliver(),
-        }
-    }
-}
-
 /// The shard, its log, and the callers that wait. One thread at a time runs it.
 pub(super) struct Machine {
-    pub(super) shard: Shard,
+    pub(super) shard: OwnedShard,
     pub(super) log: Log,
     pub(super) inbox: Inbox,
     pub(super) mailbox: Mailbox,
@@ -279,7 +144,7 @@ pub(super) struct Machine {
     pub(super) waits_for_log: bool,
     pub(super) last_turn: Millis,
     /// The end of the last record that [`Host::read_catalog`] may see.
-    catalog_end: LogPosition,
+    pub(super) catalog_end: LogPosition,
     /// See [`Options::is_offline`].
     pub(super) is_offline: bool,
     pub(super) erasure: Erasure,
@@ -290,7 +155,7 @@ pub(super) struct Machine {
     /// Answers that wait for the log to be durable up to a position, in the order of the positions.
     held: VecDeque<(LogPosition, DelayedSend)>,
     pub(super) durable: LogPosition,
-    watchers: Watchers,
+    pub(super) outbox: Outbox,
     events: EventLog,
     pub(super) history: HistoryTimer,
     pub(super) housekeeping: Housekeeping,
@@ -323,6 +188,7 @@ impl Machine {
 
     /// Makes durable what was appended; the answers that waited for it leave.
     pub(super) fn finish(&mut self) {
+        self.shard.withdraw();
         self.log.limit_retries();
         self.rewriter.stop();
         if let Err(failure) = self.log.flush() {
@@ -330,6 +196,7 @@ impl Machine {
         }
         self.durable = self.log.durable();
         self.release();
+        self.outbox.take()();
     }
 
     /// Sets how far the wall clock is ahead of the time that turns are given.
@@ -349,7 +216,7 @@ impl Machine {
             Message::Produce(submission) => self.produce(now, submission),
             Message::Read(look, traced) => self.read(now, look, traced, None),
             Message::ReadCatalog(look, traced) => self.read(now, look, traced, Some(self.catalog_end)),
-            Message::Peek(look) => look(&self.shard, now, &mut self.watchers),
+            Message::Peek(look) => look(&self.shard, now, &mut self.shard.watchers()),
             Message::TailRoom(caller) => drop(caller.send(self.tail_has_room(now))),
             Message::Durable(position) => self.became_durable(now, position),
             Message::Snapshot(done) => self.housekeeping.begin_snapshot(&self.shard, &self.log, Some(done)),
@@ -378,7 +245,7 @@ impl Machine {
         });
         match needed.map(|needed| self.log.reply_position_for(needed)) {
             None => self.hold(send),
-            Some(stamp) if stamp <= self.durable => send.send(),
+            Some(stamp) if stamp <= self.durable => self.outbox.answers.push(send),
             Some(stamp) => {
                 self.held.insert(self.held.partition_point(|(held, _)| *held <= stamp), (stamp, send))
             }
@@ -426,7 +293,9 @@ impl Machine {
                 Effect::Append(_) => {}
                 Effect::Reply(reply) if refused => self.refuse_caller(reply.ticket()),
                 Effect::Reply(reply) => self.reply(reply),
-                Effect::Advanced(partition) => self.watchers.advanced(partition),
+                Effect::Advanced(partition) => {
+                    self.outbox.readers.extend(self.shard.watchers().take(partition))
+                }
             }
         }
         self.effects = effects;
@@ -458,7 +327,7 @@ impl Machine {
                 self.rewriter.applied(record);
                 self.metrics.appended(record);
                 self.settings.applied(&self.shard, record);
-                self.watchers.applied(record);
+                self.shard.watchers().applied(record);
                 return true;
             }
             Err(AppendError::Ended(failure)) => self.fail(failure.to_string()),
@@ -484,7 +353,7 @@ impl Machine {
     fn hold(&mut self, held: DelayedSend) {
         let stamp = self.log.reply_position();
         if stamp <= self.durable {
-            held.send();
+            self.outbox.answers.push(held);
         } else {
             self.held.push_back((stamp, held));
         }
@@ -493,7 +362,7 @@ impl Machine {
     fn release(&mut self) {
         while self.held.front().is_some_and(|(stamp, _)| *stamp <= self.durable) {
             if let Some((_, held)) = self.held.pop_front() {
-                held.send();
+                self.outbox.answers.push(held);
             }
         }
     }
@@ -504,7 +373,7 @@ impl Machine {
         }
         self.durable = position;
         self.step(now, Input::Durable(position));
-        self.watchers.log_advanced();
+        self.shard.watchers().log_advanced();
         self.release();
     }
 

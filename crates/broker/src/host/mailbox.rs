@@ -48,7 +48,7 @@ impl Inbox {
     /// The next message, if there is one.
     pub(super) fn next(&self) -> Option<Message> {
         let message = self.messages.try_recv().ok()?;
-        self.waiting.fetch_sub(1, Ordering::Relaxed);
+        self.waiting.fetch_sub(1, Ordering::Release);
         Some(message)
     }
 }
@@ -71,6 +71,11 @@ impl Mailbox {
             // A run that panics ends the machine, not the thread that reports.
             let _ = run(lock);
         }
+    }
+
+    /// Whether the state machine has taken every message that this thread has queued or has seen queued.
+    pub(super) fn is_empty(&self) -> bool {
+        self.waiting.load(Ordering::Acquire) == 0
     }
 
     fn queue(&self, message: Message) -> Result<(), HostError> {

@@ -8,7 +8,7 @@
 //!
 //! One job runs at a time. What it reads is pinned meanwhile: its segments are not freed, and runs are removed only
 //! between jobs. Partitions take over a run when it is durable; what it replaces is released when the record that says
-//! so is.
+//! so is. Several threads or replicas may share a job.
 
 mod assignment;
 mod compact;
@@ -21,6 +21,7 @@ mod outside_runs;
 mod overlap;
 mod pace;
 mod running;
+mod shares;
 mod sparse;
 mod tail;
 mod tail_plan;
@@ -108,6 +109,8 @@ pub(super) struct Rewriter {
     bounds: RunBounds,
     /// Memory to sort in, in bytes.
     buffer: u64,
+    /// The most threads that share a job.
+    max_shares: usize,
     runs: Runs,
     reader: LogReader,
     state: State,
@@ -174,6 +177,7 @@ impl Rewriter {
             bound: bound_of(settings, log.segment_size()),
             bounds: RunBounds { runs: settings.runs_max, parts: MAX_PARTS, scarce: false },
             buffer: settings.rewrite_buffer,
+            max_shares: settings.threads().rewrite,
             unknown: used.into_iter().collect(),
             reader: log.reader(),
             state: State::Idle,

@@ -10,10 +10,13 @@
 
 use super::Message;
 use super::mailbox::Mailbox;
+use crate::Metrics;
+use crate::observe::serial_time::count_cpu;
 use ottla_core::Shard;
 use ottla_store::{Checkpoint, SnapshotFailure, SnapshotWriter, Snapshotter};
 use ottla_types::record::{LogRecord, SnapshotUnit};
 use ottla_types::{LogPosition, Millis};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 /// When snapshots are written, and in what pieces.
@@ -127,9 +130,11 @@ impl SnapshotInProgress {
         commands: Mailbox,
         threads: bool,
         most: usize,
+        metrics: Arc<Metrics>,
     ) -> std::io::Result<SnapshotInProgress> {
         let job = SnapshotJob { snapshotter, writer: None, ending: false, checkpoint: None, commands };
-        let desk = if threads { Desk::Thread(spawn(job)?) } else { Desk::Caller(Box::new(job), None) };
+        let desk =
+            if threads { Desk::Thread(spawn(job, metrics)?) } else { Desk::Caller(Box::new(job), None) };
         Ok(SnapshotInProgress { desk, most, reached: None, checkpoint: None })
     }
 
@@ -183,9 +188,13 @@ impl SnapshotInProgress {
     }
 }
 
-fn spawn(mut job: SnapshotJob) -> std::io::Result<Sender<Piece>> {
+fn spawn(mut job: SnapshotJob, metrics: Arc<Metrics>) -> std::io::Result<Sender<Piece>> {
     let (sender, pieces): (Sender<Piece>, Receiver<Piece>) = channel();
-    let write = move || pieces.into_iter().for_each(|piece| job.write(piece));
+    let write = move || {
+        pieces
+            .into_iter()
+            .for_each(|piece| count_cpu(&metrics.serial.snapshots_cpu_nanos, || job.write(piece)))
+    };
     std::thread::Builder::new().name("ottla-snapshot".to_owned()).spawn(write)?;
     Ok(sender)
 }

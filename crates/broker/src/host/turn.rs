@@ -20,11 +20,15 @@ const AFTER_REFUSAL: Millis = Millis(200);
 impl Machine {
     /// A turn that no clock limits, so that a simulation is repeatable. False when it is time to end.
     pub(super) fn run_at(&mut self, now: Millis) -> bool {
-        self.run_while(now, || true)
+        let continues = self.run_while(now, || true);
+        self.outbox.take()();
+        continues
     }
 
-    /// Handles the commands that are there, does what is due, then lets the log write. False when it is time to end.
+    /// Handles the commands that are there, and does what is due. The caller then empties the outbox. False when it is
+    /// time to end.
     pub(super) fn run_while(&mut self, now: Millis, has_time: impl Fn() -> bool) -> bool {
+        self.shard.withdraw();
         self.settings.ran_at(self.shard.wall(now));
         self.history.begin_turn(now, &self.shard, &mut self.housekeeping);
         (self.last_turn, self.waits_for_log) = (now, false);
@@ -56,9 +60,11 @@ impl Machine {
         } else if self.shard.import().is_unfinished() {
             self.rewrite(now);
         }
-        self.log.kick();
         let _timer = StallTimer::start("state machine: beginning a snapshot");
         self.housekeeping.consider(now, &self.shard, &self.log);
+        if !self.failed {
+            self.shard.lend(now, self.catalog_end <= self.durable);
+        }
         !self.failed
     }
 

@@ -27,7 +27,7 @@ pub struct Watchers {
 }
 
 #[derive(Default)]
-struct WaitList {
+pub(super) struct WaitList {
     readers: Vec<Weak<Notify>>,
     /// Clean up when the list reaches this length.
     clean_at: usize,
@@ -108,8 +108,12 @@ impl Watchers {
     }
 
     pub(super) fn advanced(&mut self, partition: TopicPartition) {
-        let Some(waiting) = self.waiting.remove(&partition) else { return };
-        waiting.notify();
+        self.take(partition).into_iter().for_each(WaitList::notify);
+    }
+
+    /// The readers of a partition that has advanced. The caller notifies them.
+    pub(super) fn take(&mut self, partition: TopicPartition) -> Option<WaitList> {
+        self.waiting.remove(&partition)
     }
 }
 
@@ -122,7 +126,7 @@ impl WaitList {
         self.readers.push(Arc::downgrade(reader));
     }
 
-    fn notify(self) {
+    pub(super) fn notify(self) {
         for reader in self.readers.iter().filter_map(Weak::upgrade) {
             reader.notify_one();
         }

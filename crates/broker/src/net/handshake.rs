@@ -1,6 +1,6 @@
 //! The TLS handshake of a new connection (S-31).
 //!
-//! Handshakes run on a thread of their own, so private key operations do not delay other connections. A handshake holds
+//! Handshakes run on threads of their own, so private key operations do not delay other connections. A handshake holds
 //! up to 64 KiB of its client's messages, so it needs one of [`SLOTS`] slots. A connection takes a slot when its first
 //! byte has arrived. While connections wait for a slot, slow handshakes are ended early.
 
@@ -41,7 +41,7 @@ pub(crate) enum HandshakeError {
     Io(#[from] io::Error),
 }
 
-/// The thread of handshakes. It ends when this is dropped.
+/// The threads of handshakes. They end when this is dropped.
 #[derive(Debug)]
 pub(crate) struct HandshakeThread {
     runtime: Option<Runtime>,
@@ -51,13 +51,16 @@ pub(crate) struct HandshakeThread {
 }
 
 impl HandshakeThread {
-    /// Starts the thread.
+    /// Starts the threads.
     ///
     /// # Errors
     /// The system refuses a thread.
-    pub(crate) fn start() -> io::Result<HandshakeThread> {
-        let runtime =
-            Builder::new_multi_thread().worker_threads(1).thread_name("ottla-tls").enable_time().build()?;
+    pub(crate) fn start(threads: usize) -> io::Result<HandshakeThread> {
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(threads)
+            .thread_name("ottla-tls")
+            .enable_time()
+            .build()?;
         Ok(HandshakeThread {
             handle: runtime.handle().clone(),
             runtime: Some(runtime),
@@ -66,7 +69,7 @@ impl HandshakeThread {
         })
     }
 
-    /// Runs the handshakes of one listener on this thread.
+    /// Runs the handshakes of one listener on these threads.
     pub(crate) fn handshakes(&self, tls: Arc<dyn ListenerTls>) -> TlsHandshakes {
         TlsHandshakes {
             tls,

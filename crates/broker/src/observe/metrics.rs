@@ -103,7 +103,22 @@ pub struct Metrics {
     /// Producers that a partition forgot: idle for `producer.id.expiration.ms`, or the least recently used above
     /// `ottla.producers.max`.
     pub producers_forgotten: Counter,
+    /// The work that only one thread at a time can do.
+    pub serial: SerialTimes,
     topics: RwLock<HashMap<TopicId, Arc<TopicMetrics>>>,
+}
+
+/// The times of serial work that has no permanent thread.
+#[derive(Debug, Default)]
+pub struct SerialTimes {
+    /// How long turns have held the lock of the state machine.
+    pub lock_held_nanos: Counter,
+    /// Their CPU time, estimated from a sample.
+    pub lock_cpu_nanos: Counter,
+    /// The CPU time of the first thread of each rewriting job that has ended.
+    pub rewriting_cpu_nanos: Counter,
+    /// The CPU time of writing snapshots.
+    pub snapshots_cpu_nanos: Counter,
 }
 
 /// Metrics of one API.
@@ -177,6 +192,7 @@ impl Metrics {
             throttled: Counter::default(),
             waited: Counter::default(),
             producers_forgotten: Counter::default(),
+            serial: SerialTimes::default(),
             topics: RwLock::default(),
         }
     }

@@ -120,3 +120,37 @@ fn a_rewriter_that_fails_leaves_nothing_behind_and_is_tried_again() {
     world.check();
     assert!(world.files("run-").iter().all(|(name, _)| !name.ends_with(".tmp")));
 }
+
+#[test]
+fn an_urgent_job_is_shared_and_survives_a_failure_at_any_step() {
+    let full_tail = |io_threads| {
+        let mut world = World::new(&[("num.io.threads", io_threads)]);
+        (1..=4).for_each(|topic| world.create(topic, &[]));
+        // All arrive in one turn, so no job begins before the tail is nearly full.
+        let topics = (1..=4).cycle().take((BOUND * 3 / 4 / 4000) as usize);
+        let mut offers: Vec<_> = topics.map(|topic| (topic, world.offer(topic, 4000, None))).collect();
+        offers.iter_mut().for_each(|(_, offer)| drop(poll(offer)));
+        turn(&mut world);
+        for (topic, mut offer) in offers {
+            world.answered(topic, 4000, poll(&mut offer).unwrap()).unwrap();
+        }
+        world
+    };
+    let mut steps = 0;
+    for (io_threads, runs) in [("2", 1), ("8", 2)] {
+        let mut world = full_tail(io_threads);
+        let before = world.medium.steps();
+        world.driven.write_runs();
+        steps = world.medium.steps() - before;
+        assert_eq!(world.files("run").len(), runs);
+    }
+    for step in 0..steps {
+        let mut world = full_tail("8");
+        world.medium.fail_at(world.medium.steps() + step, Fault::Error);
+        world.driven.write_runs();
+        world.run(20);
+        assert_eq!(world.files("run").len(), world.driven.shard().partitions().runs().count(), "step {step}");
+        world.restart(true);
+        world.check();
+    }
+}

@@ -24,6 +24,8 @@ pub(crate) fn log_memory(config: &Config) {
         target: LOG_TARGET,
         limit_bytes = memory.limit,
         for_stored_state_bytes = memory.state,
+        network_threads = settings.threads().network,
+        io_threads = settings.threads().io,
         "memory"
     );
     for (key, value) in &memory.corrected {

@@ -146,6 +146,18 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     ),
     dynamic("message.max.bytes", Kind::Int(0, i32::MAX), "1048588", "default of max.message.bytes"),
     fixed("node.id", Kind::Int(0, i32::MAX), "1", "the id of this broker"),
+    dynamic(
+        "num.io.threads",
+        POSITIVE,
+        "",
+        "threads for large batches, large answers and reads; by default one a core. A change needs a restart",
+    ),
+    dynamic(
+        "num.network.threads",
+        POSITIVE,
+        "",
+        "threads that serve the connections of all listeners; by default one a core. A change needs a restart",
+    ),
     fixed("num.partitions", POSITIVE, "1", "partitions of a new topic if the client does not say"),
     fixed(
         "offset.metadata.max.bytes",

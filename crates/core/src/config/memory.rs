@@ -1,5 +1,6 @@
 //! Divides `ottla.memory.limit.bytes` among the program, its buffers and the stored state (docs/guide/memory.md).
 
+use super::threads::ThreadPlan;
 use std::collections::BTreeMap;
 
 const MIB: u64 = 1 << 20;
@@ -57,6 +58,8 @@ const BUFFERS: [Buffer; 13] = [
 pub struct Process {
     /// The default of [`MEMORY_LIMIT`], in bytes.
     pub memory_bytes: u64,
+    /// The cores that it may use.
+    pub cores: usize,
     /// Whether it is a node of a cluster.
     pub is_in_cluster: bool,
     /// Whether its records are in memory, and not on a disk or in a bucket.
@@ -65,7 +68,7 @@ pub struct Process {
 
 impl Default for Process {
     fn default() -> Process {
-        Process { memory_bytes: u64::MAX, is_in_cluster: false, has_records_in_memory: false }
+        Process { memory_bytes: u64::MAX, cores: 2, is_in_cluster: false, has_records_in_memory: false }
     }
 }
 
@@ -80,6 +83,7 @@ pub struct MemoryPlan {
     pub records: u64,
     /// The keys that were given a value that does not fit, with the value in force.
     pub corrected: Vec<(&'static str, u64)>,
+    pub(super) threads: ThreadPlan,
     values: BTreeMap<&'static str, u64>,
 }
 
@@ -92,8 +96,15 @@ impl MemoryPlan {
     ) -> MemoryPlan {
         let limit =
             given(MEMORY_LIMIT).unwrap_or(process.memory_bytes).clamp(MIN_MEMORY_LIMIT, i64::MAX as u64);
-        let mut plan =
-            MemoryPlan { limit, state: 0, records: 0, corrected: Vec::new(), values: BTreeMap::new() };
+        let threads = ThreadPlan::new(process.cores, limit, &given);
+        let mut plan = MemoryPlan {
+            limit,
+            state: 0,
+            records: 0,
+            corrected: Vec::new(),
+            threads,
+            values: BTreeMap::new(),
+        };
         let fitting = |key: &str| {
             scaled(if key == QUEUED_REQUESTS { SHARED_REQUEST_BYTES } else { default(key) }, limit)
         };
@@ -108,7 +119,7 @@ impl MemoryPlan {
             used.map(|buffer| u128::from(value(buffer.key)) * u128::from(buffer.unit_bytes)).sum()
         };
         // What was given above the defaults shrinks until an eighth of the limit remains for the state.
-        let divisible = u128::from(limit - FIXED_BYTES - scaled(UNNAMED_BYTES, limit));
+        let divisible = u128::from(limit - FIXED_BYTES - threads.bytes() - scaled(UNNAMED_BYTES, limit));
         let base = |key: &str| wanted(key).min(fitting(key));
         let extra = bytes(&wanted) - bytes(&base);
         let granted = (divisible - u128::from(limit / 8)).saturating_sub(bytes(&base)).min(extra);
@@ -118,7 +129,9 @@ impl MemoryPlan {
             plan.values.insert(key, (base(key) + more as u64).max(least));
         }
         let remaining = divisible.saturating_sub(bytes(&|key| plan.value(key).unwrap_or(0)));
-        let mut remaining = remaining.max(u128::from(limit / 8));
+        let window = plan.value("ottla.rewrite.buffer.bytes").unwrap_or(0);
+        let windows = plan.threads.fit_windows(window, (remaining as u64).saturating_sub(limit / 8) / 8);
+        let mut remaining = (remaining - u128::from(windows)).max(u128::from(limit / 8));
         if process.has_records_in_memory {
             // The records need no second copy for readers.
             let recent = plan.value("ottla.recent.bytes").unwrap_or(0);
@@ -130,7 +143,8 @@ impl MemoryPlan {
         let largest = plan.value(LARGEST_REQUEST).unwrap_or(0);
         plan.values.entry(QUEUED_REQUESTS).and_modify(|shared| *shared = shared.saturating_add(largest));
         let is_corrected = |(key, value): &(&str, u64)| given(key).is_some_and(|given| given != *value);
-        plan.corrected = plan.values.clone().into_iter().filter(is_corrected).collect();
+        plan.corrected =
+            plan.values.clone().into_iter().chain(threads.values()).filter(is_corrected).collect();
         plan
     }
 

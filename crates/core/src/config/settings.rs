@@ -4,6 +4,7 @@ use super::broker::find;
 use super::group::GroupSettings;
 use super::io::IoSettings;
 use super::memory::{MemoryPlan, Process};
+use super::threads::{IO_THREADS, NETWORK_THREADS, ThreadPlan};
 use ottla_types::Millis;
 use std::collections::BTreeMap;
 
@@ -123,6 +124,11 @@ impl Settings {
         self.process.is_in_cluster
     }
 
+    /// `num.network.threads` and `num.io.threads`, and what follows from them.
+    pub fn threads(&self) -> ThreadPlan {
+        self.memory.threads
+    }
+
     /// `broker.rack`; none if it is empty.
     pub fn rack(&self) -> Option<&str> {
         self.given("broker.rack").map(str::trim).filter(|rack| !rack.is_empty())
@@ -145,6 +151,8 @@ impl Settings {
             "log.retention.ms" => return Some(self.retention_ms().to_string()),
             "log.roll.ms" => return Some(self.roll_ms().to_string()),
             _ if self.given(name).is_some() => {}
+            NETWORK_THREADS => return Some(self.threads().network.to_string()),
+            IO_THREADS => return Some(self.threads().io.to_string()),
             "log.flush.interval.ms" => return self.value("log.flush.scheduler.interval.ms"),
             "log.roll.jitter.ms" => {
                 let hours = self.value("log.roll.jitter.hours")?.trim().parse::<i64>().ok()?;
@@ -307,6 +315,26 @@ mod tests {
             requests(&settings(4096 * MIB, &[largest, ("queued.max.request.bytes", 150 * MIB)])),
             (100, 50)
         );
+    }
+
+    #[test]
+    fn threads_follow_the_cores_and_take_their_memory_from_the_state() {
+        let on = |cores, limit| {
+            Settings::default().in_process(Process { memory_bytes: limit * MIB, cores, ..Process::default() })
+        };
+        assert_eq!(on(1, 4096).threads(), ThreadPlan { network: 2, io: 2, rewrite: 1 });
+        assert_eq!(on(16, 4096).threads(), ThreadPlan { network: 16, io: 16, rewrite: 4 });
+        assert_eq!(on(16, 1024).threads(), ThreadPlan { network: 8, io: 8, rewrite: 3 });
+        assert_eq!(on(64, 256).memory, on(2, 256).memory);
+        assert_eq!((on(2, 4096).memory.state - on(16, 4096).memory.state) >> 20, (14 * 16 + 64) * 4 / 5);
+    }
+
+    #[test]
+    fn given_threads_are_used_as_far_as_they_fit() {
+        let given = [(NETWORK_THREADS, 1), (IO_THREADS, 8)];
+        assert_eq!(settings(4096 * MIB, &given).threads(), ThreadPlan { network: 1, io: 8, rewrite: 4 });
+        assert_eq!(settings(512 * MIB, &given).memory.corrected, [(IO_THREADS, 4)]);
+        assert_eq!(settings(u64::MAX, &[(IO_THREADS, i32::MAX as u64)]).threads().io, 256);
     }
 
     #[test]

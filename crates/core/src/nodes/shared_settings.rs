@@ -15,7 +15,7 @@ const DIGEST_PREFIX: &str = "hmac:";
 
 /// Kafka's keys are shared, unless they begin with one of these: they describe the machine, its capacity or its
 /// certificate. A node is refused if it computes other values than the log has, so the choice of keys must be stable.
-const LOCAL_PREFIXES: [&str; 16] = [
+const LOCAL_PREFIXES: [&str; 17] = [
     "advertised.listeners",
     "broker.",
     "cluster.id",
@@ -26,6 +26,7 @@ const LOCAL_PREFIXES: [&str; 16] = [
     "log.dir",
     "max.connection",
     "node.id",
+    "num.io.threads",
     "num.network.threads",
     "queued.max.",
     "ssl.key.",

@@ -1,8 +1,16 @@
-//! The memory that the system grants this process: the default of `ottla.memory.limit.bytes`.
+//! The memory and the cores that the system grants this process: the defaults of the memory limit and of threads.
 
 use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
+
+/// The cores that were `given`, else those that the affinity mask and the CPU quota of the cgroup allow. A build for
+/// tests replaces both with `OTTLA_TEST_CORES`, which so also reaches brokers that start without an environment.
+pub(super) fn cores(given: Option<usize>) -> usize {
+    static CORES: LazyLock<usize> =
+        LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
+    option_env!("OTTLA_TEST_CORES").and_then(|cores| cores.parse().ok()).or(given).unwrap_or_else(|| *CORES)
+}
 
 /// The limit of the process's cgroup, else half of the machine's memory, in bytes. No limit if neither is known.
 pub(super) fn memory_bytes() -> u64 {

@@ -8,6 +8,7 @@
 //! ```
 
 use super::caller::Callers;
+use super::content::GroupContent;
 use crate::buffer::{Buffer, Pool};
 use crate::error::LogFailure;
 use crate::free::FreeTarget;
@@ -23,20 +24,23 @@ pub(crate) struct OpenGroup {
     pub(crate) position: u64,
     /// The most bytes that it may have after another entry.
     limit: usize,
-    /// Space for the header, then the entries.
-    pub(crate) buffer: Buffer,
+    pub(crate) content: GroupContent,
     pub(crate) entries: u32,
 }
 
 impl OpenGroup {
-    pub(crate) fn begin(slot: GroupSlot, mut buffer: Buffer) -> OpenGroup {
-        buffer.resize(GROUP_HEADER);
-        OpenGroup { position: slot.position, limit: slot.limit, buffer, entries: 0 }
+    pub(crate) fn begin(slot: GroupSlot, buffer: Buffer) -> OpenGroup {
+        OpenGroup {
+            position: slot.position,
+            limit: slot.limit,
+            content: GroupContent::new(buffer),
+            entries: 0,
+        }
     }
 
     /// Position after the last entry.
-    fn end(&self) -> u64 {
-        self.position + self.buffer.len() as u64
+    pub(crate) fn end(&self) -> u64 {
+        self.position + self.content.len() as u64
     }
 }
 
@@ -98,8 +102,8 @@ impl State {
     /// Closes the open group.
     pub(crate) fn close_group(&mut self, store: &dyn GroupStore) {
         if let Some(open) = self.open.take() {
-            self.next = open.position + store.padded_len(open.buffer.len());
-            self.last_capacity = open.buffer.len();
+            self.next = open.position + store.padded_len(open.content.len());
+            self.last_capacity = open.content.len();
             self.closed.push_back(open);
         }
     }
@@ -108,7 +112,7 @@ impl State {
     /// fits, else a new one, and the open group is closed.
     pub(crate) fn slot_for(&mut self, store: &dyn GroupStore, len: usize) -> GroupSlot {
         if let Some(open) = &self.open {
-            if open.buffer.len() + len <= open.limit {
+            if open.content.len() + len <= open.limit {
                 return GroupSlot { position: open.position, limit: open.limit };
             }
             self.close_group(store);
@@ -118,7 +122,7 @@ impl State {
 
     /// Bytes of the groups that wait for the writer.
     pub(crate) fn closed_bytes(&self) -> usize {
-        self.closed.iter().map(|group| group.buffer.len()).sum()
+        self.closed.iter().map(|group| group.content.len()).sum()
     }
 
     /// The open group; if there is none, one is begun in `slot`.

@@ -2,12 +2,13 @@
 //! A disk needs no timer: the records that arrive while the store is busy form the next group.
 
 use super::caller::SLOW_WRITE;
+use super::content::GroupBytes;
 use super::state::{OpenGroup, State};
 use super::{InFlight, LogCore};
 use crate::error::LogFailure;
 use crate::group_store::{GroupObserver, SealedGroup};
 use crate::remote::SlotStore;
-use ottla_layout::{GROUP_HEADER, GroupHeader, seal_group};
+use ottla_layout::{GROUP_HEADER, GroupHeader, seal_group_from};
 use ottla_sync::{Condvar, Mutex, MutexGuard};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -106,7 +107,8 @@ impl LogCore {
     }
 
     /// Writes the header of a group and counts the group as in flight.
-    fn seal(&self, mut group: OpenGroup) -> SealedGroup {
+    fn seal(&self, group: OpenGroup) -> SealedGroup {
+        let GroupBytes { mut buffer, checksum } = group.content.finish();
         let mut chain = self.chain();
         let header = GroupHeader {
             log_id: self.identity.log_id,
@@ -115,18 +117,18 @@ impl LogCore {
             sequence: chain.sequence + 1,
             position: group.position,
             durable: self.durable().min(self.store.synced()),
-            payload: (group.buffer.len() - GROUP_HEADER) as u32,
+            payload: (buffer.len() - GROUP_HEADER) as u32,
             entries: group.entries,
             previous: chain.checksum,
         };
-        chain.checksum = seal_group(&header, group.buffer.as_mut());
+        chain.checksum = seal_group_from(&header, buffer.as_mut(), checksum);
         chain.sequence = header.sequence;
         chain.had_entries = group.entries > 0;
-        let end = group.position + self.store.padded_len(group.buffer.len());
+        let end = group.position + self.store.padded_len(buffer.len());
         let mut in_flight = self.in_flight();
         in_flight.begin(header.sequence, end);
         self.in_flight_len.store(in_flight.len(), Ordering::Release);
-        let OpenGroup { position, buffer, entries, .. } = group;
+        let OpenGroup { position, entries, .. } = group;
         SealedGroup { sequence: header.sequence, position, entries, buffer }
     }
 

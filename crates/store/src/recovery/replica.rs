@@ -47,7 +47,7 @@ impl ReplicaLog {
         );
         core.begin_at(next.position);
         let core = Arc::new(core);
-        if options.threads {
+        for _ in (0..options.read_ahead_threads).filter(|_| options.threads) {
             core.read_ahead.begin();
             let (core, thread) =
                 (Arc::clone(&core), std::thread::Builder::new().name("ottla-ahead".to_owned()));

@@ -83,6 +83,13 @@ impl RunFiles {
         self.table().last + 1
     }
 
+    /// The next number, or `least` if that is larger. No other caller gets it.
+    pub(crate) fn take_number(&self, least: u64) -> u64 {
+        let mut table = self.table();
+        table.last = least.max(table.last + 1);
+        table.last
+    }
+
     /// Makes the numbers of new runs begin after `base`.
     pub(crate) fn skip_to(&self, base: u64) {
         self.table().last = base;

@@ -28,7 +28,7 @@ pub(super) fn write(encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     })
 }
 
-fn cpu_seconds(stat: &str) -> Option<f64> {
+pub(super) fn cpu_seconds(stat: &str) -> Option<f64> {
     // Field 2 is the name in parentheses, which may hold any character. Fields 14 and 15 are the times.
     let times = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
     times.map(|ticks| Some(ticks.parse::<f64>().ok()? / TICKS_PER_SECOND)).sum()

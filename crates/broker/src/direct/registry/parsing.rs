@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn a_panic_of_a_parser_is_an_error() {
-        let clock = &mut Work::new(&Limits::default(), false).clock();
+        let clock = &mut Work::new(&Limits::default(), None).clock();
         assert!(matches!(guarded(clock, || panic!("planted")), Err::<(), _>(SchemaError::Invalid(_))));
     }
 }

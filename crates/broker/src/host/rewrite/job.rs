@@ -22,6 +22,17 @@ pub(in crate::host) struct JobResult {
     pub(super) dead: Vec<DeadParts>,
 }
 
+impl JobResult {
+    /// Adds what the next share of the job has written.
+    pub(super) fn add(&mut self, share: JobResult) {
+        self.installs.extend(share.installs);
+        self.ends.extend(share.ends);
+        self.bytes += share.bytes;
+        self.aside.extend(share.aside);
+        self.dead.extend(share.dead);
+    }
+}
+
 /// The parts of a run that no partition has.
 #[derive(Debug)]
 pub(super) struct DeadParts {
@@ -33,6 +44,7 @@ pub(super) struct DeadParts {
 }
 
 /// What a job works with.
+#[derive(Clone)]
 pub(super) struct Job {
     pub(super) runs: Runs,
     pub(super) reader: LogReader,
@@ -96,7 +108,7 @@ impl Output {
         }
         let writer = match self.open.take() {
             Some((_, writer)) => writer,
-            None => self.runs.writer(self.runs.next_number())?,
+            None => self.runs.next_writer()?,
         };
         Ok(&mut self.open.insert((class, writer)).1)
     }

@@ -31,6 +31,8 @@ pub(super) struct Steps {
     bytes: u64,
     /// The job ends when the tail is too full.
     pub(super) gives_way: bool,
+    /// Several threads share the job, so each has memory for one window only.
+    pub(super) is_shared: bool,
 }
 
 impl Pace {
@@ -60,6 +62,7 @@ impl Pace {
             backoff: self.backoff.clone(),
             bytes: 0,
             gives_way: false,
+            is_shared: false,
         }
     }
 }
@@ -84,7 +87,12 @@ impl Steps {
 
     /// Whether producers wait for this job, and it may use a second thread.
     pub(super) fn is_urgent(&self) -> bool {
-        self.threads && self.hurried.load(Relaxed)
+        self.threads && !self.is_shared && self.is_hurried()
+    }
+
+    /// Whether producers are throttled.
+    pub(super) fn is_hurried(&self) -> bool {
+        self.hurried.load(Relaxed)
     }
 
     /// Fails if the broker stops, or the job gives way.

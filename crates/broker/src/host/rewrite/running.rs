@@ -5,6 +5,7 @@ use super::job::{Job, JobResult};
 use super::task::Task;
 use super::{Busy, PAUSE, Rewriter, State};
 use crate::host::Message;
+use crate::observe::serial_time::count_cpu;
 use ottla_core::partitions::InstallParts;
 use ottla_types::{LogPosition, Millis};
 use std::ops::Range;
@@ -28,8 +29,9 @@ impl Rewriter {
         let commands = self.commands.clone();
         let workers = Arc::clone(&self.workers);
         let position = self.reader.end();
+        let max_shares = self.max_shares;
         let work = move || {
-            let written = job.run_anywhere(task, &workers, position);
+            let written = job.run_anywhere(task, &workers, position, max_shares);
             commands.report(Message::RunsWritten(written));
         };
         self.state = State::Writing(Busy { since: now, reads, bytes: 0, tail, is_cleanup: false, compacts });
@@ -37,6 +39,8 @@ impl Rewriter {
             self.work = Some(Box::new(work));
             return;
         }
+        let metrics = Arc::clone(&self.metrics);
+        let work = move || count_cpu(&metrics.serial.rewriting_cpu_nanos, work);
         match std::thread::Builder::new().name("ottla-rewrite".to_owned()).spawn(work) {
             Ok(thread) => self.thread = Some(thread),
             Err(error) => self.fail(now, &JobError::Thread(error)),

@@ -12,9 +12,9 @@ use super::assignment::{JobAssignment, JobOutcome};
 use super::error::JobError;
 use super::job::{Job, JobResult};
 use super::pace::Pace;
+use super::shares::split_tail;
 use super::task::Task;
 use ottla_core::config::Settings;
-use ottla_core::partitions::TailRange;
 use ottla_store::LogReader;
 use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::LogPosition;
@@ -63,19 +63,20 @@ impl Workers {
 }
 
 impl Job {
-    /// Runs a task that was planned when the log ended at `position`: on replicas, if any is idle.
+    /// Runs a task that was planned when the log ended at `position`: on replicas, if any is idle, else on `threads`.
     pub(super) fn run_anywhere(
         &mut self,
         task: Task,
         workers: &Workers,
         position: LogPosition,
+        threads: usize,
     ) -> Result<JobResult, JobError> {
         let idle = workers.idle().len();
         self.pace.gives_way = matches!(&task, Task::Compact(work) if work.gives_way);
         let shares = match task {
-            Task::Tail(ranges) if idle > 0 => split(ranges, idle, self.buffer),
+            Task::Tail(ranges) if idle > 0 => split_tail(ranges, idle, self.buffer),
             Task::Merge(_) | Task::Compact(_) if idle > 0 => vec![task],
-            task => return self.run(&task),
+            task => return self.run_in_shares(task, threads),
         };
         let assign = |share: &Task| {
             let mut assignment = JobAssignment::of(share);
@@ -110,31 +111,10 @@ impl Job {
                 }
             };
             let result = outcome.and_then(JobOutcome::result).map_or_else(|| self.run(share), Ok)?;
-            all.installs.extend(result.installs);
-            all.ends.extend(result.ends);
-            all.aside.extend(result.aside);
-            all.bytes += result.bytes;
+            all.add(result);
         }
         Ok(())
     }
-}
-
-/// At most `count` shares of about the same size, and of at least `min_bytes` except for the last one.
-fn split(ranges: Vec<TailRange>, count: usize, min_bytes: u64) -> Vec<Task> {
-    let share_bytes = ranges.iter().map(TailRange::bytes).sum::<u64>().div_ceil(count as u64).max(min_bytes);
-    let (mut shares, mut bytes) = (Vec::<Vec<TailRange>>::new(), 0);
-    for range in ranges {
-        let size = range.bytes();
-        match shares.last_mut().filter(|_| bytes < share_bytes) {
-            Some(share) => share.push(range),
-            None => {
-                shares.push(vec![range]);
-                bytes = 0;
-            }
-        }
-        bytes += size;
-    }
-    shares.into_iter().map(Task::Tail).collect()
 }
 
 /// A job that a replica runs for the leader. Dropping it ends the job at its next step.

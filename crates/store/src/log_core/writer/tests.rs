@@ -140,8 +140,7 @@ impl World {
             let mut state = self.core.lock();
             let slot = state.slot_for(&*self.core.store, entry.len() + 4);
             let open = state.open_at(slot, &self.core.pool);
-            open.buffer.write(&(entry.len() as u32).to_le_bytes());
-            open.buffer.write(entry);
+            open.content.push(entry, None);
             open.entries += 1;
         }
         self.core.kick();

@@ -1,0 +1,49 @@
+//! What a turn leaves for the time after it has released the lock. To wake a task or a thread is often a system call.
+
+use super::submission::Pending;
+use super::watch::WaitList;
+use super::{Deliver, TraceNotes};
+use ottla_core::Reply;
+use ottla_store::Assembler;
+
+/// Something to send when the log is durable to a position.
+pub(super) enum DelayedSend {
+    /// The reply to a command.
+    Reply(Pending, Reply, TraceNotes),
+    /// The result of a read of the shard.
+    Read(Deliver),
+}
+
+impl DelayedSend {
+    fn send(self) {
+        match self {
+            DelayedSend::Reply(pending, reply, traced) => pending.send(reply, &traced),
+            DelayedSend::Read(deliver) => deliver(),
+        }
+    }
+}
+
+pub(super) struct Outbox {
+    /// Only answers for which the log is durable.
+    pub(super) answers: Vec<DelayedSend>,
+    /// The readers of partitions that have advanced.
+    pub(super) readers: Vec<WaitList>,
+    assembler: Assembler,
+}
+
+impl Outbox {
+    pub(super) fn new(assembler: Assembler) -> Outbox {
+        Outbox { answers: Vec::new(), readers: Vec::new(), assembler }
+    }
+
+    /// Empties the outbox. The result wakes the readers, sends the answers, and lets the log write.
+    pub(super) fn take(&mut self) -> impl FnOnce() + use<> {
+        let empty = Outbox::new(self.assembler.clone());
+        let Outbox { answers, readers, assembler } = std::mem::replace(self, empty);
+        move || {
+            readers.into_iter().for_each(WaitList::notify);
+            answers.into_iter().for_each(DelayedSend::send);
+            assembler.assemble_and_kick();
+        }
+    }
+}

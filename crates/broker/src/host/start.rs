@@ -1,0 +1,144 @@
+//! Starts a host with threads: opens the log, and puts the state machine with a clock into its lock.
+
+use super::Host;
+use super::clock::{Clock, SkippedTime};
+use super::erasure::mark_of;
+use super::lock::{self, FollowUp, MachineLock, Run};
+use super::machine::{HostOptions, Machine, OpenLogFn, Ready, prepare};
+use super::mailbox::Wakeup;
+use super::replica::replay;
+use crate::observe::serial_time::TurnMeter;
+use ottla_core::Shard;
+use ottla_store::{Location, Log, LogReader, OpenError, Options, RecoveryReport, ReplayItem};
+use ottla_types::Millis;
+use std::io;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// Runs that a thread does in a row after it has queued a message.
+const RUNS_IN_A_ROW: usize = 8;
+/// A turn begins with no further message after this long, so that the runs in a row end within about 10 ms.
+const TURN_TIME: Duration = Duration::from_millis(1);
+
+/// Why a host could not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The log cannot be opened: it is in use, damaged, or cannot be read or written.
+    #[error(transparent)]
+    Log(#[from] OpenError),
+    /// The system gives no thread.
+    #[error("cannot start a thread: {0}")]
+    Thread(#[from] io::Error),
+    /// The settings of the node do not fit its cluster. The text names the keys.
+    #[error("{0}")]
+    Settings(String),
+}
+
+/// A host that runs, with what belongs to it.
+#[derive(Debug)]
+pub struct RunningHost<T = ()> {
+    /// The handle.
+    pub host: Host,
+    /// Reads batches from the log.
+    pub reader: LogReader,
+    /// Holds a message once the log has failed. The process should end then: what memory says may not be on disk.
+    pub failure: watch::Receiver<Option<String>>,
+    /// What was found in the log.
+    pub recovered: RecoveryReport,
+    /// The log and its medium, in a few words.
+    pub description: String,
+    /// The thread, which ends after [`Host::stop`].
+    pub thread: JoinHandle<T>,
+}
+
+/// Replays the log, then starts the host's thread. On a bucket, it waits for as long as another node leads.
+///
+/// # Errors
+/// The log cannot be opened, or the system gives no thread.
+pub fn start(location: impl Into<Location>, options: HostOptions) -> Result<RunningHost, StartError> {
+    start_ahead(location.into(), options, SkippedTime::default())
+}
+
+/// As [`start`], with clocks that a test can advance.
+///
+/// # Errors
+/// As for [`start`].
+pub fn start_ahead(
+    location: Location,
+    options: HostOptions,
+    skipped: SkippedTime,
+) -> Result<RunningHost, StartError> {
+    launch(Shard::new(options.settings.clone()), open_at(location, options.log), options, skipped)
+}
+
+/// Opens the log at a location and replays it into a shard.
+pub(super) fn open_at(location: Location, options: Options) -> impl OpenLogFn {
+    move |shard: &mut Shard, callbacks| {
+        let mut erasure_mark = None;
+        let open = Log::open(location, options, callbacks, &mut |item| {
+            if let ReplayItem::Entry(at, record) = &item
+                && let Some(deletion) = shard.partitions().deletion(shard.catalog(), record)
+            {
+                erasure_mark = erasure_mark.max(mark_of(shard, deletion, at.position));
+            }
+            replay(shard, &item);
+        })?;
+        open.log.set_erasure_mark(erasure_mark.max(open.log.erasure_mark()));
+        Ok(open)
+    }
+}
+
+/// Opens the log, and starts the host's thread.
+pub(super) fn launch(
+    shard: Shard,
+    open: impl OpenLogFn,
+    options: HostOptions,
+    skipped: SkippedTime,
+) -> Result<RunningHost, StartError> {
+    let clock = Clock::start(skipped);
+    let lock = Arc::new(MachineLock::new(RUNS_IN_A_ROW));
+    let wakeup = Wakeup::Lock(Arc::clone(&lock));
+    let Ready { machine, host, failure, recovered } = prepare(shard, open, options, &|| clock.now(), wakeup)?;
+    let (reader, description) = (machine.log.reader(), machine.log.describe());
+    lock.install(Box::new(ClockedMachine { machine, clock, meter: TurnMeter::new() }));
+    let thread =
+        std::thread::Builder::new().name("ottla-shard".to_owned()).spawn(move || lock.run_timers())?;
+    Ok(RunningHost { host, reader, failure, recovered, description, thread })
+}
+
+/// The state machine with the clock that it runs by.
+struct ClockedMachine {
+    machine: Machine,
+    clock: Clock,
+    meter: TurnMeter,
+}
+
+impl lock::Machine for ClockedMachine {
+    fn run(&mut self) -> Run {
+        let turn = self.meter.begin();
+        let now = self.clock.now();
+        self.machine.set_wall_offset(now, self.clock.wall_offset(now));
+        if !self.machine.run_while(now, || turn.elapsed() < TURN_TIME) {
+            return Run::Ended;
+        }
+        let next_timer = self.machine.next_timer().filter(|due| now < *due);
+        turn.end(&self.machine.metrics.serial);
+        Run::Continues(next_timer.map(|due| due.0))
+    }
+
+    fn follow_up(&mut self) -> FollowUp {
+        Box::new(self.machine.outbox.take())
+    }
+
+    fn sleep(&mut self) -> (Duration, i64) {
+        let now = self.clock.now();
+        let span = self.machine.idle_time(now);
+        (span, now.after(Millis(i64::try_from(span.as_millis()).unwrap_or(i64::MAX))).0)
+    }
+
+    fn finish(&mut self) {
+        self.machine.finish();
+    }
+}
