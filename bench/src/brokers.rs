@@ -26,6 +26,8 @@ pub(crate) struct Broker {
     pub(crate) side: Side,
     /// The address for the load program, with the prefix that selects TLS, SASL or a sink.
     pub(crate) address: String,
+    /// The address of `/metrics`, if the side serves it.
+    pub(crate) metrics: Option<SocketAddr>,
     process: Process,
     /// Declared after `process`, so that the process stops first.
     data: DataFolder,
@@ -102,6 +104,9 @@ impl Broker {
         }
         let mut node = node(side, other, &side.to_string())?;
         node.flags.push("--http=off".to_owned());
+        let metrics =
+            (side == Side::OttlaMetrics).then(|| node.reserve_port()).transpose()?.map(process::local);
+        node.flags.extend(metrics.map(|address| format!("--metrics={address}")));
         node.set(properties.iter().copied());
         if side.is_kafka() {
             node.set(PROMPT_CLEANUP.iter().copied());
@@ -117,8 +122,13 @@ impl Broker {
         if side == Side::OttlaSasl {
             secured::create_acls(&node)?;
         }
-        let broker =
-            Broker { side, address, data: DataFolder(node.data()), process: Process::Node(Box::new(node)) };
+        let broker = Broker {
+            side,
+            address,
+            metrics,
+            data: DataFolder(node.data()),
+            process: Process::Node(Box::new(node)),
+        };
         if side == Side::OttlaSnapshots {
             broker.create("many", 10_000, "")?;
         }
@@ -136,7 +146,7 @@ impl Broker {
         };
         outcome.map_err(|why| format!("{side} {why}"))?;
         let address = format!("{}{socket}", if side.is_sink() { "null@" } else { "" });
-        Ok(Broker { side, address, process: Process::Other(guard), data })
+        Ok(Broker { side, address, metrics: None, process: Process::Other(guard), data })
     }
 
     /// The id of its process.

@@ -124,6 +124,16 @@ pub(crate) const PRODUCE_BY_KCAT: Figure =
 pub(crate) const CONSUME_BY_KCAT: Figure =
     Figure::new("time of ottla consume / kcat", 2, Quotient("ottla_consume", "kcat_consume"), 1.0);
 
+/// The shares of the broker's CPU time under its lock and on each single thread of a broker on a disk.
+pub(crate) const SERIAL_SHARES: [Figure; 6] = [
+    Figure::new("CPU share of the lock", 3, Quotient("serial_lock", "serial_whole"), 1.0),
+    Figure::new("CPU share of the log's writer", 3, Quotient("serial_log_writer", "serial_whole"), 1.0),
+    Figure::new("CPU share of log maintenance", 3, Quotient("serial_log_maintenance", "serial_whole"), 1.0),
+    Figure::new("CPU share of the timer thread", 3, Quotient("serial_timers", "serial_whole"), 1.0),
+    Figure::new("CPU share of rewriting", 3, Quotient("serial_rewriting", "serial_whole"), 1.0),
+    Figure::new("CPU share of snapshots", 3, Quotient("serial_snapshots", "serial_whole"), 1.0),
+];
+
 /// A report has the columns for which it has values.
 pub(crate) const COLUMNS: &[Figure] = &[
     MEGABYTES,

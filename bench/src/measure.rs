@@ -21,6 +21,7 @@ mod plain_file;
 mod probe;
 mod produce;
 pub(crate) mod registry;
+mod serial;
 pub(crate) mod start;
 pub(crate) mod transactions;
 
@@ -98,7 +99,9 @@ pub(crate) fn run(
         Work::ConsumeWith(client) => with_topic(broker, pace, |trial| clients::consume(trial, client)),
         Work::Commands => commands::compare(broker, pace.data_bytes),
         Work::Copy(copier) => copy::measure(broker, pace, copier),
-        Work::Transactions(transactions) => workers.measure(transactions, broker, pace),
+        Work::Transactions(transactions) => {
+            serial::around(broker, || workers.measure(transactions, broker, pace))
+        }
         Work::Start(_) => Err("a start is not measured on a broker that runs".to_owned()),
         Work::Registry(_) => Err("a registry has processes of its own".to_owned()),
     }
@@ -197,7 +200,7 @@ impl Trial<'_> {
     fn finish(self, command: &mut Command) -> Result<Sample, String> {
         let limit =
             Duration::from_millis(self.pace.millis + self.pace.warm_millis) + Duration::from_secs(180);
-        Sample::read(&process::output(command, limit)?)
+        serial::around(self.broker, || Sample::read(&process::output(command, limit)?))
     }
 
     fn broker_cpu(self) -> Result<f64, String> {

@@ -12,6 +12,7 @@ mod partitions;
 mod produce;
 mod registry;
 mod security;
+mod serial;
 mod start;
 mod transactions;
 
@@ -42,12 +43,16 @@ pub(crate) fn all() -> Vec<Scenario> {
         partitions::many(),
         transactions::by_client(),
         transactions::by_producers(),
+        serial::share(),
         clients::stock_clients(),
         clients::commands(),
         security::security(),
         import::import(),
     ]
 }
+
+/// The goal for a rate that should be that of the sink. A time or a cost may be its reciprocal.
+const NEAR_SINK: f64 = 0.9;
 
 /// Both brokers, synced and from the page cache.
 const BROKERS: [Side; 4] = [OttlaDisk, KafkaFlush, OttlaOs, KafkaCache];

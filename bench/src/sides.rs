@@ -28,6 +28,8 @@ pub(crate) enum Side {
     OttlaSnapshots,
     /// Ottla, synced, with a history of one minute
     OttlaHistory,
+    /// Ottla, synced, whose metrics are read before and after each load
+    OttlaMetrics,
     /// The build of Ottla that --other names, synced
     OtherDisk,
     /// The build of Ottla that --other names, from the page cache

@@ -1,7 +1,7 @@
 //! The latency of producers. A load at a fixed rate sends each request when it is due, whether earlier ones were
 //! answered or not, and its latency counts from then.
 
-use super::{BROKERS, LOCAL_BROKERS, WITH_SINKS, WITHOUT_FLUSH, counted, overview};
+use super::{BROKERS, LOCAL_BROKERS, NEAR_SINK, WITH_SINKS, WITHOUT_FLUSH, counted, overview};
 use crate::figures::{MEGABYTES, P50, P99, POOLED_P99, TRANSACTIONS};
 use crate::goal::Goal;
 use crate::scenario::{Case, Horizontal, Plot, Scenario, Schedule};
@@ -59,14 +59,16 @@ pub(super) fn low_load() -> Scenario {
         cases: vec![
             Case::new(UNLOADED, Work::Produce(Load::SINGLE), &WITH_SINKS),
             Case::new(FULL_SPEED, Work::Produce(Load::DEFAULT), &BROKERS),
-            Case::new(TENTH_SYNCED, paced(tenth_of(KafkaFlush)), &[OttlaDisk, KafkaFlush]),
-            Case::new(TENTH_CACHED, paced(tenth_of(KafkaCache)), &[OttlaOs, KafkaCache]),
+            Case::new(TENTH_SYNCED, paced(tenth_of(KafkaFlush)), &[Sink, OttlaDisk, KafkaFlush]),
+            Case::new(TENTH_CACHED, paced(tenth_of(KafkaCache)), &[SinkDiscard, OttlaOs, KafkaCache]),
         ],
         goals: vec![
             Goal::new(P50, UNLOADED, OttlaDisk).by(Sink).at_most(1.5),
             Goal::new(P99, UNLOADED, OttlaDisk).by(Sink).at_most(2.0),
-            Goal::new(P99, TENTH_SYNCED, OttlaDisk).by(KafkaFlush).at_most(0.33),
-            Goal::new(P99, TENTH_CACHED, OttlaOs).by(KafkaCache).at_most(0.33),
+            Goal::new(P99, TENTH_SYNCED, OttlaDisk).by(KafkaFlush),
+            Goal::new(P99, TENTH_SYNCED, OttlaDisk).by(Sink).at_most(1.0 / NEAR_SINK),
+            Goal::new(P99, TENTH_CACHED, OttlaOs).by(KafkaCache),
+            Goal::new(P99, TENTH_CACHED, OttlaOs).by(SinkDiscard).at_most(1.0 / NEAR_SINK),
         ],
         ..Scenario::SHORT
     }
@@ -160,13 +162,14 @@ pub(super) fn busy_broker() -> Scenario {
 pub(super) fn tail() -> Scenario {
     let during = |name: &str, background, partitions| {
         let load = Load { partitions, ..Load::PACED };
-        Case::new(name, Work::During { load, rate: tenth_of(KafkaCache), background }, &WITHOUT_FLUSH)
+        let sides = [Sink, OttlaDisk, SinkDiscard, OttlaOs, KafkaCache];
+        Case::new(name, Work::During { load, rate: tenth_of(KafkaCache), background }, &sides)
     };
     let full_speed = Case::new(FULL_SPEED, Work::Produce(Load::DEFAULT), &[KafkaFlush, KafkaCache]);
     let cases = vec![
         Case { schedule: Schedule::Calibration { millis: 2000 }, ..full_speed },
         Case::new(TENTH_SYNCED, paced(tenth_of(KafkaFlush)), &[Sink, OttlaDisk, KafkaFlush]),
-        Case::new(TENTH_CACHED, paced(tenth_of(KafkaCache)), &[OttlaOs, KafkaCache]),
+        Case::new(TENTH_CACHED, paced(tenth_of(KafkaCache)), &[SinkDiscard, OttlaOs, KafkaCache]),
         during(BACKLOG, Background::Backlog, 1),
         Case {
             properties: &[("ottla.tail.max.batches", "2000")],
@@ -180,12 +183,15 @@ pub(super) fn tail() -> Scenario {
     ];
     let mut goals = Vec::new();
     for case in &cases[1..] {
-        for (side, by, bound) in
-            [(OttlaDisk, Sink, 2.0), (OttlaDisk, KafkaFlush, 0.33), (OttlaOs, KafkaCache, 0.33)]
-        {
-            if case.sides.contains(&by) {
-                goals.push(Goal::new(POOLED_P99, &case.name, side).by(by).at_most(bound));
-            }
+        let synced = Goal::new(POOLED_P99, &case.name, OttlaDisk);
+        let cached = Goal::new(POOLED_P99, &case.name, OttlaOs);
+        if case.sides.contains(&KafkaFlush) {
+            goals.extend([synced.clone().by(Sink).at_most(1.0 / NEAR_SINK), synced.by(KafkaFlush)]);
+        } else if case.sides.contains(&Sink) {
+            goals.push(synced.by(Sink).at_most(2.0));
+        }
+        if case.sides.contains(&KafkaCache) {
+            goals.extend([cached.clone().by(SinkDiscard).at_most(1.0 / NEAR_SINK), cached.by(KafkaCache)]);
         }
     }
     Scenario {

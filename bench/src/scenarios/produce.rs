@@ -1,6 +1,6 @@
 //! The throughput of producers.
 
-use super::{LOCAL_BROKERS, WITH_SINKS, WITHOUT_FLUSH, counted, overview};
+use super::{LOCAL_BROKERS, NEAR_SINK, WITH_SINKS, WITHOUT_FLUSH, counted, overview};
 use crate::figures::{CPU_PER_GB, CPU_PER_REQUEST, MEGABYTES, WRITTEN};
 use crate::goal::Goal;
 use crate::scenario::{Case, Horizontal, Plot, Scenario};
@@ -48,7 +48,7 @@ pub(super) fn batches() -> Scenario {
             Goal::new(MEGABYTES, LARGE, OttlaDisk).by(Sink).at_least(0.65),
             Goal::new(MEGABYTES, DEFAULT, OttlaDisk).by(Sink).at_least(0.6),
             Goal::new(MEGABYTES, SINGLE, OttlaDisk).by(Sink).at_least(0.5),
-            Goal::new(CPU_PER_GB, LARGE, OttlaDisk).at_most(0.6),
+            Goal::new(CPU_PER_GB, LARGE, OttlaDisk).by(Sink).at_most(1.0 / NEAR_SINK),
             Goal::new(CPU_PER_REQUEST, SINGLE, OttlaDisk).at_most(10.0),
         ],
         ..Scenario::SHORT
@@ -80,7 +80,7 @@ pub(super) fn sustained() -> Scenario {
                 Goal::new(MEGABYTES, &name, OttlaOs).by(KafkaCache).at_least(1.3),
                 Goal::new(MEGABYTES, &name, OttlaDisk).by(KafkaCache).at_least(1.0),
                 Goal::new(MEGABYTES, &name, OttlaOs).by(OttlaDisk).at_least(1.0),
-                Goal::new(CPU_PER_GB, &name, OttlaDisk).at_most(0.6),
+                Goal::new(CPU_PER_GB, &name, OttlaDisk).by(Sink).at_most(1.0 / NEAR_SINK),
                 Goal::new(WRITTEN, &name, OttlaDisk).at_most(1.15),
             ]);
             let load = Load { batch, ..Load::LARGE }.times(producers);
