@@ -126,10 +126,16 @@ fn an_urgent_job_is_shared_and_survives_a_failure_at_any_step() {
     let full_tail = |io_threads| {
         let mut world = World::new(&[("num.io.threads", io_threads)]);
         (1..=4).for_each(|topic| world.create(topic, &[]));
-        // All arrive in one turn, so no job begins before the tail is nearly full.
-        let topics = (1..=4).cycle().take((BOUND * 3 / 4 / 4000) as usize);
-        let mut offers: Vec<_> = topics.map(|topic| (topic, world.offer(topic, 4000, None))).collect();
-        offers.iter_mut().for_each(|(_, offer)| drop(poll(offer)));
+        // Nothing becomes durable, so no job begins before the tail is nearly full.
+        let mut offers = Vec::new();
+        while world.tail() < BOUND * 4 / 5 {
+            assert!(offers.len() < 100, "the tail stays at {} bytes", world.tail());
+            let topic = offers.len() as u8 % 4 + 1;
+            let mut offer = world.offer(topic, 4000, None);
+            assert!(poll(&mut offer).is_none());
+            world.driven.turn(world.now);
+            offers.push((topic, offer));
+        }
         turn(&mut world);
         for (topic, mut offer) in offers {
             world.answered(topic, 4000, poll(&mut offer).unwrap()).unwrap();
