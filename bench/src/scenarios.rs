@@ -13,6 +13,7 @@ mod partitions;
 mod produce;
 mod registry;
 mod security;
+mod serial;
 mod start;
 mod transactions;
 
@@ -43,6 +44,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         partitions::many(),
         transactions::by_client(),
         transactions::by_producers(),
+        serial::share(),
         clients::stock_clients(),
         clients::commands(),
         security::security(),
@@ -50,6 +52,9 @@ pub(crate) fn all() -> Vec<Scenario> {
         cluster::cluster(),
     ]
 }
+
+/// The goal for a rate that should be that of the sink. A time or a cost may be its reciprocal.
+const NEAR_SINK: f64 = 0.9;
 
 /// Both brokers, synced and from the page cache.
 const BROKERS: [Side; 4] = [OttlaDisk, KafkaFlush, OttlaOs, KafkaCache];

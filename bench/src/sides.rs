@@ -32,6 +32,8 @@ pub(crate) enum Side {
     OttlaCluster,
     /// Three nodes of Apache Kafka with three replicas: it acknowledges from their page caches
     KafkaCluster,
+    /// Ottla, synced, whose metrics are read before and after each load
+    OttlaMetrics,
     /// The build of Ottla that --other names, synced
     OtherDisk,
     /// The build of Ottla that --other names, from the page cache
