@@ -3,13 +3,15 @@
     python3 e2e/bucket/bench.py [DELAY_MS] [TAKEOVERS] [PART...]
 
 Parts: speed (K1, K2), single_node (K8, K11), takeovers (K5, K11), reference (K2), lag (K4), cpu (K6, K7), cost (K8),
-traffic (K9), transactions (K10). It needs Linux, the package confluent-kafka, and release builds of ottla and
+traffic (K9), transactions (K10), and for stock producers java, librdkafka, tuned and many_partitions.
+It needs Linux, the package confluent-kafka, the Java client of `cargo xtask e2e`, and release builds of ottla and
 ottla-bench; OTTLA_BINARY and OTTLA_BENCH_BINARY name other builds.
 """
 
 import concurrent.futures
 import contextlib
 import functools
+import itertools
 import json
 import os
 import pathlib
@@ -24,6 +26,7 @@ import time
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 from harness import HERE, Node, World, free_port, leader_of, start_cluster, wait_until
+from stock_producers import WINDOW, Java, Librdkafka, bare_put_seconds, seconds_for_each_partition
 
 BENCH = os.environ.get("OTTLA_BENCH_BINARY", HERE.parents[1] / "target/release/ottla-bench")
 SECONDS_PER_MONTH = 30 * 86_400
@@ -55,14 +58,28 @@ def report_median(name, values, **goal):
 
 
 @functools.cache
+def store_speed(world):
+    return json.loads(world.ottla("bucket probe s3://events --speed -o json"))["speed"]
+
+
 def put_seconds(world):
-    return json.loads(world.ottla("bucket probe s3://events --speed -o json"))["speed"]["put_seconds"]
+    return store_speed(world)["put_seconds"]
+
+
+def count_puts(world):
+    """Returns a function that gives the PUTs a second since this call."""
+    before = world.proxy.requests["PUT"]
+    begun = time.monotonic()
+    return lambda: (world.proxy.requests["PUT"] - before) / (time.monotonic() - begun)
 
 
 @contextlib.contextmanager
 def cluster(world, flags="", **options):
     """New nodes on an empty prefix, the leader first."""
+    # The start is not measured.
+    delay, world.proxy.delay = world.proxy.delay, 0
     nodes = start_cluster(world, f"--bucket s3://events/{time.monotonic_ns()} {flags}", **options)
+    world.proxy.delay = delay
     yield nodes
     for node in reversed(nodes):
         node.kill()
@@ -169,7 +186,7 @@ def takeovers(world, count):
 def reference(world):
     """Small requests arrive at a replica at all phases of its flush interval."""
     put = put_seconds(world)
-    with cluster(world, "--set ottla.cluster.inline.max.bytes=0") as (_, replica, _):
+    with cluster(world, "--set ottla.cluster.inline.max.bytes=0 --set ottla.cluster.flush.ms=250") as (_, replica, _):
         bench("topic", replica, do="create", partitions=8)
         ack = bench("produce", replica, partitions=8, connections=8, batch=1024, rate=37, warm=1000, millis=6000)["p50"] / 1e6
         assert replica.metric("ottla_uploaded_bytes_total") > 0
@@ -287,11 +304,61 @@ def transactions(world):
         for topic in ["bench-input", "bench-output"]:
             bench("topic", leader, do="create", topic=topic, partitions=producers)
         cell = f"cell {leader.address} 2 {producers} 1 6000\ngo\n"
+        puts = count_puts(world)
         said = subprocess.check_output([BENCH, "worker"], input=cell, text=True)
     assert said.startswith("ready\ndone "), said
     seconds, *times = said.split()[2:]
     rate = len(times) / float(seconds)
-    report("K10 transactions/s / (64 / three PUTs)", rate * 3 * put / producers, at_least=0.8, note=f"{rate:.0f}/s")
+    report("K10 transactions/s / (64 / three PUTs)", rate * 3 * put / producers, at_least=0.8, note=f"{rate:.0f}/s, {puts():.0f} PUTs/s")
+
+
+def flood(world, client, partitions, role, settings):
+    """One producer writes to one of three nodes. Returns its bytes a second, and the PUTs a second."""
+    with cluster(world) as nodes:
+        node = nodes[role == "replica"]
+        bench("topic", node, do="create", topic="flood", partitions=partitions)
+        rates = client.flood("flood", {"bootstrap.servers": node.address, "client.id": node.client_id} | settings)
+        next(rates)
+        puts = count_puts(world)
+        [result] = [(rate, puts()) for rate in rates]
+    return result
+
+
+def default_producer(world, client):
+    """The limit is a window of requests for each bare PUT of one request, or the throughput of the store if that is less."""
+    for partitions, role in itertools.product([1, 6], ["leader", "replica"]):
+        requests, size = client.window(partitions)
+        allowed = requests * size / bare_put_seconds(world, size)
+        limit = min(allowed, store_speed(world)["bytes_per_second"])
+        rate, puts = flood(world, client, partitions, role, {})
+        note = f"{rate / 1e6:.1f} of {limit / 1e6:.1f} MB/s{', the limit of the store' * (limit < allowed)}, {puts:.0f} PUTs/s"
+        report(f"{client.name}, partitions: {partitions}, on a {role} / what its window allows", rate / limit, at_least=0.7, note=note)
+
+
+def java(world):
+    default_producer(world, Java(world))
+
+
+def librdkafka(world):
+    default_producer(world, Librdkafka())
+
+
+def tuned(world):
+    for client in [Java(world), Librdkafka()]:
+        rate, puts = flood(world, client, 1, "replica", client.tuning)
+        print(f"{type(client).__name__} with {client.tuning}, one partition, on a replica: {rate / 1e6:.1f} MB/s, {puts:.0f} PUTs/s")
+
+
+def many_partitions(world):
+    """librdkafka sends a request for each partition, five at a time to each node."""
+    partitions = 1000
+    put = bare_put_seconds(world, 1000)
+    with cluster(world) as nodes:
+        bench("topic", nodes[0], do="create", topic="wide", partitions=partitions)
+        seconds = seconds_for_each_partition("wide", partitions, {"bootstrap.servers": nodes[0].address})
+    least = partitions / (WINDOW * len(nodes)) * put
+    name = "idempotent librdkafka, a record for each of 1,000 partitions / what its window allows"
+    report(name, least / seconds, at_least=0.7, note=f"{seconds:.2f} s; the least is {least:.2f} s")
 
 
 if __name__ == "__main__":
@@ -299,7 +366,7 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as folder, World("versitygw", pathlib.Path(folder)) as world:
         world.proxy.delay = delay_ms / 1000
         parts = {"speed": speed, "single_node": single_node, "takeovers": lambda world: takeovers(world, count)}
-        parts |= {part.__name__: part for part in [reference, lag, cpu, cost, traffic, transactions]}
+        parts |= {part.__name__: part for part in [reference, lag, cpu, cost, traffic, transactions, java, librdkafka, tuned, many_partitions]}
         for name in sys.argv[3:] or parts:
             try:
                 parts[name](world)

@@ -77,6 +77,9 @@ impl Membership {
         let mut tasks = JoinSet::new();
         let stop = watch::Sender::new(false);
         let is_isolated = watch::Sender::new(false);
+        let new_uploads = |objects| {
+            Arc::new(Uploads::new(Arc::clone(objects), host.clone(), &settings, reader.is_driven()))
+        };
         if host.replica().is_none() {
             let registration = RegisterNode { internal: Some(node_address(&internal)), ..registration };
             if let Some((_, address)) = registration.listeners.first() {
@@ -84,17 +87,20 @@ impl Membership {
             }
             let node_id = host.submit(registration).await.map_err(io::Error::other)?;
             let node_id = node_id.map_err(|error| io::Error::other(error.to_string()))?;
+            let uploads = reader.data_objects().filter(|objects| objects.has_wal()).map(new_uploads);
+            if let Some(uploads) = &uploads {
+                tasks.spawn(objects::keep_own_numbers(host.clone(), Arc::clone(uploads), stop.subscribe()));
+            }
             return Ok(Membership {
                 node_id,
-                role: Role::Leader,
+                role: Role::Leader(uploads),
                 listener: Some(NodeAcceptor { socket: socket.into(), key, settings: shared }),
                 tasks,
                 stop,
                 is_isolated,
             });
         }
-        let objects = Arc::clone(reader.data_objects().ok_or(io::ErrorKind::Unsupported)?);
-        let uploads = Arc::new(Uploads::new(objects, host.clone(), &settings, reader.is_driven()));
+        let uploads = new_uploads(reader.data_objects().ok_or(io::ErrorKind::Unsupported)?);
         let (nodes, notifier) = LiveNodes::new(host.settings().nodes());
         tasks.spawn(notifier);
         let route = Arc::new(LeaderRoute { key, nodes, uploads, warnings: LogLimit::default() });

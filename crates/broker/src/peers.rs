@@ -6,4 +6,6 @@ pub(crate) mod forwarding;
 pub(crate) mod network;
 pub(crate) mod requests;
 pub(crate) mod routing;
+pub(crate) mod upload_policy;
 pub(crate) mod uploads;
+pub(crate) mod window;

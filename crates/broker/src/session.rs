@@ -9,6 +9,7 @@ use crate::limits::FrameBounds;
 use crate::net::ResponseBudget;
 use crate::observe::telemetry::{ClientIdentity, ConnectionRef};
 use crate::peers::forwarding::{ForwardedClient, LeaderRoute, Upstream};
+use crate::peers::window::ProduceWindow;
 use crate::quota::Client;
 use crate::security::audit;
 use crate::security::caller::Caller;
@@ -59,9 +60,17 @@ pub(crate) struct Session {
 /// What the Produce requests of one connection share. They overlap, and outlive the connection.
 #[derive(Debug, Default)]
 struct PendingProduces {
-    order: tokio::sync::Mutex<()>,
+    order: tokio::sync::Mutex<ProduceOrder>,
+    window: Arc<Mutex<ProduceWindow>>,
     is_closed: AtomicBool,
     unproven: Arc<UnprovenDuplicates>,
+}
+
+/// The end of the queue of those Produce requests that wait for a data object of the leader, or behind one.
+#[derive(Debug, Default)]
+pub(crate) struct ProduceOrder {
+    /// Completes when the last of them is submitted, and fails if it is dropped before.
+    pub(crate) last_queued: Option<tokio::sync::oneshot::Receiver<()>>,
 }
 
 impl Session {
@@ -197,9 +206,13 @@ impl Session {
         self.login.as_ref()
     }
 
-    /// Held by a Produce from its beginning until it is submitted, so that later ones cannot pass it.
-    pub(crate) fn produce_order(&self) -> &tokio::sync::Mutex<()> {
+    /// Held by a Produce from its beginning until it is submitted or queued, so that later ones cannot pass it.
+    pub(crate) fn produce_order(&self) -> &tokio::sync::Mutex<ProduceOrder> {
         &self.produces.order
+    }
+
+    pub(crate) fn produce_window(&self) -> &Arc<Mutex<ProduceWindow>> {
+        &self.produces.window
     }
 
     pub(crate) fn unproven_duplicates(&self) -> &Arc<UnprovenDuplicates> {

@@ -4,6 +4,7 @@
 //! The largest ones lie in huge pages. Direct I/O hands the device one segment for each run of contiguous physical
 //! memory: up to 256 for a MiB of ordinary pages, and one for a huge page (decision 25).
 
+use bytes::Bytes;
 use memmap2::MmapMut;
 use ottla_layout::{BLOCK, align_up};
 use ottla_sync::{Mutex, MutexGuard};
@@ -206,7 +207,23 @@ impl Buffer {
         self.resize(align_up(self.len as u64) as usize);
     }
 
-    fn reserve(&mut self, capacity: usize) {
+    /// Calls `read` with the content. A large buffer is copied only if `read` keeps a part of it.
+    pub(crate) fn lend<T>(&mut self, read: impl FnOnce(&Bytes) -> T) -> T {
+        if self.len <= SMALLEST {
+            return read(&Bytes::copy_from_slice(self.as_ref()));
+        }
+        let empty = Buffer { pool: Arc::clone(&self.pool), memory: Memory::default(), len: 0 };
+        let shared = Arc::new(std::mem::replace(self, empty));
+        let result = read(&Bytes::from_owner(SharedBuffer(Arc::clone(&shared))));
+        match Arc::try_unwrap(shared) {
+            Ok(buffer) => *self = buffer,
+            Err(shared) => self.write(Buffer::as_ref(&shared)),
+        }
+        result
+    }
+
+    /// Makes room for `capacity` bytes in all.
+    pub(crate) fn reserve(&mut self, capacity: usize) {
         if capacity <= self.capacity() {
             return;
         }
@@ -231,7 +248,44 @@ impl AsMut<[u8]> for Buffer {
 
 impl Drop for Buffer {
     fn drop(&mut self) {
-        self.pool.put_back(std::mem::take(&mut self.memory));
+        if self.capacity() > 0 {
+            self.pool.put_back(std::mem::take(&mut self.memory));
+        }
+    }
+}
+
+struct SharedBuffer(Arc<Buffer>);
+
+impl AsRef<[u8]> for SharedBuffer {
+    fn as_ref(&self) -> &[u8] {
+        Buffer::as_ref(&self.0)
+    }
+}
+
+/// Zeroed memory for a job. If it is large, it lies in huge pages and so causes few page faults.
+#[derive(Debug, Default)]
+pub struct JobMemory(Memory);
+
+impl JobMemory {
+    /// At least `len` bytes.
+    pub fn new(len: usize) -> JobMemory {
+        let huge = (len >= 4 * HUGE_PAGE).then(|| Memory::in_huge_pages(len.next_multiple_of(HUGE_PAGE)));
+        JobMemory(huge.flatten().unwrap_or_else(|| Memory::on_heap(len)))
+    }
+}
+
+impl std::ops::Deref for JobMemory {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        &self.0.bytes()[..self.0.capacity]
+    }
+}
+
+impl std::ops::DerefMut for JobMemory {
+    fn deref_mut(&mut self) -> &mut [u8] {
+        let len = self.0.capacity;
+        &mut self.0.bytes_mut()[..len]
     }
 }
 
@@ -266,6 +320,19 @@ mod tests {
         second.write(&[1]);
         second.pad();
         assert_eq!(second.as_ref()[1..], [0; 4095]);
+    }
+
+    #[test]
+    fn a_lent_buffer_is_copied_only_if_the_borrower_keeps_it() {
+        let mut buffer = Pool::new(1 << 20).take(0);
+        buffer.write(&vec![7; 100_000]);
+        let address = buffer.as_ref().as_ptr();
+        assert_eq!(buffer.lend(|bytes| bytes.as_ptr()), address);
+        assert_eq!(buffer.as_ref().as_ptr(), address);
+        let kept = buffer.lend(Bytes::clone);
+        assert!(buffer.as_ref() == kept);
+        buffer.as_mut().fill(0);
+        assert!(kept == vec![7; 100_000]);
     }
 
     #[test]

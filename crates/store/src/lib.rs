@@ -50,6 +50,7 @@ pub mod testing;
 
 pub use backoff::IoBackoff;
 pub use backup::back_up;
+pub use buffer::JobMemory;
 pub use error::{AppendError, LogFailure, OpenError, SnapshotFailure};
 pub use group_store::SpaceLevel;
 pub use history_reader::{HistoryReader, NeededStorage, UnfinishedCopy};

@@ -41,6 +41,8 @@ pub struct BucketOptions {
     pub heartbeat: Option<Duration>,
     /// The rate of groups that overlap others although they are not full.
     pub puts_per_second: u32,
+    /// That rate also holds for groups that a client waits for, and for a WAL.
+    pub is_put_rate_strict: bool,
     /// How long an object remains after it was released.
     pub delete_delay: Duration,
     /// Bytes of the newest data objects that are kept in memory.
@@ -58,6 +60,7 @@ impl BucketOptions {
             nonce,
             heartbeat: None,
             puts_per_second: 10,
+            is_put_rate_strict: false,
             delete_delay: Duration::ZERO,
             cache_bytes: 1 << 20,
         }

@@ -22,9 +22,8 @@ const MOST_SPAN: u64 = 5 << 18;
 /// Reads of fewer bytes are copied out of their buffer: half of the smallest one.
 const COPIED: usize = 32 << 10;
 
-/// On a bucket, a scan reads this many pieces in parallel, each of at most this many bytes.
-const PARALLEL_PIECES: usize = 16;
-const BUCKET_PIECE: u64 = 2 << 20;
+/// A scan of a disk reads at most this many bytes at a time.
+const SCAN_PIECE: u64 = 1 << 20;
 
 /// What one access reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -131,6 +130,14 @@ impl LogReader {
         self.core.slot_store().is_some_and(|store| store.epoch.is_deposed())
     }
 
+    /// Call this before a command whose client can send no more until it is durable. On a bucket, its records then do
+    /// not wait for the budget of PUTs.
+    pub fn expedite_writes(&self) {
+        if let Some(store) = self.core.slot_store() {
+            store.expedite();
+        }
+    }
+
     /// The requests to the bucket by their class; none without a bucket.
     pub fn bucket_requests(&self) -> impl Iterator<Item = (&'static str, u64)> {
         self.core.remote.iter().flat_map(|remote| remote.epoch().client.bucket.properties().requests)
@@ -234,36 +241,28 @@ impl LogReader {
     }
 
     /// Gives the durable bytes of these ranges, each of which lies in one segment, to `show`: in order and in pieces,
-    /// each with the position of its first byte. The pieces are read in whole blocks, for jobs that read much of the
-    /// log. Errors are those of [`LogReader::read`]; `show` may end it with one of its own.
+    /// each with the position of its first byte. It is for jobs that read much of the log, and may leave out
+    /// padding. Errors are those of [`LogReader::read`]; `show` may end it with one of its own.
     pub fn scan(
         &self,
         ranges: &[Range<LogPosition>],
         show: &mut dyn FnMut(LogPosition, &[u8]) -> io::Result<()>,
     ) -> io::Result<()> {
-        let client = self.core.slot_store().map(|store| &store.epoch.client);
-        let (piece_bytes, at_once) =
-            if client.is_some() { (BUCKET_PIECE, PARALLEL_PIECES) } else { (1 << 20, 1) };
-        let mut pieces = Vec::new();
+        if let Some(range) = ranges.iter().find(|range| range.end.0 > self.core.durable()) {
+            let why = format!("position {} is not durable yet", range.end.0);
+            return Err(io::Error::new(io::ErrorKind::WouldBlock, why));
+        }
+        if let Some(store) = self.core.slot_store() {
+            return store.epoch.scan(ranges, &self.core.recent, show);
+        }
         for range in ranges {
-            if range.end.0 > self.core.durable() {
-                let why = format!("position {} is not durable yet", range.end.0);
-                return Err(io::Error::new(io::ErrorKind::WouldBlock, why));
-            }
             let mut at = range.start.0;
             while at < range.end.0 {
                 let limit =
-                    range.end.0.min(self.core.store.segment_end(at)).min(at / BLOCK * BLOCK + piece_bytes);
-                pieces.push(std::mem::replace(&mut at, limit)..limit);
+                    range.end.0.min(self.core.store.segment_end(at)).min(at / BLOCK * BLOCK + SCAN_PIECE);
+                show(LogPosition(at), &self.read_in_blocks(&(at..limit))?)?;
+                at = limit;
             }
-        }
-        for pieces in pieces.chunks(at_once) {
-            let read = |piece: &Range<u64>| self.read_in_blocks(piece);
-            let found = client.map_or_else(
-                || pieces.iter().map(read).collect(),
-                |client| client.in_parallel(pieces, read),
-            )?;
-            pieces.iter().zip(found).try_for_each(|(piece, bytes)| show(LogPosition(piece.start), &bytes))?;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@
 //!                    epoch: writes slots, knows which objects exist, deletes them
 //!                      ├── slot_store   the group store of a leader
 //!                      ├── archive      copies the groups of a disk
-//!                      ├── data_objects batches that replicas have written
+//!                      ├── data_objects batches that bypass the log
 //!                      └── blobs        snapshots and runs, in both cases
 //! ```
 //! The protocol is in [`ottla_layout::slots`]. These modules send its requests.
@@ -14,8 +14,11 @@ mod blobs;
 mod data_objects;
 mod epoch;
 mod identity;
+mod pacing;
 mod requests;
+mod scan;
 mod slot_store;
+mod slot_threads;
 
 pub(crate) use archive::Archive;
 pub(crate) use blobs::BucketBlobs;

@@ -427,8 +427,15 @@ impl Plan {
             given.insert("ottla.erase.delay.ms".to_owned(), "500".to_owned());
         }
         if let Some(cluster) = self.cluster {
-            given.insert("ottla.cluster.flush.ms".to_owned(), cluster.flush_ms.to_string());
-            given.insert("ottla.cluster.inline.max.bytes".to_owned(), cluster.inline_bytes.to_string());
+            let limits = [
+                ("ottla.cluster.flush.ms", cluster.flush_ms.to_string()),
+                ("ottla.cluster.inline.max.bytes", cluster.inline_bytes.to_string()),
+            ];
+            // A limit that is not given adapts to the clients.
+            let defaults = Settings::default();
+            let changed =
+                limits.into_iter().filter(|(key, value)| defaults.value(key).as_ref() != Some(value));
+            given.extend(changed.map(|(key, value)| (key.to_owned(), value)));
         }
         Settings::from_configs(&given).unwrap_or_default()
     }

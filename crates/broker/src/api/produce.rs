@@ -7,10 +7,12 @@
 mod check;
 mod duplicate;
 mod reference;
+mod route;
 mod schedule;
 mod validation;
 
 pub(crate) use reference::upload;
+pub(crate) use route::Route;
 
 use super::common::authorization::{
     TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied,
@@ -36,6 +38,7 @@ use ottla_wire::messages::produce_response::{
 };
 use ottla_wire::messages::{ProduceRequest, ProduceResponse};
 use ottla_wire::{ErrorCode, Records, Text, Uuid};
+use route::Precedence;
 use schedule::CheckSchedule;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -165,14 +168,19 @@ async fn respond(
     request: ProduceRequest,
     checks: BatchChecks,
 ) -> Result<ProduceResponse, AnswerError> {
-    let mut order = Some(schedule::wait_for_earlier(session).await);
-    let (slots, batches) = checks.check_all(ctx, session, &request).await?;
+    let mut route = Route::choose(ctx, session, &request);
+    let order = schedule::wait_for_earlier(session).await;
+    let (slots, mut batches) = checks.check_all(ctx, session, &request).await?;
     let topics: Vec<TopicHead> = request.topic_data.into_iter().map(TopicHead::from).collect();
+    let mut precedence = Some(match &mut route {
+        Some(route) => route.prepare(ctx, session, order, &mut batches).await?,
+        None => Precedence::Lock(order),
+    });
     let mut submit = pin!(checks.submit(ctx, session, batches));
     let submitted = poll_fn(|cx| {
         // The first poll submits the command.
         let polled = submit.as_mut().poll(cx);
-        drop(order.take());
+        precedence.take().into_iter().for_each(Precedence::release);
         polled
     });
     let SubmitOutcome { results, of_request, mute } = submitted.await?;

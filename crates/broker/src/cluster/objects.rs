@@ -1,18 +1,20 @@
 //! The connection over which a replica gets the numbers of its data objects (C-23, C-24). Each second the replica says
 //! which numbers it still needs, and the leader closes the others. When none remains, the leader reserves new ones.
-//! The end of the connection closes all of them.
+//! The end of the connection closes all of them. A leader with a WAL does the same for its own objects.
 
 use crate::host::Host;
 use crate::peers::forwarding::LeaderRoute;
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest, in_time};
 use crate::peers::uploads::Uploads;
-use ottla_core::nodes::{CloseObjects, ReserveObjects};
+use ottla_core::nodes::{CloseObjects, DATA_OBJECTS_LEVEL, ReserveObjects};
 use ottla_types::record::NodeAddress;
 use std::convert::Infallible;
 use std::io;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 
 pub(super) const PURPOSE: &str = "objects";
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -61,6 +63,32 @@ pub(super) async fn serve(
         }
         request.respond_private(&mut stream, &ObjectNumbers::from(reserved)).await?;
         request = in_time(PeerRequest::read(&mut stream)).await?;
+    }
+}
+
+/// Supplies the uploads of the leader until it stops. The end of its leadership closes the remaining numbers.
+pub(super) async fn keep_own_numbers(host: Host, uploads: Arc<Uploads>, mut stop: watch::Receiver<bool>) {
+    let supply = async {
+        let mut open = 0..0;
+        loop {
+            let remaining = uploads.remaining_numbers();
+            if remaining != open {
+                open = remaining.clone();
+                host.submit_detached(CloseObjects { remaining });
+            }
+            if open.is_empty()
+                && host.settings().level() >= DATA_OBJECTS_LEVEL
+                && let Ok(Some(block)) = host.submit(ReserveObjects).await
+            {
+                uploads.set_block(block);
+            }
+            tokio::time::sleep(REPORT_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        _ = stop.wait_for(|stops| *stops) => {}
+        () = supply => {}
     }
 }
 

@@ -3,6 +3,7 @@
 use super::Context;
 use crate::peers::forwarding::LeaderRoute;
 use crate::peers::routing::{BrokerEndpoint, Brokers};
+use crate::peers::uploads::Uploads;
 use crate::security::listeners::AdvertisedAddress;
 use crate::session::Session;
 use ottla_types::record::Node;
@@ -14,8 +15,8 @@ use std::sync::Arc;
 pub(crate) enum Role {
     /// There is no cluster. The log may still name nodes, if it was restored from a bucket.
     Single,
-    /// The node writes the log of a cluster.
-    Leader,
+    /// The node writes the log of a cluster. With a WAL it also writes data objects.
+    Leader(Option<Arc<Uploads>>),
     /// The node follows the log of a cluster.
     Replica(Arc<LeaderRoute>),
 }
@@ -35,7 +36,7 @@ impl Context {
     pub fn nodes(&self) -> Vec<Node> {
         match self.role {
             Role::Single => Vec::new(),
-            Role::Leader | Role::Replica(_) => self.host.settings().nodes().borrow().clone(),
+            Role::Leader(_) | Role::Replica(_) => self.host.settings().nodes().borrow().clone(),
         }
     }
 

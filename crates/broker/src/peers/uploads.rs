@@ -1,13 +1,15 @@
-//! A replica collects the batches of all its producers, and writes them to the bucket as data objects. The leader then
-//! receives only their addresses (C-22).
+//! A node collects the batches of all its producers, and writes them to the bucket as data objects. The log then gets
+//! only their addresses (C-22). A leader does so only with a WAL.
 //!
 //! ```text
-//!   request ──little traffic, or no numbers──────────────────────────────────────────▶ inline, to the leader
+//!   request ──by the policy, or no numbers───────────────────────────────────────────▶ inline, to the leader
 //!      │                                      ┌─ it has remained small, or the upload fails ──▲
 //!      └──▶ open object ──full, or its time──▶┴─ upload ──▶ addresses, to the leader ──response──▶ number closed
 //! ```
 //! Sending a request inline is always correct, so every failure here ends in that.
 
+use super::upload_policy::{RequestShape, UploadPolicy};
+use super::window::ProduceWindow;
 use crate::host::Host;
 use bytes::Bytes;
 use ottla_core::config::Settings;
@@ -18,13 +20,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 /// Operators set log levels by this name, so it does not follow the path of the module.
 const LOGGER: &str = "ottla_broker::uploads";
-/// A smaller request is always sent inline: its addresses would not be much smaller.
-const MIN_REQUEST_BYTES: usize = 1 << 10;
 /// After a failed upload, all requests are sent inline for this long.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(30);
 /// A number is closed after this time even if a request still waits, because it keeps all later numbers open.
@@ -33,20 +34,19 @@ const MAX_OPEN_TIME: Duration = Duration::from_secs(30);
 /// A batch with its partition, by which an object is sorted so that a job reads few ranges of it.
 pub(crate) type KeyedBatch = (TopicPartition, Bytes);
 
-/// The uploads of a replica.
+/// The uploads of a node.
 #[derive(Debug)]
 pub(crate) struct Uploads {
     objects: Arc<DataObjects>,
     host: Host,
-    flush: Duration,
-    inline_max_bytes: usize,
-    inline_bytes_per_second: f64,
+    /// Runs the timers, which must not wait for the pool of batches.
+    runtime: Handle,
     /// The node is simulated, and starts no threads.
     is_driven: bool,
     state: Mutex<State>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct State {
     /// The numbers that the leader holds open for this node; empty without a connection to it.
     block: Range<u64>,
@@ -56,15 +56,28 @@ struct State {
     open: OpenObject,
     /// Counts the objects, so that a timer recognizes its own.
     cuts: u64,
-    last_upload: Option<Instant>,
-    /// When the bytes that were sent inline will be within their rate.
-    inline_debt_ends: Option<Instant>,
+    policy: UploadPolicy,
 }
 
 #[derive(Debug, Default)]
 struct OpenObject {
     requests: Vec<(Vec<KeyedBatch>, oneshot::Sender<Placement>)>,
     bytes: usize,
+    /// The time of its earliest timer.
+    due: Option<Instant>,
+}
+
+/// Counts the bytes of a request as in flight to the log. Hold it until the leader has answered.
+#[derive(Debug)]
+pub(crate) struct InlineCharge {
+    uploads: Arc<Uploads>,
+    bytes: usize,
+}
+
+impl Drop for InlineCharge {
+    fn drop(&mut self) {
+        self.uploads.state().policy.inline_in_flight_bytes -= self.bytes;
+    }
 }
 
 /// Where the batches of a request are, in their order.
@@ -101,15 +114,15 @@ impl Uploads {
         settings: &Settings,
         is_driven: bool,
     ) -> Uploads {
-        Uploads {
-            objects,
-            host,
-            flush: Duration::from_millis(settings.cluster_flush.0.unsigned_abs()),
-            inline_max_bytes: settings.cluster_inline_max_bytes,
-            inline_bytes_per_second: settings.cluster_inline_bytes_per_second as f64,
-            is_driven,
-            state: Mutex::default(),
-        }
+        let state = State {
+            block: 0..0,
+            in_use: BTreeMap::new(),
+            paused_until: None,
+            open: OpenObject::default(),
+            cuts: 0,
+            policy: UploadPolicy::new(settings, objects.has_wal()),
+        };
+        Uploads { objects, host, runtime: Handle::current(), is_driven, state: Mutex::new(state) }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -130,46 +143,62 @@ impl Uploads {
         state.in_use.keys().next().copied().unwrap_or(state.block.start)..state.block.end
     }
 
-    /// Whether a request with this many bytes of batches should go to an object. If not, it counts as sent inline.
-    pub(crate) fn wants(&self, bytes: usize) -> bool {
+    /// Decides on the request that `window` has noted last. None if it should go into an object.
+    pub(crate) fn admit_inline(
+        self: &Arc<Self>,
+        request: RequestShape,
+        window: &Mutex<ProduceWindow>,
+    ) -> Option<InlineCharge> {
         let mut state = self.state();
+        let mut window = window.lock();
         let now = Instant::now();
-        if state.block.is_empty()
-            || state.paused_until.is_some_and(|end| now < end)
-            || bytes > OBJECT_CAPACITY
-            || bytes < MIN_REQUEST_BYTES.min(self.inline_max_bytes)
+        let can_upload = !state.block.is_empty()
+            && state.paused_until.is_none_or(|end| end <= now)
+            && request.bytes <= OBJECT_CAPACITY;
+        if can_upload && state.policy.wants(now, request, &mut window) {
+            return None;
+        }
+        // The request waits for the earlier ones of its connection.
+        if window.last_object == Some(state.cuts)
+            && let Some(due) = state.policy.urgent_time(now, window.urgency)
         {
-            return false;
+            self.cut_by(&mut state, due);
         }
-        let is_busy =
-            state.open.bytes > 0 || state.last_upload.is_some_and(|last| now < last + 2 * self.flush);
-        let debt = state.inline_debt_ends.map_or(Duration::ZERO, |end| end - now);
-        // The allowance of one second may be used at once.
-        let debt = debt.as_secs_f64() + bytes as f64 / self.inline_bytes_per_second;
-        if is_busy || bytes > self.inline_max_bytes || debt > 1.0 {
-            return true;
-        }
-        state.inline_debt_ends = Some(now + Duration::try_from_secs_f64(debt).unwrap_or_default());
-        false
+        state.policy.inline_in_flight_bytes += request.bytes;
+        Some(InlineCharge { uploads: Arc::clone(self), bytes: request.bytes })
     }
 
     /// Adds the batches of a request to the open object. The receiver fails if the request must be sent inline.
-    pub(crate) fn add(self: &Arc<Self>, batches: Vec<KeyedBatch>) -> oneshot::Receiver<Placement> {
+    pub(crate) fn add(
+        self: &Arc<Self>,
+        batches: Vec<KeyedBatch>,
+        window: &Mutex<ProduceWindow>,
+    ) -> oneshot::Receiver<Placement> {
         let bytes = batches.iter().map(|(_, batch)| batch.len()).sum::<usize>();
         let (sender, receiver) = oneshot::channel();
+        let now = Instant::now();
         let mut state = self.state();
+        let mut window = window.lock();
         let full = (state.open.bytes + bytes > OBJECT_CAPACITY).then(|| self.cut(&mut state)).flatten();
-        if state.open.requests.is_empty() {
-            let due = state.last_upload.map_or_else(Instant::now, |last| last + self.flush);
-            // A large request after a pause leaves at once. Small ones need the time to add up.
-            let due = if bytes > self.inline_max_bytes { due } else { Instant::now() + self.flush };
-            tokio::spawn(Arc::clone(self).cut_at(due, state.cuts));
-        }
+        let flush = state.open.due.unwrap_or_else(|| state.policy.flush_time(now, bytes));
+        let due = state.policy.urgent_time(now, window.urgency).map_or(flush, |urgent| urgent.min(flush));
+        self.cut_by(&mut state, due);
+        window.last_object = Some(state.cuts);
+        state.policy.is_collecting = true;
         state.open.bytes += bytes;
         state.open.requests.push((batches, sender));
+        drop(window);
         drop(state);
         self.upload(full);
         receiver
+    }
+
+    /// Starts a timer for the open object, unless it has one that is not later.
+    fn cut_by(self: &Arc<Self>, state: &mut State, due: Instant) {
+        if state.open.due.is_none_or(|earlier| due < earlier) {
+            state.open.due = Some(due);
+            self.runtime.spawn(Arc::clone(self).cut_at(due, state.cuts));
+        }
     }
 
     async fn cut_at(self: Arc<Self>, due: Instant, cuts: u64) {
@@ -182,11 +211,12 @@ impl Uploads {
     /// Ends the open object. Returns it with its number, unless its requests are to be sent inline.
     fn cut(&self, state: &mut State) -> Option<(u64, OpenObject)> {
         state.cuts += 1;
-        let object =
-            Some(std::mem::take(&mut state.open)).filter(|object| object.bytes > self.inline_max_bytes)?;
+        state.policy.is_collecting = false;
+        let object = Some(std::mem::take(&mut state.open))
+            .filter(|object| object.bytes > state.policy.inline_max_bytes)?;
         let number = state.block.next()?;
         state.in_use.insert(number, Instant::now());
-        state.last_upload = Some(Instant::now());
+        state.policy.last_upload = Some(Instant::now());
         Some((number, object))
     }
 
@@ -209,7 +239,7 @@ impl Uploads {
 
     fn pause_after(&self, error: &std::io::Error) {
         self.state().paused_until = Some(Instant::now() + PAUSE_AFTER_FAILURE);
-        tracing::warn!(target: LOGGER, %error, "a data object was not written; its batches are sent to the leader");
+        tracing::warn!(target: LOGGER, %error, "a data object was not written; its batches go into the log");
     }
 }
 

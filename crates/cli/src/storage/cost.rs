@@ -25,7 +25,7 @@ pub(crate) struct Cost {
     /// What all producers write, for example 50MB/s.
     #[arg(long, value_name = "BYTES/s", value_parser = bytes_per_second, group = "source")]
     rate: Option<f64>,
-    /// The average size of a Produce request. It matters only at rates of a few requests a second.
+    /// The average size of a Produce request. It matters at a few requests a second, and with a WAL, where it stands for one batch.
     #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "http")]
     request_bytes: u32,
     /// The number of nodes.
@@ -37,6 +37,12 @@ pub(crate) struct Cost {
     /// How long a write of the log takes; `ottla bucket probe --speed` measures it.
     #[arg(long, value_name = "MS", default_value_t = 60, value_parser = clap::value_parser!(u16).range(1..), conflicts_with = "http")]
     put_ms: u16,
+    /// The producers run transactions, or send as fast as their requests in flight allow.
+    #[arg(long, conflicts_with = "http")]
+    waiting_producers: bool,
+    /// The cluster has a WAL. Requests to that store are not included.
+    #[arg(long, conflicts_with = "http")]
+    with_wal: bool,
     /// The HTTP address of a node; repeat it for each node.
     #[arg(long, value_name = "HOST:PORT", group = "source")]
     http: Vec<String>,
@@ -76,7 +82,16 @@ impl Cost {
                 let zones = self.zones.into();
                 let put_seconds = f64::from(self.put_ms) / 1e3;
                 let request_bytes = self.request_bytes.into();
-                Load { bytes_per_second, request_bytes, nodes, zones, put_seconds }.requests()
+                Load {
+                    bytes_per_second,
+                    request_bytes,
+                    nodes,
+                    zones,
+                    put_seconds,
+                    producers_wait: self.waiting_producers,
+                    has_wal: self.with_wal,
+                }
+                .requests()
             }
         };
         let price = |one: &Requests| one.per_second * SECONDS_PER_MONTH / 1e6 * prices[one.class];

@@ -28,6 +28,7 @@ pub(super) fn connect(url: &str, config: &Config, settings: &Settings) -> Result
         nonce: 0,
         heartbeat: Some(io.bucket_heartbeat).filter(|span| !span.is_zero()),
         puts_per_second: io.bucket_puts_per_second,
+        is_put_rate_strict: settings.given("ottla.bucket.puts.per.second").is_some(),
         delete_delay: io.bucket_delete_delay,
         cache_bytes: io.cluster_cache_bytes,
     })

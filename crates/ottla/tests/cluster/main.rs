@@ -7,6 +7,7 @@ mod catching_up;
 mod console;
 mod data_objects;
 mod deleted_users;
+mod flow;
 mod forwarding;
 mod membership;
 mod reading;

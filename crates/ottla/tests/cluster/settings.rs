@@ -18,7 +18,7 @@ const VERSION: &str = "ottla.cluster.settings.version";
 
 /// Why a node with these settings does not start. It must not have written anything.
 fn refusal(cluster: &Cluster, settings: &[(&'static str, &'static str)]) -> String {
-    let other = Cluster { bucket: cluster.bucket.clone(), settings: settings.to_vec() };
+    let other = Cluster { bucket: cluster.bucket.clone(), ..Cluster::new(settings) };
     let seals = || {
         other.bucket.with_objects(|objects| objects.values().filter(|one| one.starts_with(b"OTSEAL")).count())
     };

@@ -30,6 +30,7 @@ pub(crate) const MOMENT: Duration = Duration::from_millis(200);
 pub(crate) struct Cluster {
     pub(crate) bucket: MemoryBucket,
     pub(crate) settings: Vec<(&'static str, &'static str)>,
+    pub(crate) has_wal: bool,
 }
 
 /// Holds back the requests of one node to the bucket.
@@ -37,6 +38,7 @@ pub(crate) struct Cluster {
 pub(crate) struct Gate {
     is_closed: Mutex<bool>,
     opened: Condvar,
+    waiting: AtomicU64,
     /// It holds back only the requests for keys that begin with this.
     pub(crate) prefix: Mutex<&'static str>,
     /// How long each of those requests takes at least.
@@ -53,9 +55,16 @@ impl Gate {
         self.opened.notify_all();
     }
 
+    /// The number of requests that it holds back.
+    pub(crate) fn waiting(&self) -> u64 {
+        self.waiting.load(Relaxed)
+    }
+
     fn pass(&self, key: &str) {
         if key.starts_with(*self.prefix.lock().unwrap()) {
+            self.waiting.fetch_add(1, Relaxed);
             drop(self.opened.wait_while(self.is_closed.lock().unwrap(), |is_closed| *is_closed));
+            self.waiting.fetch_sub(1, Relaxed);
             let delay = *self.delay.lock().unwrap();
             std::thread::sleep(delay);
         }
@@ -79,7 +88,7 @@ impl Drop for Node {
 
 impl Cluster {
     pub(crate) fn new(settings: &[(&'static str, &'static str)]) -> Cluster {
-        Cluster { bucket: MemoryBucket::new(1), settings: settings.to_vec() }
+        Cluster { bucket: MemoryBucket::new(1), settings: settings.to_vec(), has_wal: false }
     }
 
     fn settings(&self) -> Settings {
@@ -92,8 +101,11 @@ impl Cluster {
     }
 
     /// Replays the log, but does not join the cluster.
-    pub(crate) fn start_host(&self, client: Client) -> Result<ClusterHost, host::StartError> {
+    pub(crate) fn start_host(&self, mut client: Client) -> Result<ClusterHost, host::StartError> {
         static NONCE: AtomicU64 = AtomicU64::new(1);
+        if self.has_wal {
+            client.bucket = Arc::new(crate::flow::WithWal(client.bucket));
+        }
         let bucket = BucketOptions::new(client, NONCE.fetch_add(1 << 32, Relaxed));
         let log = Options { segment_size: 1 << 20, recent: 0, ..Options::disk() };
         let snapshots = Snapshots::every(1 << 20);

@@ -3,6 +3,7 @@
 
 use super::epoch::Epoch;
 use crate::blob::{Blob, BlobStore, BlobWriter, Existing};
+use crate::buffer::{Buffer, Pool};
 use crate::medium::not_found;
 use crate::names::{
     manifest_name, manifest_position, run_name, run_number, snapshot_name, snapshot_position,
@@ -22,6 +23,8 @@ const MANIFEST_SUFFIX: &str = ".history";
 const PART_BYTES: usize = 8 << 20;
 /// This many bytes are collected and then uploaded in parallel. A smaller blob needs no multipart upload.
 const BUFFER_BYTES: usize = 4 * PART_BYTES;
+/// A blob that exceeds this size gets the whole buffer at once. Only the pages that it fills take memory.
+const SMALL_BLOB_BYTES: usize = 512 << 10;
 
 #[derive(Clone)]
 pub(crate) struct BucketBlobs {
@@ -84,6 +87,10 @@ impl BucketBlobs {
     }
 }
 
+fn small_buffer() -> Buffer {
+    Pool::with_huge_pages(0, usize::MAX).take(0)
+}
+
 fn run_key(number: u64) -> String {
     format!("{RUN_FOLDER}{number:020}")
 }
@@ -105,7 +112,7 @@ impl BlobStore for BucketBlobs {
             blobs,
             name,
             object: Object { key, size: 0 },
-            buffer: Vec::new(),
+            buffer: small_buffer(),
             upload: None,
         }))
     }
@@ -150,7 +157,7 @@ struct ObjectWriter {
     existing: Option<Object>,
     /// Its size does not count the buffer.
     object: Object,
-    buffer: Vec<u8>,
+    buffer: Buffer,
     upload: Option<Box<dyn Upload>>,
 }
 
@@ -159,13 +166,15 @@ impl ObjectWriter {
         let client = &self.blobs.client;
         let upload =
             self.upload.take().map_or_else(|| client.retry(|bucket| bucket.upload(&self.object.key)), Ok)?;
-        let bytes = Bytes::from(std::mem::take(&mut self.buffer));
-        let parts: Vec<_> =
-            (self.object.size as usize / PART_BYTES..).zip(bytes.chunks(PART_BYTES)).collect();
-        client.in_parallel(&parts, |(number, part)| {
-            client.retry(|_| upload.put_part(*number, &bytes.slice_ref(part)))
+        let first_part = self.object.size as usize / PART_BYTES;
+        self.buffer.lend(|bytes| {
+            let parts: Vec<_> = (first_part..).zip(bytes.chunks(PART_BYTES)).collect();
+            client.in_parallel(&parts, |(number, part)| {
+                client.retry(|_| upload.put_part(*number, &bytes.slice_ref(part)))
+            })
         })?;
-        self.object.size += bytes.len() as u64;
+        self.object.size += self.buffer.len() as u64;
+        self.buffer.resize(0);
         Ok(&**self.upload.insert(upload))
     }
 }
@@ -175,12 +184,15 @@ impl BlobWriter for ObjectWriter {
         if self.existing.is_some() {
             return Ok(());
         }
+        if self.buffer.len() + bytes.len() > SMALL_BLOB_BYTES {
+            self.buffer.reserve(BUFFER_BYTES);
+        }
         while let Some((fitting, rest)) = bytes.split_at_checked(BUFFER_BYTES - self.buffer.len()) {
-            self.buffer.extend_from_slice(fitting);
+            self.buffer.write(fitting);
             self.upload_buffer()?;
             bytes = rest;
         }
-        self.buffer.extend_from_slice(bytes);
+        self.buffer.write(bytes);
         Ok(())
     }
 
@@ -198,13 +210,16 @@ impl BlobWriter for ObjectWriter {
             let upload = self.upload_buffer()?;
             client.retry(|_| upload.complete())?;
         } else {
-            let (key, bytes) = (&self.object.key, Bytes::from(std::mem::take(&mut self.buffer)));
-            client.retry(|bucket| match bucket.create(key, &bytes)? {
-                Creation::Created => Ok(()),
-                Creation::Exists => bucket.get(key, Some(0..1))?.map(drop).ok_or_else(|| not_found(key)),
+            let key = &self.object.key;
+            self.buffer.lend(|bytes| {
+                client.retry(|bucket| match bucket.create(key, bytes)? {
+                    Creation::Created => Ok(()),
+                    Creation::Exists => bucket.get(key, Some(0..1))?.map(drop).ok_or_else(|| not_found(key)),
+                })
             })?;
-            self.object.size = bytes.len() as u64;
+            self.object.size = self.buffer.len() as u64;
         }
+        self.buffer = small_buffer();
         self.blobs.open_object(self.object.clone())
     }
 

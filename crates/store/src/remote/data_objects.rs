@@ -84,6 +84,11 @@ impl DataObjects {
         }
     }
 
+    /// Whether the slots lie in a second store, which bulk should bypass.
+    pub fn has_wal(&self) -> bool {
+        self.client.bucket.has_wal()
+    }
+
     /// Creates an object under a number that was reserved for this node, and returns the address of each batch.
     /// Blocks.
     ///

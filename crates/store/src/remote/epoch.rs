@@ -160,7 +160,7 @@ impl Epoch {
     }
 
     /// The ranges of objects that hold a range of the log, each with its log position.
-    fn locate(&self, range: Range<u64>) -> io::Result<Vec<(u64, Slot, Range<u64>)>> {
+    pub(super) fn locate(&self, range: Range<u64>) -> io::Result<Vec<(u64, Slot, Range<u64>)>> {
         let index = self.index.lock();
         let mut position = range.start;
         let mut pieces = Vec::new();

@@ -3,6 +3,8 @@
 
 use super::DataObjects;
 use super::epoch::{Epoch, WriteError};
+use super::pacing::{Pacing, PacingRule};
+use super::slot_threads::SlotThreads;
 use crate::error::LogFailure;
 use crate::group_store::{
     GroupObserver, GroupSlot, GroupStore, LogProgress, MaintenanceStep, Reservation, SealedGroup,
@@ -12,7 +14,7 @@ use crate::medium::ReadMode;
 use crate::options::BucketOptions;
 use crate::stats::LogStats;
 use bytes::Bytes;
-use ottla_layout::slots::{Lease, MAX_IN_FLIGHT, PutBudget, Slot};
+use ottla_layout::slots::{Lease, MAX_IN_FLIGHT, Slot};
 use ottla_layout::{GROUP_CAP, Geometry, align_up};
 use ottla_sync::Mutex;
 use std::io;
@@ -28,7 +30,8 @@ pub(crate) struct SlotStore {
     pub(crate) epoch: Arc<Epoch>,
     pub(crate) objects: Arc<DataObjects>,
     heartbeat: Option<Duration>,
-    has_threads: bool,
+    /// None in a simulation.
+    threads: Option<SlotThreads>,
     stats: Arc<LogStats>,
     progress: Mutex<Progress>,
     /// A slot cannot be skipped, so it is tried until the log closes (C-05).
@@ -39,7 +42,7 @@ struct Progress {
     next_slot: u64,
     last_submit: Duration,
     lease: Lease,
-    budget: PutBudget,
+    pacing: Pacing,
 }
 
 impl SlotStore {
@@ -49,11 +52,16 @@ impl SlotStore {
         has_threads: bool,
         stats: Arc<LogStats>,
     ) -> SlotStore {
+        let rule = match options.client.bucket.has_wal() {
+            _ if options.is_put_rate_strict => PacingRule::GivenBudget,
+            true => PacingRule::Wal,
+            false => PacingRule::Bucket,
+        };
         let progress = Progress {
             next_slot: epoch.first.position,
             last_submit: Duration::ZERO,
             lease: Lease::default(),
-            budget: PutBudget::new(options.puts_per_second),
+            pacing: Pacing::new(rule, options.puts_per_second),
         };
         SlotStore {
             objects: Arc::new(DataObjects::new(
@@ -63,7 +71,7 @@ impl SlotStore {
             )),
             epoch,
             heartbeat: options.heartbeat,
-            has_threads,
+            threads: has_threads.then(SlotThreads::default),
             stats,
             progress: Mutex::new(progress),
             retries_without_limit: has_threads.into(),
@@ -76,7 +84,12 @@ impl SlotStore {
 
     /// The time until a group that is not full may overlap the groups in flight.
     pub(crate) fn put_delay(&self) -> Duration {
-        self.progress.lock().budget.delay(self.now())
+        self.progress.lock().pacing.delay(self.now())
+    }
+
+    /// See [`crate::LogReader::expedite_writes`].
+    pub(crate) fn expedite(&self) {
+        self.progress.lock().pacing.expedite();
     }
 
     /// The time until an idle leader writes an empty group, which keeps followers from claiming.
@@ -102,22 +115,30 @@ impl SlotStore {
         let position =
             std::mem::replace(&mut progress.next_slot, group.position + align_up(group.buffer.len() as u64));
         progress.last_submit = now;
-        progress.budget.take(now);
+        progress.pacing.begin(now);
         progress.lease.begin(position, now);
         self.epoch.slot(position)
     }
 
-    fn write(&self, slot: Slot, group: SealedGroup, observer: &dyn GroupObserver) {
-        let (begun, bytes) = (self.now(), Bytes::copy_from_slice(group.buffer.as_ref()));
-        while let Err(error) = self.epoch.write(slot, &bytes) {
+    fn create(&self, slot: Slot, bytes: &Bytes) -> Result<(), LogFailure> {
+        while let Err(error) = self.epoch.write(slot, bytes) {
             match error {
                 WriteError::Unavailable(error) if self.retries_without_limit.load(Relaxed) => {
                     tracing::warn!(%error, "the bucket does not accept the log; nothing is acknowledged until it does");
                 }
-                WriteError::Unavailable(error) => return observer.failed(failure(slot, &error)),
-                WriteError::Fatal(failure) => return observer.failed(failure),
+                WriteError::Unavailable(error) => return Err(failure(slot, &error)),
+                WriteError::Fatal(failure) => return Err(failure),
             }
         }
+        Ok(())
+    }
+
+    fn write(&self, slot: Slot, mut group: SealedGroup, observer: &dyn GroupObserver) {
+        let begun = self.now();
+        if let Err(failure) = group.buffer.lend(|bytes| self.create(slot, bytes)) {
+            return observer.failed(failure);
+        }
+        self.progress.lock().pacing.finish(self.now() - begun);
         crate::stalls::report("bucket: write of the log", self.now() - begun);
         self.stats.syncs.record((self.now() - begun).as_nanos() as u64);
         self.progress.lock().lease.finish(slot.position);
@@ -140,7 +161,9 @@ impl GroupStore for Arc<SlotStore> {
 
     fn slot(&self, after: u64, len: usize) -> GroupSlot {
         let position = self.geometry().place_for(after, align_up(len as u64));
-        GroupSlot { position, limit: (GROUP_CAP as u64).min(self.segment_end(position) - position) as usize }
+        let rest = (self.segment_end(position) - position) as usize;
+        // A small remainder of the segment would take one of the places in flight for a whole write.
+        GroupSlot { position, limit: if rest <= GROUP_CAP + GROUP_CAP / 2 { rest } else { GROUP_CAP } }
     }
 
     fn padded_len(&self, len: usize) -> u64 {
@@ -153,12 +176,10 @@ impl GroupStore for Arc<SlotStore> {
 
     fn submit(&self, group: SealedGroup, observer: Arc<dyn GroupObserver>) {
         let slot = self.begin(&group);
-        if !self.has_threads {
-            return self.write(slot, group, &*observer);
-        }
-        let (store, receiver) = (Arc::clone(self), Arc::clone(&observer));
-        let thread = std::thread::Builder::new().name("ottla-slot".to_owned());
-        if let Err(error) = thread.spawn(move || store.write(slot, group, &*receiver)) {
+        let Some(threads) = &self.threads else { return self.write(slot, group, &*observer) };
+        let store = Arc::clone(self);
+        let receiver = Arc::clone(&observer);
+        if let Err(error) = threads.run(move || store.write(slot, group, &*receiver)) {
             observer.failed(failure(slot, &error));
         }
     }

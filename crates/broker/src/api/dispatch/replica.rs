@@ -23,18 +23,15 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) 
                 "the client has changed between a password and a delegation token, and must connect again";
             return Box::pin(std::future::ready(Reply::Close(why.to_owned())));
         };
-        let replacement = (&*request as &dyn Any).downcast_ref().and_then(|request| {
-            produce::upload(
-                &call.ctx,
-                &call.session,
-                &route.uploads,
-                request,
-                (call.version, call.correlation_id),
-            )
+        let produce = (&*request as &dyn Any).downcast_ref();
+        let route = produce.and_then(|request| produce::Route::choose(&call.ctx, &call.session, request));
+        let replacement = produce.zip(route.as_ref()).and_then(|(request, route)| {
+            produce::upload(&call.ctx, &call.session, route, request, (call.version, call.correlation_id))
         });
         let forwarded = upstream.forward(frame, replacement, action == OnReplica::Forwarded);
         return Box::pin(with_wait_timer(async move {
             let reply = count_as_wait(forwarded).await;
+            drop(route);
             finish(&call, reply).await
         }));
     }

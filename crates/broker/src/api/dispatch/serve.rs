@@ -12,13 +12,20 @@ use crate::observe::trace::Stage;
 use crate::quota::QuotaKind;
 use crate::work::{self, Pool};
 use ottla_types::TopicId;
-use ottla_wire::{ErrorCode, Uuid};
+use ottla_wire::{ApiKey, ErrorCode, Uuid};
 use std::any::Any;
+
+/// A producer waits for each of these before it continues its transaction.
+const TRANSACTION_STEPS: [ApiKey; 4] =
+    [ApiKey::ADD_PARTITIONS_TO_TXN, ApiKey::ADD_OFFSETS_TO_TXN, ApiKey::TXN_OFFSET_COMMIT, ApiKey::END_TXN];
 
 /// The answer begins with the first poll, so that overlapping requests keep their order.
 pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call) -> ReplyFuture {
     if let Some(notes) = &call.ctx.notes {
         notes.reach(Stage::Decoded);
+    }
+    if TRANSACTION_STEPS.contains(&call.row.key) {
+        call.ctx.reader.expedite_writes();
     }
     let fault = call.ctx.faults.take(call.row.key, &call.session.client_id);
     if let Some(action) = fault {

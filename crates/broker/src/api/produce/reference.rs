@@ -13,17 +13,17 @@
 
 use super::BatchChecks;
 use super::check::{BatchRefusal, CheckedBatch, RecordSummary, SuspectRecords};
+use super::route::{self, Route};
 use super::schedule::{self, CheckSchedule};
 use crate::context::Context;
 use crate::host::BatchRule;
 use crate::host::stored::summary;
 use crate::peers::forwarding::Replacement;
-use crate::peers::uploads::{KeyedBatch, Placement, Uploads};
+use crate::peers::uploads::{KeyedBatch, Placement};
 use crate::security::authorizer::Resource;
 use crate::session::Session;
 use crate::work::AnswerCharge;
 use bytes::{Buf, BufMut, Bytes};
-use ottla_core::catalog::TopicRef;
 use ottla_types::acl::Operation;
 use ottla_types::{Millis, ObjectAddress, TopicPartition};
 use ottla_wire::batch::{BatchHeader, HEADER_SIZE};
@@ -31,7 +31,6 @@ use ottla_wire::messages::ProduceRequest;
 use ottla_wire::{ErrorCode, Records, frame};
 use std::sync::Arc;
 use std::task::{self, Poll, Waker};
-use tokio::runtime::Handle;
 
 /// The value of `acks` that marks a request by reference. A replica forwards no request of a client with it.
 pub(super) const ACKS: i16 = -2;
@@ -41,29 +40,19 @@ const REFERENCE_BYTES: usize = HEADER_SIZE + 36;
 pub(crate) fn upload(
     ctx: &Arc<Context>,
     session: &Arc<Session>,
-    uploads: &Arc<Uploads>,
+    route: &Route,
     request: &ProduceRequest,
     (version, correlation_id): (i16, i32),
 ) -> Option<Replacement> {
-    let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
-    // Without a response, the replica would not know when the number of the object may be closed.
-    if request.acks == 0 || !uploads.wants(partitions.flat_map(|one| &one.records).map(Records::len).sum()) {
-        return None;
-    }
+    let uploads = route.uploads.clone()?;
     let work = ctx.work.clone();
-    let network = Handle::current();
     let ctx = Arc::clone(ctx);
     let session = Arc::clone(session);
-    let uploads = Arc::clone(uploads);
     let mut request = request.clone();
     let upload = Box::pin(async move {
         let order = schedule::wait_for_earlier(&session).await;
         let (checked, batches) = check_all(&ctx, &session, &request, version).await?;
-        let placement = {
-            // The timer of the object must not wait for the pool of batches.
-            let _runtime = network.enter();
-            uploads.add(batches)
-        };
+        let placement = uploads.add(batches, session.produce_window());
         drop(order);
         let Placement { addresses, object } = placement.await.ok()?;
         let partitions = request.topic_data.iter_mut().flat_map(|topic| &mut topic.partition_data);
@@ -98,10 +87,7 @@ async fn check_all(
     for topic in &request.topic_data {
         let at = checks.topic_ref(topic);
         // This node has no rules for a topic that it does not know yet.
-        let id = match &at {
-            TopicRef::Id(id) => *id,
-            TopicRef::Name(name) => settings.access().topic_id(name)?,
-        };
+        let id = route::topic_id(ctx, &at)?;
         let name = settings.access().topic_name(id)?;
         // The leader decides. This only keeps a client without the right from causing uploads.
         if !rights.is_unlimited() && !rights.probes(Operation::Write, Resource::Topic(&name)) {

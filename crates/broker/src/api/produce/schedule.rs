@@ -8,7 +8,7 @@ use super::BatchChecks;
 use super::check::{BatchRefusal, CheckedBatch};
 use crate::context::Context;
 use crate::host::BatchRule;
-use crate::session::Session;
+use crate::session::{ProduceOrder, Session};
 use crate::work::{self, Pool, WorkClock};
 use ottla_types::Millis;
 use ottla_wire::codec::Compression;
@@ -30,14 +30,14 @@ const MOST_RATIO: usize = 64;
 const DECODER_BYTES: usize = 1 << 10;
 
 /// Waits until the earlier requests of the connection are submitted. Must be called in the first poll of a request.
-pub(super) async fn wait_for_earlier(session: &Session) -> MutexGuard<'_, ()> {
+pub(super) async fn wait_for_earlier(session: &Session) -> MutexGuard<'_, ProduceOrder> {
     match session.produce_order().try_lock() {
         Ok(guard) => guard,
         Err(_) => Box::pin(wait_in_pool(session)).await,
     }
 }
 
-async fn wait_in_pool(session: &Session) -> MutexGuard<'_, ()> {
+async fn wait_in_pool(session: &Session) -> MutexGuard<'_, ProduceOrder> {
     // The first poll takes the place in the queue, whatever the task's budget of polls.
     let mut lock = pin!(unconstrained(session.produce_order().lock()));
     if let Poll::Ready(guard) = poll_fn(|cx| Poll::Ready(lock.as_mut().poll(cx))).await {

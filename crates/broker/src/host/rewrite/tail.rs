@@ -10,7 +10,7 @@ use super::pace::Steps;
 use crate::host::stored::{marker_bytes, read_objects};
 use bytes::Bytes;
 use ottla_core::partitions::{Install, TailRange};
-use ottla_store::{BatchHead, LogReader, PartCutter, ReadMode};
+use ottla_store::{BatchHead, JobMemory, LogReader, PartCutter, ReadMode};
 use ottla_types::LogPosition;
 use ottla_types::record::{BatchPlace, StoredBatch};
 
@@ -23,7 +23,7 @@ type RangedBatch<'a> = (usize, &'a StoredBatch);
 /// Batches in the order of the run.
 #[derive(Default)]
 struct Window {
-    memory: Vec<u8>,
+    memory: JobMemory,
     /// Where each batch ends in the memory.
     ends: Vec<usize>,
 }
@@ -143,8 +143,8 @@ impl Window {
         if self.memory.len() < at {
             // The old buffer is dropped first, and the new one is no larger than needed: both at once would take too
             // much memory.
-            self.memory = Vec::new();
-            self.memory = vec![0; at];
+            self.memory = JobMemory::default();
+            self.memory = JobMemory::new(at);
         }
         places.sort_unstable_by_key(|place| place.position);
         let segment = |place: &Place| reader.segment_of(LogPosition(place.position));

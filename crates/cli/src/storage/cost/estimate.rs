@@ -10,6 +10,14 @@ const INLINE_BYTES_PER_SECOND: f64 = 4.0 * MIB;
 const OBJECTS_PER_SECOND: f64 = 4.0;
 /// `ottla.bucket.puts.per.second`.
 const GROUPS_PER_SECOND: f64 = 10.0;
+/// How many slots begin during one PUT while producers wait for them.
+const OVERLAPPING_GROUPS: f64 = 6.0;
+/// The most objects of a node that are not full, while producers wait for them.
+const URGENT_OBJECTS_PER_SECOND: f64 = 50.0;
+/// What a node has in flight to the log for waiting producers.
+const INLINE_IN_FLIGHT_BYTES: f64 = 8.0 * MIB;
+/// A WAL takes batches of up to this size at any rate.
+const LARGE_BATCH_BYTES: f64 = 32.0 * 1024.0;
 const GROUP_BYTES: f64 = 4.0 * MIB;
 /// The size of a full data object, and of a part of a run's upload.
 const OBJECT_BYTES: f64 = 8.0 * MIB;
@@ -30,20 +38,41 @@ pub(super) struct Load {
     pub(super) nodes: f64,
     pub(super) zones: f64,
     pub(super) put_seconds: f64,
+    pub(super) producers_wait: bool,
+    pub(super) has_wal: bool,
 }
 
 impl Load {
+    /// The bytes a second that a node writes to data objects, if it writes any.
+    fn uploaded_by_node(&self) -> f64 {
+        let share = self.bytes_per_second / self.nodes;
+        if self.producers_wait && !self.has_wal {
+            return (share - INLINE_IN_FLIGHT_BYTES / self.put_seconds).max(0.0);
+        }
+        let is_bulk =
+            share > INLINE_BYTES_PER_SECOND && (!self.has_wal || self.request_bytes > LARGE_BATCH_BYTES);
+        if is_bulk { share } else { 0.0 }
+    }
+
     pub(super) fn requests(&self) -> Vec<Requests> {
-        let Load { bytes_per_second, request_bytes, nodes, zones, put_seconds } = *self;
+        let Load { bytes_per_second, request_bytes, nodes, zones, put_seconds, producers_wait, has_wal } =
+            *self;
         let replicas = nodes - 1.0;
-        let share = bytes_per_second / nodes;
-        let uploaders = if share > INLINE_BYTES_PER_SECOND { replicas } else { 0.0 };
-        let objects = uploaders * OBJECTS_PER_SECOND.max(share / OBJECT_BYTES);
-        // A group leaves when none is in flight, or within the budget, or when it is full.
-        let most = GROUPS_PER_SECOND.max(1.0 / put_seconds).max(share * (nodes - uploaders) / GROUP_BYTES);
+        let uploaded = self.uploaded_by_node();
+        let uploaders = if uploaded > 0.0 { replicas + f64::from(has_wal) } else { 0.0 };
+        let flushes = if producers_wait {
+            URGENT_OBJECTS_PER_SECOND.min(uploaded / request_bytes)
+        } else {
+            OBJECTS_PER_SECOND
+        };
+        let objects = uploaders * flushes.max(uploaded / OBJECT_BYTES);
+        // A group leaves when none is in flight, or within the budget, or for a waiting producer, or when it is full.
+        let in_flight = if producers_wait { OVERLAPPING_GROUPS } else { 1.0 };
+        let full_groups = (bytes_per_second - uploaders * uploaded) / GROUP_BYTES;
+        let most = GROUPS_PER_SECOND.max(in_flight / put_seconds).max(full_groups);
         // A group with data needs a request.
-        let with_data = most.min(bytes_per_second / request_bytes);
-        let groups = with_data + heartbeats(with_data);
+        let with_data = if has_wal { 0.0 } else { most.min(bytes_per_second / request_bytes) };
+        let groups = if has_wal { 0.0 } else { with_data + heartbeats(with_data) };
         let jobs = bytes_per_second / JOB_BYTES;
         let runs_per_job = replicas.clamp(1.0, JOB_BYTES / BUFFER_BYTES);
         let rows = [
@@ -82,15 +111,42 @@ fn heartbeats(writes_per_second: f64) -> f64 {
 mod tests {
     use super::*;
 
-    fn rate_of(purpose: &str, megabytes: f64, nodes: f64) -> f64 {
-        let load = Load {
+    fn load(megabytes: f64, nodes: f64) -> Load {
+        Load {
             bytes_per_second: megabytes * 1e6,
             request_bytes: 100.0,
             nodes,
             zones: 1.0,
             put_seconds: 0.2,
-        };
+            producers_wait: false,
+            has_wal: false,
+        }
+    }
+
+    fn rate(purpose: &str, load: &Load) -> f64 {
         load.requests().iter().filter(|one| one.purpose == purpose).map(|one| one.per_second).sum()
+    }
+
+    fn rate_of(purpose: &str, megabytes: f64, nodes: f64) -> f64 {
+        rate(purpose, &load(megabytes, nodes))
+    }
+
+    #[test]
+    fn with_a_wal_slots_cost_nothing_and_every_node_uploads_large_batches() {
+        assert!(Load { has_wal: true, ..load(0.0, 3.0) }.requests().is_empty());
+        for (request_bytes, objects) in [(16_384.0, 0.0), (1e6, 12.0)] {
+            let load = Load { has_wal: true, request_bytes, ..load(50.0, 3.0) };
+            assert_eq!(
+                ["log", "log, read by replicas", "data objects"].map(|purpose| rate(purpose, &load)),
+                [0.0, 0.0, objects]
+            );
+        }
+    }
+
+    #[test]
+    fn waiting_producers_cost_overlapping_slots_instead_of_objects() {
+        let load = Load { producers_wait: true, ..load(50.0, 3.0) };
+        assert_eq!(["log", "data objects"].map(|purpose| rate(purpose, &load).round()), [30.0, 0.0]);
     }
 
     #[test]

@@ -1,0 +1,155 @@
+//! The way of a Produce on a node of a cluster: into the log, or into a data object (decision 56).
+//!
+//! A leader with a WAL writes data objects too. The uploads of a connection overlap, and its requests are still
+//! submitted in their order (C-22):
+//!
+//! ```text
+//!   with the connection's lock:   check ──▶ add to the open object ──▶ take the last place in the queue
+//!   without it:                   wait for the object ──▶ wait until the request before is submitted ──▶ submit
+//! ```
+
+use crate::api::AnswerError;
+use crate::context::{Context, Role};
+use crate::peers::upload_policy::RequestShape;
+use crate::peers::uploads::{InlineCharge, KeyedBatch, ObjectInUse, Placement, Uploads};
+use crate::peers::window::{ProduceInFlight, Urgency};
+use crate::session::{ProduceOrder, Session};
+use crate::work::{self, Pool};
+use bytes::Bytes;
+use ottla_core::catalog::TopicRef;
+use ottla_core::partitions::ProduceBatch;
+use ottla_types::{TopicId, TopicPartition};
+use ottla_wire::Records;
+use ottla_wire::messages::ProduceRequest;
+use std::sync::Arc;
+use tokio::sync::oneshot::error::TryRecvError;
+use tokio::sync::{MutexGuard, oneshot};
+
+/// Where the batches of a request go. Hold it until the request is answered.
+pub(crate) struct Route {
+    /// Where to add the batches, if they go into an object.
+    pub(super) uploads: Option<Arc<Uploads>>,
+    /// The client can do nothing more before the response.
+    client_waits: bool,
+    has_response: bool,
+    _in_flight: ProduceInFlight,
+    _inline: Option<InlineCharge>,
+    /// On the leader: the object that the batches are in.
+    object: Option<Arc<ObjectInUse>>,
+}
+
+/// Keeps the later requests of the connection from being submitted.
+pub(super) enum Precedence<'a> {
+    Lock(MutexGuard<'a, ProduceOrder>),
+    Queue(oneshot::Sender<()>),
+}
+
+impl Precedence<'_> {
+    /// Call this when the request is submitted.
+    pub(super) fn release(self) {
+        match self {
+            Precedence::Lock(order) => drop(order),
+            // The receiver is gone only if the connection is.
+            Precedence::Queue(submitted) => submitted.send(()).unwrap_or_default(),
+        }
+    }
+}
+
+impl Route {
+    /// Call this when the request arrives. None without a cluster.
+    pub(crate) fn choose(ctx: &Context, session: &Session, request: &ProduceRequest) -> Option<Route> {
+        let uploads = match &ctx.role {
+            Role::Single => return None,
+            // Without a response, the replica would not know when the number of the object may be closed.
+            Role::Replica(route) => Some(&route.uploads).filter(|_| request.acks != 0),
+            // For the other forwarded requests, their replica has decided.
+            Role::Leader(uploads) => {
+                uploads.as_ref().filter(|_| session.replica_id().is_none() || request.acks == 0)
+            }
+        };
+        let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
+        let sizes = partitions.flat_map(|one| &one.records).map(Records::len);
+        let shape = RequestShape {
+            bytes: sizes.clone().sum(),
+            largest_batch_bytes: sizes.max().unwrap_or(0),
+            is_transactional: request.transactional_id.is_some(),
+        };
+        let window = session.produce_window();
+        let in_flight = ProduceInFlight::begin(window, shape.bytes, ctx.limits.max_pipelined);
+        let inline = uploads.and_then(|uploads| uploads.admit_inline(shape, window));
+        Some(Route {
+            uploads: uploads.filter(|_| inline.is_none()).cloned(),
+            client_waits: shape.is_transactional || in_flight.urgency != Urgency::None,
+            has_response: request.acks != 0,
+            _in_flight: in_flight,
+            _inline: inline,
+            object: None,
+        })
+    }
+
+    /// On the leader: moves the checked batches into their object, if they have one, and waits until they may be
+    /// submitted. If the upload fails, they stay as they are.
+    pub(super) async fn prepare<'a>(
+        &mut self,
+        ctx: &Context,
+        session: &Session,
+        mut order: MutexGuard<'a, ProduceOrder>,
+        batches: &mut [ProduceBatch],
+    ) -> Result<Precedence<'a>, AnswerError> {
+        let upload = self
+            .uploads
+            .as_ref()
+            .and_then(|uploads| Some(uploads.add(keyed(ctx, batches)?, session.produce_window())));
+        match order.last_queued.as_mut().map(oneshot::Receiver::try_recv) {
+            Some(Ok(())) => order.last_queued = None,
+            Some(Err(TryRecvError::Closed)) => return Err(AnswerError::ClientLeft),
+            Some(Err(TryRecvError::Empty)) | None => {}
+        }
+        if upload.is_none() && order.last_queued.is_none() {
+            if self.client_waits {
+                ctx.reader.expedite_writes();
+            }
+            return Ok(Precedence::Lock(order));
+        }
+        let (submitted, last) = oneshot::channel();
+        let earlier = order.last_queued.replace(last);
+        drop(order);
+        // The connection polls a request again only when all earlier ones are answered.
+        work::move_to(Pool::Batches).await;
+        let placement = if let Some(upload) = upload { upload.await.ok() } else { None };
+        if let Some(earlier) = earlier {
+            // No request follows one that was dropped.
+            earlier.await.map_err(|_| AnswerError::ClientLeft)?;
+        }
+        // The client may have sent these batches and later ones again on another connection.
+        if self.has_response && session.is_closed() {
+            return Err(AnswerError::ClientLeft);
+        }
+        if let Some(Placement { addresses, object }) = placement.filter(|one| one.object.is_open()) {
+            for (batch, address) in batches.iter_mut().zip(addresses) {
+                batch.address = Some(address);
+                batch.payload = Bytes::new();
+            }
+            self.object = Some(object);
+        }
+        Ok(Precedence::Queue(submitted))
+    }
+}
+
+/// None if the batches must go into the log.
+fn keyed(ctx: &Context, batches: &[ProduceBatch]) -> Option<Vec<KeyedBatch>> {
+    let keyed = |batch: &ProduceBatch| {
+        let key = TopicPartition { topic: topic_id(ctx, &batch.topic)?, partition: batch.partition };
+        (!batch.stamped).then(|| (key, batch.payload.clone()))
+    };
+    // The codec of a topic may have made the batches larger.
+    let bytes: usize = batches.iter().map(|batch| batch.payload.len()).sum();
+    (1..=ottla_store::OBJECT_CAPACITY).contains(&bytes).then(|| batches.iter().map(keyed).collect())?
+}
+
+pub(super) fn topic_id(ctx: &Context, topic: &TopicRef) -> Option<TopicId> {
+    match topic {
+        TopicRef::Id(id) => Some(*id),
+        TopicRef::Name(name) => ctx.host.settings().access().topic_id(name),
+    }
+}
