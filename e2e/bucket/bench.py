@@ -25,6 +25,7 @@ import threading
 import time
 
 from confluent_kafka import Consumer, Producer, TopicPartition
+from delay_proxy import with_delay_proxy
 from harness import HERE, Node, World, free_port, leader_of, start_cluster, wait_until
 from stock_producers import WINDOW, Java, Librdkafka, bare_put_seconds, seconds_for_each_partition
 
@@ -366,10 +367,13 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as folder, World("versitygw", pathlib.Path(folder)) as world:
         world.proxy.delay = delay_ms / 1000
         parts = {"speed": speed, "single_node": single_node, "takeovers": lambda world: takeovers(world, count)}
-        parts |= {part.__name__: part for part in [reference, lag, cpu, cost, traffic, transactions, java, librdkafka, tuned, many_partitions]}
+        parts |= {part.__name__: part for part in [reference, lag, cpu, cost, traffic, transactions]}
+        stock_parts = {part.__name__: part for part in [java, librdkafka, tuned, many_partitions]}
+        parts |= stock_parts
+        light_world = with_delay_proxy(world)
         for name in sys.argv[3:] or parts:
             try:
-                parts[name](world)
+                parts[name](light_world if name in stock_parts else world)
             except Exception:
                 print(*(log.read_text()[-3000:] for log in world.folder.glob("*.log")), sep="\n")
                 raise

@@ -4,7 +4,7 @@ use crate::log_core::LogCore;
 use crate::medium::ReadMode;
 use crate::read_ahead::{LOG_KEY, ReadSource, ReadTarget};
 use crate::recent::MemoryReservation;
-use crate::remote::DataObjects;
+use crate::remote::{DataObjects, WriteWaiter};
 use crate::runs::Runs;
 use crate::stats::LogStats;
 use bytes::{Bytes, BytesMut};
@@ -130,11 +130,11 @@ impl LogReader {
         self.core.slot_store().is_some_and(|store| store.epoch.is_deposed())
     }
 
-    /// Call this before a command whose client can send no more until it is durable. On a bucket, its records then do
+    /// Call this with a command whose client can send no more until it is durable. On a bucket, its records then do
     /// not wait for the budget of PUTs.
-    pub fn expedite_writes(&self) {
-        if let Some(store) = self.core.slot_store() {
-            store.expedite();
+    pub fn expedite_writes(&self, waiter: WriteWaiter) {
+        if self.core.slot_store().is_some_and(|store| store.expedite(waiter)) {
+            self.core.wake_writer(&self.core.lock());
         }
     }
 

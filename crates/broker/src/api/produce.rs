@@ -176,11 +176,13 @@ async fn respond(
         Some(route) => route.prepare(ctx, session, order, &mut batches).await?,
         None => Precedence::Lock(order),
     });
+    let mut waiter = route.as_ref().and_then(|route| route.waiter);
     let mut submit = pin!(checks.submit(ctx, session, batches));
     let submitted = poll_fn(|cx| {
         // The first poll submits the command.
         let polled = submit.as_mut().poll(cx);
         precedence.take().into_iter().for_each(Precedence::release);
+        waiter.take().into_iter().for_each(|waiter| ctx.reader.expedite_writes(waiter));
         polled
     });
     let SubmitOutcome { results, of_request, mute } = submitted.await?;

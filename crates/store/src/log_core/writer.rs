@@ -86,7 +86,8 @@ impl LogCore {
             _ if state.stop || !state.closed.is_empty() => return None,
             (true, false) => store.put_delay(),
             (false, true) => store.heartbeat_delay()?,
-            (true, true) | (false, false) => return None,
+            (true, true) => return store.gathering_delay(),
+            (false, false) => return None,
         };
         if delay.is_zero() && is_idle {
             state.open_at(self.store.slot(state.next, GROUP_HEADER), &self.pool);

@@ -1,5 +1,4 @@
-//! Decides when a group that is not full may overlap the slots in flight (decision 56). A full group, and a group that
-//! overlaps none, begin at once.
+//! Decides when a group that is not full may overlap the slots in flight (decision 56).
 //!
 //! Slots that begin together also end together, and the next group would then wait for a whole write. So overlapping
 //! slots are spread evenly over the duration of a write.
@@ -44,15 +43,17 @@ impl Pacing {
 
     /// The time until the next group may begin.
     pub(super) fn delay(&self, now: Duration) -> Duration {
-        let spacing = |overlap: u32| {
-            (self.last_begin + self.write_time.unwrap_or_default() / overlap).saturating_sub(now)
-        };
+        let spacing = |overlap: u32| (self.last_begin + self.write_time() / overlap).saturating_sub(now);
         match self.rule {
             PacingRule::GivenBudget => self.budget.delay(now),
             PacingRule::Bucket if self.expedited_groups > 0 => spacing(BUCKET_OVERLAP),
             PacingRule::Bucket => spacing(BUCKET_OVERLAP).max(self.budget.delay(now)),
             PacingRule::Wal => spacing(WAL_OVERLAP),
         }
+    }
+
+    pub(super) fn write_time(&self) -> Duration {
+        self.write_time.unwrap_or_default()
     }
 
     /// Covers two groups, because the open one may begin before the client's records are appended.

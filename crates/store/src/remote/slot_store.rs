@@ -3,6 +3,7 @@
 
 use super::DataObjects;
 use super::epoch::{Epoch, WriteError};
+use super::gathering::{Gathering, WriteWaiter};
 use super::pacing::{Pacing, PacingRule};
 use super::slot_threads::SlotThreads;
 use crate::error::LogFailure;
@@ -20,7 +21,7 @@ use ottla_sync::Mutex;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// New data is refused while a slot has been in flight for this long, or while this many bytes wait for a slot.
 const MAX_STALL: Duration = Duration::from_secs(10);
@@ -30,6 +31,7 @@ pub(crate) struct SlotStore {
     pub(crate) epoch: Arc<Epoch>,
     pub(crate) objects: Arc<DataObjects>,
     heartbeat: Option<Duration>,
+    rule: PacingRule,
     /// None in a simulation.
     threads: Option<SlotThreads>,
     stats: Arc<LogStats>,
@@ -43,6 +45,7 @@ struct Progress {
     last_submit: Duration,
     lease: Lease,
     pacing: Pacing,
+    gathering: Gathering,
 }
 
 impl SlotStore {
@@ -62,6 +65,7 @@ impl SlotStore {
             last_submit: Duration::ZERO,
             lease: Lease::default(),
             pacing: Pacing::new(rule, options.puts_per_second),
+            gathering: Gathering::default(),
         };
         SlotStore {
             objects: Arc::new(DataObjects::new(
@@ -71,6 +75,7 @@ impl SlotStore {
             )),
             epoch,
             heartbeat: options.heartbeat,
+            rule,
             threads: has_threads.then(SlotThreads::default),
             stats,
             progress: Mutex::new(progress),
@@ -84,12 +89,25 @@ impl SlotStore {
 
     /// The time until a group that is not full may overlap the groups in flight.
     pub(crate) fn put_delay(&self) -> Duration {
-        self.progress.lock().pacing.delay(self.now())
+        let gathering = self.gathering_delay().unwrap_or_default();
+        self.progress.lock().pacing.delay(self.now()).max(gathering)
     }
 
-    /// See [`crate::LogReader::expedite_writes`].
-    pub(crate) fn expedite(&self) {
-        self.progress.lock().pacing.expedite();
+    /// How long a group that is not full waits for requests that are about to arrive, even if none is in flight.
+    pub(crate) fn gathering_delay(&self) -> Option<Duration> {
+        let Progress { pacing, gathering, .. } = &mut *self.progress.lock();
+        Some(gathering.delay(Instant::now(), pacing.write_time())).filter(|delay| !delay.is_zero())
+    }
+
+    /// See [`crate::LogReader::expedite_writes`]. False if it changes nothing.
+    pub(crate) fn expedite(&self, waiter: WriteWaiter) -> bool {
+        if self.rule != PacingRule::Bucket {
+            return false;
+        }
+        let mut progress = self.progress.lock();
+        progress.pacing.expedite();
+        progress.gathering.note(waiter);
+        true
     }
 
     /// The time until an idle leader writes an empty group, which keeps followers from claiming.
@@ -116,6 +134,7 @@ impl SlotStore {
             std::mem::replace(&mut progress.next_slot, group.position + align_up(group.buffer.len() as u64));
         progress.last_submit = now;
         progress.pacing.begin(now);
+        progress.gathering.begin(position, Instant::now());
         progress.lease.begin(position, now);
         self.epoch.slot(position)
     }
@@ -139,6 +158,7 @@ impl SlotStore {
             return observer.failed(failure);
         }
         self.progress.lock().pacing.finish(self.now() - begun);
+        self.progress.lock().gathering.finish(slot.position, Instant::now());
         crate::stalls::report("bucket: write of the log", self.now() - begun);
         self.stats.syncs.record((self.now() - begun).as_nanos() as u64);
         self.progress.lock().lease.finish(slot.position);

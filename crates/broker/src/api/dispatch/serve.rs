@@ -11,6 +11,7 @@ use crate::observe::metrics::with_wait_timer;
 use crate::observe::trace::Stage;
 use crate::quota::QuotaKind;
 use crate::work::{self, Pool};
+use ottla_store::WriteWaiter;
 use ottla_types::TopicId;
 use ottla_wire::{ApiKey, ErrorCode, Uuid};
 use std::any::Any;
@@ -25,7 +26,7 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call) -> ReplyFuture
         notes.reach(Stage::Decoded);
     }
     if TRANSACTION_STEPS.contains(&call.row.key) {
-        call.ctx.reader.expedite_writes();
+        call.ctx.reader.expedite_writes(WriteWaiter::Single);
     }
     let fault = call.ctx.faults.take(call.row.key, &call.session.client_id);
     if let Some(action) = fault {

@@ -18,6 +18,7 @@ use crate::work::{self, Pool};
 use bytes::Bytes;
 use ottla_core::catalog::TopicRef;
 use ottla_core::partitions::ProduceBatch;
+use ottla_store::WriteWaiter;
 use ottla_types::{TopicId, TopicPartition};
 use ottla_wire::Records;
 use ottla_wire::messages::ProduceRequest;
@@ -25,12 +26,15 @@ use std::sync::Arc;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{MutexGuard, oneshot};
 
+/// A larger request does not wait for the rest of its window, which takes long to arrive.
+const MAX_GATHERED_BYTES: usize = 256 << 10;
+
 /// Where the batches of a request go. Hold it until the request is answered.
 pub(crate) struct Route {
     /// Where to add the batches, if they go into an object.
     pub(super) uploads: Option<Arc<Uploads>>,
-    /// The client can do nothing more before the response.
-    client_waits: bool,
+    /// None if the client continues to send before the response.
+    pub(super) waiter: Option<WriteWaiter>,
     has_response: bool,
     _in_flight: ProduceInFlight,
     _inline: Option<InlineCharge>,
@@ -77,9 +81,15 @@ impl Route {
         let window = session.produce_window();
         let in_flight = ProduceInFlight::begin(window, shape.bytes, ctx.limits.max_pipelined);
         let inline = uploads.and_then(|uploads| uploads.admit_inline(shape, window));
+        let waiter = match in_flight.urgency {
+            _ if shape.is_transactional => Some(WriteWaiter::Single),
+            Urgency::None => None,
+            _ if shape.bytes > MAX_GATHERED_BYTES => Some(WriteWaiter::Single),
+            Urgency::Limited | Urgency::Blocked => Some(WriteWaiter::Pipelined),
+        };
         Some(Route {
             uploads: uploads.filter(|_| inline.is_none()).cloned(),
-            client_waits: shape.is_transactional || in_flight.urgency != Urgency::None,
+            waiter,
             has_response: request.acks != 0,
             _in_flight: in_flight,
             _inline: inline,
@@ -106,9 +116,6 @@ impl Route {
             Some(Err(TryRecvError::Empty)) | None => {}
         }
         if upload.is_none() && order.last_queued.is_none() {
-            if self.client_waits {
-                ctx.reader.expedite_writes();
-            }
             return Ok(Precedence::Lock(order));
         }
         let (submitted, last) = oneshot::channel();
