@@ -3,6 +3,7 @@
 use crate::LogFailure;
 use crate::medium::Medium;
 use ottla_bucket::Client;
+use ottla_layout::slots::Timing;
 use ottla_types::LogPosition;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +42,7 @@ pub struct BucketOptions {
     pub heartbeat: Option<Duration>,
     /// The rate of groups that overlap others although they are not full.
     pub puts_per_second: u32,
-    /// That rate also holds for groups that a client waits for, and for a WAL.
+    /// That rate also holds for groups that a client waits for, and for a database.
     pub is_put_rate_strict: bool,
     /// How long an object remains after it was released.
     pub delete_delay: Duration,
@@ -52,6 +53,11 @@ pub struct BucketOptions {
 impl BucketOptions {
     /// The log in a bucket is deleted in units of this size. A batch may have half of it.
     pub const SEGMENT_SIZE: u64 = 32 << 20;
+
+    /// The times of leases and takeovers.
+    pub fn timing(&self) -> Timing {
+        if self.client.bucket.has_database() { Timing::DATABASE } else { Timing::BUCKET }
+    }
 
     /// Options for tests: no heartbeat, and no delay of deletions.
     pub fn new(client: Client, nonce: u64) -> BucketOptions {

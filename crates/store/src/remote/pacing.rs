@@ -8,8 +8,8 @@ use std::time::Duration;
 
 /// How many slots begin during one write, at most. A group then waits for at most this fraction of a write.
 const BUCKET_OVERLAP: u32 = 6;
-/// A WAL is limited by CPU time, not by its latency, so it gets fewer and larger slots.
-const WAL_OVERLAP: u32 = 3;
+/// A database is limited by CPU time, not by its latency, so it gets fewer and larger slots.
+const DATABASE_OVERLAP: u32 = 3;
 /// A longer write is a stall, and says nothing about the next one.
 const LONGEST_WRITE: Duration = Duration::from_millis(500);
 
@@ -20,8 +20,8 @@ pub(super) enum PacingRule {
     GivenBudget,
     /// The budget holds unless a client waits for the group and can send no more.
     Bucket,
-    /// Slots cost no requests to the bucket, so there is no budget.
-    Wal,
+    /// Slots cost no money, so there is no budget.
+    Database,
 }
 
 #[derive(Debug)]
@@ -48,7 +48,7 @@ impl Pacing {
             PacingRule::GivenBudget => self.budget.delay(now),
             PacingRule::Bucket if self.expedited_groups > 0 => spacing(BUCKET_OVERLAP),
             PacingRule::Bucket => spacing(BUCKET_OVERLAP).max(self.budget.delay(now)),
-            PacingRule::Wal => spacing(WAL_OVERLAP),
+            PacingRule::Database => spacing(DATABASE_OVERLAP),
         }
     }
 
@@ -120,8 +120,8 @@ mod tests {
     }
 
     #[test]
-    fn a_wal_has_no_budget_and_a_stall_hardly_delays_later_groups() {
-        let mut pacing = exhausted(PacingRule::Wal, Duration::from_micros(960));
+    fn a_database_has_no_budget_and_a_stall_hardly_delays_later_groups() {
+        let mut pacing = exhausted(PacingRule::Database, Duration::from_micros(960));
         assert_eq!(pacing.delay(Duration::ZERO), Duration::from_micros(320));
         pacing.finish(5000 * MS);
         assert_eq!(pacing.delay(Duration::ZERO), Duration::from_micros(360));

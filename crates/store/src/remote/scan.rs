@@ -1,15 +1,17 @@
-//! Reads many ranges of the log for a job: from the recent groups, or with one request for each range of a slot. The job
+//! Reads many ranges of the log for a job: from the recent groups, or from their slots. The job
 //! gets the bytes of the responses without a copy.
 
 use super::epoch::Epoch;
 use crate::recent::RecentGroups;
-use ottla_bucket::Client;
+use ottla_bucket::ObjectRead;
 use ottla_types::LogPosition;
 use std::io;
 use std::ops::Range;
 
 /// The requests of one round run in parallel. A round ends when it has this many bytes.
-const ROUND_BYTES: u64 = 32 << 20;
+const ROUND_BYTES: usize = 32 << 20;
+/// A database answers a round with one statement.
+const DATABASE_ROUND_BYTES: usize = 4 << 20;
 /// A bucket takes as long for a small slot as for a large one, and a leader may write more than 100 a second.
 const BUCKET_PARALLELISM: usize = 256;
 
@@ -29,30 +31,32 @@ impl Epoch {
             pieces.extend(self.locate(range.start.0..range.end.0)?);
         }
         let mut client = self.client.clone();
-        if client.parallelism > 1 && !client.bucket.has_wal() {
-            client = Client { parallelism: BUCKET_PARALLELISM, ..client };
+        if client.parallelism > 1 {
+            client.parallelism = BUCKET_PARALLELISM;
         }
+        let round_bytes = if client.bucket.has_database() { DATABASE_ROUND_BYTES } else { ROUND_BYTES };
         let mut bytes = 0;
-        let rounds = pieces.split_inclusive(|(_, _, range)| {
-            bytes += range.end - range.start;
-            let is_full = bytes >= ROUND_BYTES;
+        let rounds = pieces.split_inclusive(|(_, read)| {
+            bytes += len_of(read);
+            let is_full = bytes >= round_bytes;
             bytes = if is_full { 0 } else { bytes };
             is_full
         });
         for round in rounds {
-            let kept: Vec<_> = round
-                .iter()
-                .map(|(position, _, range)| recent.get(*position, (range.end - range.start) as usize))
-                .collect();
-            let missing: Vec<_> =
-                round.iter().zip(&kept).filter(|(_, kept)| kept.is_none()).map(|(piece, _)| piece).collect();
-            let fetched = client
-                .in_parallel(&missing, |(_, slot, range)| client.read(&slot.key(), Some(range.clone())))?;
-            let mut fetched = fetched.into_iter();
-            for ((position, ..), kept) in round.iter().zip(kept) {
+            let kept: Vec<_> =
+                round.iter().map(|(position, read)| recent.get(*position, len_of(read))).collect();
+            let missing = round.iter().zip(&kept).filter(|(_, kept)| kept.is_none());
+            let missing: Vec<_> = missing.map(|((_, read), _)| read.clone()).collect();
+            let mut fetched =
+                if missing.is_empty() { Vec::new() } else { client.read_all(&missing)? }.into_iter();
+            for ((position, _), kept) in round.iter().zip(kept) {
                 show(LogPosition(*position), &kept.or_else(|| fetched.next()).unwrap_or_default())?;
             }
         }
         Ok(())
     }
+}
+
+fn len_of(read: &ObjectRead) -> usize {
+    read.range.as_ref().map_or(0, |range| (range.end - range.start) as usize)
 }

@@ -55,17 +55,17 @@ impl SlotStore {
         has_threads: bool,
         stats: Arc<LogStats>,
     ) -> SlotStore {
-        let rule = match options.client.bucket.has_wal() {
+        let rule = match options.client.bucket.has_database() {
             _ if options.is_put_rate_strict => PacingRule::GivenBudget,
-            true => PacingRule::Wal,
+            true => PacingRule::Database,
             false => PacingRule::Bucket,
         };
         let progress = Progress {
             next_slot: epoch.first.position,
             last_submit: Duration::ZERO,
-            lease: Lease::default(),
             pacing: Pacing::new(rule, options.puts_per_second),
             gathering: Gathering::default(),
+            lease: Lease::new(options.timing()),
         };
         SlotStore {
             objects: Arc::new(DataObjects::new(
@@ -74,9 +74,9 @@ impl SlotStore {
                 options.cache_bytes,
             )),
             epoch,
-            heartbeat: options.heartbeat,
             rule,
             threads: has_threads.then(SlotThreads::default),
+            heartbeat: options.heartbeat.map(|pause| pause.min(options.timing().max_heartbeat)),
             stats,
             progress: Mutex::new(progress),
             retries_without_limit: has_threads.into(),
