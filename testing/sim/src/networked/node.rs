@@ -191,9 +191,6 @@ impl Node {
             let new = uploaded(&node).saturating_sub(counted);
             counted += new;
             self.world.figures.uploaded.fetch_add(new, Relaxed);
-            if node.host().replica().is_none() {
-                self.world.figures.uploaded_by_leaders.fetch_add(new, Relaxed);
-            }
             let DrivenNode::Replica(next) = node else { return Ok(node) };
             replica = next;
             if replica.is_stopped() || !self.bucket.is_connected() {
@@ -211,7 +208,10 @@ impl Node {
     async fn lead(&mut self, mut leader: Box<DrivenHost>, heartbeat: Duration) -> Exit {
         self.say(format_args!("leads from {}", leader.ends().0.0));
         count(&self.world.figures.takeovers);
+        let uploaded_before = leader.host().metrics().uploaded.get();
         let Err(exit) = self.turn_until_exit(&mut leader, heartbeat).await;
+        let uploaded = leader.host().metrics().uploaded.get() - uploaded_before;
+        self.world.figures.uploaded_by_leaders.fetch_add(uploaded, Relaxed);
         self.world.figures.rewritten.fetch_add(leader.host().metrics().rewritten.get(), Relaxed);
         // The log flushes and resigns when it is dropped.
         if !exit.resigns {
