@@ -51,6 +51,7 @@ mod wal;
 
 pub use backoff::IoBackoff;
 pub use backup::back_up;
+pub use buffer::JobMemory;
 pub use error::{AppendError, LogFailure, OpenError, SnapshotFailure};
 pub use group_store::SpaceLevel;
 pub use history_reader::{HistoryReader, NeededStorage, UnfinishedCopy};
@@ -68,7 +69,7 @@ pub use ottla_layout::run::{BatchHead, CutBatch, PartCutter};
 pub use reader::LogReader;
 pub use recent::MemoryReservation;
 pub use recovery::{FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, StoppedLog, TornGroup};
-pub use remote::{DataObjects, NextSlot};
+pub use remote::{DataObjects, NextSlot, WriteWaiter};
 pub use restore::Restore;
 pub use runs::{PartBatch, PartEnd, PartReport, PartScan, PartSlice, ReadRange, RunError, RunWriter, Runs};
 pub use snapshot::{SnapshotWriter, Snapshotter};

@@ -4,7 +4,7 @@
 //!                    epoch: writes slots, knows which objects exist, deletes them
 //!                      ├── slot_store   the group store of a leader
 //!                      ├── archive      copies the groups of a disk
-//!                      ├── data_objects batches that replicas have written
+//!                      ├── data_objects batches that bypass the log
 //!                      └── blobs        snapshots and runs, in both cases
 //! ```
 //! The protocol is in [`ottla_layout::slots`]. These modules send its requests.
@@ -13,16 +13,21 @@ mod archive;
 mod blobs;
 mod data_objects;
 mod epoch;
+mod gathering;
 mod identity;
+mod pacing;
 mod reached;
 mod requests;
+mod scan;
 mod slot_store;
+mod slot_threads;
 
 pub(crate) use archive::Archive;
 pub(crate) use blobs::BucketBlobs;
 pub use data_objects::DataObjects;
 pub use epoch::NextSlot;
 pub(crate) use epoch::{Epoch, MAX_KEYS_PER_DELETE, RUNS_PER_EPOCH, WriteError};
+pub use gathering::WriteWaiter;
 pub(crate) use identity::{BucketIdentity, IMPORT_SLOTS, Usage};
 pub(crate) use reached::{note_reached, read_reached};
 pub(crate) use requests::{execute, list_slots};

@@ -316,6 +316,7 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("takeovers", get(&figures.takeovers)),
         ("undeletions", get(&figures.undeletions)),
         ("bytes in data objects", get(&figures.uploaded)),
+        ("bytes in objects of leaders", get(&figures.uploaded_by_leaders)),
         ("checks of progress", get(&figures.progress_checks)),
         ("registrations", get(&figures.registrations)),
         ("instants restored", get(&figures.restores)),

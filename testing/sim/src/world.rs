@@ -99,6 +99,7 @@ pub(crate) struct Figures {
     pub(crate) takeovers: AtomicU64,
     /// Bytes of batches that replicas wrote to data objects.
     pub(crate) uploaded: AtomicU64,
+    pub(crate) uploaded_by_leaders: AtomicU64,
     pub(crate) progress_checks: AtomicU64,
     pub(crate) registrations: AtomicU64,
     pub(crate) restores: AtomicU64,

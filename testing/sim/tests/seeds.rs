@@ -89,7 +89,12 @@ fn a_restored_instant_has_the_state_and_the_batches_of_that_time() {
 #[test]
 fn c_40_c_41_c_42_a_cluster_is_exact_through_failovers_of_its_wal_and_stops_after_a_loss() {
     let totals = totals(ottla_sim::WAL_SEEDS, 3);
-    for name in ["commits", "failovers of the WAL", "refusals of a WAL that has lost slots"] {
+    for name in [
+        "commits",
+        "bytes in objects of leaders",
+        "failovers of the WAL",
+        "refusals of a WAL that has lost slots",
+    ] {
         assert!(totals[name] > 0, "no {name}");
     }
 }

@@ -3,6 +3,9 @@
 
 use super::DataObjects;
 use super::epoch::{Epoch, WriteError};
+use super::gathering::{Gathering, WriteWaiter};
+use super::pacing::{Pacing, PacingRule};
+use super::slot_threads::SlotThreads;
 use crate::error::LogFailure;
 use crate::group_store::{
     GroupObserver, GroupSlot, GroupStore, LogProgress, MaintenanceStep, Reservation, SealedGroup,
@@ -12,13 +15,13 @@ use crate::medium::ReadMode;
 use crate::options::BucketOptions;
 use crate::stats::LogStats;
 use bytes::Bytes;
-use ottla_layout::slots::{Lease, MAX_IN_FLIGHT, PutBudget, Slot};
+use ottla_layout::slots::{Lease, MAX_IN_FLIGHT, Slot};
 use ottla_layout::{GROUP_CAP, Geometry, align_up};
 use ottla_sync::Mutex;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// New data is refused while a slot has been in flight for this long, or while this many bytes wait for a slot.
 const MAX_STALL: Duration = Duration::from_secs(10);
@@ -28,7 +31,9 @@ pub(crate) struct SlotStore {
     pub(crate) epoch: Arc<Epoch>,
     pub(crate) objects: Arc<DataObjects>,
     heartbeat: Option<Duration>,
-    has_threads: bool,
+    rule: PacingRule,
+    /// None in a simulation.
+    threads: Option<SlotThreads>,
     stats: Arc<LogStats>,
     progress: Mutex<Progress>,
     /// A slot cannot be skipped, so it is tried until the log closes (C-05).
@@ -39,7 +44,8 @@ struct Progress {
     next_slot: u64,
     last_submit: Duration,
     lease: Lease,
-    budget: PutBudget,
+    pacing: Pacing,
+    gathering: Gathering,
 }
 
 impl SlotStore {
@@ -49,11 +55,17 @@ impl SlotStore {
         has_threads: bool,
         stats: Arc<LogStats>,
     ) -> SlotStore {
+        let rule = match options.client.bucket.has_database() {
+            _ if options.is_put_rate_strict => PacingRule::GivenBudget,
+            true => PacingRule::Database,
+            false => PacingRule::Bucket,
+        };
         let progress = Progress {
             next_slot: epoch.first.position,
             last_submit: Duration::ZERO,
+            pacing: Pacing::new(rule, options.puts_per_second),
+            gathering: Gathering::default(),
             lease: Lease::new(options.timing()),
-            budget: PutBudget::new(options.puts_per_second),
         };
         SlotStore {
             objects: Arc::new(DataObjects::new(
@@ -62,8 +74,9 @@ impl SlotStore {
                 options.cache_bytes,
             )),
             epoch,
+            rule,
+            threads: has_threads.then(SlotThreads::default),
             heartbeat: options.heartbeat.map(|pause| pause.min(options.timing().max_heartbeat)),
-            has_threads,
             stats,
             progress: Mutex::new(progress),
             retries_without_limit: has_threads.into(),
@@ -76,7 +89,25 @@ impl SlotStore {
 
     /// The time until a group that is not full may overlap the groups in flight.
     pub(crate) fn put_delay(&self) -> Duration {
-        self.progress.lock().budget.delay(self.now())
+        let gathering = self.gathering_delay().unwrap_or_default();
+        self.progress.lock().pacing.delay(self.now()).max(gathering)
+    }
+
+    /// How long a group that is not full waits for requests that are about to arrive, even if none is in flight.
+    pub(crate) fn gathering_delay(&self) -> Option<Duration> {
+        let Progress { pacing, gathering, .. } = &mut *self.progress.lock();
+        Some(gathering.delay(Instant::now(), pacing.write_time())).filter(|delay| !delay.is_zero())
+    }
+
+    /// See [`crate::LogReader::expedite_writes`]. False if it changes nothing.
+    pub(crate) fn expedite(&self, waiter: WriteWaiter) -> bool {
+        if self.rule != PacingRule::Bucket {
+            return false;
+        }
+        let mut progress = self.progress.lock();
+        progress.pacing.expedite();
+        progress.gathering.note(waiter);
+        true
     }
 
     /// The time until an idle leader writes an empty group, which keeps followers from claiming.
@@ -102,22 +133,32 @@ impl SlotStore {
         let position =
             std::mem::replace(&mut progress.next_slot, group.position + align_up(group.buffer.len() as u64));
         progress.last_submit = now;
-        progress.budget.take(now);
+        progress.pacing.begin(now);
+        progress.gathering.begin(position, Instant::now());
         progress.lease.begin(position, now);
         self.epoch.slot(position)
     }
 
-    fn write(&self, slot: Slot, group: SealedGroup, observer: &dyn GroupObserver) {
-        let (begun, bytes) = (self.now(), Bytes::copy_from_slice(group.buffer.as_ref()));
-        while let Err(error) = self.epoch.write(slot, &bytes) {
+    fn create(&self, slot: Slot, bytes: &Bytes) -> Result<(), LogFailure> {
+        while let Err(error) = self.epoch.write(slot, bytes) {
             match error {
                 WriteError::Unavailable(error) if self.retries_without_limit.load(Relaxed) => {
                     tracing::warn!(%error, "the bucket does not accept the log; nothing is acknowledged until it does");
                 }
-                WriteError::Unavailable(error) => return observer.failed(failure(slot, &error)),
-                WriteError::Fatal(failure) => return observer.failed(failure),
+                WriteError::Unavailable(error) => return Err(failure(slot, &error)),
+                WriteError::Fatal(failure) => return Err(failure),
             }
         }
+        Ok(())
+    }
+
+    fn write(&self, slot: Slot, mut group: SealedGroup, observer: &dyn GroupObserver) {
+        let begun = self.now();
+        if let Err(failure) = group.buffer.lend(|bytes| self.create(slot, bytes)) {
+            return observer.failed(failure);
+        }
+        self.progress.lock().pacing.finish(self.now() - begun);
+        self.progress.lock().gathering.finish(slot.position, Instant::now());
         crate::stalls::report("bucket: write of the log", self.now() - begun);
         self.stats.syncs.record((self.now() - begun).as_nanos() as u64);
         self.progress.lock().lease.finish(slot.position);
@@ -140,7 +181,9 @@ impl GroupStore for Arc<SlotStore> {
 
     fn slot(&self, after: u64, len: usize) -> GroupSlot {
         let position = self.geometry().place_for(after, align_up(len as u64));
-        GroupSlot { position, limit: (GROUP_CAP as u64).min(self.segment_end(position) - position) as usize }
+        let rest = (self.segment_end(position) - position) as usize;
+        // A small remainder of the segment would take one of the places in flight for a whole write.
+        GroupSlot { position, limit: if rest <= GROUP_CAP + GROUP_CAP / 2 { rest } else { GROUP_CAP } }
     }
 
     fn padded_len(&self, len: usize) -> u64 {
@@ -153,12 +196,10 @@ impl GroupStore for Arc<SlotStore> {
 
     fn submit(&self, group: SealedGroup, observer: Arc<dyn GroupObserver>) {
         let slot = self.begin(&group);
-        if !self.has_threads {
-            return self.write(slot, group, &*observer);
-        }
-        let (store, receiver) = (Arc::clone(self), Arc::clone(&observer));
-        let thread = std::thread::Builder::new().name("ottla-slot".to_owned());
-        if let Err(error) = thread.spawn(move || store.write(slot, group, &*receiver)) {
+        let Some(threads) = &self.threads else { return self.write(slot, group, &*observer) };
+        let store = Arc::clone(self);
+        let receiver = Arc::clone(&observer);
+        if let Err(error) = threads.run(move || store.write(slot, group, &*receiver)) {
             observer.failed(failure(slot, &error));
         }
     }
