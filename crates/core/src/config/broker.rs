@@ -195,7 +195,7 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "ottla.bucket.puts.per.second",
         POSITIVE,
         "10",
-        "the rate of small writes to the bucket that begin while another write is in flight",
+        "the rate of small writes of the log that overlap others; unless it is set, waiting producers exceed it",
     ),
     fixed(
         "ottla.bucket.queued.request.bytes",
@@ -219,20 +219,19 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "ottla.cluster.flush.ms",
         Kind::Int(1, 10_000),
         "250",
-        "how long a replica collects batches for a data object, unless they reach 8 MiB sooner",
+        "how long a node collects up to 8 MiB for a data object; unless it is set, waiting producers shorten it",
     ),
     fixed(
         "ottla.cluster.inline.bytes.per.second",
         Kind::Long(0, i64::MAX),
         "4194304",
-        "the rate up to which a replica sends batches to the leader at once, instead of collecting them for data \
-         objects",
+        "the rate up to which a node puts batches into the log, not into data objects; with a WAL, of large ones",
     ),
     fixed(
         "ottla.cluster.inline.max.bytes",
         Kind::Long(0, i64::MAX),
         "131072",
-        "a replica writes a data object only for more bytes than this, and always for a request that has more",
+        "a node writes a data object only for more bytes than this; if it is set, always for a larger request",
     ),
     fixed(
         "ottla.cluster.level.max",
