@@ -18,6 +18,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 public final class Load {
     private static final int RECORD_BYTES = 1024;
     private static final long WARM_UP_NANOS = 500_000_000;
+    @SuppressWarnings("removal") // The other way needs a consumer.
     private static final ConsumerGroupMetadata GROUP = new ConsumerGroupMetadata("bench-group");
     // Too many different values for a compression to find the repetition.
     private static final byte[][] VALUES = new byte[4096][RECORD_BYTES];

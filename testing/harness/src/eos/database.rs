@@ -79,6 +79,7 @@ impl Database {
         *self.counts.by_kind.entry(description).or_default() += 1;
         let least = if random.u8(..8) == 0 { TAKEOVER } else { Duration::from_millis(100) };
         let outage = least + Duration::from_millis(random.u64(..400));
+        let begun = Instant::now();
         if event != Event::Failover {
             self.pair.standby.kill();
         }
@@ -101,7 +102,7 @@ impl Database {
             Event::StoppedStandby | Event::CancelledWaits | Event::Restart => self.pair.start_standby()?,
             _ => self.pair.fail_over()?,
         }
-        Ok(description.to_owned())
+        Ok(format!("{description}, with no commit for {:.1?}", begun.elapsed()))
     }
 
     fn cancel_waits_for(&mut self, time: Duration) -> Result<(), String> {
