@@ -157,9 +157,9 @@ impl Deployment {
     /// The program ends after a number of records, which takes about `millis` at 100 MB/s.
     fn librdkafka(&self, is_idempotent: bool, millis: u64) -> Result<Sample, String> {
         let mut command = Command::new(programs::librdkafka("data/perf"));
-        command.arg(if is_idempotent { "produce" } else { "produce-default" });
+        command.arg("produce");
         command.args([self.bootstrap(), self.topic(), RECORD_BYTES.to_string(), (100 * millis).to_string()]);
-        Sample::read(&process::output(&mut command, LIMIT)?)
+        Sample::read(&process::output(command.arg(is_idempotent.to_string()), LIMIT)?)
     }
 
     /// The Java client sends meanwhile, so its longest wait is that of the takeover.
@@ -188,6 +188,9 @@ impl Deployment {
         write()?;
         sleep(time / 10);
         let before = ottla.relay.dollars();
+        if before == 0.0 {
+            return Err("the relay has not counted the requests of the start".to_owned());
+        }
         sleep(time);
         let mut sample = Sample::default();
         sample.add("dollars", ottla.relay.dollars() - before);

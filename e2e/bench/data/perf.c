@@ -1,6 +1,7 @@
 // Producing and consuming with librdkafka, as fast as it goes: one run, one line of NAME=NUMBER words on stdout.
 //   perf produce HOST:PORT TOPIC RECORD COUNT    acks=all, idempotent; the first fifth is not counted
-//   perf produce-default ...                     the same with the default, which is not idempotent
+//   perf produce ... COUNT true|false            with this enable.idempotence; all but one record are counted, from their
+//                                                send on, because with slow answers far more than a fifth is in flight
 //   perf consume HOST:PORT TOPIC PARTITION COUNT
 // The few functions of librdkafka's stable C interface that are used are declared here, so that only the library itself is needed.
 #include <stdint.h>
@@ -80,7 +81,7 @@ static rd_kafka_t *open_client(int kind, const char *broker, const char *const (
 }
 
 static int produce(const char *broker, const char *topic, size_t size, long count, const char *idempotence) {
-    const char *const settings[][2] = {{"enable.idempotence", idempotence}, {"log_level", "2"}, {NULL, NULL}};
+    const char *const settings[][2] = {{"enable.idempotence", idempotence ? idempotence : "true"}, {"log_level", "2"}, {NULL, NULL}};
     rd_kafka_t *client = open_client(PRODUCER, broker, settings);
     if (!client) return 1;
     rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, NULL);
@@ -88,11 +89,12 @@ static int produce(const char *broker, const char *topic, size_t size, long coun
     took = malloc(count * sizeof *took);
     if (!value || !took) return 1;
     for (size_t i = 0; i < size; i++) value[i] = i % 2 ? 'x' : rand();
-    warm = count / 5;
+    warm = idempotence ? 1 : count / 5;
     double deadline = now() + PATIENCE;
     for (long sent = 0; sent < count && now() < deadline;) {
         if (rd_kafka_produce(handle, ANY_PARTITION, COPY, value, size, NULL, 0, NULL) == 0) {
             if (++sent % 1000 == 0) rd_kafka_poll(client, 0);
+            while (idempotence && delivered + failed == 0 && now() < deadline) rd_kafka_poll(client, 10);
         } else rd_kafka_poll(client, 10);
     }
     while (delivered + failed < count && now() < deadline) rd_kafka_poll(client, 100);
@@ -136,11 +138,10 @@ static int consume(const char *broker, const char *topic, int partition, long co
 
 int main(int count, char **words) {
     int outcome = 1;
-    if (count == 6 && strcmp(words[1], "produce") == 0) outcome = produce(words[2], words[3], atol(words[4]), atol(words[5]), "true");
-    else if (count == 6 && strcmp(words[1], "produce-default") == 0)
-        outcome = produce(words[2], words[3], atol(words[4]), atol(words[5]), "false");
+    if ((count == 6 || count == 7) && strcmp(words[1], "produce") == 0)
+        outcome = produce(words[2], words[3], atol(words[4]), atol(words[5]), words[6]);
     else if (count == 6 && strcmp(words[1], "consume") == 0) outcome = consume(words[2], words[3], atoi(words[4]), atol(words[5]));
-    else fprintf(stderr, "usage: perf produce[-default] HOST:PORT TOPIC RECORD COUNT | perf consume HOST:PORT TOPIC PARTITION COUNT\n");
+    else fprintf(stderr, "usage: perf produce HOST:PORT TOPIC RECORD COUNT [true|false] | perf consume HOST:PORT TOPIC PARTITION COUNT\n");
     fflush(stdout);
     // Everything is measured; taking clients down takes seconds and tells nothing.
     _Exit(outcome);
