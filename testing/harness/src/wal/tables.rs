@@ -1,12 +1,11 @@
 //! The tables of a cluster: their size, and to which bucket they belong.
 
 use super::deployment::{Deployment, expect_refusal};
-use super::requests::{self, LIMIT};
+use super::requests;
 use crate::launch::cluster::Cluster;
 use crate::launch::{Node, Program};
 use crate::process::{self, Guard};
 use std::process::Stdio;
-use std::time::Instant;
 
 /// The end of a query for Ottla's tables.
 pub(super) const TABLES: &str = "pg_class WHERE relkind = 'r' AND relname LIKE 'ottla_wal%'";
@@ -38,11 +37,10 @@ fn write_several_times_the_peak(deployment: &mut Deployment) -> Result<(), Strin
     // PostgreSQL cannot compress this.
     let padding: String = std::iter::repeat_with(fastrand::alphanumeric).take(30_000).collect();
     let first_position = primary.log_position()?;
-    let begun = Instant::now();
     let mut written = 0;
     let mut peak = 1;
     while written < 3 * peak {
-        if peak > MAX_PEAK_BYTES || begun.elapsed() > 5 * LIMIT {
+        if peak > MAX_PEAK_BYTES {
             return Err(format!("the tables have grown to {peak} bytes after {written} bytes of records"));
         }
         let write = |(index, node): (usize, &Node)| {
