@@ -39,14 +39,7 @@ use upload::CloudUpload;
 /// # Errors
 /// An address or a variable has the wrong form, or the system refuses threads.
 pub fn open(url: &str, endpoint: Option<&str>) -> io::Result<Arc<dyn Bucket>> {
-    open_with_threads(url, endpoint, std::thread::available_parallelism().map_or(1, usize::from))
-}
-
-/// As [`open`], with this many threads for TLS and checksums instead of one for each core. It uses between 2 and 16.
-///
-/// # Errors
-/// As [`open`].
-pub fn open_with_threads(url: &str, endpoint: Option<&str>, threads: usize) -> io::Result<Arc<dyn Bucket>> {
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
     // The program may have chosen a provider already.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let network = Network(Arc::new(ReqwestConnector::default()));

@@ -23,9 +23,9 @@ mod wal;
 pub use bucket::{Bucket, Creation, Object, ObjectRead, Properties, Upload};
 pub use client::{Backoff, Client};
 pub use clock::{Clock, SystemClock};
-pub use lost_writes::LostWrites;
 #[cfg(feature = "s3")]
-pub use cloud::{open, open_with_threads};
+pub use cloud::open;
+pub use lost_writes::LostWrites;
 pub use memory::{Flaw, MemoryBucket};
 pub use probe::{Probe, ProbeError, ProbeReport, ProbeStep};
 pub use speed::Speed;

@@ -12,11 +12,12 @@ mod durability;
 mod requests;
 mod security;
 mod servers;
+mod stored;
 mod tables;
 
 type Check = fn(&mut Deployment) -> Result<(), String>;
 
-const CASES: [(&str, Check); 16] = [
+const CASES: [(&str, Check); 17] = [
     ("stopped-standby", durability::stopped_standby),
     ("unreplicated-rows", durability::unreplicated_rows),
     ("asynchronous-failover", durability::asynchronous_failover),
@@ -31,6 +32,7 @@ const CASES: [(&str, Check); 16] = [
     ("two-clusters", tables::two_clusters),
     ("commands", commands::import_user_history_restore),
     ("add-remove", commands::add_and_remove),
+    ("stored", stored::open_fixtures),
     ("password", security::password),
     ("sslmode", security::sslmode),
 ];

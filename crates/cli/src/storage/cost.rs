@@ -25,7 +25,8 @@ pub(crate) struct Cost {
     /// What all producers write, for example 50MB/s.
     #[arg(long, value_name = "BYTES/s", value_parser = bytes_per_second, group = "source")]
     rate: Option<f64>,
-    /// The average size of a Produce request. It matters at a few requests a second, and with a WAL, where it stands for one batch.
+    /// The average size of a Produce request. It matters at a few requests a second, and with a WAL, where it stands
+    /// for one batch.
     #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "http")]
     request_bytes: u32,
     /// The number of nodes.
