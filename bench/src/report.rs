@@ -92,7 +92,7 @@ fn goals(goals: &[Goal], results: &Results) -> String {
         let bound = match goal.bound {
             None => String::new(),
             Some(Bound::AtLeast(bound)) => format!("at least {bound}"),
-            Some(Bound::AtMost(bound)) => format!("at most {bound}"),
+            Some(Bound::AtMost(bound)) => format!("at most {}", (bound * 1e3).round() / 1e3),
         };
         let other = cell(goal.for_other_build().and_then(|other| other.value(results)), 2);
         let value = cell(goal.value(results), 2);
@@ -219,15 +219,16 @@ mod tests {
     fn goals_use_the_figures_that_they_name() {
         let results = Results::default()
             .with("1 MiB batches, 1 producer", OttlaDisk, "requests=1000 bytes=1e9 seconds=1 broker_cpu=0.5")
+            .with("1 MiB batches, 1 producer", Sink, "requests=1000 bytes=1e9 seconds=1 broker_cpu=1")
             .with(
                 "1 KiB requests, 64 in flight",
                 OttlaDisk,
                 "requests=1000 bytes=1e9 seconds=1 broker_cpu=0.02",
             );
         let expected = [
-            "| broker CPU, s/GB | ottla-disk | at most 0.6 | 0.50 | met |",
+            "| broker CPU, s/GB | ottla-disk / sink | at most 1.111 | 0.50 | met |",
             "| broker CPU, us/request | ottla-disk | at most 10 | 20.00 | **missed** |",
-            "| ottla-disk / sink | at least 0.65 |  | not measured |",
+            "| ottla-disk / sink | at least 0.6 |  | not measured |",
         ];
         assert_reports("produce-batches", &results, &expected);
         let results = Results::default().with("without other work", OttlaDisk, "requests=1 p99=1000").with(

@@ -142,6 +142,7 @@ mod tests {
             let value = match row.kind {
                 ottla_core::config::Kind::Boolean => "true",
                 ottla_core::config::Kind::OneOf([.., last]) => last,
+                ottla_core::config::Kind::Text if row.flag == "wal" => "postgres://host:7",
                 ottla_core::config::Kind::Text => "host:7",
                 _ => "7",
             };

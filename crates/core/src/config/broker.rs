@@ -473,8 +473,8 @@ mod tests {
         // The content of a store shows its format.
         other_defaults.retain(|name| !name.ends_with("store.type"));
         let listed = "group.initial.rebalance.delay.ms listener.security.protocol.map listeners \
-                      log.cleaner.dedupe.buffer.size max.connections queued.max.request.bytes \
-                      sasl.enabled.mechanisms socket.request.max.bytes";
+                      log.cleaner.dedupe.buffer.size max.connections num.io.threads num.network.threads \
+                      queued.max.request.bytes sasl.enabled.mechanisms socket.request.max.bytes";
         assert_eq!(other_defaults.join(" "), listed);
     }
 
