@@ -162,6 +162,7 @@ fn follow(
         if news.is_stopped {
             return Ok(false);
         }
+        follower.set_reported(news.end);
         let until_claim = follower.time_until_claim();
         if news.end.is_some_and(|end| follower.has_reached(end)) && !until_claim.is_zero() {
             follower.note_end();
@@ -173,7 +174,6 @@ fn follow(
             replica.wait_for_news(news, until_claim.min(poll_interval));
             poll_interval = POLL_INTERVAL.end.min(2 * poll_interval);
         }
-        follower.set_reported(news.end);
         follower.set_next_slots(replica.replace_next_slots(Vec::new()));
         step = follower.read_next(&mut |item| items.push(item))?;
         match step {

@@ -13,7 +13,7 @@ use crate::remote::{BucketBlobs, BucketIdentity, Epoch, NextSlot, Remote, SlotSt
 use crate::stats::LogStats;
 use ottla_bucket::Object;
 use ottla_layout::Identity;
-use ottla_layout::slots::{Event, Slot, SlotObject};
+use ottla_layout::slots::{Event, Slot, SlotObject, Timing};
 use ottla_types::LogPosition;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -218,8 +218,10 @@ impl LogFollower {
         if !self.scan.follower.has_leader() {
             return Duration::ZERO;
         }
-        (self.last_slot_read + self.bucket.timing().takeover_after)
-            .saturating_sub(self.bucket.client.clock.now())
+        // A crash closes the session. With an open one the leader is more often slow than lost, and a takeover would
+        // cost its clients more than the wait.
+        let timing = if self.has_session { Timing::BUCKET } else { self.bucket.timing() };
+        (self.last_slot_read + timing.takeover_after).saturating_sub(self.bucket.client.clock.now())
     }
 
     /// Call this when the leader has reported that the log ends here. The follower then lists no slots to read ahead.

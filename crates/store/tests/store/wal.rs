@@ -241,6 +241,24 @@ fn c_41_a_replica_misses_the_slots_that_it_has_only_heard_of() {
 }
 
 #[test]
+fn c_17_a_leader_with_an_open_session_may_be_silent_for_longer() {
+    use FollowStep::{AtEnd, Claimed};
+    for (has_session, silent_millis, expected) in
+        [(false, 700, AtEnd), (false, 800, Claimed), (true, 2100, AtEnd), (true, 2300, Claimed)]
+    {
+        let bucket = MemoryBucket::new(1);
+        let database = MemoryDatabase::new(1);
+        let (log, _) = open(process(&bucket, &database)).unwrap();
+        let options = BucketOptions::new(process(&bucket, &database), unique());
+        let mut follower = LogFollower::open(options, quiet()).unwrap();
+        while follower.read_next(&mut drop).unwrap() == FollowStep::Advanced {}
+        follower.set_reported(has_session.then(|| log.durable()));
+        bucket.sleep(Duration::from_millis(silent_millis));
+        assert_eq!(follower.read_next(&mut drop).unwrap(), expected, "{silent_millis} ms");
+    }
+}
+
+#[test]
 fn c_41_a_database_from_a_backup_is_refused_after_a_stop() {
     let bucket = MemoryBucket::new(1);
     let database = MemoryDatabase::new(1);
