@@ -466,10 +466,10 @@ impl Log {
     }
 
     /// Writes an empty group that records everything before it as durable, so that the next start detects damage to the
-    /// last data.
+    /// last data. On a bucket the seal shows that, and the successor waits for each write.
     fn write_last_group(&mut self) -> Result<(), LogFailure> {
         self.core.store.sync(u64::MAX)?;
-        if !self.core.chain().had_entries || !self.mark() {
+        if self.core.slot_store().is_some() || !self.core.chain().had_entries || !self.mark() {
             return Ok(());
         }
         self.flush()?;

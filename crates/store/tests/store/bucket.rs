@@ -100,6 +100,19 @@ fn c_07_c_26_c_31_a_lost_damaged_or_misplaced_object_is_named_and_nothing_is_sea
 }
 
 #[test]
+fn c_14_a_leader_stops_with_one_write_which_shows_a_loss_of_its_last_group() {
+    let bucket = MemoryBucket::new(1);
+    let (mut log, _) = open(whole(&bucket));
+    write(&mut log, &small(1));
+    let slots = keys(&bucket, "log/");
+    drop(log);
+    assert_eq!(keys(&bucket, "log/").len(), slots.len() + 1);
+    let last = slots.last().unwrap();
+    bucket.with_objects(|objects| objects.remove(last));
+    assert_refused(whole(&bucket), &format!("{last} is missing"));
+}
+
+#[test]
 fn c_27_c_28_c_29_objects_go_after_the_delay_and_the_older_snapshot_keeps_its_log() {
     let bucket = MemoryBucket::new(1);
     let (mut log, _) = open(whole(&bucket));
