@@ -2,8 +2,8 @@
 
     python3 e2e/bucket/bench.py [DELAY_MS] [TAKEOVERS] [PART...]
 
-Parts: speed (K1, K2), single_node (K8, K11), takeovers (K5, K11), reference (K2), lag (K4), cpu (K6, K7), cost (K8),
-traffic (K9), transactions (K10), and for stock producers java, librdkafka, tuned and many_partitions.
+Parts: speed, single_node, takeovers, reference, lag, cpu, cost, traffic, transactions, and for
+stock producers java, librdkafka, tuned and many_partitions.
 It needs Linux, the package confluent-kafka, the Java client of `cargo xtask e2e`, and release builds of ottla and
 ottla-bench; OTTLA_BINARY and OTTLA_BENCH_BINARY name other builds.
 """
@@ -132,8 +132,8 @@ def speed(world):
         load = bench("produce", node, partitions=16, connections=16, batch=1_000_000, inflight=5, warm=0, bytes=256 << 20, millis=60_000)
         throughput.append(load["bytes"] / load["seconds"] / store["bytes_per_second"])
         node.kill()
-    report_median("K1 throughput of 256 MiB / that of the store", throughput, at_least=0.8)
-    report_median("K2 idle latency / that of a PUT", latency, at_most=1.3)
+    report_median("throughput of 256 MiB / that of the store", throughput, at_least=0.8)
+    report_median("idle latency / that of a PUT", latency, at_most=1.3)
 
 
 def idle(world, name, millions):
@@ -141,12 +141,12 @@ def idle(world, name, millions):
     time.sleep(20)
     requests = world.proxy.requests - before
     per_month = requests.total() / 20 * SECONDS_PER_MONTH / 1e6
-    report(f"K11 million requests in an idle month, {name}", per_month, millions, note=f"in 20 s: {dict(requests)}")
+    report(f"million requests in an idle month, {name}", per_month, millions, note=f"in 20 s: {dict(requests)}")
 
 
 def report_deviation(name, value, by_server):
     note = f"{value:.1f} and {by_server:.1f}"
-    report(f"K8 {name}, % off the server's count", abs(value / by_server - 1) * 100, 2, note=note)
+    report(f"{name}, % off the server's count", abs(value / by_server - 1) * 100, 2, note=note)
 
 
 def single_node(world):
@@ -175,9 +175,9 @@ def takeovers(world, count):
             send([client], 1)
             seconds.append(time.monotonic() - begun)
             leader.start()
-        report_median(f"K5 seconds from {event.name} to the next acknowledgement", seconds, at_most=goal)
+        report_median(f"seconds from {event.name} to the next acknowledgement", seconds, at_most=goal)
         if event == signal.SIGKILL:
-            report("K5 the longest of these", max(seconds), 6)
+            report("the longest of these", max(seconds), 6)
     wait_until(leader.is_replica, "the node has joined")
     idle(world, "three nodes", 2)
     for node in nodes:
@@ -192,7 +192,7 @@ def reference(world):
         ack = bench("produce", replica, partitions=8, connections=8, batch=1024, rate=37, warm=1000, millis=6000)["p50"] / 1e6
         assert replica.metric("ottla_uploaded_bytes_total") > 0
     note = f"{ack * 1e3:.0f} ms; a PUT takes {put * 1e3:.0f} ms"
-    report("K2 latency by reference less half a flush / two PUTs", (ack - FLUSH_SECONDS / 2) / (2 * put), 1.3, note=note)
+    report("latency by reference less half a flush / two PUTs", (ack - FLUSH_SECONDS / 2) / (2 * put), 1.3, note=note)
 
 
 def arrival_times(node, seconds):
@@ -219,7 +219,7 @@ def lag(world):
     # The consumers connect during the first two seconds.
     lags = [on_replica.get(offset, float("inf")) - at for offset, at in on_leader.items() if offset >= 2 * rate]
     note = f"median {statistics.median(lags) / put:.2f}, {len(lags)} records"
-    report("K4 p99 of a replica's lag / a PUT", statistics.quantiles(lags, n=100)[98] / put, 2, note=note)
+    report("p99 of a replica's lag / a PUT", statistics.quantiles(lags, n=100)[98] / put, 2, note=note)
 
 
 def cpu_seconds_per_gb(world, count, is_rewritten):
@@ -237,8 +237,8 @@ def cpu(world):
     """The nodes' CPU time at 40 MB/s in batches of 16 KiB."""
     for is_rewritten, name, goal in [(False, "without rewriting", 1.2), (True, "with rewriting", 2.5)]:
         one, three = (cpu_seconds_per_gb(world, count, is_rewritten) for count in [1, 3])
-        report(f"K6 CPU of three nodes / that of one, {name}", three / one, 1.4, note=f"{three:.2f} s/GB")
-        report(f"K7 CPU seconds of one node for a GB written and read, {name}", one, goal)
+        report(f"CPU of three nodes / that of one, {name}", three / one, 1.4, note=f"{three:.2f} s/GB")
+        report(f"CPU seconds of one node for a GB written and read, {name}", one, goal)
 
 
 def cost(world):
@@ -295,7 +295,7 @@ def traffic(world):
             finish = start_load(replicas, 20e6, 6, batch_bytes)
             relay.chunk_sizes.clear()
             produced = finish()
-        report(f"K9 bytes between nodes / bytes produced, batches of {batch_bytes >> 10} KiB", sum(relay.chunk_sizes) / produced, 0.01)
+        report(f"bytes between nodes / bytes produced, batches of {batch_bytes >> 10} KiB", sum(relay.chunk_sizes) / produced, 0.01)
 
 
 def transactions(world):
@@ -310,7 +310,7 @@ def transactions(world):
     assert said.startswith("ready\ndone "), said
     seconds, *times = said.split()[2:]
     rate = len(times) / float(seconds)
-    report("K10 transactions/s / (64 / three PUTs)", rate * 3 * put / producers, at_least=0.8, note=f"{rate:.0f}/s, {puts():.0f} PUTs/s")
+    report("transactions/s / (64 / three PUTs)", rate * 3 * put / producers, at_least=0.8, note=f"{rate:.0f}/s, {puts():.0f} PUTs/s")
 
 
 def flood(world, client, partitions, role, settings):
