@@ -68,6 +68,11 @@ fn t_059_no_transaction_of_librdkafka_tears_after_an_abort_with_one_unanswered_b
 }
 
 #[test]
+fn t_059_a_retry_is_no_false_duplicate_if_its_transaction_times_out_and_is_compacted() {
+    assert_eq!(ottla_sim::run(ottla_sim::BUCKET_SEEDS + 11).findings, [""; 0]);
+}
+
+#[test]
 fn acknowledged_schemas_keep_their_ids_through_crashes_and_takeovers() {
     let totals = totals(ottla_sim::REGISTRY_SEEDS, 4);
     assert!(totals["takeovers"] > 2, "only the first leader of each cluster has led");

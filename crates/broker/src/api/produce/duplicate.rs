@@ -15,7 +15,7 @@ use ottla_core::partitions::{Isolation, ProduceBatch, ProduceError, Source};
 use ottla_types::record::{BatchPlace, StoredBatch};
 use ottla_types::{Millis, Offset, TopicPartition};
 use ottla_wire::ErrorCode;
-use ottla_wire::batch::{Batch, HEADER_SIZE};
+use ottla_wire::batch::{Batch, BatchHeader, HEADER_SIZE};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -39,7 +39,7 @@ pub(super) async fn refusal(
         Some(Ok(records)) => records.batches().ok().and_then(|batches| batches.into_iter().next()),
         Some(Err(_)) | None => None,
     };
-    let is_same = match original {
+    let is_same = match original.filter(|original| is_whole_batch_at(original.header(), offset)) {
         Some(original) => compare(ctx, batch, original, clock).await,
         None => None,
     };
@@ -54,6 +54,12 @@ pub(super) async fn refusal(
             "the batch with the same sequence numbers cannot be read at the moment".to_owned(),
         )),
     })
+}
+
+/// Since the decision, the transaction may have timed out, and compaction may have emptied or removed its batch. The
+/// next retry then learns that the transaction has ended.
+fn is_whole_batch_at(header: &BatchHeader, offset: Offset) -> bool {
+    header.base_offset == offset.0 && header.record_count > header.last_offset_delta
 }
 
 fn with_reason(code: ErrorCode, why: String) -> BatchRefusal {
@@ -91,4 +97,21 @@ fn in_data_object(batch: &ProduceBatch) -> Option<StoredBatch> {
             has_append_time: false,
         },
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn t_059_a_retry_is_not_compared_with_what_compaction_has_left() {
+        let header = |base_offset, record_count| BatchHeader {
+            base_offset,
+            record_count,
+            last_offset_delta: 1,
+            ..BatchHeader::parse(&[2; HEADER_SIZE]).unwrap()
+        };
+        let stored = [header(7, 2), header(7, 1), header(7, 0), header(9, 2)];
+        assert_eq!(stored.map(|header| is_whole_batch_at(&header, Offset(7))), [true, false, false, false]);
+    }
 }
