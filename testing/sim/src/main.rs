@@ -16,8 +16,9 @@ struct Options {
     minutes: Option<f64>,
     /// The first seed. From 1000000000 the broker has a bucket; from 2000000000 three nodes compete for one; from
     /// 3000000000 replicas write data objects; from 4000000000 producers abort as librdkafka does; from 5000000000
-    /// three nodes serve transactions and forward; from 7000000000 the history is restored; from 9000000000 some
-    /// seeds show a limit of version 1 of transactions, and fail.
+    /// three nodes serve transactions and forward; from 6000000000 schemas are registered; from 7000000000 the
+    /// history is restored; from 8000000000 the cluster has a WAL; from 9000000000 some seeds show a limit of
+    /// version 1 of transactions, and fail.
     #[arg(long, default_value_t = 0)]
     from: u64,
     /// Only this seed.

@@ -84,6 +84,16 @@ impl State {
         }
     }
 
+    /// The end of a connection does not cross an isolation either.
+    fn close_links_of(&mut self, node: usize) {
+        let is_isolated: Vec<bool> = self.nodes.iter().map(|endpoint| endpoint.is_isolated).collect();
+        let is_blocked =
+            |link: &Link| link.from.is_some_and(|from| is_isolated[from] || is_isolated[link.to]);
+        self.cut(|link| link.touches(node) && !is_blocked(link));
+        let blocked = self.links.iter().filter(|link| link.touches(node));
+        blocked.flat_map(|link| &link.pipes).for_each(Control::end_unnoticed);
+    }
+
     fn cut(&mut self, is_cut: impl Fn(&Link) -> bool) {
         for link in self.links.extract_if(.., |link| is_cut(link)) {
             link.pipes.iter().for_each(Control::sever);
@@ -146,7 +156,7 @@ impl Network {
     pub(crate) fn detach(&self, node: usize) {
         let mut state = hold(&self.0);
         // Tasks end in no fixed order, so the connections must not wait for that.
-        state.cut(|link| link.touches(node));
+        state.close_links_of(node);
         let endpoint = &mut state.nodes[node];
         endpoint.generation += 1;
         endpoint.tasks.drain(..).for_each(|task| task.abort());

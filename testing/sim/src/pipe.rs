@@ -26,6 +26,11 @@ struct PipeState {
 }
 
 impl PipeState {
+    /// Whether the sender has learned that the reading end is gone.
+    fn is_reset(&self) -> bool {
+        self.deaf && !self.held
+    }
+
     fn wake_reader(&mut self) {
         if let Some(reader) = self.reader.take() {
             reader.wake();
@@ -125,6 +130,13 @@ impl Control {
         }
     }
 
+    /// Drops the bytes in flight, and ends a pipe that is held. Its ends notice that when it is released.
+    pub(crate) fn end_unnoticed(&self) {
+        let mut shared = lock(&self.0);
+        shared.queue.clear();
+        shared.ended = true;
+    }
+
     /// Drops the bytes in flight, and ends the pipe for both of its ends.
     pub(crate) fn sever(&self) {
         let mut shared = lock(&self.0);
@@ -154,7 +166,7 @@ impl Drop for Reader {
 
 impl AsyncWrite for Writer {
     fn poll_write(mut self: Pin<&mut Self>, _cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        if lock(&self.pipe).deaf {
+        if lock(&self.pipe).is_reset() {
             return Poll::Ready(Err(ErrorKind::BrokenPipe.into()));
         }
         self.send(Bytes::copy_from_slice(bytes), Duration::ZERO);
