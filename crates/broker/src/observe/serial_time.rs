@@ -9,12 +9,15 @@ use std::time::{Duration, Instant};
 const SAMPLE_INTERVAL: u64 = 64;
 /// If that call takes longer, the system has used it to run another thread.
 const UNDISTURBED_CALL: Duration = Duration::from_micros(10);
+/// After this many slow calls in a row, the call is slow by itself, as in some sandboxes.
+const MAX_SLOW_CALLS: u32 = 3;
 
 /// Measures the turns of one state machine.
 pub(crate) struct TurnMeter {
     random: fastrand::Rng,
     /// The number of turns for which the next sample stands; 0 if none is due.
     due: u64,
+    slow_calls_in_a_row: u32,
 }
 
 /// Measures one turn.
@@ -28,7 +31,7 @@ pub(crate) struct TurnTimer {
 
 impl TurnMeter {
     pub(crate) fn new() -> TurnMeter {
-        TurnMeter { random: fastrand::Rng::with_seed(0), due: 0 }
+        TurnMeter { random: fastrand::Rng::with_seed(0), due: 0, slow_calls_in_a_row: 0 }
     }
 
     pub(crate) fn begin(&mut self) -> TurnTimer {
@@ -51,7 +54,9 @@ impl TurnMeter {
     /// Messages pile up while the holder of the lock does not run. Such a turn is long because it is in the sample, so
     /// it stands only for itself.
     fn take_weight(&mut self, call: Duration) -> u64 {
-        let weight = if call > UNDISTURBED_CALL { 1 } else { self.due };
+        self.slow_calls_in_a_row =
+            if call > UNDISTURBED_CALL { self.slow_calls_in_a_row.saturating_add(1) } else { 0 };
+        let weight = if (1..=MAX_SLOW_CALLS).contains(&self.slow_calls_in_a_row) { 1 } else { self.due };
         self.due -= weight;
         weight
     }
@@ -89,6 +94,28 @@ fn thread_cpu_nanos() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_clock_that_is_always_slow_is_not_read_more_often() {
+        let mut meter = TurnMeter::new();
+        let mut samples = 0;
+        for _ in 0..1000 * SAMPLE_INTERVAL {
+            if meter.is_sample_due() {
+                samples += 1;
+                meter.take_weight(2 * UNDISTURBED_CALL);
+            }
+        }
+        assert!((900..1100).contains(&samples), "{samples}");
+    }
+
+    #[test]
+    fn the_estimate_does_not_exceed_the_duration_of_all_turns() {
+        let times = SerialTimes::default();
+        let timer = TurnTimer { begun: Instant::now(), cpu_nanos: 0, weight: SAMPLE_INTERVAL };
+        std::thread::sleep(Duration::from_micros(1));
+        timer.end(&times);
+        assert!((1..=times.lock_held_nanos.get()).contains(&times.lock_cpu_nanos.get()));
+    }
 
     #[test]
     fn turns_that_the_sample_has_made_long_do_not_inflate_the_estimate() {
