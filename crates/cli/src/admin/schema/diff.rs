@@ -14,12 +14,15 @@ use clap::builder::styling::{AnsiColor, Style};
 use ottla_formats::{Incompatibility, Schema};
 use ottla_wire::explain::{escape_line, escape_lines};
 use serde_json::json;
-use similar::TextDiff;
+use similar::algorithms::{Capture, Compact, Replace, myers};
+use similar::udiff::UnifiedHunkHeader;
+use similar::{DiffOp, DiffableStr, group_diff_ops};
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// After this time the comparison settles for a longer difference.
 const DIFF_TIMEOUT: Duration = Duration::from_secs(5);
+const CONTEXT_LINES: usize = 3;
 
 /// Show the difference between two versions, or between a version and a file, and which can read the other's data.
 ///
@@ -53,8 +56,7 @@ struct Side {
 impl Diff {
     pub(super) async fn run(self, client: &RegistryClient, json: bool, out: &mut Out) -> Result<(), Failure> {
         let (old, new) = self.sides(client).await?;
-        let diff = TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(&old.text, &new.text);
-        let diff = diff.unified_diff().header(&escape_line(&old.label), &escape_line(&new.label)).to_string();
+        let diff = unified_diff(&old, &new);
         let backward = new.reasons(&old);
         let forward = old.reasons(&new);
         if json {
@@ -155,6 +157,31 @@ async fn previous(client: &RegistryClient, version: &SubjectVersion) -> Result<S
     Ok(client.version(subject, Version::Number(number), false).await?)
 }
 
+/// It is empty for equal texts.
+fn unified_diff(old: &Side, new: &Side) -> String {
+    let old_lines = old.text.tokenize_lines();
+    let new_lines = new.text.tokenize_lines();
+    let hunks = group_diff_ops(line_operations(&old_lines, &new_lines), CONTEXT_LINES);
+    if hunks.is_empty() {
+        return String::new();
+    }
+    let mut diff = format!("--- {}\n+++ {}\n", escape_line(&old.label), escape_line(&new.label));
+    for hunk in hunks {
+        diff += &format!("{}\n", UnifiedHunkHeader::new(&hunk));
+        let changes = hunk.iter().flat_map(|operation| operation.iter_changes(&old_lines, &new_lines));
+        diff.extend(changes.map(|change| format!("{}{}", change.tag(), change.value())));
+    }
+    diff
+}
+
+/// `similar::TextDiff` would compile every algorithm of the library several times.
+fn line_operations(old: &[&str], new: &[&str]) -> Vec<DiffOp> {
+    let mut hook = Compact::new(Replace::new(Capture::new()), old, new);
+    let deadline = Some(Instant::now() + DIFF_TIMEOUT);
+    let Ok(()) = myers::diff_deadline(&mut hook, old, 0..old.len(), new, 0..new.len(), deadline);
+    hook.into_inner().into_inner().into_ops()
+}
+
 fn print_diff(diff: &str, out: &mut Out) -> Result<(), Failure> {
     let colour = wants_colour();
     for line in escape_lines(diff).lines() {
@@ -167,4 +194,23 @@ fn print_diff(diff: &str, out: &mut Out) -> Result<(), Failure> {
         out.coloured(&format!("{style}{line}{style:#}\n"))?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_difference_is_that_of_the_library() {
+        let numbers: String = (0..300).map(|number| format!("{number}\n")).collect();
+        let texts = [String::new(), "a\rb\n".to_owned(), numbers.replace("7\n", "seven\n\n"), numbers];
+        let side = |label: &str, text: &str| Side { label: label.into(), text: text.into(), schema: None };
+        for old in &texts {
+            for new in &texts {
+                let expected =
+                    similar::TextDiff::from_lines(old, new).unified_diff().header("a", "b").to_string();
+                assert_eq!(unified_diff(&side("a", old), &side("b", new)), expected);
+            }
+        }
+    }
 }

@@ -10,9 +10,10 @@ use ottla_broker::registry::{RegistryError, SchemaBody, SubjectVersion, VersionC
 use ottla_formats::Schema;
 use ottla_types::registry::Compatibility;
 use serde::Serialize;
-use similar::{ChangeTag, TextDiff};
+use similar::algorithms::{Capture, Compact, Replace, myers};
+use similar::{ChangeTag, DiffOp, DiffableStr, group_diff_ops};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// After this time the comparison gives a difference that is correct, and longer than it need be.
 const DIFF_TIME: Duration = Duration::from_secs(2);
@@ -119,12 +120,13 @@ fn comparable_text(body: &SchemaBody) -> String {
 
 /// The first [`MAX_LINES`] lines of the difference, and the number of the others.
 fn hunks(old: &str, new: &str) -> (Vec<Vec<DiffLine>>, usize) {
-    let diff = TextDiff::configure().timeout(DIFF_TIME).diff_lines(old, new);
+    let old = old.tokenize_lines();
+    let new = new.tokenize_lines();
     let mut hunks = Vec::new();
     let mut remaining = MAX_LINES;
     let mut left_out = 0;
-    for group in diff.grouped_ops(CONTEXT_LINES) {
-        let mut changes = group.iter().flat_map(|operation| diff.iter_changes(operation));
+    for group in group_diff_ops(line_operations(&old, &new), CONTEXT_LINES) {
+        let mut changes = group.iter().flat_map(|operation| operation.iter_changes(&old, &new));
         let lines = changes.by_ref().take(remaining).map(|change| DiffLine {
             change: match change.tag() {
                 ChangeTag::Equal => "same",
@@ -143,6 +145,14 @@ fn hunks(old: &str, new: &str) -> (Vec<Vec<DiffLine>>, usize) {
         }
     }
     (hunks, left_out)
+}
+
+/// `similar::TextDiff` would compile every algorithm of the library several times.
+fn line_operations(old: &[&str], new: &[&str]) -> Vec<DiffOp> {
+    let mut hook = Compact::new(Replace::new(Capture::new()), old, new);
+    let deadline = Some(Instant::now() + DIFF_TIME);
+    let Ok(()) = myers::diff_deadline(&mut hook, old, 0..old.len(), new, 0..new.len(), deadline);
+    hook.into_inner().into_inner().into_ops()
 }
 
 impl Verdict {
