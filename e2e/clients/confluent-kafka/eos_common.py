@@ -2,6 +2,7 @@
 
 import faulthandler
 import json
+import os
 import select
 import sys
 import time
@@ -165,4 +166,6 @@ def run(program, *arguments):
     except (KafkaException, Abort) as e:
         note(f"cannot go on: {e}")
         sys.stdout.flush()
-        sys.exit(FATAL)
+        sys.stderr.flush()
+        # A normal exit frees OpenSSL's state while a thread of librdkafka may still be logging in, which crashes.
+        os._exit(FATAL)
