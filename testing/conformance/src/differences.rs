@@ -5,6 +5,7 @@ use crate::player::Exchange;
 use serde::Deserialize;
 use serde_json::Value;
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 /// The list.
@@ -88,7 +89,7 @@ impl Differences {
     pub fn unused(&self) -> Vec<String> {
         let spots = self.list.iter().flat_map(|one| one.places.iter().map(move |spot| (one, spot)));
         let unused = spots.filter(|(_, spot)| spot.used.get() == 0 && !spot.chance);
-        unused.map(|(one, spot)| format!("{}: {}", one.what, spot.shown())).collect()
+        unused.map(|(one, spot)| format!("{}: {}{}", one.what, spot.shown(), spot.scope())).collect()
     }
 
     /// How many fields were unlike as listed.
@@ -102,8 +103,10 @@ impl Differences {
         for one in &self.list {
             // Writing to a String cannot fail.
             let _ = write!(out, "\n## {}\n\n{}\n\n", one.what, one.why.trim());
-            for spot in &one.places {
-                let _ = writeln!(out, "- {}", spot.shown());
+            // Places that differ only in their script or request look the same.
+            let mut seen = BTreeSet::new();
+            for place in one.places.iter().map(Spot::shown).filter(|place| seen.insert(place.clone())) {
+                let _ = writeln!(out, "- {place}");
             }
         }
         out
@@ -125,6 +128,12 @@ impl Spot {
             && value_matches(self.ottla.as_ref(), unlike.ottla.as_ref())
     }
 
+    /// The scripts and requests to which it is limited.
+    fn scope(&self) -> String {
+        let script = self.script.iter().map(|script| format!(", script {script}"));
+        script.chain(self.request.iter().map(|request| format!(", request {request}"))).collect()
+    }
+
     fn shown(&self) -> String {
         let mut out = match self.api.as_str() {
             "*" => "every API".to_owned(),
@@ -143,12 +152,6 @@ impl Spot {
             if let Some(value) = value {
                 let _ = write!(out, ", {who}: `{value}`");
             }
-        }
-        let request = self.request.as_ref().map(|request| format!("request {request}"));
-        let script = self.script.as_ref().map(|script| format!("script {script}"));
-        let only: Vec<String> = script.into_iter().chain(request).collect();
-        if !only.is_empty() {
-            let _ = write!(out, " ({})", only.join(", "));
         }
         out
     }
