@@ -97,8 +97,7 @@ impl Machine {
     /// Whether an import may add more batches. It asks before each command, so it exceeds the bound by at most one.
     pub(super) fn tail_has_room(&mut self, now: Millis) -> Result<bool, NoRoom> {
         let tail = self.rewriter.tail(&self.shard, &self.log);
-        // Markers alone are never due for rewriting.
-        let has_room = tail.bytes == 0 || self.rewriter.bound.takes(tail, Tail::default());
+        let has_room = self.rewriter.bound.takes(tail, Tail::default());
         let is_full = self.space.pressure(now) == DiskPressure::Full;
         if is_full || (!has_room && self.rewriter.is_stuck()) { Err(NoRoom) } else { Ok(has_room) }
     }

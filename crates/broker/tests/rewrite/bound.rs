@@ -1,8 +1,9 @@
 //! The bound on the tail of the log: it is never exceeded, producers are slowed down before it, and no other request
 //! waits.
 
-use crate::world::{BOUND, World, poll};
+use crate::world::{BOUND, World, at, poll};
 use ottla_broker::host::NoRoom;
+use ottla_core::transactions::{AddPartitionsToTxn, TransactionCheck, TransactionClaim};
 use ottla_store::testing::Fault;
 use ottla_types::Millis;
 
@@ -79,6 +80,29 @@ fn a_bound_in_batches_holds_too() {
         let entries = world.driven.shard().partitions().tail_entries();
         assert!(entries <= 40, "{entries} batches");
     }
+    world.check();
+}
+
+#[test]
+fn markers_alone_are_rewritten_and_leave_room_for_producers() {
+    let mut world = World::new(&[("ottla.tail.max.batches", "40")]);
+    world.create(1, &[]);
+    let mut owner = world.init();
+    for number in 0..100 {
+        let claim = TransactionClaim {
+            transactional_id: "id".to_owned(),
+            producer_id: owner.0,
+            producer_epoch: owner.1,
+            check: TransactionCheck::Add,
+        };
+        assert_eq!(world.submit(AddPartitionsToTxn { claim, partitions: vec![at(1)] }), [Ok(())]);
+        owner = world.end(owner, number % 2 == 0);
+        let entries = world.driven.shard().partitions().tail_entries();
+        assert!(entries <= 40, "{entries} markers");
+    }
+    world.produce(1, 10).unwrap();
+    world.restart(true);
+    assert_eq!(world.batches(at(1)).len(), 101);
     world.check();
 }
 

@@ -50,7 +50,8 @@ impl Rewriter {
             let has_many = shard.partitions().objects().len() > MAX_OBJECTS;
             return (self.bound.level(tail) > 500 || has_many || conditions.waiting).then_some(durable);
         }
-        let oldest = shard.partitions().oldest_live()?;
+        // Markers have no position either, and may fill the tail alone.
+        let oldest = shard.partitions().oldest_live().unwrap_or(durable);
         let size = log.segment_size();
         let start = log.segment_of(oldest).saturating_mul(size);
         let sealed = log.segment_of(durable).saturating_mul(size);
