@@ -164,6 +164,11 @@ impl Network {
         endpoint.peers = None;
     }
 
+    /// Whether every node serves clients.
+    pub(crate) fn is_complete(&self) -> bool {
+        hold(&self.0).nodes.iter().all(|endpoint| endpoint.server.is_some())
+    }
+
     /// Whether the node serves clients, and believes that it leads.
     pub(crate) fn leads(&self, node: usize) -> bool {
         hold(&self.0).nodes[node].server.as_ref().is_some_and(|server| !server.context().is_replica())

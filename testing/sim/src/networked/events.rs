@@ -47,6 +47,11 @@ impl Cluster {
     pub(super) async fn single_events(&self, probes: &mut Probes, random: &mut Random) {
         for _ in 0..SINGLE_EVENTS {
             rest(random, 3000).await;
+            // A replica that has fallen behind starts again. That would be a second fault: an isolated leader of only
+            // two nodes does not hand over.
+            if !self.network.is_complete() {
+                probes.check(None, "the restart of a node").await;
+            }
             let (node, fault) = self.strike(random);
             probes.check(Some(node), &format!("{fault:?} of node {node}")).await;
             self.recover(node);
