@@ -21,6 +21,8 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 const SIZES: [usize; 2] = [2_000, 20_000];
+/// The registry refuses more than 10,000 contexts.
+const SIZES_OF_CONTEXTS: [usize; 2] = [900, 9_000];
 const RUNS: usize = 101;
 /// Deeper trees and more cache misses explain up to this.
 const MAX_RATIO: f64 = 4.0;
@@ -81,11 +83,15 @@ fn measure(add: Add, size: usize) -> Vec<Duration> {
 fn main() -> ExitCode {
     let titles = ["restart, for each item", "one more item"].into_iter();
     let titles: Vec<_> = titles.chain(OPERATIONS.iter().map(|(title, _)| *title)).collect();
-    println!("microseconds at {} items, and the ratio to {}\n", SIZES[1], SIZES[0]);
+    println!(
+        "microseconds at {} items ({} contexts), and the ratio to a tenth of them\n",
+        SIZES[1], SIZES_OF_CONTEXTS[1]
+    );
     println!("| state | {} |\n| --- |{}", titles.join(" | "), " ---: |".repeat(titles.len()));
     let mut worst = 0.0_f64;
     for (title, add) in KINDS {
-        let [small, large] = SIZES.map(|size| measure(*add, size));
+        let sizes = if *title == "contexts" { SIZES_OF_CONTEXTS } else { SIZES };
+        let [small, large] = sizes.map(|size| measure(*add, size));
         print!("| {title} |");
         for (small, large) in small.into_iter().zip(large) {
             let ratio = large.as_secs_f64() / small.as_secs_f64().max(1e-7);
