@@ -100,9 +100,11 @@ fn markers_alone_are_rewritten_and_leave_room_for_producers() {
         let entries = world.driven.shard().partitions().tail_entries();
         assert!(entries <= 40, "{entries} markers");
     }
-    world.produce(1, 10).unwrap();
     world.restart(true);
-    assert_eq!(world.batches(at(1)).len(), 101);
+    // `batches` leaves out the markers of the tail, which have no bytes in the log.
+    let in_runs = world.batches(at(1)).len() as u64;
+    assert_eq!(in_runs + world.driven.shard().partitions().tail_entries(), 100);
+    world.produce(1, 10).unwrap();
     world.check();
 }
 
