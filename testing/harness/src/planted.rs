@@ -1,10 +1,9 @@
-//! `cargo xtask sim --planted`: bugs are planted in a copy of the sources, and the simulator must find each within a
-//! minute. That is how the simulator earns its trust. The bugs are in testing/sim/planted/bugs.toml; the product never
-//! contains them.
+//! `cargo xtask sim --planted`: bugs are planted in a copy of the sources, and the simulator must find each.
+//! The bugs are in testing/sim/planted/bugs.toml; the product never contains them.
 
 use crate::{files, process};
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
 use std::ops::Range;
@@ -14,6 +13,8 @@ use std::time::{Duration, Instant};
 
 /// Where the bugs are listed.
 const LIST: &str = "testing/sim/planted/bugs.toml";
+/// How many seeds may pass until one finds a bug. Unlike a time, this does not depend on the machine.
+const MAX_SEEDS: u64 = 2000;
 /// The environment variable that wakes a bug.
 const SWITCH: &str = "OTTLA_PLANTED";
 /// The crate that others can ask, one that does not depend on it, and what both are given.
@@ -58,7 +59,7 @@ struct Outcome {
     seconds: f64,
 }
 
-/// Plants all bugs, builds once, and lets the simulator look for each for so long; `only` names some of them.
+/// Plants all bugs, builds once, and lets the simulator look for each; `only` names some of them.
 ///
 /// # Errors
 /// A text is not found exactly once, the build fails, a bug is not found, or something is found that was not planted.
@@ -73,33 +74,31 @@ pub(crate) fn run(only: &[String], minutes: f64) -> Result<(), String> {
     let mut table = "| planted bug | seeds | seconds | found as |\n| --- | --- | --- | --- |\n".to_owned();
     println!("{}", table.trim_end());
     let mut missed = Vec::new();
-    let mut most = BTreeMap::new();
+    let mut failed_seeds = BTreeSet::new();
     for bug in list.bug.iter().filter(|bug| only.is_empty() || only.contains(&bug.name)) {
-        let outcome = look(&program, Some(&bug.name), bug.from..u64::MAX, minutes)?;
+        let outcome = look(&program, Some(&bug.name), bug.from..bug.from + MAX_SEEDS, minutes)?;
         let row = row(bug, &outcome);
         println!("{row}");
         let _ = writeln!(table, "{row}");
         match outcome.caught {
             Some((seed, _)) => {
-                let last = most.entry(bug.from).or_insert(seed);
-                *last = seed.max(*last);
+                failed_seeds.insert(seed);
             }
             None => missed.push(bug.name.as_str()),
         }
     }
-    for (first, last) in most {
-        let none = look(&program, None, first..last + 1, minutes * 10.0)?;
-        if let Some((seed, found)) = none.caught {
+    for &seed in &failed_seeds {
+        if let Some((_, found)) = look(&program, None, seed..seed + 1, minutes)?.caught {
             return Err(format!("without any planted bug awake, seed {seed} fails: {found}"));
         }
-        println!("without a bug: seeds {first} to {last}, nothing found, {:.0} s", none.seconds);
     }
+    println!("the {} seeds that found a bug pass without it", failed_seeds.len());
     let file = root.join("target/planted/table.md");
     files::write(&file, table)?;
     if missed.is_empty() {
         Ok(())
     } else {
-        Err(format!("not found within {minutes} min: {}", missed.join(", ")))
+        Err(format!("not found within {MAX_SEEDS} seeds or {minutes} min: {}", missed.join(", ")))
     }
 }
 
@@ -243,8 +242,8 @@ fn look(program: &Path, bug: Option<&str>, seeds: Range<u64>, minutes: f64) -> R
         ended = child.try_wait().map_err(fail)?;
     }
     if ended.is_none() {
-        // A seed that hangs.
         child.kill().and_then(|()| child.wait()).map_err(fail)?;
+        return Err(format!("one of the seeds {seeds:?} hangs with {}", bug.unwrap_or("no bug")));
     }
     let seconds = begun.elapsed().as_secs_f64();
     let text = fs::read_to_string(&log).map_err(fail)?;

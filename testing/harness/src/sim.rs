@@ -18,8 +18,8 @@ pub struct Options {
     /// The first seed, where there are many.
     #[arg(long, default_value_t = 0, conflicts_with = "seed")]
     from: u64,
-    /// Plant bugs in a copy of the sources and see whether the simulator finds each within a minute (--minutes to
-    /// change that).
+    /// Plant bugs in a copy of the sources and see whether the simulator finds each within 2,000 seeds. --minutes
+    /// limits the time for each bug (default: 30).
     #[arg(long, conflicts_with_all = ["seed", "from", "seeds"])]
     planted: bool,
     /// With --planted: only these bugs.
@@ -31,7 +31,7 @@ pub struct Options {
 /// it.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     if options.planted {
-        return crate::planted::run(&options.bugs, options.minutes.unwrap_or(1.0));
+        return crate::planted::run(&options.bugs, options.minutes.unwrap_or(30.0));
     }
     crate::process::build_simulator_and_counter()?;
     let mut command = Command::new(crate::process::built("release/ottla-sim"));
