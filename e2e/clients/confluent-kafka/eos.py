@@ -130,8 +130,8 @@ class Worker:
 
     def rewind(self):
         """Back to the committed offsets, wherever the consumer is."""
-        places = insist(self.consumer.committed, self.consumer.assignment(), CALL)
         self.history.begin("poll")
+        places = insist(self.consumer.committed, self.consumer.assignment(), CALL)
         for place in places:
             if place.error:
                 raise KafkaException(place.error)

@@ -307,6 +307,22 @@ fn offset_back() {
 }
 
 #[test]
+fn a_paused_reader_may_report_the_offset_from_when_it_began() {
+    for (begin, expected) in [(5, vec![]), (25, vec![Class::OffsetBack])] {
+        let mut history = History::default();
+        let (writer, reader) = (history.process("p"), history.process("c"));
+        let (group, key) = (history.group("g"), history.key("x"));
+        let commit = history.begin(writer, Kind::Send, 10);
+        history.push(commit, Action::Offset { group, key, offset: 2 });
+        history.end(commit, Outcome::Ok, 20);
+        let read = history.begin(reader, Kind::Poll, begin);
+        history.push(read, Action::Committed { group, key, offset: None });
+        history.end(read, Outcome::Ok, 30);
+        assert_eq!(check(&history).iter().map(|finding| finding.class).collect::<Vec<_>>(), expected);
+    }
+}
+
+#[test]
 fn transformed_twice() {
     let first = "f send ok in+i@0\n p txn ok out+a<in:0 g/in=1\n";
     shows(&format!("{first} q txn ok out+b<in:0 g/in=1"), [Class::TransformedTwice]);

@@ -188,12 +188,12 @@ func read(args []string) error {
 		return err
 	}
 	defer cl.Close()
+	h := newHistory("franz-go reads " + args[1])
+	h.begin("drain")
 	stable, high, err := settled(ctx, kadm.NewClient(cl), args[1])
 	if err != nil {
 		return err
 	}
-	h := newHistory("franz-go reads " + args[1])
-	h.begin("drain")
 	missing := map[int32]bool{}
 	for p := range high {
 		h.say("ends", facts{"key": key(args[1], p), "high": high[p], "stable": stable[p]})
@@ -231,12 +231,12 @@ func committed(args []string) error {
 		return err
 	}
 	defer adm.Close()
+	h := newHistory("franz-go asks for offsets")
+	h.begin("poll")
 	offsets, err := adm.FetchOffsets(ctx, args[1])
 	if err != nil {
 		return err
 	}
-	h := newHistory("franz-go asks for offsets")
-	h.begin("poll")
 	offsets.Each(func(o kadm.OffsetResponse) {
 		if o.Topic == args[2] {
 			h.say("committed", facts{"group": args[1], "key": key(o.Topic, o.Partition), "offset": o.At})

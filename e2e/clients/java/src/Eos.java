@@ -197,8 +197,8 @@ public final class Eos {
     /** Back to the committed offsets, wherever the consumer is. */
     private void rewind() {
         Set<TopicPartition> places = consumer.assignment();
-        Map<TopicPartition, OffsetAndMetadata> committed = insist(() -> consumer.committed(places));
         history.begin("poll");
+        Map<TopicPartition, OffsetAndMetadata> committed = insist(() -> consumer.committed(places));
         for (TopicPartition place : places) {
             OffsetAndMetadata at = committed.get(place);
             history.committed(group, place, at == null ? null : at.offset());
