@@ -2,7 +2,7 @@
 
 import random
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from eos_common import CALL, Abort, History, asked, calm, common, insist, note, send, transaction, transactional, watch
 
@@ -40,13 +40,21 @@ class Mixer:
         before = {(p.topic, p.partition): p.offset for p in self.consumer.position(self.consumer.assignment()) if p.offset >= 0}
         places = []
         for place in chosen:
-            low, high = insist(self.consumer.get_watermark_offsets, place, CALL)
+            low, high = insist(self.watermarks, place)
             start = before.get((place.topic, place.partition))
             if start is None or self.chance.random() < 0.5:
                 start = low if self.chance.random() < 0.1 else max(low, high - self.chance.randint(0, 300))
             places.append(TopicPartition(place.topic, place.partition, start))
         self.consumer.assign(places)
         self.anew = places
+
+    def watermarks(self, place: TopicPartition) -> tuple[int, int]:
+        try:
+            return self.consumer.get_watermark_offsets(place, CALL)
+        except KafkaException:
+            # librdkafka keeps the cached leader of a topic that it has never consumed, even if that broker has stopped.
+            self.consumer.list_topics(place.topic, CALL)
+            raise
 
     def send(self, producer):
         self.count += 1
