@@ -71,7 +71,10 @@ pub use recent::MemoryReservation;
 pub use recovery::{FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, StoppedLog, TornGroup};
 pub use remote::{DataObjects, NextSlot, WriteWaiter};
 pub use restore::Restore;
-pub use runs::{PartBatch, PartEnd, PartReport, PartScan, PartSlice, ReadRange, RunError, RunWriter, Runs};
+pub use runs::{
+    PartBatch, PartEnd, PartReport, PartScan, PartSlice, PartsScan, ReadRange, RunError, RunSummary,
+    RunWriter, Runs,
+};
 pub use snapshot::{SnapshotWriter, Snapshotter};
 pub use stats::{DURATIONS, Histogram, HistogramView, LogStats};
 pub use wal::{WalAccess, add_wal, attach_wal, remove_wal};

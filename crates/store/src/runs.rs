@@ -1,4 +1,4 @@
-//! Runs: immutable files of rewritten batches, written by one job at a time, read by any thread, and removed when the
+//! Runs: immutable files of rewritten batches, each written by one job, read by any thread, and removed when the
 //! record that releases them is durable.
 //!
 //! ```text
@@ -6,11 +6,15 @@
 //!                                  a record releases it ──▶ remove: waits for that record, then the run is deleted
 //! ```
 
+mod bulk;
 mod error;
 mod files;
+mod holes;
 mod open_run;
 mod pages;
 mod part;
+mod part_stream;
+mod parts_scan;
 mod read;
 mod salvage;
 mod scan;
@@ -19,6 +23,7 @@ mod writer;
 
 pub use error::RunError;
 pub(crate) use files::RunFiles;
+pub use parts_scan::PartsScan;
 pub use read::{PartBatch, PartSlice, ReadRange};
 pub(crate) use salvage::salvage_part;
 pub use scan::PartScan;
@@ -30,6 +35,8 @@ use crate::error::OpenError;
 use crate::free::{FreeQueue, FreeTarget};
 use crate::medium::ReadMode;
 use crate::names::run_name;
+use bulk::{BulkReader, Requests};
+use files::OpenFailure;
 use ottla_layout::run::RunRow;
 use ottla_types::record::RunPart;
 use ottla_types::{Millis, Offset};
@@ -40,6 +47,15 @@ use std::sync::Arc;
 
 /// Runs whose header and footer are checked when the log is opened. Those of the others are checked by the first read.
 const CHECKED: usize = 128;
+
+/// What a run was written with, according to its footer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RunSummary {
+    /// The offset in the file at which the last part ends, with its directory.
+    pub end: u64,
+    /// The number of parts, including those that were freed since.
+    pub parts: u64,
+}
 
 /// The runs of a log. Clones share everything.
 #[derive(Clone)]
@@ -155,6 +171,25 @@ impl Runs {
         Ok(PartScan::new(self.view(part)?))
     }
 
+    /// Reads many parts for a job, about `memory_bytes` at a time, or one batch if that is larger. Neighbours in a run
+    /// share a request. Without `is_parallel` no thread is started, and requests have a fixed order.
+    pub fn scan_parts(&self, parts: Vec<RunPart>, memory_bytes: u64, is_parallel: bool) -> PartsScan {
+        let reader = BulkReader::new(self.requests(is_parallel), memory_bytes);
+        PartsScan::new(&self.files, &self.pool, reader, parts)
+    }
+
+    /// The summary of each of these runs. With `is_parallel`, several footers are read at a time.
+    pub fn summaries(&self, numbers: &[u64], is_parallel: bool) -> Vec<Result<RunSummary, RunError>> {
+        self.requests(is_parallel).send(numbers.to_vec(), |number| {
+            let footer = self.files.open_for_job(number)?.footer;
+            Ok(RunSummary { end: footer.table, parts: u64::from(footer.parts) })
+        })
+    }
+
+    fn requests(&self, is_parallel: bool) -> Requests {
+        Requests::new(self.files.blobs.is_remote(), is_parallel)
+    }
+
     /// The parts that run `number` was written with. Some may have been freed.
     pub fn parts(&self, number: u64) -> Result<Vec<RunRow>, RunError> {
         verify::table(&self.files, number)
@@ -187,7 +222,7 @@ impl Runs {
     }
 
     /// Checks after a replay that all runs exist to which the state refers, and removes all others. Returns the numbers
-    /// of the removed ones.
+    /// of the removed ones. A damaged run is no error here, but a foreign one or one of a newer format is.
     pub fn settle(&self, referenced: &BTreeSet<u64>) -> Result<Vec<u64>, OpenError> {
         let found: BTreeSet<u64> = self.list().into_iter().collect();
         if let Some(missing) = referenced.difference(&found).next() {
@@ -197,11 +232,7 @@ impl Runs {
         // A takeover must not wait for hundreds of requests.
         let checked = if self.files.blobs.is_remote() { 0 } else { CHECKED };
         for number in referenced.iter().rev().take(checked) {
-            self.files.open(*number).map_err(|error| match error {
-                RunError::Damaged { file, offset, what } => OpenError::Damaged { file, offset, what },
-                RunError::Medium { file, source, .. } => OpenError::Medium { file, doing: "opening", source },
-                other => OpenError::Missing { file: run_name(*number), why: other.to_string() },
-            })?;
+            self.check_at_start(*number)?;
         }
         let surplus: Vec<u64> = found.difference(referenced).copied().collect();
         if self.keeps_history() {
@@ -213,5 +244,20 @@ impl Runs {
             self.files.retire(*number).map_err(OpenError::medium(&file, "removing"))?;
         }
         Ok(surplus)
+    }
+
+    fn check_at_start(&self, number: u64) -> Result<(), OpenError> {
+        let Err(OpenFailure { error, is_foreign }) = self.files.open_and_keep(number) else { return Ok(()) };
+        match error {
+            RunError::Damaged { .. } if !is_foreign => {
+                tracing::error!(%error, "a run is damaged, and reads of it will fail");
+                Ok(())
+            }
+            RunError::Damaged { file, offset, what } => Err(OpenError::Damaged { file, offset, what }),
+            RunError::Medium { file, source, .. } => {
+                Err(OpenError::Medium { file, doing: "opening", source })
+            }
+            other => Err(OpenError::Missing { file: run_name(number), why: other.to_string() }),
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! The runs of a log: which exist, what of them was freed, and a bounded number of open handles.
+//! The runs of a log: which exist, what of them was freed, and their open handles.
 //!
 //! ```text
 //!              begin                    end(written)                       retire
@@ -11,6 +11,7 @@ use crate::blob::BlobStore;
 use crate::names::run_name;
 use crate::read_ahead::ReadAhead;
 use crate::runs::error::RunError;
+use crate::runs::holes::Holes;
 use crate::runs::open_run::OpenRun;
 use crate::runs::pages::Pages;
 use ottla_layout::BLOCK;
@@ -22,8 +23,21 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Open handles that are kept.
+/// Files that are kept open. On a bucket all handles are kept: they take little memory, and two requests to open.
 const HANDLES: usize = 64;
+
+/// Why a run could not be opened.
+pub(crate) struct OpenFailure {
+    pub(crate) error: RunError,
+    /// The file is intact, but it is another run or has a newer format.
+    pub(crate) is_foreign: bool,
+}
+
+impl From<RunError> for OpenFailure {
+    fn from(error: RunError) -> OpenFailure {
+        OpenFailure { error, is_foreign: false }
+    }
+}
 
 #[derive(Default)]
 struct RunState {
@@ -31,13 +45,15 @@ struct RunState {
     /// When the handle was last used.
     used: u64,
     /// What was freed of it since the log was opened. Nothing refers to it, but an older plan may still read it.
-    holes: Vec<Range<u64>>,
+    holes: Holes,
 }
 
 /// Which runs exist, by number.
 #[derive(Default)]
 struct RunTable {
     live: BTreeMap<u64, RunState>,
+    /// The runs whose files are open. Empty on a bucket.
+    open_files: BTreeSet<u64>,
     /// Runs that are being written.
     writing: BTreeSet<u64>,
     /// The largest number that any run has had.
@@ -125,20 +141,42 @@ impl RunFiles {
 
     /// Opens a run and checks its header and footer.
     pub(crate) fn open(&self, number: u64) -> Result<OpenRun, RunError> {
-        {
-            let mut table = self.table();
-            table.clock += 1;
-            let clock = table.clock;
-            let gone = || RunError::Freed { file: run_name(number) };
-            let state = table.live.get_mut(&number).ok_or_else(gone)?;
-            state.used = clock;
-            if let Some(open) = &state.open {
-                return Ok(open.clone());
-            }
+        self.open_and_keep(number).map_err(|failure| failure.error)
+    }
+
+    /// As [`RunFiles::open`], and tells a foreign file from a damaged one.
+    pub(crate) fn open_and_keep(&self, number: u64) -> Result<OpenRun, OpenFailure> {
+        if let Some(open) = self.kept_handle(number)? {
+            return Ok(open);
         }
         let open = self.open_file(number)?;
-        self.table().keep(number, &open);
+        let mut table = self.table();
+        if let Some(state) = table.live.get_mut(&number) {
+            state.open = Some(open.clone());
+            if !self.blobs.is_remote() {
+                table.add_open_file(number);
+            }
+        }
         Ok(open)
+    }
+
+    /// As [`RunFiles::open`], but closes no file that consumers read.
+    pub(crate) fn open_for_job(&self, number: u64) -> Result<OpenRun, RunError> {
+        match self.kept_handle(number)? {
+            Some(open) => Ok(open),
+            None if self.blobs.is_remote() => self.open(number),
+            None => self.open_file(number).map_err(|failure| failure.error),
+        }
+    }
+
+    fn kept_handle(&self, number: u64) -> Result<Option<OpenRun>, RunError> {
+        let mut table = self.table();
+        table.clock += 1;
+        let clock = table.clock;
+        let gone = || RunError::Freed { file: run_name(number) };
+        let state = table.live.get_mut(&number).ok_or_else(gone)?;
+        state.used = clock;
+        Ok(state.open.clone())
     }
 
     /// The run, if it is open and was checked, for reads that do not wait.
@@ -153,7 +191,7 @@ impl RunFiles {
         })
     }
 
-    fn open_file(&self, number: u64) -> Result<OpenRun, RunError> {
+    fn open_file(&self, number: u64) -> Result<OpenRun, OpenFailure> {
         let id = RunId::of(&self.identity, number);
         let file = run_name(number);
         let medium = |source: io::Error| match source.kind() {
@@ -164,10 +202,9 @@ impl RunFiles {
             _ => RunError::Medium { file: run_name(number), offset: 0, source },
         };
         let damaged = |offset| {
-            move |fault: RunFault| RunError::Damaged {
-                file: run_name(number),
-                offset,
-                what: fault.to_string(),
+            move |fault: RunFault| OpenFailure {
+                error: RunError::Damaged { file: run_name(number), offset, what: fault.to_string() },
+                is_foreign: matches!(fault, RunFault::Foreign { .. } | RunFault::NewerFormat(_)),
             }
         };
         let blob = self.blobs.open(&file).map_err(medium)?;
@@ -194,32 +231,46 @@ impl RunFiles {
         Ok(OpenRun { id, blob, footer, non_blocking: false })
     }
 
-    /// Takes a run out of use. Readers that have it open may continue.
+    /// Takes a run out of use. Readers that have it open may continue. A missing or unreadable file is no error.
     pub(crate) fn retire(&self, number: u64) -> io::Result<()> {
         if self.table().live.remove(&number).is_none() {
             return Ok(());
         }
+        self.table().open_files.remove(&number);
         self.pages.forget(number, 0..u64::MAX);
-        self.blobs.delete(&run_name(number))
+        match self.blobs.delete(&run_name(number)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            Err(error) if self.open_file(number).is_err() => {
+                tracing::error!(file = run_name(number), %error, "an unreadable run could not be removed");
+                Ok(())
+            }
+            result => result,
+        }
     }
 
-    /// Frees a range of a run. Lack of support or of space is no error: the range is freed with the run then.
+    /// Frees a range of a run. Lack of support or of space is no error, nor is a file that cannot be opened: the range
+    /// is freed with the run then.
     pub(crate) fn punch(&self, number: u64, range: &Range<u64>) -> io::Result<()> {
         if self.blobs.is_remote() {
             return Ok(());
         }
-        let open = match self.open(number) {
-            Ok(open) => open,
-            Err(RunError::Medium { source, .. }) if !crate::medium::is_shortage(&source) => {
-                return Err(source);
+        let opened = self.open_and_keep(number).or_else(|failure| match failure.error {
+            // Deleted records must also leave a run whose header or footer is unreadable.
+            RunError::Damaged { .. } | RunError::Medium { .. } if !failure.is_foreign => {
+                self.open_unchecked(number)
             }
-            // Freed, or damaged: a reader gets that error.
-            Err(_) => return Ok(()),
+            error => Err(error),
+        });
+        let open = match opened {
+            Ok(open) => open,
+            Err(RunError::Freed { .. }) => return Ok(()),
+            Err(error) => {
+                tracing::error!(%error, "a range of a run could not be freed, and stays until the run is removed");
+                return Ok(());
+            }
         };
         if let Some(state) = self.table().live.get_mut(&number) {
-            // A hole that grows is freed again with what it grew by.
-            state.holes.retain(|hole| hole.start < range.start || range.end < hole.end);
-            state.holes.push(range.clone());
+            state.holes.add(range.clone());
         }
         self.pages.forget(number, range.clone());
         match open.blob.free_range(range.clone()) {
@@ -230,26 +281,21 @@ impl RunFiles {
 
     /// Whether nothing of `range` was freed.
     pub(crate) fn is_live(&self, number: u64, range: &Range<u64>) -> bool {
-        let overlaps = |hole: &Range<u64>| hole.start < range.end && range.start < hole.end;
-        self.table().live.get(&number).is_some_and(|state| !state.holes.iter().any(overlaps))
+        self.table().live.get(&number).is_some_and(|state| !state.holes.overlaps(range))
     }
 }
 
 impl RunTable {
-    fn keep(&mut self, number: u64, open: &OpenRun) {
-        if let Some(state) = self.live.get_mut(&number) {
-            state.open = Some(open.clone());
-        }
-        let open = self.live.values_mut().filter(|state| state.open.is_some());
-        let (count, oldest) =
-            open.fold((0, None), |(count, oldest): (usize, Option<&mut RunState>), state| {
-                let older = oldest.as_ref().is_none_or(|oldest| state.used < oldest.used);
-                (count + 1, if older { Some(state) } else { oldest })
-            });
-        if count > HANDLES
-            && let Some(oldest) = oldest
+    /// Closes the least recently used file if too many are open.
+    fn add_open_file(&mut self, number: u64) {
+        self.open_files.insert(number);
+        let last_use = |number: &u64| self.live.get(number).map(|state| state.used);
+        if self.open_files.len() > HANDLES
+            && let Some(oldest) = self.open_files.iter().copied().min_by_key(last_use)
         {
-            oldest.open = None;
+            self.open_files.remove(&oldest);
+            self.live.entry(oldest).and_modify(|state| state.open = None);
         }
+        debug_assert!(self.open_files.len() <= HANDLES);
     }
 }

@@ -1,10 +1,11 @@
 //! A run that is open for reading.
 
-use crate::blob::Blob;
+use crate::blob::{Blob, BlobStore};
 use crate::names::run_name;
 use crate::runs::error::RunError;
 use ottla_layout::run::{RunFooter, RunId};
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// An open run whose header and footer were checked.
@@ -26,6 +27,11 @@ impl OpenRun {
         RunError::Damaged { file: self.name(), offset, what: what.to_string() }
     }
 
+    /// The same run, but its file is open only during a read. The header and the footer are not checked again.
+    pub(crate) fn without_handle(self, blobs: &Arc<dyn BlobStore>) -> OpenRun {
+        OpenRun { blob: Arc::new(ClosedBlob { blobs: Arc::clone(blobs), name: self.name() }), ..self }
+    }
+
     /// Fills `buf` from `offset`.
     pub(crate) fn fill(&self, buf: &mut [u8], offset: u64) -> Result<(), RunError> {
         let found = match self.non_blocking {
@@ -38,5 +44,28 @@ impl OpenRun {
             return Ok(());
         }
         Err(self.damaged(offset + found as u64, "the file ends here"))
+    }
+}
+
+struct ClosedBlob {
+    blobs: Arc<dyn BlobStore>,
+    name: String,
+}
+
+impl Blob for ClosedBlob {
+    fn size(&self) -> io::Result<u64> {
+        self.blobs.open(&self.name)?.size()
+    }
+
+    fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
+        self.blobs.open(&self.name)?.read_at(buf, offset)
+    }
+
+    fn try_read_at(&self, _buf: &mut [u8], _offset: u64) -> bool {
+        false
+    }
+
+    fn free_range(&self, range: Range<u64>) -> io::Result<()> {
+        self.blobs.open(&self.name)?.free_range(range)
     }
 }

@@ -6,6 +6,7 @@ use crate::read_ahead::{ReadSource, ReadTarget, SHIFT};
 use crate::runs::error::RunError;
 use crate::runs::files::RunFiles;
 use crate::runs::open_run::OpenRun;
+use crate::runs::part_stream::PartStream;
 use bytes::Bytes;
 use ottla_layout::run::{BatchHead, DirectoryPage, PAGE, SMALL_DIRECTORY, Stretch, walk_stretch};
 use ottla_layout::{BLOCK, align_up};
@@ -33,6 +34,8 @@ pub(crate) struct PartView {
     part: RunPart,
     /// A small part is read whole, with its only page.
     small: Option<(Bytes, Arc<DirectoryPage>)>,
+    /// A job reads everything through this, and uses none of the caches.
+    stream: Option<PartStream>,
 }
 
 /// The position of a reader in a directory: before a stretch.
@@ -72,8 +75,24 @@ impl PartView {
             ReadMode::NonBlocking => files.open_non_blocking(part.run)?,
             ReadMode::Blocking => files.open(part.run)?,
         };
-        let mut view =
-            PartView { files: Arc::clone(files), pool: Arc::clone(pool), run, part: *part, small: None };
+        PartView::of_run(files, pool, run, part, None)
+    }
+
+    pub(crate) fn of_run(
+        files: &Arc<RunFiles>,
+        pool: &Arc<Pool>,
+        run: OpenRun,
+        part: &RunPart,
+        stream: Option<PartStream>,
+    ) -> Result<PartView, RunError> {
+        let mut view = PartView {
+            files: Arc::clone(files),
+            pool: Arc::clone(pool),
+            run,
+            part: *part,
+            small: None,
+            stream,
+        };
         view.check_extent()?;
         if part.pages == 0 {
             view.small = Some(view.read_small()?);
@@ -88,7 +107,14 @@ impl PartView {
         part: &RunPart,
     ) -> Result<PartView, RunError> {
         let run = files.open_unchecked(part.run)?;
-        Ok(PartView { files: Arc::clone(files), pool: Arc::clone(pool), run, part: *part, small: None })
+        Ok(PartView {
+            files: Arc::clone(files),
+            pool: Arc::clone(pool),
+            run,
+            part: *part,
+            small: None,
+            stream: None,
+        })
     }
 
     pub(crate) fn part(&self) -> &RunPart {
@@ -100,7 +126,7 @@ impl PartView {
         let end = part.data.checked_add(part.bytes);
         let fits = end.is_some_and(|end| end <= part.directory)
             && part.data >= BLOCK
-            && extent(part).end + BLOCK <= self.run.footer.length;
+            && extent(part).end.saturating_add(BLOCK) <= self.run.footer.length;
         if fits {
             Ok(())
         } else {
@@ -145,13 +171,21 @@ impl PartView {
             return Ok(Arc::clone(page));
         }
         let pages = &self.files.pages;
+        let place = self.part.directory + u64::from(index) * PAGE as u64;
         let page = match in_turn {
+            _ if self.stream.is_some() => self.read_page(index, place),
             true => pages.page_in_turn(&self.run, &self.part, index),
             false => pages.page(&self.run, &self.part, index),
         };
         let page = page.map_err(|error| self.or_freed(error))?;
-        self.check_page(&page, self.part.directory + u64::from(index) * PAGE as u64)?;
+        self.check_page(&page, place)?;
         Ok(page)
+    }
+
+    fn read_page(&self, index: u32, place: u64) -> Result<Arc<DirectoryPage>, RunError> {
+        let bytes = self.read(place..place + PAGE as u64, ReadPath::Direct)?;
+        let page = DirectoryPage::check(&self.run.id, place, index, &bytes);
+        page.map(Arc::new).map_err(|fault| self.run.damaged(place, fault))
     }
 
     fn check_page(&self, page: &DirectoryPage, place: u64) -> Result<(), RunError> {
@@ -259,6 +293,9 @@ impl PartView {
         if let Some((all, _)) = &self.small {
             let at = |place: u64| (place - self.part.data) as usize;
             return Ok(all.slice(at(range.start)..at(range.end)));
+        }
+        if let Some(stream) = &self.stream {
+            return stream.read(&self.run, &self.part, range).map_err(|error| self.or_freed(error));
         }
         match path {
             ReadPath::Adaptive if range.end - range.start >= self.files.read_ahead.large => {

@@ -19,6 +19,7 @@ pub struct PartScan {
     heads: VecDeque<(usize, BatchHead)>,
     /// Stretches that are read one by one, because something in them is damaged.
     careful: usize,
+    piece_bytes: u64,
 }
 
 impl std::fmt::Debug for PartScan {
@@ -29,12 +30,17 @@ impl std::fmt::Debug for PartScan {
 
 impl PartScan {
     pub(crate) fn new(view: PartView) -> PartScan {
-        PartScan { cursor: view.begin(), view, window: None, heads: VecDeque::new(), careful: 0 }
+        PartScan::with_pieces(view, PIECE)
+    }
+
+    pub(crate) fn with_pieces(view: PartView, piece_bytes: u64) -> PartScan {
+        PartScan { cursor: view.begin(), view, window: None, heads: VecDeque::new(), careful: 0, piece_bytes }
     }
 
     /// The next batch; none after the last one. After an error the scan continues after the damage.
     pub fn next_batch(&mut self) -> Result<Option<PartBatch>, RunError> {
-        if self.heads.is_empty() && !self.load()? {
+        // A failed load may leave heads without a window.
+        if (self.heads.is_empty() || self.window.is_none()) && !self.load()? {
             return Ok(None);
         }
         let (Some(window), Some((at, head))) = (&self.window, self.heads.pop_front()) else {
@@ -53,7 +59,7 @@ impl PartScan {
         self.window = None;
         loop {
             let before = self.cursor.clone();
-            let piece = if self.careful > 0 { 0 } else { PIECE };
+            let piece = if self.careful > 0 { 0 } else { self.piece_bytes };
             self.careful = self.careful.saturating_sub(1);
             match self.load_piece(piece) {
                 Err(RunError::Freed { file }) => {

@@ -2,6 +2,7 @@
 
 mod backup;
 mod bucket;
+mod bulk_reads;
 mod common;
 mod crash;
 mod damage;
