@@ -33,7 +33,9 @@ pub use direct::{
 pub use host::randomness::Randomness;
 pub use limits::Limits;
 pub use observe::loggers::{AUDIT_TARGET, LogLevels, Loggers};
-pub use observe::metrics::{ApiMetrics, Counter, Level, ListenerMetrics, Metrics, TopicMetrics};
+pub use observe::metrics::{
+    ApiMetrics, Counter, JobMetrics, Level, ListenerMetrics, MaintenanceMetrics, Metrics, TopicMetrics,
+};
 pub use observe::telemetry::{ClientIdentity, ClientReport, SeriesKey, Telemetry};
 pub use observe::trace::{
     Ending, Exchange, FRAME_CAP, Stages, TRACE_BYTES, TRACE_RING, Trace, TraceFilter, TraceUsage,

@@ -103,9 +103,52 @@ pub struct Metrics {
     /// Producers that a partition forgot: idle for `producer.id.expiration.ms`, or the least recently used above
     /// `ottla.producers.max`.
     pub producers_forgotten: Counter,
+    /// The background jobs that write runs.
+    pub maintenance: MaintenanceMetrics,
     /// The work that only one thread at a time can do.
     pub serial: SerialTimes,
     topics: RwLock<HashMap<TopicId, Arc<TopicMetrics>>>,
+}
+
+/// Metrics of the background jobs, by kind. Only the leader sets them.
+#[derive(Debug, Default)]
+pub struct MaintenanceMetrics {
+    /// Moves batches from the tail of the log into runs.
+    pub flush: JobMetrics,
+    /// Joins small parts into large ones.
+    pub merge: JobMetrics,
+    /// Removes the superseded records of compacted topics.
+    pub compaction: JobMetrics,
+    /// Frees dead space in runs.
+    pub reclaim: JobMetrics,
+    /// Removes deleted records from the storage.
+    pub erasure: JobMetrics,
+    quarantined: Mutex<Vec<u64>>,
+}
+
+/// Metrics of one kind of background job.
+#[derive(Debug, Default)]
+pub struct JobMetrics {
+    /// Jobs that have finished.
+    pub jobs: Counter,
+    /// Bytes that they wrote into runs.
+    pub written_bytes: Counter,
+    /// Jobs in progress.
+    pub running: Level,
+    /// Bytes that are due and not yet processed.
+    pub debt_bytes: Level,
+}
+
+impl MaintenanceMetrics {
+    /// Replaces the list of quarantined runs.
+    pub fn set_quarantined(&self, runs: Vec<u64>) {
+        *self.quarantined.lock() = runs;
+    }
+
+    /// The numbers of the damaged runs that jobs leave alone until the next start.
+    pub fn quarantined(&self) -> Vec<u64> {
+        self.quarantined.lock().clone()
+    }
 }
 
 /// The times of serial work that has no permanent thread.
@@ -192,6 +235,7 @@ impl Metrics {
             throttled: Counter::default(),
             waited: Counter::default(),
             producers_forgotten: Counter::default(),
+            maintenance: MaintenanceMetrics::default(),
             serial: SerialTimes::default(),
             topics: RwLock::default(),
         }
