@@ -45,7 +45,7 @@ mod watch;
 pub(crate) use live_access::LiveAccess;
 pub(crate) use live_settings::{BatchRule, LiveSettings};
 pub(crate) use replica::Replica;
-pub(crate) use rewrite::{Delegation, JobAssignment, JobOutcome, ReplicaJob, Workers};
+pub(crate) use rewrite::{Delegation, JobAssignment, JobOutcome, Workers, run_for_leader};
 pub(crate) use space::is_disk_full;
 pub(crate) use unproven_duplicates::{SequencePlace, UnprovenDuplicates};
 
@@ -74,6 +74,7 @@ use crate::Metrics;
 use crate::observe::trace::{Notes, Stage};
 use leader::Leader;
 use ottla_core::config::ThreadPlan;
+use ottla_core::maintenance::JobId;
 use ottla_core::partitions::{Produce, ProduceReply};
 use ottla_core::{Command, Shard};
 use ottla_sync::Mutex;
@@ -132,7 +133,7 @@ enum Message {
     SnapshotPiece,
     /// The snapshot is on disk, so many bytes, or failed.
     SnapshotWritten(Result<u64, String>),
-    RunsWritten(Result<rewrite::JobResult, rewrite::JobError>),
+    RunsWritten(JobId, Box<Result<rewrite::JobResult, rewrite::JobError>>),
     /// There is more to do than fitted into a turn.
     Continue,
     Stop,

@@ -2,7 +2,7 @@
 //!
 //! A pass looks at a partition from its first batch up to a bound, twice. First it notes the last offset of each key of
 //! the part that no pass has seen yet ([`Keys`]); then it judges every batch and record ([`Pass`]). What stays is
-//! written to a new run, and takes the place of the old batches at once.
+//! written to a new run, and replaces the old parts range by range, oldest first.
 //!
 //! ```text
 //!   first batch        dirty                 to         last stable   next offset
@@ -18,9 +18,10 @@ mod due;
 mod keys;
 mod pass;
 mod plan;
+mod state;
 
 pub use due::{Cleanable, Stretch, cleanable};
 pub use keys::Keys;
 pub use pass::{BatchFacts, Control, Outcome, Pass, RecordFacts, RemainingBatch};
 pub use plan::Compactable;
-pub(crate) use plan::plan;
+pub use state::PassState;

@@ -27,6 +27,7 @@ pub mod groups;
 mod hash;
 pub mod import;
 mod input;
+pub mod maintenance;
 mod memory;
 pub mod nodes;
 pub mod offsets;

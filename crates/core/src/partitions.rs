@@ -28,11 +28,11 @@ pub use index::Source;
 pub use live::BatchTotals;
 pub use open::Holder;
 pub use partition::Partition;
-pub(crate) use rewrite::Planner;
 pub use rewrite::{
-    AdoptBatches, AdoptionLimits, Deletion, Hole, Install, InstallParts, MergeRange, PartLimits,
-    RetentionClass, RunBounds, RunEnds, RunsPlan, TailPlan, TailRange,
+    AdoptBatches, AdoptionLimits, Deletion, ExactTimes, Install, InstallParts, MergeRange, PartLimits,
+    RetentionClass, TailPlan, TailRange, Trimming,
 };
+pub(crate) use runs::PartKey;
 pub use runs::RunUse;
 pub use view::{Isolation, OutOfRange, ReadPlan};
 
@@ -313,7 +313,7 @@ impl Partitions {
         let log_start = partition.log_start();
         let Some(released) = partition.apply_installed(installed) else { return };
         let kept = installed.parts.iter().filter(|part| part.last_offset >= log_start);
-        kept.for_each(|part| self.runs.add(part));
+        kept.for_each(|part| self.runs.add(installed.partition, part));
         self.release(&released);
     }
 
@@ -368,7 +368,7 @@ impl Partitions {
     }
 
     fn apply_parts(&mut self, row: &PartsRestored) {
-        row.parts.iter().for_each(|part| self.runs.add(part));
+        row.parts.iter().for_each(|part| self.runs.add(row.partition, part));
         self.table.get_or_create(row.partition).apply_parts(&row.parts);
     }
 

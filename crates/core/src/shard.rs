@@ -6,7 +6,6 @@ mod snapshot;
 
 use crate::acls::Acls;
 use crate::catalog::Catalog;
-use crate::compaction::{self, Compactable};
 use crate::config::Settings;
 use crate::delegation_tokens::DelegationTokens;
 use crate::effect::{Effects, RecordPosition, TicketId};
@@ -16,7 +15,7 @@ use crate::input::Input;
 use crate::memory::{Room, StateBytes};
 use crate::nodes::{HISTORY_LEVEL, Nodes, REGISTRY_LEVEL};
 use crate::offsets::Offsets;
-use crate::partitions::{Partition, Partitions, Planner, RunBounds, RunEnds, RunsPlan, TailPlan, TailRange};
+use crate::partitions::{Partition, Partitions, TailPlan};
 use crate::quotas::Quotas;
 use crate::reach::Reach;
 use crate::registry::Schemas;
@@ -24,8 +23,7 @@ use crate::transactions::{MarkerContext, Transactions};
 use crate::users::Users;
 use crate::{offsets, partitions, transactions};
 use ottla_types::record::LogRecord;
-use ottla_types::{Millis, NeededObjects, TopicPartition};
-use std::collections::BTreeSet;
+use ottla_types::{Millis, NeededObjects};
 
 /// All state of a broker. There is one shard; the headers on disk have its number.
 #[derive(Debug)]
@@ -329,30 +327,9 @@ impl Shard {
         self.partitions.plan_tail(&self.catalog, plan, partitions)
     }
 
-    /// The adopted batches that must be rewritten after all: those in sparse segments, and those of compacted topics.
-    /// If space `is_scarce`, fuller segments count as sparse. The `damaged` segments are passed over.
-    pub fn plan_adopted(&self, is_scarce: bool, damaged: &BTreeSet<u64>) -> Vec<TailRange> {
-        self.partitions.plan_adopted(&self.catalog, is_scarce, damaged)
-    }
-
     /// The data objects that must not be deleted.
     pub fn needed_objects(&self) -> NeededObjects {
         self.nodes.needed_objects(self.partitions.objects().collect())
-    }
-
-    /// Plans for the runs that the medium has. `ends` holds the size of each run; runs that nothing refers to are
-    /// ignored.
-    pub fn plan_runs(&self, ends: &RunEnds, bounds: RunBounds) -> RunsPlan {
-        Planner { catalog: &self.catalog, partitions: &self.partitions }.plan_runs(ends, bounds)
-    }
-
-    /// The partitions of compacted topics that are due, the dirtiest first, as many as one job takes; then by class and
-    /// partition. Partitions in `aside` are passed over.
-    pub fn plan_compaction(&self, now: Millis, aside: &BTreeSet<TopicPartition>) -> Vec<Compactable> {
-        if !self.catalog.settings().cleaner_enable || self.import.is_unfinished() {
-            return Vec::new();
-        }
-        compaction::plan(self.wall(now), (&self.catalog, &self.partitions), aside)
     }
 
     fn tick(&mut self, now: Millis, out: &mut Effects) {

@@ -15,6 +15,7 @@ mod cluster;
 mod exhausted_epochs;
 mod fetch;
 mod heartbeater;
+mod jobs;
 mod ledger;
 mod lock;
 mod machine;
@@ -309,6 +310,8 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("audits of the table", get(&figures.audits)),
         ("rows seen compacted", get(&figures.compacted)),
         ("bytes rewritten", get(&figures.rewritten)),
+        ("steps of concurrent jobs", get(&figures.concurrent_steps)),
+        ("jobs on replicas", get(&figures.replica_jobs)),
         ("requests that waited for room", get(&figures.waited)),
         ("faults of nodes", get(&figures.node_faults)),
         ("failovers of the WAL", get(&figures.failovers)),

@@ -1,5 +1,6 @@
 //! The machine: a disk that may fail, a clock that may jump, and one life of the broker after the other.
 
+use crate::jobs::step_jobs;
 use crate::order::{Fate, Order};
 use crate::past::{Past, Sampler, difference};
 use crate::pipe::Latency;
@@ -310,6 +311,11 @@ impl Machine {
         if failed > 0 && !faults.disk_errors && !faults.disk_full && self.is_alive() {
             self.world.find(format!("runs could not be written {failed} times"));
         }
+        if let Some(run) =
+            metrics.maintenance.quarantined().first().filter(|_| !faults.disk_errors && self.is_alive())
+        {
+            self.world.find(format!("run {run} is quarantined"));
+        }
     }
 
     async fn turn_until_end(&mut self, driven: &mut DrivenHost) -> Fate {
@@ -394,7 +400,7 @@ impl Machine {
             _ => driven.write_log(),
         }
         if !self.random.per_mille(self.world.plan.slow_jobs) {
-            driven.write_runs();
+            step_jobs(&self.world, driven, &mut self.random);
         }
     }
 

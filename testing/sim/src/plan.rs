@@ -408,6 +408,11 @@ impl Plan {
             // In a third of the seeds every partition that is not compacted is adopted, and in a third some are.
             ("ottla.adopt.min.batch.bytes", [65_536, 0, 600][(self.seed % 3) as usize].to_string()),
             ("ottla.rewrite.buffer.bytes", "65536".to_owned()),
+            // In four of seven seeds, merges take several slices and compaction passes several steps.
+            (
+                "ottla.run.max.bytes",
+                [1024, 1 << 30, 1024, 1 << 30, 2048, 1 << 30, 16_384][(self.seed % 7) as usize].to_string(),
+            ),
             ("ottla.runs.max", self.runs.to_string()),
             ("ottla.tail.max.batches", self.tail_batches.to_string()),
             ("ottla.tail.max.bytes", "1".to_owned()),

@@ -91,6 +91,8 @@ pub(crate) struct Figures {
     pub(crate) compacted: AtomicU64,
     /// Bytes that went into runs, each time.
     pub(crate) rewritten: AtomicU64,
+    pub(crate) concurrent_steps: AtomicU64,
+    pub(crate) replica_jobs: AtomicU64,
     /// Requests that waited for room in the tail.
     pub(crate) waited: AtomicU64,
     pub(crate) node_faults: AtomicU64,

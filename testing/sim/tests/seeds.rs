@@ -54,7 +54,14 @@ fn totals(first: u64, seeds: usize) -> BTreeMap<&'static str, u64> {
 fn c_24_c_25_transactions_through_any_node_are_exact_and_continue_after_each_fault() {
     let totals = totals(ottla_sim::NETWORKED_SEEDS, 5);
     assert!(totals["takeovers"] > 5, "only the first leader of each seed has led");
-    for name in ["commits", "aborts", "bytes in data objects", "checks of progress"] {
+    for name in [
+        "commits",
+        "aborts",
+        "bytes in data objects",
+        "checks of progress",
+        "jobs on replicas",
+        "steps of concurrent jobs",
+    ] {
         assert!(totals[name] > 0, "no {name}");
     }
 }

@@ -5,7 +5,7 @@
 //! ```
 //! Either side ends a job by closing the connection. The leader then does the job itself, if it still wants it.
 
-use crate::host::{Delegation, Host, JobAssignment, JobOutcome, ReplicaJob};
+use crate::host::{Delegation, Host, JobAssignment, JobOutcome, run_for_leader};
 use crate::peers::network::{ClusterKey, PeerStream};
 use crate::peers::requests::{self, PeerRequest, in_time};
 use ottla_core::config::Settings;
@@ -77,10 +77,6 @@ pub(super) struct Worker {
 impl Worker {
     /// The replica's side.
     pub(super) async fn take_jobs(&self, key: &ClusterKey, leader: &NodeAddress) -> io::Result<Infallible> {
-        if self.reader.is_driven() {
-            // A simulated leader has no thread that could wait for a replica, so it does all jobs itself.
-            return std::future::pending().await;
-        }
         let mut stream = requests::connect(key, leader).await?;
         let mut outcome = None;
         loop {
@@ -106,7 +102,7 @@ impl Worker {
     /// None if the job has failed.
     async fn run(&self, assignment: JobAssignment) -> Option<JobOutcome> {
         self.host.replica()?.until_applied(LogPosition(assignment.position)).await;
-        let mut job = ReplicaJob::start(&assignment, self.reader.clone(), &self.settings);
-        (&mut job.outcome).await.ok().inspect(|_| self.host.metrics().jobs_for_leader.add(1))
+        let outcome = run_for_leader(&assignment, self.reader.clone(), &self.settings).await;
+        outcome.inspect(|_| self.host.metrics().jobs_for_leader.add(1))
     }
 }

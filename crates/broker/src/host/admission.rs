@@ -2,13 +2,13 @@
 
 use super::erasure::ErasureContext;
 use super::machine::Machine;
-use super::rewrite::RewriteConditions;
 use super::space::DiskPressure;
 use super::submission::{Pending, ProduceSubmission};
-use super::tail::{Tail, tail_growth};
+use super::tail::tail_growth;
 use super::waiting::Waiter;
 use super::{NoRoom, reach};
 use crate::observe::trace::Stage;
+use ottla_core::maintenance::{Conditions, Tail};
 use ottla_core::partitions::{PartitionCommand, ProduceBatch};
 use ottla_core::{Command, Input, Ticket};
 use ottla_store::SpaceLevel;
@@ -25,7 +25,7 @@ impl Machine {
         let waiter = Waiter { growth: tail_growth(&submission.produce), submission };
         if self.waiting.is_empty() && self.has_room(waiter.growth) {
             self.accept(now, waiter);
-        } else if self.rewriter.is_stuck() {
+        } else if self.rewriter.planner.is_flush_stuck() {
             self.refuse(now, waiter);
         } else {
             self.metrics.waited.add(1);
@@ -38,9 +38,9 @@ impl Machine {
     /// Admits the requests that waited, as far as there is room now. No request waits for a rewriter that fails.
     pub(super) fn admit(&mut self, now: Millis) {
         while !self.failed {
-            let tail = self.rewriter.tail(&self.shard, &self.log);
-            let bound = self.rewriter.bound;
-            let stuck = self.rewriter.is_stuck();
+            let tail = self.tail();
+            let bound = self.rewriter.planner.tail_bound();
+            let stuck = self.rewriter.planner.is_flush_stuck();
             let log = &self.log;
             let waits_for_log = &mut self.waits_for_log;
             let may_leave = |growth: Tail| {
@@ -71,39 +71,54 @@ impl Machine {
             let context = ErasureContext {
                 shard: &self.shard,
                 log: &mut self.log,
-                rewriter: &mut self.rewriter,
+                planner: &mut self.rewriter.planner,
                 housekeeping: &mut self.housekeeping,
                 is_full: self.space.pressure(now) == DiskPressure::Full,
             };
             self.erasure.consider(now, context);
         }
-        if let Some(adoptions) = self.rewriter.adoptions(now) {
+        if let Some(adoptions) = self.rewriter.adoptions.take() {
             self.step(now, Input::Partitions(PartitionCommand::AdoptBatches(adoptions)));
         }
-        if let Some(parts) = self.rewriter.installs() {
+        if let Some((job, parts)) = self.rewriter.installs() {
             self.step(now, Input::Partitions(PartitionCommand::InstallParts(parts)));
-            if let Some((bytes, took)) = self.rewriter.installed(now) {
+            if let Some((bytes, took)) = self.rewriter.installed(now, &self.shard, job) {
                 self.throttle.managed(bytes, took);
             }
         }
-        let durable = self.durable;
-        let waiting = !self.waiting.is_empty();
-        let conditions = RewriteConditions { durable, waiting, disk_pressure: self.space.pressure(now) };
-        self.rewriter.consider(now, &self.shard, &self.log, conditions);
-        self.housekeeping.pin(self.rewriter.reads());
+        let (free_bytes, is_scarce) = self.space.for_runs(now);
+        let conditions = Conditions {
+            end: self.log.end(),
+            durable: self.durable,
+            has_waiting_producers: !self.waiting.is_empty(),
+            free_bytes,
+            is_scarce,
+            keeps_history: self.history.is_kept(),
+        };
+        if self.rewriter.consider(now, &self.shard, &self.log, conditions) {
+            self.housekeeping.pin(self.rewriter.planner.pinned_log());
+        }
         self.admit(now);
+    }
+
+    fn tail(&self) -> Tail {
+        Tail::of(self.shard.partitions(), self.log.end())
     }
 
     /// Whether an import may add more batches. It asks before each command, so it exceeds the bound by at most one.
     pub(super) fn tail_has_room(&mut self, now: Millis) -> Result<bool, NoRoom> {
-        let tail = self.rewriter.tail(&self.shard, &self.log);
-        let has_room = self.rewriter.bound.takes(tail, Tail::default());
+        let tail = self.tail();
+        let has_room = self.rewriter.planner.tail_bound().takes(tail, Tail::default());
         let is_full = self.space.pressure(now) == DiskPressure::Full;
-        if is_full || (!has_room && self.rewriter.is_stuck()) { Err(NoRoom) } else { Ok(has_room) }
+        if is_full || (!has_room && self.rewriter.planner.is_flush_stuck()) {
+            Err(NoRoom)
+        } else {
+            Ok(has_room)
+        }
     }
 
     fn has_room(&self, growth: Tail) -> bool {
-        self.rewriter.bound.takes(self.rewriter.tail(&self.shard, &self.log), in_log(growth))
+        self.rewriter.planner.tail_bound().takes(self.tail(), in_log(growth))
     }
 
     fn accept(&mut self, now: Millis, waiter: Waiter) {
@@ -126,7 +141,7 @@ impl Machine {
             return self.refuse(now, waiter);
         }
         let Waiter { submission, growth } = waiter;
-        let level = self.rewriter.bound.level(self.rewriter.tail(&self.shard, &self.log));
+        let level = self.rewriter.planner.tail_bound().level(self.tail());
         let mute = self.throttle.mute(now, level, growth.bytes);
         if mute > Millis(0) {
             self.metrics.throttled.add(1);

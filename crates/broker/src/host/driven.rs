@@ -10,6 +10,7 @@ use super::stored::read_plan;
 use super::{Host, HostOptions, SkippedTime};
 use bytes::Bytes;
 use ottla_core::Shard;
+use ottla_core::maintenance::{JobId, JobKind};
 use ottla_core::partitions::ReadPlan;
 use ottla_store::{
     BucketOptions, FollowStep, Location, LogFollower, LogReader, OpenError, Options, RecoveryReport,
@@ -125,7 +126,7 @@ impl DrivenHost {
     /// Whether [`Driven::write`] has something to do.
     pub fn has_work(&self) -> bool {
         let (end, durable) = self.ends();
-        end > durable || self.machine.housekeeping.has_work() || self.machine.rewriter.has_work()
+        end > durable || self.machine.housekeeping.has_work() || !self.jobs().is_empty()
     }
 
     /// Writes the pieces of a snapshot that are ready, then the log, then runs. In a process with threads the
@@ -168,9 +169,21 @@ impl DrivenHost {
         self.machine.housekeeping.work();
     }
 
-    /// Writes runs, if a job waits.
+    /// The background jobs that have steps left.
+    pub fn jobs(&self) -> Vec<(JobId, JobKind)> {
+        self.machine.rewriter.unfinished_jobs()
+    }
+
+    /// Does up to `steps` steps of a job. In a process with threads, anything may happen between two steps.
+    pub fn step_job(&mut self, job: JobId, steps: usize) {
+        self.machine.rewriter.step(job, steps);
+    }
+
+    /// Runs every job to its end, or until it waits for a replica.
     pub fn write_runs(&mut self) {
-        self.machine.rewriter.work();
+        for (job, _) in self.jobs() {
+            self.step_job(job, usize::MAX);
+        }
     }
 
     /// Writes a snapshot, and runs, if some are due; the log must have been written.

@@ -8,8 +8,8 @@
 //! docs/decisions/0026-deleted-records-are-erased-in-passes.md has the reasons.
 
 use super::housekeeping::Housekeeping;
-use super::rewrite::{ErasureGoal, Rewriter};
 use ottla_core::Shard;
+use ottla_core::maintenance::{ErasureGoal, Planner};
 use ottla_core::partitions::Deletion;
 use ottla_store::{Log, RecoveryReport};
 use ottla_types::record::{LogRecord, PartitionRecord};
@@ -24,7 +24,7 @@ const SNAPSHOT_INTERVAL: Millis = Millis(60_000);
 const MIN_RETRY_DELAY: Millis = Millis(5000);
 /// With a bucket, passes are this many delays apart, because each fills a segment and may rewrite whole runs.
 const DELAYS_BETWEEN_BUCKET_PASSES: i64 = 30;
-/// The positions of removed runs are forgotten when this many are known.
+/// The positions of runs are thinned out when this many are known.
 const MAX_RUN_POSITIONS: usize = 4096;
 
 /// Deletions that no pass has begun with.
@@ -58,7 +58,7 @@ struct Pass {
 pub(super) struct ErasureContext<'a> {
     pub(super) shard: &'a Shard,
     pub(super) log: &'a mut Log,
-    pub(super) rewriter: &'a mut Rewriter,
+    pub(super) planner: &'a mut Planner,
     pub(super) housekeeping: &'a mut Housekeeping,
     /// The disk has no room for copies.
     pub(super) is_full: bool,
@@ -114,7 +114,7 @@ impl Erasure {
             return;
         }
         if let LogRecord::Partitions(PartitionRecord::PartsInstalled(installed)) = record {
-            installed.parts.iter().for_each(|part| self.note_run(shard, log, part.run));
+            installed.parts.iter().for_each(|part| self.note_run(log, part.run));
         }
         let Some(deletion) = shard.partitions().deletion(shard.catalog(), record) else { return };
         let position_of =
@@ -128,10 +128,12 @@ impl Erasure {
         }
     }
 
-    fn note_run(&mut self, shard: &Shard, log: &Log, run: u64) {
+    fn note_run(&mut self, log: &Log, run: u64) {
         if self.run_positions.last_key_value().is_none_or(|(last, _)| *last < run) {
             if self.run_positions.len() >= MAX_RUN_POSITIONS {
-                self.run_positions.retain(|run, _| shard.partitions().run(*run).is_some());
+                // A run without a position of its own takes that of the next one, which is later and therefore safe.
+                self.run_positions =
+                    std::mem::take(&mut self.run_positions).into_iter().skip(1).step_by(2).collect();
             }
             self.run_positions.insert(run, log.end());
         }
@@ -153,7 +155,7 @@ impl Erasure {
         let Some(delay) = self.delay else { return };
         if let Some(position) = self.deleted.take() {
             let end = LogPosition(position.0.next_multiple_of(context.log.segment_size()));
-            context.rewriter.adopt_nothing_before(end);
+            context.planner.adopt_nothing_before(end);
             let tail = (end > self.freed_below).then_some(end);
             self.add_request(Request { due: now.after(delay), tail });
         }
@@ -188,15 +190,18 @@ impl Erasure {
             Stage::EndingSegment if pass.tail.is_some_and(|tail| !log.advance_to(tail)) => {}
             Stage::EndingSegment => {
                 self.is_mark_new = false;
-                context.rewriter.begin_erasure(ErasureGoal {
-                    tail_below: pass.tail,
-                    objects: pass.tail.iter().flat_map(|_| partitions.objects()).collect(),
-                    last_adopted: log.erasure_mark().map(|mark| log.segment_of(mark)),
-                });
+                context.planner.begin_erasure(
+                    now,
+                    ErasureGoal {
+                        tail_below: pass.tail,
+                        objects: pass.tail.iter().flat_map(|_| partitions.objects()).collect(),
+                        last_adopted: log.erasure_mark().map(|mark| log.segment_of(mark)),
+                    },
+                );
                 pass.stage = Stage::Rewriting;
             }
             Stage::Rewriting => {
-                if let Some(has_succeeded) = context.rewriter.take_erasure_outcome() {
+                if let Some(has_succeeded) = context.planner.take_erasure_outcome() {
                     let segment = log.segment_of(LogPosition(log.durable().0.saturating_sub(1)));
                     pass.stage = Stage::Freeing { below: LogPosition(segment * size), next_snapshot: now };
                     pass.has_failed = !has_succeeded;
@@ -207,6 +212,9 @@ impl Erasure {
                 let is_dead = |start: LogPosition| !partitions.needs_log(start, LogPosition(start.0 + size));
                 if !starts.take_while(|start| *start < below).any(is_dead) {
                     self.finish(now, pass, log);
+                    if let Some(due) = context.planner.end_of_erasure_grace() {
+                        self.add_request(Request { due, tail: None });
+                    }
                     return None;
                 }
                 if next_snapshot <= now {

@@ -63,6 +63,11 @@ impl HistoryTimer {
         }
     }
 
+    /// Whether released storage is kept for the history.
+    pub(super) fn is_kept(&self) -> bool {
+        self.wall.is_some()
+    }
+
     pub(super) fn begin_turn(&mut self, now: Millis, shard: &Shard, housekeeping: &mut Housekeeping) {
         if let Some(wall) = &mut self.wall {
             *wall = shard.wall(now);

@@ -47,7 +47,7 @@ pub(super) struct Housekeeping {
     /// Callers that wait for the snapshot that is being written.
     waiting: Vec<oneshot::Sender<()>>,
     /// The ranges of the log that a job reads.
-    pinned: Range<LogPosition>,
+    pinned: Vec<Range<LogPosition>>,
     /// The next snapshot becomes a checkpoint of the history.
     wants_checkpoint: bool,
     history_time: HistoryTime,
@@ -74,7 +74,7 @@ impl Housekeeping {
             second: false,
             position: recovered.snapshot.unwrap_or(LogPosition(0)),
             waiting: Vec::new(),
-            pinned: LogPosition(0)..LogPosition(0),
+            pinned: Vec::new(),
             wants_checkpoint: false,
             history_time: HistoryTime::default(),
             commands,
@@ -111,7 +111,7 @@ impl Housekeeping {
     }
 
     /// Sets the ranges of the log that a job reads from now on: they are not freed.
-    pub(super) fn pin(&mut self, reads: Range<LogPosition>) {
+    pub(super) fn pin(&mut self, reads: Vec<Range<LogPosition>>) {
         // What was pinned may be dead meanwhile.
         self.deleted |= self.pinned != reads;
         self.pinned = reads;
@@ -239,7 +239,7 @@ impl Housekeeping {
         let is_dead = |number: &u64| {
             let start = LogPosition(number.saturating_mul(size));
             let end = LogPosition(start.0.saturating_add(size));
-            let is_read = self.pinned.start < end && start < self.pinned.end;
+            let is_read = self.pinned.iter().any(|pinned| pinned.start < end && start < pinned.end);
             *number < last && !is_read && !shard.partitions().needs_log(start, end)
         };
         log.segments().into_iter().filter(is_dead).collect()

@@ -78,10 +78,9 @@ pub(super) fn prepare(
     }
     let (failure, failure_seen) = watch::channel(None);
     let metrics = Arc::new(Metrics::new());
-    let threads = options.log.threads;
     let settings = Arc::new(LiveSettings::new(&shard));
     let history = HistoryTimer::new(now(), &shard, &log, options.log.is_offline);
-    let rewriter = Rewriter::new(&shard, &log, Arc::clone(&metrics), mailbox.clone(), threads)?;
+    let rewriter = Rewriter::new(now(), &shard, &log, Arc::clone(&metrics), mailbox.clone())?;
     let mut machine = Machine {
         metrics: Arc::clone(&metrics),
         settings: Arc::clone(&settings),
@@ -224,7 +223,7 @@ impl Machine {
             Message::SnapshotWritten(result) => {
                 self.housekeeping.snapshot_written(result, &self.shard, &self.log)
             }
-            Message::RunsWritten(result) => self.rewriter.written(now, result),
+            Message::RunsWritten(id, result) => self.rewriter.written(now, &self.shard, id, *result),
             Message::Continue => {}
             Message::LogFailed(why) => self.fail(why),
             Message::Stop => return false,
@@ -319,12 +318,12 @@ impl Machine {
             Ok(at) => {
                 self.events.log(&self.shard, record);
                 self.erasure.note(&self.shard, &self.log, record);
+                self.rewriter.note(self.last_turn, &self.shard, record, self.events.is_timer);
                 if is_of_catalog(record) {
                     self.catalog_end = at.end;
                 }
                 self.shard.apply(record_position(at), record);
                 self.housekeeping.applied(record);
-                self.rewriter.applied(record);
                 self.metrics.appended(record);
                 self.settings.applied(&self.shard, record);
                 self.shard.watchers().applied(record);

@@ -35,18 +35,27 @@ pub(super) enum DiskPressure {
 pub(super) struct Space {
     reader: LogReader,
     pressure: DiskPressure,
+    /// `u64::MAX` if the medium has no limit.
+    free_bytes: u64,
     until: Option<Millis>,
 }
 
 impl Space {
     pub(super) fn new(reader: LogReader) -> Space {
-        Space { reader, pressure: DiskPressure::Plenty, until: None }
+        Space { reader, pressure: DiskPressure::Plenty, free_bytes: u64::MAX, until: None }
+    }
+
+    /// The free bytes for runs, and whether they are scarce. The runs of an archive take no space on its disk.
+    pub(super) fn for_runs(&mut self, now: Millis) -> (u64, bool) {
+        let is_scarce = self.pressure(now) > DiskPressure::Plenty;
+        if self.reader.has_bucket() { (u64::MAX, false) } else { (self.free_bytes, is_scarce) }
     }
 
     /// The level now, or a moment ago.
     pub(super) fn pressure(&mut self, now: Millis) -> DiskPressure {
         if self.until.is_none_or(|until| until <= now || until > now.after(MEASUREMENT_AGE)) {
             let measured = self.reader.free_space().ok().zip(self.reader.capacity().ok().flatten());
+            self.free_bytes = measured.map_or(u64::MAX, |(free, _)| free);
             let is_small = measured.is_some_and(|(free, _)| free < SCARCE);
             self.until = Some(now.after(if is_small { MEASUREMENT_AGE_WHEN_SMALL } else { MEASUREMENT_AGE }));
             let pressure =

@@ -6,6 +6,7 @@
 //!   ├── free ───┼── is rewritten ──┼── and throttled ───────┤ Produce waits
 //! ```
 
+use ottla_core::maintenance::Tail;
 use ottla_core::partitions::{Produce, ProduceBatch};
 use ottla_types::Millis;
 
@@ -18,41 +19,10 @@ const FIRST_RATE: u64 = 100 << 20;
 /// The least assumed rate, so that producers never stop.
 const LEAST_RATE: u64 = 1 << 20;
 
-/// The most that the tail may hold.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct TailBound {
-    /// Bytes from the first batch that is not in a run to the end of the log.
-    pub(super) bytes: u64,
-    /// Batches and markers.
-    pub(super) batches: u64,
-}
-
-/// What the tail holds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Tail {
-    pub(super) bytes: u64,
-    pub(super) batches: u64,
-}
-
 /// What a Produce adds to the tail.
 pub(super) fn tail_growth(produce: &Produce) -> Tail {
     let size = |batch: &ProduceBatch| u64::from(batch.summary.size) + BESIDE_BATCH;
     Tail { bytes: produce.batches.iter().map(size).sum(), batches: produce.batches.len() as u64 }
-}
-
-impl TailBound {
-    /// How full the tail is, in thousandths of the bound.
-    pub(super) fn level(&self, tail: Tail) -> u64 {
-        let of = |part: u64, whole: u64| part.saturating_mul(1000) / whole.max(1);
-        of(tail.bytes, self.bytes).max(of(tail.batches, self.batches))
-    }
-
-    /// Whether so much more stays within the bound. A request that is larger than the bound itself is accepted into an
-    /// empty tail.
-    pub(super) fn takes(&self, tail: Tail, more: Tail) -> bool {
-        let takes = |held: u64, more: u64, most: u64| held == 0 || held.saturating_add(more) <= most;
-        takes(tail.bytes, more.bytes, self.bytes) && takes(tail.batches, more.batches, self.batches)
-    }
 }
 
 /// Throttles all producers together: each is muted until the rewriter has caught up with the bytes that it sent.
@@ -97,17 +67,6 @@ impl Throttle {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_level_is_that_of_what_is_fuller() {
-        let bound = TailBound { bytes: 1000, batches: 100 };
-        assert_eq!(bound.level(Tail { bytes: 500, batches: 10 }), 500);
-        assert_eq!(bound.level(Tail { bytes: 500, batches: 80 }), 800);
-        assert!(bound.takes(Tail { bytes: 900, batches: 99 }, Tail { bytes: 100, batches: 1 }));
-        assert!(!bound.takes(Tail { bytes: 900, batches: 99 }, Tail { bytes: 101, batches: 1 }));
-        assert!(!bound.takes(Tail { bytes: 900, batches: 99 }, Tail { bytes: 1, batches: 2 }));
-        assert!(bound.takes(Tail::default(), Tail { bytes: 1001, batches: 1 }));
-    }
 
     #[test]
     fn producers_together_bring_what_the_rewriter_manages() {

@@ -107,7 +107,7 @@ impl Machine {
         }
         let deadlines = [
             self.shard.deadline(),
-            self.rewriter.deadline(),
+            Some(self.rewriter.planner.deadline()),
             self.erasure.deadline(),
             self.history.deadline(),
         ];

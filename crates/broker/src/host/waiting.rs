@@ -1,7 +1,7 @@
 //! Producers that wait for room in the tail, in the order in which they came.
 
 use super::submission::ProduceSubmission;
-use super::tail::Tail;
+use ottla_core::maintenance::Tail;
 use std::collections::VecDeque;
 
 /// A Produce that waits.

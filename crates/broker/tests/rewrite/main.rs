@@ -3,6 +3,8 @@
 
 mod adoption;
 mod bound;
+mod compaction;
+mod containment;
 mod erasure;
 mod history;
 mod kept;

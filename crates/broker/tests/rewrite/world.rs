@@ -5,6 +5,7 @@ use ottla_broker::host::{self, DrivenHost, HostError, HostOptions, NoRoom, Produ
 use ottla_core::Command;
 use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicRef};
 use ottla_core::config::Settings;
+use ottla_core::maintenance::JobKind;
 use ottla_core::partitions::{DeleteRecords, Produce, ProduceBatch};
 use ottla_core::partitions::{Isolation, Source};
 use ottla_core::transactions::TransactionCheck;
@@ -37,6 +38,8 @@ pub(crate) struct World {
     pub(crate) now: Millis,
     pub(crate) more: BTreeMap<String, String>,
     pub(crate) expected: BTreeMap<TopicPartition, Vec<(i64, usize)>>,
+    /// Jobs of these kinds make no progress in [`World::run`].
+    pub(crate) frozen: Vec<JobKind>,
 }
 
 /// The only partition of topic number `topic`.
@@ -78,7 +81,7 @@ impl World {
         let more = configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let (medium, now) = (FaultMedium::new(1), Millis(1_700_000_000_000));
         let driven = host::drive(Arc::new(medium.clone()), options(&more), now).unwrap();
-        let mut world = World { medium, driven, now, more, expected: BTreeMap::new() };
+        let mut world = World { medium, driven, now, more, expected: BTreeMap::new(), frozen: Vec::new() };
         world.run(3);
         world
     }
@@ -94,7 +97,13 @@ impl World {
         for _ in 0..times {
             self.now = self.now.after(Millis(1000));
             self.driven.turn(self.now);
-            self.driven.write();
+            self.driven.write_snapshot();
+            self.driven.write_log();
+            for (job, kind) in self.driven.jobs() {
+                if !self.frozen.contains(&kind) {
+                    self.driven.step_job(job, usize::MAX);
+                }
+            }
         }
         self.driven.turn(self.now);
     }
@@ -148,8 +157,19 @@ impl World {
         bytes: usize,
         owner: Option<(Owner, i32)>,
     ) -> impl Future<Output = Offer> + Unpin + use<> {
-        let batches = vec![batch(topic, bytes, self.now, owner)];
-        let transactional_id = owner.map(|_| "id".to_owned());
+        self.offer_batch(batch(topic, None, Some(bytes), self.now, owner))
+    }
+
+    /// Produces a record with a key, and a value of this many bytes or none.
+    pub(crate) fn put(&mut self, topic: u8, key: u32, bytes: Option<usize>, owner: Option<(Owner, i32)>) {
+        let offer = self.offer_batch(batch(topic, Some(&key.to_be_bytes()), bytes, self.now, owner));
+        let offer = self.wait(offer);
+        self.answered(topic, bytes.unwrap_or(0), offer).unwrap();
+    }
+
+    fn offer_batch(&self, batch: ProduceBatch) -> impl Future<Output = Offer> + Unpin + use<> {
+        let transactional_id = batch.summary.transactional.then(|| "id".to_owned());
+        let batches = vec![batch];
         let check = TransactionCheck::Add;
         let host = self.driven.host().clone();
         let produce = Produce { is_internal: false, transactional_id, check, batches };
@@ -248,14 +268,20 @@ impl World {
     }
 }
 
-fn batch(topic: u8, bytes: usize, now: Millis, owner: Option<(Owner, i32)>) -> ProduceBatch {
+fn batch(
+    topic: u8,
+    key: Option<&[u8]>,
+    bytes: Option<usize>,
+    now: Millis,
+    owner: Option<(Owner, i32)>,
+) -> ProduceBatch {
     let none = ((ProducerId::NONE, ProducerEpoch::NONE), -1);
     let ((producer_id, producer_epoch), sequence) = owner.unwrap_or(none);
     let mut builder = BatchBuilder::new(Compression::None)
         .producer(producer_id.0, producer_epoch.0, sequence)
         .transactional(owner.is_some());
-    let value = vec![topic; bytes];
-    builder.push(&NewRecord { timestamp: now.0, key: None, value: Some(&value), headers: &[] });
+    let value = bytes.map(|bytes| vec![topic; bytes]);
+    builder.push(&NewRecord { timestamp: now.0, key, value: value.as_deref(), headers: &[] });
     let payload = builder.build().unwrap();
     let summary = BatchSummary {
         size: payload.len() as u32,
@@ -273,7 +299,7 @@ fn batch(topic: u8, bytes: usize, now: Millis, owner: Option<(Owner, i32)>) -> P
     ProduceBatch {
         topic: TopicRef::Id(at(topic).topic),
         partition: 0,
-        keyless: true,
+        keyless: key.is_none(),
         earliest: summary.base_timestamp,
         stamped: false,
         summary,

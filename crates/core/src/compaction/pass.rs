@@ -99,6 +99,8 @@ pub struct Pass<'a> {
     keys: &'a mut Keys,
     /// Producers of whose transaction a batch stayed, and whose marker has not come yet.
     alive: BTreeSet<ProducerId>,
+    /// See [`Pass::keeping_aborts_before`].
+    kept_aborts: Offset,
     /// What the batch at hand is.
     hand: Hand,
 }
@@ -127,6 +129,7 @@ impl<'a> Pass<'a> {
             producers: BTreeMap::new(),
             keys,
             alive: BTreeSet::new(),
+            kept_aborts: Offset(0),
             hand: Hand::Data,
         }
     }
@@ -149,6 +152,25 @@ impl<'a> Pass<'a> {
         self
     }
 
+    /// Continues behind an earlier range, with the result of its [`Pass::into_open_transactions`].
+    #[must_use]
+    pub fn with_open_transactions(self, alive: BTreeSet<ProducerId>) -> Pass<'a> {
+        Pass { alive, ..self }
+    }
+
+    /// The producers of whose transaction a batch has stayed, and whose marker has not come yet.
+    pub fn into_open_transactions(self) -> BTreeSet<ProducerId> {
+        self.alive
+    }
+
+    /// Keeps the markers of aborted transactions that begin before `offset`, because the partition will still list
+    /// those. A consumer drops the batches of a listed transaction's producer until it sees the marker, so without the
+    /// marker it would drop committed ones too.
+    #[must_use]
+    pub fn keeping_aborts_before(self, offset: Offset) -> Pass<'a> {
+        Pass { kept_aborts: offset, ..self }
+    }
+
     /// Whether the keys of a batch are to be noted.
     pub fn counts(&self, batch: &BatchFacts) -> bool {
         batch.control.is_none() && !self.is_aborted(batch)
@@ -164,7 +186,9 @@ impl<'a> Pass<'a> {
         self.hand = match batch.control {
             Some(Control::Other) => Hand::Marker { spent: false, gone: false },
             Some(Control::End) => {
-                let spent = !self.alive.remove(&batch.producer_id);
+                let first_offset = self.aborted.get(&(batch.producer_id, batch.last_offset));
+                let stays_listed = first_offset.is_some_and(|first| *first < self.kept_aborts);
+                let spent = !self.alive.remove(&batch.producer_id) && !stays_listed;
                 let past = batch.horizon.is_some_and(|horizon| horizon <= self.now);
                 Hand::Marker { spent, gone: spent && past }
             }

@@ -1,18 +1,12 @@
-//! Which partitions the next passes look at, and what they have to know of them.
+//! Whether a partition is due, and what a job has to know to compact a range of it.
 
 use super::{Cleanable, Stretch, cleanable};
-use crate::catalog::{Catalog, Topic};
-use crate::partitions::{Install, PartLimits, Partition, Partitions, RetentionClass, size};
+use crate::catalog::Topic;
+use crate::partitions::{Install, PartLimits, Partition, RetentionClass, size};
 use ottla_types::record::{AbortedTransaction, ProducerState, RunPart, StoredBatch};
 use ottla_types::{Millis, Offset, TopicPartition};
-use std::collections::BTreeSet;
 
-/// Bytes after which no further partition joins a plan.
-const ENOUGH_BYTES: u64 = 256 << 20;
-/// The most batches of the log in a plan.
-const MOST_BATCHES: usize = 1 << 18;
-
-/// A partition that is due, as a pass needs it.
+/// A range of a partition, as a pass needs it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Compactable {
     /// The class of its new run.
@@ -27,10 +21,8 @@ pub struct Compactable {
     pub last: Offset,
     /// The first offset that no pass has seen.
     pub dirty: Offset,
-    /// Its parts from the first one on.
+    /// The parts of the range.
     pub parts: Vec<RunPart>,
-    /// What follows in the log.
-    pub batches: Vec<StoredBatch>,
     /// What was aborted of that.
     pub aborted: Vec<AbortedTransaction>,
     /// Its producers.
@@ -38,83 +30,44 @@ pub struct Compactable {
 }
 
 impl Compactable {
-    /// What is to be installed in place of the parts and batches up to and with the one that ends at `to`.
+    /// The range of `partition` that consists of `parts`.
+    pub(crate) fn of(
+        topic: &Topic,
+        at: TopicPartition,
+        partition: &Partition,
+        dirty: Offset,
+        parts: &[RunPart],
+    ) -> Compactable {
+        let cut = PartLimits::of(&topic.settings);
+        let mut range = Compactable {
+            class: RetentionClass::of(&topic.settings),
+            partition: at,
+            cut: if topic.settings.delete { cut } else { PartLimits { span: Millis(i64::MAX), ..cut } },
+            delete_retention: topic.settings.delete_retention,
+            last: partition.next_offset().plus(-1),
+            dirty,
+            parts: parts.to_vec(),
+            aborted: Vec::new(),
+            producers: partition.producers().cloned().collect(),
+        };
+        range.aborted = partition.aborted_between(range.first(), range.to());
+        range
+    }
+
+    /// What is to be installed in place of the parts up to and including the one that ends at `to`.
     pub fn install(&self, to: Offset, parts: Vec<RunPart>) -> Install {
-        let in_runs = self.parts.iter().filter(|part| part.last_offset <= to);
-        let in_log = self.batches.iter().filter(|batch| batch.last_offset <= to);
-        let bytes = in_runs.map(|part| part.bytes).sum::<u64>() + in_log.map(bytes).sum::<u64>();
+        let bytes = self.parts.iter().filter(|part| part.last_offset <= to).map(|part| part.bytes).sum();
         Install { partition: self.partition, from: self.first(), to, bytes, parts }
     }
 
-    /// The first offset of all of it.
+    /// The first offset of the range.
     pub fn first(&self) -> Offset {
-        let part = self.parts.first().map(|part| part.base_offset);
-        part.or(self.batches.first().map(|batch| batch.base_offset)).unwrap_or(self.dirty)
+        self.parts.first().map_or(self.dirty, |part| part.base_offset)
     }
 
-    /// The end of all of it.
+    /// The last offset of the range.
     pub fn to(&self) -> Offset {
-        let batch = self.batches.last().map(|batch| batch.last_offset);
-        batch.or(self.parts.last().map(|part| part.last_offset)).unwrap_or(self.dirty)
-    }
-}
-
-/// The partitions of compacted topics that are due, the dirtiest first, as many as one job takes; then by class and
-/// partition. Those in `aside` are passed over.
-pub(crate) fn plan(
-    now: Millis,
-    (catalog, partitions): (&Catalog, &Partitions),
-    aside: &BTreeSet<TopicPartition>,
-) -> Vec<Compactable> {
-    let mut due = Vec::new();
-    for topic in catalog.topics().filter(|topic| topic.settings.compact) {
-        let places = (0..topic.partitions).map(|partition| TopicPartition { topic: topic.id, partition });
-        for (at, partition) in places.filter_map(|at| Some((at, partitions.get(at)?))) {
-            // Adopted batches of a compacted topic are rewritten first.
-            if partition.has_adopted() {
-                continue;
-            }
-            let found = partition.cleanable(now, topic).filter(|_| !aside.contains(&at));
-            due.extend(found.map(|found| (found, topic, at, partition)));
-        }
-    }
-    due.sort_by(|(one, ..), (other, ..)| other.ratio.total_cmp(&one.ratio));
-    let (mut bytes, mut batches) = (0, 0);
-    let mut plan = Vec::new();
-    for (found, topic, at, partition) in due {
-        if bytes >= ENOUGH_BYTES || batches >= MOST_BATCHES {
-            break;
-        }
-        let one = compactable(&found, topic, (at, partition), MOST_BATCHES - batches);
-        bytes += found.bytes;
-        batches += one.batches.len();
-        plan.push(one);
-    }
-    plan.sort_by_key(|one| (one.class, one.partition));
-    plan
-}
-
-fn compactable(
-    found: &Cleanable,
-    topic: &Topic,
-    (at, partition): (TopicPartition, &Partition),
-    most: usize,
-) -> Compactable {
-    let inside = |last: Offset| last <= found.to;
-    let parts = partition.parts().iter().take_while(|part| inside(part.last_offset)).copied().collect();
-    let batches = partition.tail().take_while(|batch| inside(batch.last_offset)).take(most).collect();
-    let cut = PartLimits::of(&topic.settings);
-    Compactable {
-        class: RetentionClass::of(&topic.settings),
-        partition: at,
-        cut: if topic.settings.delete { cut } else { PartLimits { span: Millis(i64::MAX), ..cut } },
-        delete_retention: topic.settings.delete_retention,
-        last: partition.next_offset().plus(-1),
-        dirty: found.dirty,
-        parts,
-        batches,
-        aborted: partition.aborted_between(found.from, found.to),
-        producers: partition.producers().cloned().collect(),
+        self.parts.last().map_or(self.dirty, |part| part.last_offset)
     }
 }
 
@@ -123,7 +76,8 @@ fn bytes(batch: &StoredBatch) -> u64 {
 }
 
 impl Partition {
-    fn cleanable(&self, now: Millis, topic: &Topic) -> Option<Cleanable> {
+    /// What a pass at the wall time `now` would cover, if one is due.
+    pub(crate) fn cleanable(&self, now: Millis, topic: &Topic) -> Option<Cleanable> {
         let newest = |latest: Millis, appended: Millis| if latest >= Millis(0) { latest } else { appended };
         let parts = self.parts().iter().map(|part| Stretch {
             base_offset: part.base_offset,

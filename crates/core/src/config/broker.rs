@@ -263,6 +263,12 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "30000",
         "how long after a deletion the broker begins to erase the records from all files; -1 for never",
     ),
+    fixed(
+        "ottla.erase.max.bytes.per.second",
+        Kind::Long(1024, i64::MAX),
+        "33554432",
+        "the average rate at which live records are copied in order to erase deleted ones",
+    ),
     BrokerKey {
         name: "ottla.group.bytes",
         kind: Kind::Long(0, i64::MAX),
@@ -311,7 +317,18 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "33554432",
         "bytes of memory in which batches are sorted for a run",
     ),
-    fixed("ottla.runs.max", Kind::Int(2, i32::MAX), "128", "runs above which small ones are merged"),
+    fixed(
+        "ottla.run.max.bytes",
+        Kind::Long(1024, 2 << 30),
+        "1073741824",
+        "the most bytes of records in one run, and in one background job",
+    ),
+    fixed(
+        "ottla.runs.max",
+        Kind::Int(2, i32::MAX),
+        "128",
+        "unmerged runs above which some are merged; a retention class is merged at a quarter of this",
+    ),
     fixed(
         "ottla.snapshot.bytes",
         Kind::Long(1 << 20, i64::MAX),

@@ -41,8 +41,8 @@ const BUFFERS: [Buffer; 13] = [
     buffer(QUEUED_REQUESTS, 1),
     buffer("ottla.queued.max.response.bytes", 1),
     buffer("ottla.recent.bytes", 1),
-    // Two windows are sorted while producers wait.
-    buffer("ottla.rewrite.buffer.bytes", 2),
+    // Two windows are sorted while producers wait, and the other jobs share a third.
+    buffer("ottla.rewrite.buffer.bytes", 3),
     buffer("log.cleaner.dedupe.buffer.size", 1),
     buffer("ottla.trace.bytes", 1),
     buffer("ottla.tail.max.batches", 32),

@@ -86,6 +86,10 @@ pub struct Settings {
     pub erase_delay: Option<Millis>,
     /// `ottla.history.ms`; none if no history is kept.
     pub history: Option<Millis>,
+    /// `ottla.erase.max.bytes.per.second`.
+    pub erase_bytes_per_second: u64,
+    /// `ottla.run.max.bytes`.
+    pub run_max_bytes: u64,
     /// `ottla.runs.max`.
     pub runs_max: usize,
     /// `delegation.token.max.lifetime.ms`.
@@ -259,6 +263,8 @@ impl Settings {
             rewrite_buffer: size("ottla.rewrite.buffer.bytes"),
             erase_delay: Some(millis("ottla.erase.delay.ms")).filter(|delay| delay.0 >= 0),
             history: Some(millis("ottla.history.ms")).filter(|window| window.0 > 0),
+            erase_bytes_per_second: size("ottla.erase.max.bytes.per.second"),
+            run_max_bytes: size("ottla.run.max.bytes"),
             runs_max: count("ottla.runs.max"),
             quota_windows: windows("quota"),
             controller_quota_windows: windows("controller.quota"),

@@ -78,6 +78,16 @@ impl Partition {
         self.index.tail().iter()
     }
 
+    /// Its parts from the one that holds `offset`, or else follows it.
+    pub(crate) fn parts_from(&self, offset: Offset) -> &[RunPart] {
+        self.index.parts_from(offset)
+    }
+
+    /// As [`Partition::tail`], from the batch that holds `offset`, or else follows it.
+    pub(crate) fn tail_from(&self, offset: Offset) -> impl Iterator<Item = StoredBatch> {
+        self.index.tail().from(offset)
+    }
+
     /// Whether some of its batches are adopted. Parts may follow those.
     pub fn has_adopted(&self) -> bool {
         self.index.has_adopted()

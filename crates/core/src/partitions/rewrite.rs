@@ -4,7 +4,7 @@
 //! ```text
 //!   tail batches below a position ──▶ TailPlan ──▶ (the host writes runs) ──▶ InstallParts ──▶ PartsInstalled
 //!                                        └──▶ AdoptBatches ──▶ BatchesAdopted: large batches stay where they are
-//!   parts in runs ──▶ RunsPlan: punch dead ranges, rewrite what is half dead, merge what is many
+//!   parts in runs ──▶ MergeRange ──▶ (the host writes runs) ──▶ InstallParts ──▶ PartsInstalled
 //! ```
 //!
 //! A run holds partitions of one retention class, sorted by topic id, partition and offset, so that it expires as a
@@ -18,10 +18,9 @@ mod merge;
 pub use adopt::{AdoptBatches, AdoptionLimits};
 pub use erase::Deletion;
 pub use install::{Install, InstallParts};
-pub(crate) use merge::Planner;
-pub use merge::{Hole, MergeRange, RunBounds, RunEnds, RunsPlan};
+pub use merge::MergeRange;
 
-use super::Partitions;
+use super::{Partition, Partitions};
 use crate::catalog::Catalog;
 use crate::config::TopicSettings;
 use ottla_types::record::{BatchPlace, StoredBatch};
@@ -34,6 +33,31 @@ pub struct RetentionClass {
     pub compact: bool,
     /// The power of two at or below `retention.ms`; [`RetentionClass::FOR_EVER`] if time deletes nothing.
     pub lifetime: u8,
+    /// What deletes its records before they expire.
+    pub trimming: Trimming,
+    /// Set if the class has only topics with these very settings.
+    pub exact: Option<ExactTimes>,
+}
+
+/// What deletes the records of a topic before they expire. The number is the magnitude of the topic's size, so that
+/// trimming a small topic never causes a large one to be copied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Trimming {
+    /// Nothing, as far as is known.
+    None,
+    /// `retention.bytes`.
+    BySize(u8),
+    /// DeleteRecords.
+    ByClients(u8),
+}
+
+/// The settings that decide when the parts of a topic expire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ExactTimes {
+    /// `retention.ms`; the largest value if time deletes nothing.
+    pub retention: Millis,
+    /// `segment.ms`.
+    pub segment_ms: Millis,
 }
 
 impl RetentionClass {
@@ -44,7 +68,17 @@ impl RetentionClass {
     pub fn of(settings: &TopicSettings) -> RetentionClass {
         let kept = settings.retention.filter(|_| settings.delete);
         let power = |kept: Millis| kept.0.max(1).ilog2() as u8;
-        RetentionClass { compact: settings.compact, lifetime: kept.map_or(Self::FOR_EVER, power) }
+        RetentionClass::new(settings.compact, kept.map_or(Self::FOR_EVER, power))
+    }
+
+    /// The class of all topics with this policy and lifetime.
+    pub fn new(compact: bool, lifetime: u8) -> RetentionClass {
+        RetentionClass { compact, lifetime, trimming: Trimming::None, exact: None }
+    }
+
+    /// No topic of the class has a shorter `retention.ms`.
+    pub(crate) fn shortest_retention(&self) -> Millis {
+        self.exact.map_or(Millis(2_i64.saturating_pow(self.lifetime.into())), |times| times.retention)
     }
 }
 
@@ -102,13 +136,80 @@ pub struct TailPlan {
     /// Batches and markers in it.
     pub batches: usize,
     most: usize,
+    bytes: u64,
+    max_bytes: u64,
+    /// The plan has reached one of its limits.
+    is_full: bool,
+    is_remainder: bool,
     after: Option<TopicPartition>,
 }
 
 impl TailPlan {
     /// An empty plan for what ends at or before `below`, of about `most` batches: the last partition is taken whole.
     pub fn new(below: LogPosition, most: usize) -> TailPlan {
-        TailPlan { below, ranges: Vec::new(), batches: 0, most, after: None }
+        TailPlan {
+            below,
+            ranges: Vec::new(),
+            batches: 0,
+            most,
+            bytes: 0,
+            max_bytes: u64::MAX,
+            is_full: false,
+            is_remainder: false,
+            after: None,
+        }
+    }
+
+    /// Limits the plan to `max_bytes`, or to one batch if that is larger.
+    pub(crate) fn within(self, max_bytes: u64) -> TailPlan {
+        TailPlan { max_bytes, ..self }
+    }
+
+    /// An empty plan for the partitions that this one had no room for.
+    pub(crate) fn remainder(&self) -> Option<TailPlan> {
+        self.is_full.then(|| TailPlan {
+            after: self.after,
+            is_remainder: true,
+            ..TailPlan::new(self.below, self.most)
+        })
+    }
+
+    pub(crate) fn is_remainder(&self) -> bool {
+        self.is_remainder
+    }
+
+    /// Adds the tail of a partition up to and including offset `last`, as far as it fits.
+    fn add(&mut self, catalog: &Catalog, at: TopicPartition, partition: &Partition, last: Offset) {
+        let mut batches = Vec::new();
+        for batch in partition.tail_from(partition.index.adopted_end) {
+            if batch.last_offset > last || !ends_by(&batch, self.below) {
+                break;
+            }
+            let bytes = self.bytes + u64::from(super::batch_size::size(&batch));
+            if self.bytes > 0 && bytes > self.max_bytes {
+                self.is_full = true;
+                break;
+            }
+            self.bytes = bytes;
+            batches.push(batch);
+        }
+        // A partition that got nothing for lack of room is the first of the remainder.
+        if !self.is_full || !batches.is_empty() {
+            self.after = Some(at);
+        }
+        if !batches.is_empty()
+            && let Some(topic) = catalog.stored_topic(at.topic)
+        {
+            self.batches += batches.len();
+            self.is_full |= self.batches >= self.most;
+            let class = RetentionClass::of(&topic.settings);
+            self.ranges.push(TailRange {
+                class,
+                partition: at,
+                cut: PartLimits::of(&topic.settings),
+                batches,
+            });
+        }
     }
 }
 
@@ -118,29 +219,32 @@ impl Partitions {
         const ENOUGH: usize = 4096;
         let before = plan.batches;
         for (at, partition) in self.table.after(plan.after).take(partitions) {
-            if plan.batches >= plan.most {
+            if plan.is_full {
                 break;
             }
             if plan.batches - before >= ENOUGH {
                 return false;
             }
-            plan.after = Some(at);
-            let Some(topic) = catalog.stored_topic(at.topic) else { continue };
-            let tail = partition.index.tail().from(partition.index.adopted_end);
-            let below = tail.take_while(|batch| ends_by(batch, plan.below));
-            let batches: Vec<StoredBatch> = below.collect();
-            if batches.is_empty() {
-                continue;
-            }
-            plan.batches += batches.len();
-            let (class, cut) = (RetentionClass::of(&topic.settings), PartLimits::of(&topic.settings));
-            plan.ranges.push(TailRange { class, partition: at, cut, batches });
+            plan.add(catalog, at, partition, Offset(i64::MAX));
         }
-        let complete = plan.batches >= plan.most || self.table.after(plan.after).next().is_none();
+        let complete = plan.is_full || self.table.after(plan.after).next().is_none();
         if complete {
             plan.ranges.sort_by_key(|range| (range.class, range.partition));
         }
         complete
+    }
+
+    /// Adds the tail of one partition to a plan, up to and including offset `last`.
+    pub(crate) fn plan_tail_through(
+        &self,
+        catalog: &Catalog,
+        plan: &mut TailPlan,
+        at: TopicPartition,
+        last: Offset,
+    ) {
+        if let Some(partition) = self.stored(at).filter(|_| !plan.is_full) {
+            plan.add(catalog, at, partition, last);
+        }
     }
 }
 

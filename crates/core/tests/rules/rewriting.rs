@@ -3,13 +3,11 @@
 use crate::world::{World, at, plain};
 use ottla_core::Input;
 use ottla_core::partitions::PartitionCommand;
-use ottla_core::partitions::{Hole, Install, InstallParts, RetentionClass, RunBounds, RunEnds, TailPlan};
+use ottla_core::partitions::{Install, InstallParts, RetentionClass, TailPlan};
 use ottla_types::record::{LogRecord, RunPart};
 use ottla_types::{LogPosition, Millis, Offset, TopicPartition};
 
-const MIB: u64 = 1 << 20;
 const ALL: LogPosition = LogPosition(u64::MAX);
-const BOUNDS: RunBounds = RunBounds { runs: 2, parts: 1000, scarce: false };
 
 /// A part as a writer would leave it.
 fn part(run: u64, from: i64, to: i64, bytes: u64) -> RunPart {
@@ -160,71 +158,4 @@ fn world_of_two() -> World {
     world.write(at(1, 0), plain(2)).unwrap();
     world.write(at(1, 0), plain(2)).unwrap();
     world
-}
-
-#[test]
-fn small_runs_of_the_largest_class_are_merged_when_there_are_too_many() {
-    let mut world = World::new();
-    for run in 1..=4 {
-        world.write(at(1, 0), plain(1)).unwrap();
-        world.write(at(1, 1), plain(1)).unwrap();
-        rewrite(&mut world, run);
-    }
-    let files: RunEnds = (1..=4).map(|run| (run, 8192)).collect();
-    let few = RunBounds { runs: 4, ..BOUNDS };
-    assert_eq!(world.shard.plan_runs(&files, few).ranges, []);
-    let scarce = RunBounds { scarce: true, ..BOUNDS };
-    assert_eq!(world.shard.plan_runs(&files, scarce).ranges, []);
-    let plan = world.shard.plan_runs(&files, BOUNDS);
-    assert_eq!(plan.inputs.len(), 4);
-    let whole: Vec<_> = plan.ranges.iter().map(|range| (range.partition, range.parts.len())).collect();
-    assert_eq!(whole, [(at(1, 0), 4), (at(1, 1), 4)]);
-    let installs = plan.ranges.iter().map(|range| {
-        let install = range.install();
-        let parts = vec![part(9, install.from.0, install.to.0, install.bytes)];
-        Install { parts, ..install }
-    });
-    let installs = installs.collect();
-    install(&mut world, installs);
-    assert_eq!(world.shard.partitions().runs().map(|(run, _)| run).collect::<Vec<_>>(), [9]);
-    assert_eq!(world.replayed().snapshot(), world.shard.snapshot());
-}
-
-#[test]
-fn a_run_that_is_half_dead_is_written_again_and_what_lies_between_is_left() {
-    let mut world = World::new();
-    for run in 1..=3 {
-        world.write(at(1, 0), plain(1)).unwrap();
-        rewrite(&mut world, run);
-    }
-    let files: RunEnds = [(1, 20_000), (2, 8192), (3, 20_000)].into();
-    let plan = world.shard.plan_runs(&files, RunBounds { runs: 100, scarce: true, ..BOUNDS });
-    assert_eq!(plan.inputs.into_iter().collect::<Vec<_>>(), [1, 3]);
-    // Run 2 lies between them, so they are two ranges.
-    let froms: Vec<_> = plan.ranges.iter().map(|range| range.install().from.0).collect();
-    assert_eq!(froms, [0, 2]);
-}
-
-#[test]
-fn dead_ranges_of_a_mebibyte_are_punched() {
-    let mut world = World::new();
-    for partition in 0..3 {
-        world.write(at(1, partition), plain(1)).unwrap();
-    }
-    let mut installs = written(&plan(&world, ALL), 1);
-    for (number, install) in installs.iter_mut().enumerate() {
-        let bytes = install.bytes;
-        let data = 4096 + number as u64 * 2 * MIB;
-        install.parts[0] = RunPart { data, directory: data + 2 * MIB - 4096, ..install.parts[0] };
-        assert!(bytes < MIB);
-    }
-    install(&mut world, installs);
-    let files: RunEnds = [(1, 4096 + 6 * MIB)].into();
-    let holes = |world: &World| world.shard.plan_runs(&files, BOUNDS).holes;
-    let hole = |from: u64, bytes: u64| Hole { run: 1, from, bytes };
-    assert_eq!(holes(&world), []);
-    world.delete_before(at(1, 0), 1).unwrap();
-    assert_eq!(holes(&world), [hole(4096, 2 * MIB)]);
-    world.delete_before(at(1, 2), 1).unwrap();
-    assert_eq!(holes(&world), [hole(4096, 2 * MIB), hole(4096 + 4 * MIB, 2 * MIB)]);
 }

@@ -8,6 +8,7 @@
 //! ```
 
 use super::clock::{BucketTime, ProcessClock};
+use crate::jobs::step_jobs;
 use crate::network::{Network, host_name};
 use crate::plan::ms;
 use crate::random::Random;
@@ -185,12 +186,16 @@ impl Node {
         self.say(format_args!("follows from {}", replica.applied().0));
         let uploaded = |node: &DrivenNode| node.host().metrics().uploaded.get();
         let mut counted = 0;
+        let mut counted_jobs = 0;
         loop {
             let before = replica.applied();
             let node = replica.follow(&|| self.now()).map_err(|error| self.note_failure(&error))?;
             let new = uploaded(&node).saturating_sub(counted);
             counted += new;
             self.world.figures.uploaded.fetch_add(new, Relaxed);
+            let jobs = node.host().metrics().jobs_for_leader.get();
+            self.world.figures.replica_jobs.fetch_add(jobs.saturating_sub(counted_jobs), Relaxed);
+            counted_jobs = jobs;
             let DrivenNode::Replica(next) = node else { return Ok(node) };
             replica = next;
             if replica.is_stopped() || !self.bucket.is_connected() {
@@ -263,7 +268,11 @@ impl Node {
         match self.random.within(0..8) {
             0 => leader.begin_group(),
             1 | 2 => leader.write_group(),
-            _ => leader.write(),
+            _ => {
+                leader.write_snapshot();
+                leader.write_log();
+                step_jobs(&self.world, leader, &mut self.random);
+            }
         }
         self.world.note(1, &leader.ends().1.0.to_le_bytes());
     }

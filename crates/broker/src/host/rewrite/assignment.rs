@@ -1,15 +1,14 @@
 //! A job and its result as messages between nodes. The envelope is Protocol Buffers, and batches, parts and producers
 //! are records in the format of the log.
 
-use super::compact::Compaction;
 use super::job::JobResult;
-use super::task::Task;
 use ottla_core::compaction::Compactable;
+use ottla_core::maintenance::{Compaction, JobReport, RunSize, Task};
 use ottla_core::partitions::{Install, MergeRange, PartLimits, RetentionClass, TailRange};
 use ottla_store::{decode_record, encode_record};
 use ottla_types::record::{
     AbortedRestored, BatchesRestored, LogRecord, PartitionRecord, PartsInstalled, PartsRestored,
-    ProducerRestored,
+    ProducerRestored, StoredBatch,
 };
 use ottla_types::{Millis, Offset, TopicId, TopicPartition};
 use std::collections::BTreeMap;
@@ -36,13 +35,14 @@ pub(crate) struct JobAssignment {
     compact: Vec<RangeMessage>,
 }
 
-/// A [`Compactable`]. The ranges of the other jobs have a subset of its fields.
+/// A [`Compactable`], and batches outside of runs. The ranges of the other jobs have a subset of its fields.
 #[derive(Clone, PartialEq, prost::Message)]
 struct RangeMessage {
     #[prost(bool, tag = "1")]
     is_compacted: bool,
+    /// A replica only compares it with that of the range before, to see where a new run begins.
     #[prost(uint32, tag = "2")]
-    lifetime: u32,
+    class_number: u32,
     #[prost(uint64, tag = "3")]
     part_bytes: u64,
     #[prost(int64, tag = "4")]
@@ -72,11 +72,14 @@ pub(crate) struct JobOutcome {
     ends: BTreeMap<u64, u64>,
     #[prost(uint64, tag = "4")]
     bytes: u64,
-    /// [`JobResult::aside`], as two lists of the same length.
+    /// [`JobReport::uncleanable`], as two lists of the same length.
     #[prost(bytes = "vec", repeated, tag = "5")]
     aside_topics: Vec<Vec<u8>>,
     #[prost(int32, repeated, tag = "6")]
     aside_partitions: Vec<i32>,
+    /// [`RunSize::parts`] of each run. A replica of an older version leaves it empty.
+    #[prost(btree_map = "uint64, uint64", tag = "7")]
+    part_counts: BTreeMap<u64, u64>,
 }
 
 fn encode(record: impl Into<LogRecord>) -> Vec<u8> {
@@ -90,32 +93,44 @@ fn decode(row: &[u8]) -> Option<PartitionRecord> {
 }
 
 fn empty_range(class: RetentionClass, partition: TopicPartition, cut: PartLimits) -> Compactable {
-    let (parts, batches, aborted, producers) = Default::default();
-    let (delete_retention, last, dirty) = (Millis(0), Offset(0), Offset(0));
-    Compactable { class, partition, cut, delete_retention, last, dirty, parts, batches, aborted, producers }
+    Compactable {
+        class,
+        partition,
+        cut,
+        delete_retention: Millis(0),
+        last: Offset(0),
+        dirty: Offset(0),
+        parts: Vec::new(),
+        aborted: Vec::new(),
+        producers: Vec::new(),
+    }
+}
+
+/// The messages for ranges that are sorted by class.
+fn messages(ranges: impl Iterator<Item = (Compactable, Vec<StoredBatch>)>) -> Vec<RangeMessage> {
+    let mut last_class = None;
+    let mut class_number = 0_u8;
+    let mut messages = Vec::new();
+    for (range, batches) in ranges {
+        if last_class.replace(range.class) != Some(range.class) {
+            class_number = class_number.wrapping_add(1);
+        }
+        messages.push(RangeMessage::of(range, batches, class_number));
+    }
+    messages
 }
 
 impl RangeMessage {
-    fn of(range: Compactable) -> RangeMessage {
-        let Compactable {
-            class,
-            partition,
-            cut,
-            delete_retention,
-            last,
-            dirty,
-            parts,
-            batches,
-            aborted,
-            producers,
-        } = range;
+    fn of(range: Compactable, batches: Vec<StoredBatch>, class_number: u8) -> RangeMessage {
+        let Compactable { class, partition, cut, delete_retention, last, dirty, parts, aborted, producers } =
+            range;
         let mut rows =
             vec![encode(PartsRestored { partition, parts }), encode(BatchesRestored { partition, batches })];
         rows.extend((!aborted.is_empty()).then(|| encode(AbortedRestored { partition, aborted })));
         rows.extend(producers.into_iter().map(|state| encode(ProducerRestored { partition, state })));
         RangeMessage {
             is_compacted: class.compact,
-            lifetime: class.lifetime.into(),
+            class_number: class_number.into(),
             part_bytes: cut.bytes,
             part_span: cut.span.0,
             delete_retention: delete_retention.0,
@@ -125,12 +140,13 @@ impl RangeMessage {
         }
     }
 
-    fn range(&self) -> Option<Compactable> {
+    fn range(&self) -> Option<(Compactable, Vec<StoredBatch>)> {
         let (first, rows) = self.rows.split_first()?;
         let PartitionRecord::PartsRestored(PartsRestored { partition, parts }) = decode(first)? else {
             return None;
         };
-        let class = RetentionClass { compact: self.is_compacted, lifetime: self.lifetime.try_into().ok()? };
+        let class = RetentionClass::new(self.is_compacted, self.class_number.try_into().ok()?);
+        let mut batches = Vec::new();
         let mut range = Compactable {
             delete_retention: Millis(self.delete_retention),
             last: Offset(self.last),
@@ -144,13 +160,13 @@ impl RangeMessage {
         };
         for row in rows {
             match decode(row)? {
-                PartitionRecord::BatchesRestored(row) => range.batches = row.batches,
+                PartitionRecord::BatchesRestored(row) => batches = row.batches,
                 PartitionRecord::AbortedRestored(row) => range.aborted = row.aborted,
                 PartitionRecord::ProducerRestored(row) => range.producers.push(row.state),
                 _ => return None,
             }
         }
-        Some(range)
+        Some((range, batches))
     }
 }
 
@@ -160,11 +176,9 @@ impl JobAssignment {
         let mut assignment = JobAssignment::default();
         match task {
             Task::Tail(ranges) => {
-                let range = |one: &TailRange| Compactable {
-                    batches: one.batches.clone(),
-                    ..empty_range(one.class, one.partition, one.cut)
-                };
-                assignment.tail = ranges.iter().map(range).map(RangeMessage::of).collect();
+                let range =
+                    |one: &TailRange| (empty_range(one.class, one.partition, one.cut), one.batches.clone());
+                assignment.tail = messages(ranges.iter().map(range));
             }
             Task::Merge(ranges) => {
                 let range = |one: &MergeRange| Compactable {
@@ -172,20 +186,20 @@ impl JobAssignment {
                     parts: one.parts.clone(),
                     ..empty_range(one.class, one.partition, one.cut)
                 };
-                assignment.merge = ranges.iter().map(range).map(RangeMessage::of).collect();
+                assignment.merge = messages(ranges.iter().map(|one| (range(one), Vec::new())));
             }
             Task::Compact(work) => {
                 assignment.now = work.now.0;
-                assignment.compact = work.plan.iter().cloned().map(RangeMessage::of).collect();
+                assignment.compact = messages(work.plan.iter().map(|one| (one.clone(), Vec::new())));
             }
-            Task::Survey(_) | Task::FindDeadParts(_) => {}
+            Task::CollectKeys(_) | Task::Clean(_) | Task::Survey(_) | Task::FindDeadParts(_) => {}
         }
         assignment
     }
 
     /// How many runs the job writes at most: one for each retention class.
     pub(super) fn max_runs(&self) -> u64 {
-        let class = |range: &RangeMessage| (range.is_compacted, range.lifetime);
+        let class = |range: &RangeMessage| (range.is_compacted, range.class_number);
         let lists = [&self.tail, &self.merge, &self.compact];
         lists.iter().map(|ranges| ranges.chunk_by(|one, next| class(one) == class(next)).count() as u64).sum()
     }
@@ -194,11 +208,15 @@ impl JobAssignment {
     pub(super) fn task(&self, key_memory: usize) -> Option<Task> {
         let ranges = |list: &[RangeMessage]| list.iter().map(RangeMessage::range).collect::<Option<Vec<_>>>();
         if !self.compact.is_empty() {
-            let (plan, now) = (ranges(&self.compact)?, Millis(self.now));
-            return Some(Task::Compact(Compaction { plan, now, memory: key_memory, gives_way: false }));
+            // A leader of an older version also compacts batches of the tail, and has to do that itself.
+            let in_runs = ranges(&self.compact)?
+                .into_iter()
+                .map(|(range, batches)| batches.is_empty().then_some(range));
+            let plan = in_runs.collect::<Option<_>>()?;
+            return Some(Task::Compact(Compaction { plan, now: Millis(self.now), memory: key_memory }));
         }
         if !self.merge.is_empty() {
-            let range = |Compactable { class, partition, cut, dirty, parts, .. }| MergeRange {
+            let range = |(Compactable { class, partition, cut, dirty, parts, .. }, _)| MergeRange {
                 class,
                 partition,
                 cut,
@@ -207,21 +225,27 @@ impl JobAssignment {
             };
             return Some(Task::Merge(ranges(&self.merge)?.into_iter().map(range).collect()));
         }
-        let range =
-            |Compactable { class, partition, cut, batches, .. }| TailRange { class, partition, cut, batches };
+        let range = |(Compactable { class, partition, cut, .. }, batches)| TailRange {
+            class,
+            partition,
+            cut,
+            batches,
+        };
         Some(Task::Tail(ranges(&self.tail)?.into_iter().map(range).collect()))
     }
 }
 
 impl JobOutcome {
-    pub(super) fn of(JobResult { installs, ends, bytes, aside, .. }: JobResult) -> JobOutcome {
+    pub(super) fn of(JobResult { installs, bytes, report }: JobResult) -> JobOutcome {
         let row = |Install { partition, from, to, parts, bytes }| {
             (encode(PartsInstalled { partition, from, to, parts }), bytes)
         };
         let (installs, replaced_bytes) = installs.into_iter().map(row).unzip();
         let (aside_topics, aside_partitions) =
-            aside.iter().map(|at| (at.topic.0.to_vec(), at.partition)).unzip();
-        JobOutcome { installs, replaced_bytes, ends, bytes, aside_topics, aside_partitions }
+            report.uncleanable.iter().map(|at| (at.topic.0.to_vec(), at.partition)).unzip();
+        let ends = report.runs.iter().map(|(run, size)| (*run, size.end)).collect();
+        let part_counts = report.runs.iter().map(|(run, size)| (*run, size.parts)).collect();
+        JobOutcome { installs, replaced_bytes, ends, bytes, aside_topics, aside_partitions, part_counts }
     }
 
     /// None if the message is malformed.
@@ -235,17 +259,21 @@ impl JobOutcome {
         let partition = |(topic, partition): (Vec<u8>, i32)| {
             Some(TopicPartition { topic: TopicId(topic.try_into().ok()?), partition })
         };
-        Some(JobResult {
-            installs: self.installs.iter().zip(self.replaced_bytes).map(install).collect::<Option<_>>()?,
-            aside: self
-                .aside_topics
-                .into_iter()
-                .zip(self.aside_partitions)
-                .map(partition)
-                .collect::<Option<_>>()?,
-            ends: self.ends,
-            bytes: self.bytes,
-            dead: Vec::new(),
-        })
+        let installs: Vec<Install> =
+            self.installs.iter().zip(self.replaced_bytes).map(install).collect::<Option<_>>()?;
+        let mut part_counts = self.part_counts;
+        if part_counts.is_empty() {
+            for part in installs.iter().flat_map(|install| &install.parts) {
+                *part_counts.entry(part.run).or_default() += 1;
+            }
+        }
+        let size = |(run, end)| (run, RunSize { end, parts: part_counts.get(&run).copied().unwrap_or(0) });
+        let uncleanable = self.aside_topics.into_iter().zip(self.aside_partitions).map(partition);
+        let report = JobReport {
+            runs: self.ends.into_iter().map(size).collect(),
+            uncleanable: uncleanable.collect::<Option<_>>()?,
+            ..JobReport::default()
+        };
+        Some(JobResult { installs, bytes: self.bytes, report })
     }
 }

@@ -4,21 +4,19 @@
 //! It changes no state itself. The host submits its result to the core, which installs the new parts if they still fit.
 
 mod digest;
-mod sources;
 
 use super::error::JobError;
-use super::job::{BatchToWrite, Job, JobResult, Output};
-use super::pace::Steps;
+use super::job::{BatchToWrite, Job, Output};
 use bytes::Bytes;
 use digest::Digests;
 use ottla_core::compaction::{
-    BatchFacts, Compactable, Control, Keys, Outcome, Pass, RecordFacts, RemainingBatch,
+    BatchFacts, Compactable, Control, Keys, Outcome, Pass, PassState, RecordFacts, RemainingBatch,
 };
-use ottla_store::PartCutter;
+use ottla_core::maintenance::{Compaction, CompactionStep, PartPlace};
+use ottla_store::{PartCutter, RunError};
+use ottla_types::record::RunPart;
 use ottla_types::{Millis, Offset, ProducerEpoch, ProducerId};
 use ottla_wire::batch::{Batch, BatchError, BatchHeader, ControlRecord, Record};
-use sources::Sources;
-use std::collections::BTreeSet;
 
 /// A batch may not hold more than this when decompressed, in bytes: none larger was ever taken.
 const MOST_RECORDS: usize = 128 << 20;
@@ -26,12 +24,9 @@ const MOST_RECORDS: usize = 128 << 20;
 /// Why a partition was not compacted.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Fault {
-    /// The planned data was freed meanwhile. The next plan will not have it.
-    #[error("it was freed meanwhile")]
-    Gone,
-    /// The medium failed. Another attempt may succeed.
-    #[error("{0}")]
-    Reading(String),
+    /// A part cannot be read.
+    #[error("{1}")]
+    Unreadable(PartPlace, RunError),
     /// The data is not what was appended.
     #[error("{0}")]
     Broken(String),
@@ -45,94 +40,159 @@ pub(super) enum Fault {
     Job(#[from] JobError),
 }
 
-impl Fault {
-    /// Whether another attempt would fail in the same way.
-    fn is_lasting(&self) -> bool {
-        matches!(self, Fault::Broken(_) | Fault::TooManyKeys(_))
-    }
-}
-
 impl From<BatchError> for Fault {
     fn from(error: BatchError) -> Fault {
         Fault::Broken(error.to_string())
     }
 }
 
-/// Passes over partitions.
-pub(super) struct Compaction {
-    /// The partitions, by class, topic id and partition.
-    pub(super) plan: Vec<Compactable>,
-    /// When the passes began.
-    pub(super) now: Millis,
-    /// Memory for keys, in bytes.
-    pub(super) memory: usize,
-    /// Whether it ends early when the tail of the log is nearly full.
-    pub(super) gives_way: bool,
-}
-
 impl Job {
-    /// A pass over each partition. One that cannot be compacted is left as it is.
-    pub(super) fn compact(&mut self, work: &Compaction) -> Result<JobResult, JobError> {
-        let digests = Digests::new(self.reader.is_driven())?;
-        let mut output = Output::new(self.runs.clone());
-        let mut aside = BTreeSet::new();
-        self.pace.gives_way = work.gives_way;
-        for one in &work.plan {
-            let maker = Maker { work, one, digests, sources: Sources::new(&self.runs, &self.reader, one) };
-            match maker.pass(&mut self.pace, &mut output) {
-                Ok(()) => {}
-                Err(Fault::Job(error)) => return Err(error),
-                Err(fault) => {
-                    let (topic, partition) = (one.partition.topic, one.partition.partition);
-                    tracing::warn!(%topic, partition, %fault, "a partition was not compacted");
-                    if fault.is_lasting() {
-                        aside.insert(one.partition);
-                    }
+    /// A whole pass over a partition. One that cannot be compacted is left as it is.
+    pub(super) fn compact(
+        &mut self,
+        work: &Compaction,
+        range: &Compactable,
+        output: &mut Output,
+    ) -> Result<(), JobError> {
+        let mut state = PassState::new(work.memory, range.dirty);
+        let cleaner =
+            Cleaner { range, now: work.now, digests: Digests::of_pass(&mut state, self.reader.is_driven())? };
+        let done =
+            cleaner.collect_keys(self, &mut state).and_then(|()| cleaner.clean(self, &mut state, output));
+        done.or_else(|fault| report_fault(range, fault, output))
+    }
+
+    /// One step of a pass that takes several jobs. The report has the state of the pass if the step has succeeded.
+    pub(super) fn continue_pass(
+        &mut self,
+        step: &mut CompactionStep,
+        cleans: bool,
+        output: &mut Output,
+    ) -> Result<(), JobError> {
+        let range = &step.range;
+        let mut state = std::mem::replace(&mut step.state, PassState::new(0, range.dirty));
+        let cleaner =
+            Cleaner { range, now: step.now, digests: Digests::of_pass(&mut state, self.reader.is_driven())? };
+        let done = if cleans {
+            cleaner.clean(self, &mut state, output)
+        } else {
+            cleaner.collect_keys(self, &mut state)
+        };
+        output.report().pass = done.is_ok().then_some(state);
+        done.or_else(|fault| report_fault(range, fault, output))
+    }
+
+    /// Passes each batch of the parts, with its part, to `visit`, until that returns false.
+    fn read_parts(
+        &mut self,
+        parts: &[RunPart],
+        mut visit: impl FnMut(&Batch, &RunPart) -> Result<bool, Fault>,
+    ) -> Result<(), Fault> {
+        let mut scan = self.scan(parts.to_vec());
+        for (index, part) in parts.iter().enumerate() {
+            let unreadable = |error| Fault::Unreadable(PartPlace::of(part), error);
+            while let Some(found) = scan.next_batch(index).map_err(unreadable)? {
+                self.pace.step(found.bytes.len() as u64)?;
+                if !visit(&Batch::only(&found.bytes)?, part)? {
+                    return Ok(());
                 }
             }
         }
-        let mut written = output.finish()?;
-        written.aside = aside;
-        Ok(written)
+        Ok(())
     }
 }
 
-/// Makes one pass.
-struct Maker<'a> {
-    work: &'a Compaction,
-    one: &'a Compactable,
-    digests: Digests,
-    sources: Sources<'a>,
+/// A fault of one partition's data does not fail the job, which may have other partitions.
+fn report_fault(range: &Compactable, fault: Fault, output: &mut Output) -> Result<(), JobError> {
+    let reason = fault.to_string();
+    match fault {
+        Fault::Job(error) => return Err(error),
+        Fault::Unreadable(place, error) => output.quarantine(place, error)?,
+        Fault::Broken(_) | Fault::TooManyKeys(_) => _ = output.report().uncleanable.insert(range.partition),
+    }
+    let at = range.partition;
+    tracing::warn!(topic = %at.topic, partition = at.partition, fault = %reason, "a partition was not compacted");
+    Ok(())
 }
 
-impl Maker<'_> {
-    fn pass(&self, pace: &mut Steps, output: &mut Output) -> Result<(), Fault> {
-        let one = self.one;
-        let mut keys = Keys::within(self.work.memory);
-        let mut pass = Pass::new(self.work.now, one.delete_retention, one.last, &mut keys)
-            .with_aborted(one.aborted.iter().copied())
-            .with_producers(&one.producers);
-        let noted = self.note(pace, &mut pass)?;
-        let to = self.sources.end_of(noted);
-        let mut install = one.install(to, Vec::new());
-        let mut open = output.begin(one.class, PartCutter::new(one.cut.bytes, one.cut.span))?;
-        let written = self.sources.read(one.first(), to, |stored| {
-            pace.step(stored.batch.bytes().len() as u64)?;
-            let facts = facts(&stored.batch)?;
-            let is_seen = facts.last_offset <= noted;
-            output.set_clean(&mut open, &mut install, (is_seen, Millis::NONE))?;
-            let kept = match is_seen {
-                true => self.kept(&mut pass, &stored.batch, &facts)?,
+/// Works on one range of a pass.
+struct Cleaner<'a> {
+    range: &'a Compactable,
+    now: Millis,
+    digests: Digests,
+}
+
+impl Cleaner<'_> {
+    fn pass<'a>(&self, keys: &'a mut Keys) -> Pass<'a> {
+        Pass::new(self.now, self.range.delete_retention, self.range.last, keys)
+            .with_aborted(self.range.aborted.iter().copied())
+            .with_producers(&self.range.producers)
+    }
+
+    /// Adds the keys of the dirty batches to the state, as far as they fit into its memory.
+    fn collect_keys(&self, job: &mut Job, state: &mut PassState) -> Result<(), Fault> {
+        debug_assert!(!state.is_full && !state.has_cleaned);
+        let Compactable { parts, dirty, .. } = self.range;
+        let mut has_keys = !state.keys.is_empty();
+        let mut pass = self.pass(&mut state.keys);
+        job.read_parts(&parts[parts.partition_point(|part| part.last_offset < *dirty)..], |batch, _| {
+            let facts = facts(batch)?;
+            if pass.counts(&facts) {
+                for record in batch.records(MOST_RECORDS)?.iter() {
+                    if !pass.note(&self.record(&facts, &record?)) {
+                        state.is_full = true;
+                        return if has_keys {
+                            Ok(false)
+                        } else {
+                            Err(Fault::TooManyKeys(facts.base_offset.0))
+                        };
+                    }
+                }
+                has_keys = true;
+            }
+            state.collected = facts.last_offset;
+            Ok(true)
+        })?;
+        if !state.is_full {
+            state.collected = self.range.to();
+        }
+        Ok(())
+    }
+
+    /// Writes what stays of the parts that begin at or before the last collected offset.
+    fn clean(&self, job: &mut Job, state: &mut PassState, output: &mut Output) -> Result<(), Fault> {
+        let range = self.range;
+        let collected = state.collected;
+        let parts = &range.parts[..range.parts.partition_point(|part| part.base_offset <= collected)];
+        let Some(last) = parts.last() else { return Ok(()) };
+        let mut install = range.install(last.last_offset, Vec::new());
+        // A partition forgets an aborted transaction only if one entirely clean range holds all that remains of it.
+        let kept_aborts = match (install.to > collected, state.has_cleaned) {
+            (true, _) => Offset(i64::MAX),
+            (false, true) => install.from,
+            (false, false) => Offset(0),
+        };
+        let mut pass = self
+            .pass(&mut state.keys)
+            .with_open_transactions(std::mem::take(&mut state.open_transactions))
+            .keeping_aborts_before(kept_aborts);
+        let mut open = output.begin(range.class, PartCutter::new(range.cut.bytes, range.cut.span))?;
+        let written = job.read_parts(parts, |batch, part| {
+            let facts = facts(batch)?;
+            let is_collected = facts.last_offset <= collected;
+            output.set_clean(&mut open, &mut install, (is_collected, Millis::NONE))?;
+            let kept = match is_collected {
+                true => self.kept(&mut pass, batch, &facts)?,
                 // There was no memory for its keys: the batch waits for the next pass.
-                false => Some((stored.batch.bytes().clone(), Millis::NONE)),
+                false => Some((batch.bytes().clone(), Millis::NONE)),
             };
             let Some((bytes, until)) = kept else { return Ok(true) };
             let moved = BatchToWrite {
                 bytes: &bytes,
                 base_offset: facts.base_offset,
                 last_offset: facts.last_offset,
-                max_timestamp: Millis(stored.batch.header().max_timestamp),
-                appended: stored.appended,
+                max_timestamp: Millis(batch.header().max_timestamp),
+                appended: part.appended,
             };
             output.push(&mut open, &mut install, moved)?;
             open.until(until);
@@ -141,6 +201,8 @@ impl Maker<'_> {
         // A part that was begun must be ended even after a failure, because other parts follow in the run.
         output.end(&mut open, &mut install)?;
         written?;
+        state.open_transactions = pass.into_open_transactions();
+        state.has_cleaned = true;
         output.installs(install);
         Ok(())
     }
@@ -166,34 +228,6 @@ impl Maker<'_> {
             Outcome::Kept { anew: false, until, .. } => Some((batch.bytes().clone(), until)),
             Outcome::Kept { horizon, until, .. } => Some((selection.build(horizon.map(|at| at.0))?, until)),
         })
-    }
-
-    /// Gives the keys of all dirty batches to the pass. Returns the last offset up to which they fit into memory.
-    fn note(&self, pace: &mut Steps, pass: &mut Pass<'_>) -> Result<Offset, Fault> {
-        let (dirty, to) = (self.one.dirty, self.one.to());
-        let mut noted = None;
-        let mut stopped = None;
-        self.sources.read(dirty, to, |stored| {
-            pace.step(stored.batch.bytes().len() as u64)?;
-            let facts = facts(&stored.batch)?;
-            if !pass.counts(&facts) {
-                return Ok(true);
-            }
-            let set = stored.batch.records(MOST_RECORDS)?;
-            for record in set.iter() {
-                if !pass.note(&self.record(&facts, &record?)) {
-                    stopped = Some(facts.base_offset);
-                    return Ok(false);
-                }
-            }
-            noted = Some(facts.last_offset);
-            Ok(true)
-        })?;
-        match (stopped, noted) {
-            (None, _) => Ok(to),
-            (Some(_), Some(noted)) => Ok(noted),
-            (Some(at), None) => Err(Fault::TooManyKeys(at.0)),
-        }
     }
 
     fn record(&self, batch: &BatchFacts, record: &Record<'_>) -> RecordFacts {

@@ -1,46 +1,36 @@
 //! One job: writes runs, without the lock of the state machine. If it fails, it removes the files that it has written.
 
-use super::error::JobError;
+use super::error::{JobError, is_damage};
 use super::pace::Steps;
-use ottla_core::partitions::{Install, RetentionClass, RunEnds};
-use ottla_store::{CutBatch, LogReader, PartCutter, PartEnd, RunWriter, Runs};
-use ottla_types::{Millis, Offset, TopicPartition};
-use std::collections::BTreeSet;
-use std::ops::Range;
+use ottla_core::maintenance::{JobReport, PartPlace};
+use ottla_core::partitions::{Install, RetentionClass};
+use ottla_store::{CutBatch, LogReader, PartCutter, PartEnd, PartsScan, RunError, RunWriter, Runs};
+use ottla_types::record::RunPart;
+use ottla_types::{Millis, Offset};
 
 /// What a job has written.
 #[derive(Debug, Default)]
 pub(in crate::host) struct JobResult {
     /// The parts to be installed.
     pub(super) installs: Vec<Install>,
-    /// Where the last part of each new run ends.
-    pub(super) ends: RunEnds,
     /// Bytes of batches that were written.
     pub(super) bytes: u64,
-    /// Partitions that cannot be compacted: they are not tried again.
-    pub(super) aside: BTreeSet<TopicPartition>,
-    pub(super) dead: Vec<DeadParts>,
+    pub(super) report: JobReport,
 }
 
 impl JobResult {
     /// Adds what the next share of the job has written.
     pub(super) fn add(&mut self, share: JobResult) {
+        let JobReport { runs, surveyed, installed: _, damaged, uncleanable, dead, pass } = share.report;
         self.installs.extend(share.installs);
-        self.ends.extend(share.ends);
         self.bytes += share.bytes;
-        self.aside.extend(share.aside);
-        self.dead.extend(share.dead);
+        self.report.runs.extend(runs);
+        self.report.surveyed.extend(surveyed);
+        self.report.damaged.extend(damaged);
+        self.report.uncleanable.extend(uncleanable);
+        self.report.dead.extend(dead);
+        self.report.pass = pass;
     }
-}
-
-/// The parts of a run that no partition has.
-#[derive(Debug)]
-pub(super) struct DeadParts {
-    pub(super) run: u64,
-    /// The number of its other parts.
-    pub(super) live_parts: u64,
-    /// Their bytes in the file. Neighbours are one range.
-    pub(super) ranges: Vec<Range<u64>>,
 }
 
 /// What a job works with.
@@ -48,9 +38,16 @@ pub(super) struct DeadParts {
 pub(super) struct Job {
     pub(super) runs: Runs,
     pub(super) reader: LogReader,
-    /// Bytes that are sorted at once.
+    /// The memory that it reads into, in bytes.
     pub(super) buffer: u64,
     pub(super) pace: Steps,
+}
+
+impl Job {
+    /// Reads parts in large ranges, several at a time.
+    pub(super) fn scan(&self, parts: Vec<RunPart>) -> PartsScan {
+        self.runs.scan_parts(parts, self.buffer, !self.reader.is_driven())
+    }
 }
 
 /// Writes one run after the other, each of one class.
@@ -160,7 +157,9 @@ impl Output {
         let horizon = earliest(part.horizon, until);
         let end = PartEnd { last_offset: part.last, clean: part.clean, horizon };
         if let Some(part) = writer.end_part(end)? {
-            self.written.ends.insert(part.run, Runs::extent(&part).end);
+            let size = self.written.report.runs.entry(part.run).or_default();
+            size.end = Runs::extent(&part).end;
+            size.parts += 1;
             install.parts.push(part);
         }
         Ok(())
@@ -184,6 +183,33 @@ impl Output {
         self.written.installs.push(install);
     }
 
+    pub(super) fn report(&mut self) -> &mut JobReport {
+        &mut self.written.report
+    }
+
+    /// Reports a place that cannot be read as damaged, so that the job can continue without it.
+    ///
+    /// # Errors
+    /// `error` itself, if another attempt may succeed.
+    pub(super) fn quarantine(&mut self, place: PartPlace, error: RunError) -> Result<(), JobError> {
+        if !is_damage(&error) {
+            return Err(error.into());
+        }
+        let damaged = &mut self.written.report.damaged;
+        if damaged.range(PartPlace::metadata(place.run)..PartPlace::metadata(place.run + 1)).next().is_none()
+        {
+            tracing::error!(run = place.run, %error, "a damaged run is quarantined; `ottla log verify` shows which records are affected");
+        }
+        damaged.insert(place);
+        Ok(())
+    }
+
+    /// Removes what has been written.
+    pub(super) fn discard(&mut self) {
+        self.open = None;
+        self.runs.remove(&Vec::from_iter(std::mem::take(&mut self.written).report.runs.into_keys()));
+    }
+
     fn finish_run(&mut self) -> Result<(), JobError> {
         if let Some((_, writer)) = self.open.take().filter(|(_, writer)| !writer.is_empty()) {
             writer.finish()?;
@@ -192,8 +218,8 @@ impl Output {
     }
 
     /// Finishes the last run: all of them are durable.
-    pub(super) fn finish(mut self) -> Result<JobResult, JobError> {
+    pub(super) fn finish(&mut self) -> Result<JobResult, JobError> {
         self.finish_run()?;
-        Ok(self.written)
+        Ok(std::mem::take(&mut self.written))
     }
 }

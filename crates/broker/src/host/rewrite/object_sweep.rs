@@ -26,11 +26,12 @@ impl ObjectSweep {
         }
     }
 
-    /// Call this between jobs, because a job reads objects that the state may no longer need.
-    pub(super) fn consider(&mut self, now: Millis, shard: &Shard, log: &Log) {
-        if now < self.next_look {
-            return;
-        }
+    pub(super) fn is_due(&self, now: Millis) -> bool {
+        self.next_look <= now
+    }
+
+    /// Call this between flushes, because a flush reads objects that the state may no longer need.
+    pub(super) fn sweep(&mut self, now: Millis, shard: &Shard, log: &Log) {
         self.next_look = now.after(self.interval);
         let needed = shard.needed_objects();
         if needed.next > 0 && (needed != self.last.1 || now.since(self.last.0) >= MAX_INTERVAL) {

@@ -1,13 +1,12 @@
-//! The batches that are not in runs: whether their storage exists, and which of it a job reads.
+//! The batches that are not in runs: whether their storage exists, and their copy into runs without a running broker.
 
 use super::error::JobError;
-use super::job::Job;
+use super::job::{Job, Output};
 use super::pace::Pace;
 use ottla_core::Shard;
 use ottla_core::partitions::{InstallParts, TailRange};
 use ottla_store::{Log, LogReader, OpenError};
 use ottla_types::LogPosition;
-use ottla_types::record::BatchPlace;
 use std::ops::Range;
 
 /// Refuses a folder that lacks a segment with readable batches, or that refers to data objects.
@@ -38,23 +37,14 @@ pub(super) fn check_batches_exist(shard: &Shard, log: &Log) -> Result<(), OpenEr
     }
 }
 
-/// The range of the log that holds these batches.
-pub(super) fn span_of(ranges: &[TailRange]) -> Range<LogPosition> {
-    let spans = ranges.iter().flat_map(|range| &range.batches).filter_map(|batch| match batch.place {
-        BatchPlace::Log { position, size } => Some(position..LogPosition(position.0 + u64::from(size))),
-        BatchPlace::Object { .. } | BatchPlace::Marker(_) => None,
-    });
-    spans
-        .reduce(|all, one| all.start.min(one.start)..all.end.max(one.end))
-        .unwrap_or(LogPosition(0)..LogPosition(0))
-}
-
 /// Writes batches to runs on the calling thread.
 pub(in crate::host) fn write_runs(
     reader: LogReader,
     ranges: &[TailRange],
     buffer: u64,
 ) -> Result<InstallParts, JobError> {
-    let (runs, pace) = (reader.runs(), Pace::new(reader.clone(), false).begin());
-    Ok(InstallParts { installs: Job { runs, reader, buffer, pace }.write_tail(ranges)?.installs })
+    let pace = Pace::new(reader.clone(), false).begin(true);
+    let mut output = Output::new(reader.runs());
+    Job { runs: reader.runs(), reader, buffer, pace }.write_tail(ranges, &mut output)?;
+    Ok(InstallParts { installs: output.finish()?.installs })
 }

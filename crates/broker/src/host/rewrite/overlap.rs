@@ -56,7 +56,7 @@ mod tests {
         };
         let write = |piece: &u8, buffer: &u8| {
             written.push(*buffer);
-            if *piece == bad_write { Err(JobError::GaveWay) } else { Ok(()) }
+            if *piece == bad_write { Err(JobError::Secret(String::new())) } else { Ok(()) }
         };
         let overlaps = || pattern.replace(pattern.get() >> 1) & 1 == 1;
         let outcome = read_and_write(&[0, 1, 2, 3, 4], overlaps, read, write);
@@ -68,7 +68,7 @@ mod tests {
         for pattern in 0..16 {
             assert!(matches!(copy(pattern, 9, 9), (written, Ok(())) if written == [0, 1, 2, 3, 4]));
             assert!(matches!(copy(pattern, 2, 9), (written, Err(JobError::Stopped)) if written == [0, 1]));
-            assert!(matches!(copy(pattern, 9, 1), (written, Err(JobError::GaveWay)) if written == [0, 1]));
+            assert!(matches!(copy(pattern, 9, 1), (written, Err(JobError::Secret(_))) if written == [0, 1]));
         }
     }
 

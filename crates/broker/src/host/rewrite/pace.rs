@@ -29,8 +29,8 @@ pub(super) struct Steps {
     hurried: Arc<AtomicBool>,
     backoff: IoBackoff,
     bytes: u64,
-    /// The job ends when the tail is too full.
-    pub(super) gives_way: bool,
+    /// Producers wait for this job when the tail is full.
+    is_flush: bool,
     /// Several threads share the job, so each has memory for one window only.
     pub(super) is_shared: bool,
 }
@@ -46,13 +46,13 @@ impl Pace {
         self.stopped.store(true, Relaxed);
     }
 
-    /// The tail is so full that jobs do not yield.
+    /// The tail is so full that a flush does not yield.
     pub(super) fn set_hurried(&self, hurried: bool) {
         self.hurried.store(hurried, Relaxed);
     }
 
     /// The pace of a job that begins now.
-    pub(super) fn begin(&mut self) -> Steps {
+    pub(super) fn begin(&mut self, is_flush: bool) -> Steps {
         self.backoff.begin(self.reader.stats().syncs.view());
         Steps {
             reader: self.reader.clone(),
@@ -61,7 +61,7 @@ impl Pace {
             hurried: Arc::clone(&self.hurried),
             backoff: self.backoff.clone(),
             bytes: 0,
-            gives_way: false,
+            is_flush,
             is_shared: false,
         }
     }
@@ -71,7 +71,7 @@ impl Steps {
     /// Notes that `bytes` were read or written. Pauses if the log's syncs have become slow.
     ///
     /// # Errors
-    /// The broker stops, or the job gives way.
+    /// The broker stops.
     pub(super) fn step(&mut self, bytes: u64) -> Result<(), JobError> {
         self.bytes += bytes;
         if self.bytes < STEP {
@@ -79,7 +79,7 @@ impl Steps {
         }
         self.bytes = 0;
         self.check()?;
-        if self.threads && !self.hurried.load(Relaxed) {
+        if self.threads && !self.is_hurried() {
             std::thread::sleep(self.backoff.pause(self.reader.stats().syncs.view()));
         }
         Ok(())
@@ -90,18 +90,15 @@ impl Steps {
         self.threads && !self.is_shared && self.is_hurried()
     }
 
-    /// Whether producers are throttled.
+    /// Whether this is a flush, and producers are throttled or soon will be.
     pub(super) fn is_hurried(&self) -> bool {
-        self.hurried.load(Relaxed)
+        self.is_flush && self.hurried.load(Relaxed)
     }
 
-    /// Fails if the broker stops, or the job gives way.
+    /// Fails if the broker stops.
     pub(super) fn check(&self) -> Result<(), JobError> {
         if self.stopped.load(Relaxed) {
             return Err(JobError::Stopped);
-        }
-        if self.gives_way && self.hurried.load(Relaxed) {
-            return Err(JobError::GaveWay);
         }
         Ok(())
     }

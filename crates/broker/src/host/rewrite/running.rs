@@ -1,136 +1,191 @@
-//! Runs one job on a thread of its own, and hands its parts to the state machine in pieces.
+//! The life of a job in the host: starts its thread, hands its parts to the state machine in pieces, and reports it.
 
-use super::error::JobError;
+use super::Rewriter;
+use super::error::{JobError, catching_panics};
 use super::job::{Job, JobResult};
-use super::task::Task;
-use super::{Busy, PAUSE, Rewriter, State};
+use super::shares::{Progress, SharedJob};
 use crate::host::Message;
 use crate::observe::serial_time::count_cpu;
-use ottla_core::partitions::InstallParts;
+use ottla_core::Shard;
+use ottla_core::maintenance::{self, JobFailure, JobId, JobKind, JobReport};
+use ottla_core::partitions::{Install, InstallParts};
 use ottla_types::{LogPosition, Millis};
-use std::ops::Range;
+use std::collections::VecDeque;
 use std::sync::Arc;
+use std::thread::JoinHandle;
 
-/// Partitions that a turn installs parts in.
+/// The ranges that a turn installs.
 const INSTALLS_PER_TURN: usize = 64;
 
+pub(super) struct RunningJob {
+    kind: JobKind,
+    since: Millis,
+    stage: Stage,
+}
+
+enum Stage {
+    OnThread(JoinHandle<()>),
+    /// In a host without threads, whose driver runs it.
+    Stepping(SharedJob),
+    /// Its result is on the way to the state machine.
+    Reporting,
+    Installing(Box<Installation>),
+}
+
+struct Installation {
+    remaining: VecDeque<Install>,
+    report: JobReport,
+    written_bytes: u64,
+}
+
 impl Rewriter {
-    /// Starts a job.
-    pub(super) fn start(&mut self, now: Millis, reads: Range<LogPosition>, task: Task) {
-        self.again_at = None;
-        let mut job = Job {
+    pub(super) fn start(&mut self, now: Millis, planned: maintenance::Job) {
+        let maintenance::Job { id, kind, cost, memory_bytes, task } = planned;
+        tracing::debug!(id = id.0, ?kind, bytes = cost.bytes, parts = cost.parts, "a job begins");
+        let job = Job {
             runs: self.runs.clone(),
             reader: self.reader.clone(),
-            buffer: self.buffer,
-            pace: self.pace.begin(),
+            buffer: memory_bytes,
+            pace: self.pace.begin(kind == JobKind::Flush),
         };
-        let tail = matches!(task, Task::Tail(_));
-        let compacts = if let Task::Compact(work) = &task { work.plan.len() as u64 } else { 0 };
-        let commands = self.commands.clone();
         let workers = Arc::clone(&self.workers);
         let position = self.reader.end();
         let max_shares = self.max_shares;
-        let work = move || {
-            let written = job.run_anywhere(task, &workers, position, max_shares);
-            commands.report(Message::RunsWritten(written));
-        };
-        self.state = State::Writing(Busy { since: now, reads, bytes: 0, tail, is_cleanup: false, compacts });
-        if !self.threads {
-            self.work = Some(Box::new(work));
-            return;
-        }
+        let divide = move || SharedJob::divide(job, task, &workers, position, max_shares);
+        let stage = if self.reader.is_driven() { Stage::Stepping(divide()) } else { self.spawn(id, divide) };
+        self.jobs.insert(id, RunningJob { kind, since: now, stage });
+        self.count_running(kind);
+    }
+
+    fn spawn(&self, id: JobId, divide: impl FnOnce() -> SharedJob + Send + 'static) -> Stage {
+        let commands = self.commands.clone();
         let metrics = Arc::clone(&self.metrics);
-        let work = move || count_cpu(&metrics.serial.rewriting_cpu_nanos, work);
-        match std::thread::Builder::new().name("ottla-rewrite".to_owned()).spawn(work) {
-            Ok(thread) => self.thread = Some(thread),
-            Err(error) => self.fail(now, &JobError::Thread(error)),
+        let work = move || {
+            let result = catching_panics(|| divide().run());
+            commands.report(Message::RunsWritten(id, Box::new(result)));
+        };
+        let thread = std::thread::Builder::new().name("ottla-rewrite".to_owned());
+        match thread.spawn(move || count_cpu(&metrics.serial.rewriting_cpu_nanos, work)) {
+            Ok(thread) => Stage::OnThread(thread),
+            Err(error) => {
+                self.commands.report(Message::RunsWritten(id, Box::new(Err(JobError::Thread(error)))));
+                Stage::Reporting
+            }
         }
     }
 
-    /// Without threads: whether a job waits to be done.
-    pub(in crate::host) fn has_work(&self) -> bool {
-        self.work.is_some()
+    fn count_running(&self, kind: JobKind) {
+        self.metrics_of(kind).running.set(self.jobs.values().filter(|job| job.kind == kind).count() as u64);
     }
 
-    /// Without threads: does the job that waits.
-    pub(in crate::host) fn work(&mut self) {
-        if let Some(work) = self.work.take() {
-            work();
+    /// Without threads: the jobs that have steps left.
+    pub(in crate::host) fn unfinished_jobs(&self) -> Vec<(JobId, JobKind)> {
+        let stepping = self.jobs.iter().filter(|(_, job)| matches!(job.stage, Stage::Stepping(_)));
+        stepping.map(|(id, job)| (*id, job.kind)).collect()
+    }
+
+    /// Without threads: does up to `steps` steps of a job, and fewer if it waits for a replica.
+    pub(in crate::host) fn step(&mut self, id: JobId, steps: usize) {
+        let Some(RunningJob { stage, .. }) = self.jobs.get_mut(&id) else { return };
+        for _ in 0..steps {
+            let Stage::Stepping(job) = stage else { return };
+            match job.step() {
+                Progress::Advanced => {}
+                Progress::Blocked => return,
+                Progress::Finished => {
+                    self.commands.report(Message::RunsWritten(id, Box::new(job.collect())));
+                    *stage = Stage::Reporting;
+                }
+            }
         }
     }
 
-    /// A job has ended.
-    pub(in crate::host) fn written(&mut self, now: Millis, result: Result<JobResult, JobError>) {
-        let State::Writing(mut busy) = std::mem::replace(&mut self.state, State::Idle) else { return };
+    /// A job has written its runs, or has failed.
+    pub(in crate::host) fn written(
+        &mut self,
+        now: Millis,
+        shard: &Shard,
+        id: JobId,
+        result: Result<JobResult, JobError>,
+    ) {
+        let Some(job) = self.jobs.get_mut(&id) else { return };
+        let kind = job.kind;
         match result {
-            Err(JobError::GaveWay) => self.gave_way += 1,
-            Err(error) if busy.is_cleanup && !matches!(error, JobError::Stopped) => {
-                self.skip_cleanup(now, &error)
-            }
-            Err(error) => self.fail(now, &error),
-            Ok(JobResult { installs, ends, bytes, aside, dead }) => {
-                self.erase_dead_parts(dead);
-                self.aside.extend(aside);
-                self.failed = false;
-                self.taken = 0;
-                self.ends.extend(ends);
+            Ok(JobResult { installs, bytes, report }) => {
+                let installation = Installation { remaining: installs.into(), report, written_bytes: bytes };
+                job.stage = Stage::Installing(Box::new(installation));
                 self.metrics.rewritten.add(bytes);
-                busy.bytes = bytes;
-                self.state = State::Installing(busy, installs.into());
-                self.request_turn();
+                self.metrics_of(kind).written_bytes.add(bytes);
+            }
+            Err(error) => {
+                if !matches!(error, JobError::Stopped) {
+                    self.metrics.rewrites_failed.add(1);
+                    tracing::warn!(?kind, %error, "a background job has failed; nothing is lost, and it will be retried");
+                }
+                let damaged_at = match error {
+                    JobError::Damaged { position, .. } => Some(LogPosition(position)),
+                    _ => None,
+                };
+                self.finish(now, shard, id, Err(JobFailure { damaged_at }));
             }
         }
     }
 
-    pub(super) fn fail(&mut self, now: Millis, error: &JobError) {
-        self.state = State::Idle;
-        self.failed = true;
-        self.erasure.has_failed = true;
-        self.again_at = Some(now.after(PAUSE));
-        // What the job would have done is still to be done.
-        self.changed = true;
-        if !matches!(error, JobError::Stopped) {
-            self.metrics.rewrites_failed.add(1);
-            tracing::warn!(%error, "nothing was rewritten; it is tried again");
-        }
+    /// The next parts to install, those of a flush first. Call [`Rewriter::installed`] after submitting them.
+    pub(in crate::host) fn installs(&mut self) -> Option<(JobId, InstallParts)> {
+        let installing = self.jobs.iter_mut().filter_map(|(id, job)| match &mut job.stage {
+            Stage::Installing(installation) => Some((job.kind, *id, &mut installation.remaining)),
+            _ => None,
+        });
+        let (_, id, remaining) = installing.min_by_key(|(kind, ..)| *kind != JobKind::Flush)?;
+        self.accepted = 0;
+        let count = remaining.len().min(INSTALLS_PER_TURN);
+        Some((id, InstallParts { installs: remaining.drain(..count).collect() }))
     }
 
-    /// The next parts to be taken in.
-    pub(in crate::host) fn installs(&mut self) -> Option<InstallParts> {
-        let State::Installing(_, left) = &mut self.state else { return None };
-        let count = left.len().min(INSTALLS_PER_TURN);
-        Some(InstallParts { installs: left.drain(..count).collect() })
-    }
-
-    /// What [`Rewriter::installs`] gave was taken in. Tells what was managed in which time, once a tail job is done.
-    pub(in crate::host) fn installed(&mut self, now: Millis) -> Option<(u64, Millis)> {
-        let State::Installing(busy, left) = &self.state else { return None };
+    /// If these were the last parts of a flush, returns how many bytes it has written in what time.
+    pub(in crate::host) fn installed(
+        &mut self,
+        now: Millis,
+        shard: &Shard,
+        id: JobId,
+    ) -> Option<(u64, Millis)> {
         self.request_turn();
-        if !left.is_empty() {
+        let job = self.jobs.get_mut(&id)?;
+        let Stage::Installing(installation) = &mut job.stage else { return None };
+        installation.report.installed += self.accepted;
+        if !installation.remaining.is_empty() {
             return None;
         }
-        let managed = busy.tail.then(|| (busy.bytes, now.since(busy.since)));
-        if busy.compacts > 0 {
-            self.gave_way = 0;
-            if self.taken >= busy.compacts {
-                self.compact_at = now;
-            }
-        }
-        if busy.tail && self.taken == 0 {
-            // It would be planned again at once.
-            self.again_at = Some(now.after(PAUSE));
-        }
-        self.state = State::Idle;
-        self.changed = true;
-        managed
+        let kind = job.kind;
+        let bytes = installation.written_bytes;
+        let duration = now.since(job.since);
+        let report = std::mem::take(&mut installation.report);
+        tracing::debug!(id = id.0, ?kind, bytes, ms = duration.0, "a job has ended");
+        self.metrics_of(kind).jobs.add(1);
+        self.finish(now, shard, id, Ok(report));
+        (kind == JobKind::Flush).then_some((bytes, duration))
     }
 
-    /// Ends what is under way; it is begun anew at the next start.
+    fn finish(&mut self, now: Millis, shard: &Shard, id: JobId, outcome: Result<JobReport, JobFailure>) {
+        if let Some(job) = self.jobs.remove(&id) {
+            self.count_running(job.kind);
+        }
+        let actions = self.planner.finish(now, shard, id, outcome);
+        self.carry_out(now, actions);
+    }
+
+    /// Ends the jobs that are under way. They are planned again after the next start.
     pub(in crate::host) fn stop(&mut self) {
         self.pace.stop();
-        if let Some(thread) = self.thread.take() {
-            // A thread that panicked has said so already.
-            let _ = thread.join();
+        for job in std::mem::take(&mut self.jobs).into_values() {
+            // A job's thread runs the state machine when it reports, so it may be the one that stops the host.
+            if let Stage::OnThread(thread) = job.stage
+                && thread.thread().id() != std::thread::current().id()
+            {
+                // A thread that panicked has said so already.
+                let _ = thread.join();
+            }
         }
     }
 }

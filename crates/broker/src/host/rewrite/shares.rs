@@ -1,67 +1,170 @@
-//! Divides a job by partition into shares, which threads of this node write at once, each into runs of its own.
+//! Divides a job by partition into shares, which threads of this node or replicas write at once, each into runs of its
+//! own. The shares are installed together, so the rules of one job hold for all of them.
 //!
-//! The shares are installed together, so the rules of one job hold for all of them. A merge is not divided, because its
-//! purpose is to leave fewer runs.
+//! A merge is not divided, because its purpose is to leave fewer runs. The steps of a long compaction pass stay on the
+//! leader, which holds their keys.
 
-use super::compact::Compaction;
+use super::assignment::{JobAssignment, JobOutcome};
 use super::error::JobError;
+use super::execution::Execution;
 use super::job::{Job, JobResult};
-use super::task::Task;
+use super::workers::Workers;
+use ottla_core::maintenance::{Compaction, Task};
 use ottla_core::partitions::TailRange;
+use ottla_store::Runs;
+use ottla_types::LogPosition;
+use std::time::Duration;
+use tokio::sync::oneshot::{self, error::TryRecvError};
 
 /// The least memory for the keys of one share, in bytes. The keys of one batch must fit.
 const MIN_KEY_BYTES: usize = 16 << 20;
+/// How often a thread checks whether its replica has finished, or the job must end.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-impl Job {
-    /// Runs a task on at most `threads` threads. If a share fails, the runs of the others are removed.
-    pub(super) fn run_in_shares(&mut self, task: Task, threads: usize) -> Result<JobResult, JobError> {
-        let shares = match task {
-            // More runs mean more merging later, which pays only while producers are throttled.
-            Task::Tail(ranges) if threads > 1 && self.pace.is_hurried() => {
-                split_tail(ranges, threads, self.buffer)
+/// The effect of one step of a job.
+pub(super) enum Progress {
+    Advanced,
+    /// All unfinished shares wait for replicas.
+    Blocked,
+    Finished,
+}
+
+struct Share {
+    /// What this node does, unless a replica does it.
+    execution: Execution,
+    replica: Option<oneshot::Receiver<JobOutcome>>,
+    result: Option<Result<JobResult, JobError>>,
+}
+
+impl Share {
+    /// Takes the replica's result if it has arrived. If the replica has failed or left, the share falls to this node.
+    fn waits_for_replica(&mut self) -> bool {
+        let Some(replica) = &mut self.replica else { return false };
+        self.result = match (self.execution.job.pace.check(), replica.try_recv()) {
+            (Err(error), _) => Some(Err(error)),
+            (Ok(()), Err(TryRecvError::Empty)) => return true,
+            (Ok(()), outcome) => outcome.ok().and_then(JobOutcome::result).map(Ok),
+        };
+        self.replica = None;
+        false
+    }
+
+    fn run(&mut self) {
+        while self.waits_for_replica() {
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        self.result.get_or_insert_with(|| self.execution.run());
+    }
+}
+
+pub(super) struct SharedJob {
+    shares: Vec<Share>,
+    runs: Runs,
+    /// The run numbers under which replicas may have written.
+    reserved: Vec<u64>,
+    is_delegated: bool,
+}
+
+impl SharedJob {
+    /// Divides a task that was planned when the log ended at `position`: among the idle replicas, or else `threads`.
+    pub(super) fn divide(
+        mut job: Job,
+        task: Task,
+        workers: &Workers,
+        position: LogPosition,
+        threads: usize,
+    ) -> SharedJob {
+        let idle = workers.idle_count();
+        let is_delegated = idle > 0 && matches!(task, Task::Tail(_) | Task::Merge(_) | Task::Compact(_));
+        let tasks = match task {
+            Task::Tail(ranges) if is_delegated => split_tail(ranges, idle, job.buffer),
+            // More runs mean more merging later, which pays only if producers would be throttled.
+            Task::Tail(ranges) if job.pace.is_hurried() => split_tail(ranges, threads, job.buffer),
+            Task::Compact(work) if !is_delegated => {
+                let tasks = split_compaction(work, threads);
+                job.buffer /= tasks.len() as u64;
+                tasks
             }
-            Task::Compact(work) => split_compaction(work, threads),
             task => vec![task],
         };
-        self.pace.is_shared = shares.len() > 1;
+        job.pace.is_shared = tasks.len() > 1 && !is_delegated;
+        let mut shared =
+            SharedJob { shares: Vec::new(), runs: job.runs.clone(), reserved: Vec::new(), is_delegated };
+        for task in tasks {
+            let replica = is_delegated.then(|| workers.assign(shared.assignment(&task, position)));
+            shared.shares.push(Share { execution: Execution::new(job.clone(), task), replica, result: None });
+        }
+        shared
+    }
+
+    fn assignment(&mut self, task: &Task, position: LogPosition) -> JobAssignment {
+        let mut assignment = JobAssignment::of(task);
+        let numbers = self.runs.reserve_numbers(assignment.max_runs());
+        assignment.position = position.0;
+        assignment.first_run = numbers.start;
+        assignment.end_run = numbers.end;
+        self.reserved.extend(numbers);
+        assignment
+    }
+
+    pub(super) fn run(mut self) -> Result<JobResult, JobError> {
+        // The shares of replicas that fail are done one after another, because this node has memory for only one.
+        if !self.is_delegated
+            && let Some((first, others)) = self.shares.split_first_mut()
+        {
+            std::thread::scope(|scope| {
+                for share in others {
+                    // A share that gets no thread is done below.
+                    let thread = std::thread::Builder::new().name("ottla-rewrite".to_owned());
+                    let _ = thread.spawn_scoped(scope, || share.run());
+                }
+                first.run();
+            });
+        }
+        for share in &mut self.shares {
+            share.run();
+        }
+        self.collect()
+    }
+
+    /// Without threads: does one step of each share that can continue.
+    pub(super) fn step(&mut self) -> Progress {
+        let mut progress = Progress::Blocked;
+        for share in &mut self.shares {
+            if !share.waits_for_replica() && share.result.is_none() {
+                share.result = share.execution.step();
+                progress = Progress::Advanced;
+            }
+        }
+        if self.shares.iter().all(|share| share.result.is_some()) { Progress::Finished } else { progress }
+    }
+
+    /// The result of all shares, which must have ended. If one has failed, the runs of the others are removed.
+    pub(super) fn collect(&mut self) -> Result<JobResult, JobError> {
         let mut all = JobResult::default();
         let mut failure = None;
-        for result in self.run_all(&shares) {
-            match result {
+        for share in self.shares.drain(..) {
+            debug_assert!(share.result.is_some());
+            match share.result.unwrap_or(Err(JobError::Stopped)) {
                 Ok(result) => all.add(result),
                 Err(error) => failure = failure.or(Some(error)),
             }
         }
-        let Some(failure) = failure else { return Ok(all) };
-        self.runs.remove(&Vec::from_iter(all.ends.into_keys()));
-        Err(failure)
-    }
-
-    /// The results in the order of the shares. A simulation runs one after the other.
-    fn run_all(&mut self, shares: &[Task]) -> Vec<Result<JobResult, JobError>> {
-        let Some((first, others)) = shares.split_first().filter(|_| !self.reader.is_driven()) else {
-            return shares.iter().map(|share| self.run(share)).collect();
-        };
-        std::thread::scope(|scope| {
-            let mut threads = Vec::new();
-            for share in others {
-                let mut job = self.clone();
-                let thread = std::thread::Builder::new().name("ottla-rewrite".to_owned());
-                threads.push(thread.spawn_scoped(scope, move || job.run(share)));
-            }
-            let others = threads.into_iter().map(|thread| {
-                thread
-                    .map_err(JobError::Thread)?
-                    .join()
-                    .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-            });
-            std::iter::once(self.run(first)).chain(others).collect()
-        })
+        let mut unused = std::mem::take(&mut self.reserved);
+        for run in &unused {
+            self.runs.add(*run);
+        }
+        unused.retain(|run| !all.report.runs.contains_key(run));
+        if failure.is_some() {
+            unused.extend(all.report.runs.keys());
+        }
+        self.runs.remove(&unused);
+        failure.map_or(Ok(all), Err)
     }
 }
 
 /// At most `count` shares of about the same size, and of at least `min_bytes` except for the last one.
-pub(super) fn split_tail(ranges: Vec<TailRange>, count: usize, min_bytes: u64) -> Vec<Task> {
+fn split_tail(ranges: Vec<TailRange>, count: usize, min_bytes: u64) -> Vec<Task> {
     let share_bytes = ranges.iter().map(TailRange::bytes).sum::<u64>().div_ceil(count as u64).max(min_bytes);
     let (mut shares, mut bytes) = (Vec::<Vec<TailRange>>::new(), 0);
     for range in ranges {
@@ -84,12 +187,7 @@ fn split_compaction(mut work: Compaction, count: usize) -> Vec<Task> {
     let share = |remaining_shares: usize| {
         let partitions = work.plan.len() / remaining_shares;
         let plan = work.plan.drain(..partitions).collect();
-        Task::Compact(Compaction {
-            plan,
-            memory: work.memory / count,
-            now: work.now,
-            gives_way: work.gives_way,
-        })
+        Task::Compact(Compaction { plan, memory: work.memory / count, now: work.now })
     };
     (1..=count).rev().map(share).collect()
 }

@@ -4,7 +4,7 @@
 //! during that write.
 
 use super::error::JobError;
-use super::job::{BatchToWrite, Job, JobResult, OpenPart, Output};
+use super::job::{BatchToWrite, Job, OpenPart, Output};
 use super::overlap::read_and_write;
 use super::pace::Steps;
 use crate::host::stored::{marker_bytes, read_objects};
@@ -52,16 +52,16 @@ struct Open {
 /// The runs that a job has written so far.
 struct TailOutput<'a> {
     ranges: &'a [TailRange],
-    runs: Output,
+    runs: &'a mut Output,
     open: Option<Open>,
 }
 
 impl Job {
-    pub(super) fn write_tail(&mut self, ranges: &[TailRange]) -> Result<JobResult, JobError> {
+    pub(super) fn write_tail(&mut self, ranges: &[TailRange], runs: &mut Output) -> Result<(), JobError> {
         let all = ranges.iter().enumerate();
         let all: Vec<RangedBatch<'_>> =
             all.flat_map(|(number, range)| range.batches.iter().map(move |batch| (number, batch))).collect();
-        let mut output = TailOutput { ranges, runs: Output::new(self.runs.clone()), open: None };
+        let mut output = TailOutput { ranges, runs, open: None };
         let (reader, mut pace, urgency) = (self.reader.clone(), self.pace.clone(), self.pace.clone());
         read_and_write(
             &split(&all, self.buffer),
@@ -69,8 +69,7 @@ impl Job {
             |batches, window: &mut Window| window.gather(batches, &reader, &mut pace),
             |batches, window| self.write_window(batches, window, &mut output),
         )?;
-        close(output.open, &mut output.runs)?;
-        output.runs.finish()
+        close(output.open, output.runs)
     }
 
     fn write_window(

@@ -10,21 +10,18 @@
 
 use super::assignment::{JobAssignment, JobOutcome};
 use super::error::JobError;
+use super::execution::Execution;
 use super::job::{Job, JobResult};
 use super::pace::Pace;
-use super::shares::split_tail;
-use super::task::Task;
 use ottla_core::config::Settings;
 use ottla_store::LogReader;
 use ottla_sync::{Mutex, MutexGuard};
-use ottla_types::LogPosition;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::sync::oneshot::error::TryRecvError;
 
-/// How often the leader's job thread looks whether a replica has finished, or the job must end.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How long a step of a job takes on a simulated replica.
+const SIMULATED_STEP: Duration = Duration::from_millis(20);
 
 /// The replicas that wait for a job, in the order in which they get one.
 #[derive(Debug, Default)]
@@ -54,99 +51,59 @@ impl Workers {
         idle
     }
 
+    pub(super) fn idle_count(&self) -> usize {
+        self.idle().len()
+    }
+
     /// The receiver fails if no replica is idle.
-    fn assign(&self, assignment: JobAssignment) -> oneshot::Receiver<JobOutcome> {
+    pub(super) fn assign(&self, assignment: JobAssignment) -> oneshot::Receiver<JobOutcome> {
         let (outcome, receiver) = oneshot::channel();
         drop(self.idle().pop_front().map(|worker| worker.send(Delegation { assignment, outcome })));
         receiver
     }
 }
 
-impl Job {
-    /// Runs a task that was planned when the log ended at `position`: on replicas, if any is idle, else on `threads`.
-    pub(super) fn run_anywhere(
-        &mut self,
-        task: Task,
-        workers: &Workers,
-        position: LogPosition,
-        threads: usize,
-    ) -> Result<JobResult, JobError> {
-        let idle = workers.idle().len();
-        self.pace.gives_way = matches!(&task, Task::Compact(work) if work.gives_way);
-        let shares = match task {
-            Task::Tail(ranges) if idle > 0 => split_tail(ranges, idle, self.buffer),
-            Task::Merge(_) | Task::Compact(_) if idle > 0 => vec![task],
-            task => return self.run_in_shares(task, threads),
-        };
-        let assign = |share: &Task| {
-            let mut assignment = JobAssignment::of(share);
-            let numbers = self.runs.reserve_numbers(assignment.max_runs());
-            assignment.position = position.0;
-            (assignment.first_run, assignment.end_run) = (numbers.start, numbers.end);
-            (numbers, workers.assign(assignment))
-        };
-        let (numbers, outcomes): (Vec<_>, Vec<_>) = shares.iter().map(assign).unzip();
-        let mut result = JobResult::default();
-        let collected = self.collect(&shares, outcomes, &mut result);
-        let mut unused: BTreeSet<u64> =
-            numbers.into_iter().flatten().chain(result.ends.keys().copied()).collect();
-        unused.iter().for_each(|run| self.runs.add(*run));
-        unused.retain(|run| collected.is_err() || !result.ends.contains_key(run));
-        self.runs.remove(&Vec::from_iter(unused));
-        collected.map(|()| result)
-    }
-
-    fn collect(
-        &mut self,
-        shares: &[Task],
-        outcomes: Vec<oneshot::Receiver<JobOutcome>>,
-        all: &mut JobResult,
-    ) -> Result<(), JobError> {
-        for (share, mut outcome) in shares.iter().zip(outcomes) {
-            let outcome = loop {
-                self.pace.check()?;
-                match outcome.try_recv() {
-                    Err(TryRecvError::Empty) => std::thread::sleep(POLL_INTERVAL),
-                    outcome => break outcome.ok(),
-                }
-            };
-            let result = outcome.and_then(JobOutcome::result).map_or_else(|| self.run(share), Ok)?;
-            all.add(result);
+/// Runs a job on a replica, which must have applied the log up to the position of the assignment. Returns none if the
+/// leader has to do it instead. Dropping the future ends the job at its next step.
+pub(crate) async fn run_for_leader(
+    assignment: &JobAssignment,
+    reader: LogReader,
+    settings: &Settings,
+) -> Option<JobOutcome> {
+    let Some(task) = assignment.task(settings.cleaner_buffer) else {
+        tracing::warn!("this version cannot run a job of the leader; the leader does it instead");
+        return None;
+    };
+    let mut pace = StopOnDrop(Pace::new(reader.clone(), !reader.is_driven()));
+    let runs = reader.runs().with_numbers(assignment.first_run..assignment.end_run);
+    let job = Job { runs, reader, buffer: settings.rewrite_buffer, pace: pace.0.begin(false) };
+    match execute(Execution::new(job, task)).await {
+        // Only the leader knows whether a run should exist, so it confirms damage itself.
+        Ok(result) => result.report.damaged.is_empty().then(|| JobOutcome::of(result)),
+        Err(error) => {
+            tracing::warn!(%error, "a job has failed; the leader does it instead");
+            None
         }
-        Ok(())
     }
 }
 
-/// A job that a replica runs for the leader. Dropping it ends the job at its next step.
-pub(crate) struct ReplicaJob {
-    pace: Pace,
-    /// Fails if the job has failed.
-    pub(crate) outcome: oneshot::Receiver<JobOutcome>,
-}
-
-impl ReplicaJob {
-    /// The replica must have applied the log up to the position of the assignment.
-    pub(crate) fn start(assignment: &JobAssignment, reader: LogReader, settings: &Settings) -> ReplicaJob {
-        let (mut pace, (sender, outcome)) = (Pace::new(reader.clone(), true), oneshot::channel());
-        let runs = reader.runs().with_numbers(assignment.first_run..assignment.end_run);
-        let mut job = Job { runs, reader, buffer: settings.rewrite_buffer, pace: pace.begin() };
-        let task = assignment.task(settings.cleaner_buffer);
-        let work = move || match task.map(|task| job.run(&task)) {
-            Some(Ok(result)) => drop(sender.send(JobOutcome::of(result))),
-            Some(Err(JobError::Stopped)) => {}
-            Some(Err(error)) => tracing::warn!(%error, "a job has failed; the leader does it instead"),
-            None => tracing::warn!("a job cannot be decoded; the leader does it instead"),
-        };
-        // Without a thread, the sender is dropped.
-        if let Err(error) = std::thread::Builder::new().name("ottla-rewrite".to_owned()).spawn(work) {
-            tracing::warn!(%error, "cannot start a thread for a job; the leader does it instead");
+async fn execute(mut execution: Execution) -> Result<JobResult, JobError> {
+    while execution.job.reader.is_driven() {
+        tokio::time::sleep(SIMULATED_STEP).await;
+        if let Some(result) = execution.step() {
+            return result;
         }
-        ReplicaJob { pace, outcome }
     }
+    let (sender, result) = oneshot::channel();
+    let thread = std::thread::Builder::new().name("ottla-rewrite".to_owned());
+    thread.spawn(move || drop(sender.send(execution.run()))).map_err(JobError::Thread)?;
+    result.await.unwrap_or(Err(JobError::Stopped))
 }
 
-impl Drop for ReplicaJob {
+struct StopOnDrop(Pace);
+
+impl Drop for StopOnDrop {
     fn drop(&mut self) {
-        self.pace.stop();
+        self.0.stop();
     }
 }

@@ -7,8 +7,9 @@ use crate::catalog::Catalog;
 use crate::partitions::batch_size::size;
 use crate::partitions::{Partition, Partitions};
 use ottla_types::record::{BatchPlace, BatchesAdopted, StoredBatch};
-use ottla_types::{LogPosition, TopicPartition};
+use ottla_types::{LogPosition, Offset, TopicPartition};
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// This many sparse segments are tolerated. Retention makes the oldest ones sparse shortly before it frees them.
 const TOLERATED_SEGMENTS: usize = 2;
@@ -82,7 +83,8 @@ pub(super) fn position(batch: &StoredBatch) -> Option<LogPosition> {
 }
 
 impl Partitions {
-    /// See [`crate::Shard::plan_adopted`].
+    /// The adopted batches that must be rewritten after all: those in sparse segments, and those of compacted topics.
+    /// If space `is_scarce`, fuller segments count as sparse. The `damaged` segments are passed over.
     pub(crate) fn plan_adopted(
         &self,
         catalog: &Catalog,
@@ -138,19 +140,48 @@ impl Partitions {
         segments: Option<&BTreeSet<u64>>,
         allowance: &mut i64,
     ) -> Vec<StoredBatch> {
-        let (mut selected, mut is_selected) = (Vec::new(), segments.is_none());
-        for batch in partition.tail().take_while(|batch| batch.last_offset < partition.index.adopted_end) {
-            if *allowance <= 0 {
-                break;
+        let start_of = |segment: u64| {
+            partition.first_adopted_from(LogPosition(segment * u64::from(self.live.segment_bytes)))
+        };
+        let ranges: Vec<Range<Offset>> = match segments {
+            Some(segments) => {
+                segments.iter().map(|segment| start_of(*segment)..start_of(segment + 1)).collect()
             }
-            if let (Some(position), Some(segments)) = (position(&batch), segments) {
-                is_selected = segments.contains(&self.live.segment_of(position));
-            }
-            if is_selected {
+            None => std::iter::once(Offset(0)..partition.index.adopted_end).collect(),
+        };
+        let mut selected = Vec::new();
+        for range in ranges {
+            for batch in partition.tail_from(range.start).take_while(|batch| batch.last_offset < range.end) {
+                if *allowance <= 0 {
+                    return selected;
+                }
                 *allowance -= i64::from(size(&batch));
                 selected.push(batch);
             }
         }
         selected
+    }
+}
+
+impl Partition {
+    /// The offset of the first adopted batch at or after a position, or else the end of the adopted batches. Positions
+    /// grow with offsets, so this is a binary search.
+    fn first_adopted_from(&self, wanted: LogPosition) -> Offset {
+        let mut found = self.index.adopted_end;
+        let mut candidates = 0..found.0;
+        while !candidates.is_empty() {
+            let middle = candidates.start.midpoint(candidates.end);
+            let end = Offset(candidates.end);
+            let mut later = self.tail_from(Offset(middle)).take_while(|batch| batch.base_offset < end);
+            match later.find(|batch| position(batch).is_some()) {
+                Some(batch) if position(&batch) < Some(wanted) => candidates.start = batch.last_offset.0 + 1,
+                Some(batch) => {
+                    found = batch.base_offset;
+                    candidates.end = middle.min(found.0);
+                }
+                None => candidates.end = middle,
+            }
+        }
+        found
     }
 }

@@ -1,7 +1,7 @@
 //! Plans for the erasure of deleted records: what a deletion leaves in files, and which live batches share those files.
 
+use super::TailRange;
 use super::adopt::position;
-use super::{MergeRange, PartLimits, Planner, RetentionClass, TailRange};
 use crate::catalog::Catalog;
 use crate::partitions::{Partition, Partitions};
 use ottla_types::record::{BatchPlace, CatalogRecord, LogRecord, PartitionRecord};
@@ -75,18 +75,5 @@ impl Partitions {
         let segments: BTreeSet<u64> =
             segments.filter(|segment| !damaged.contains(segment)).take(SEGMENTS_PER_PLAN).collect();
         if segments.is_empty() { Vec::new() } else { self.plan_segments(catalog, &segments) }
-    }
-
-    /// The first part of a partition, if the start of the partition lies inside it.
-    pub fn plan_trim(&self, catalog: &Catalog, partition: TopicPartition) -> Option<MergeRange> {
-        let (state, settings) = (self.stored(partition)?, &catalog.stored_topic(partition.topic)?.settings);
-        let part = state.parts().first().filter(|part| part.base_offset < state.log_start())?;
-        let (class, cut) = (RetentionClass::of(settings), PartLimits::of(settings));
-        Some(MergeRange { class, partition, cut, start: state.log_start(), parts: vec![*part] })
-    }
-
-    /// All live parts of a run.
-    pub fn plan_run(&self, catalog: &Catalog, run: u64) -> Vec<MergeRange> {
-        Planner { catalog, partitions: self }.ranges(&BTreeSet::from([run]))
     }
 }

@@ -1,0 +1,167 @@
+//! The flush lane: decides when the tail is copied into runs, how much of it, and which batches stay in their segments.
+//!
+//! No other lane reads the tail. Compaction and erasure ask this lane to flush what they need.
+
+use super::context::{Context, PlannedJob};
+use super::job::{Action, JobReport};
+use super::limits::{Conditions, Limits, RETRY_DELAY};
+use super::tail_bound::Tail;
+use crate::partitions::{AdoptionLimits, Partitions, TailPlan};
+use ottla_types::{LogPosition, Millis, Offset, TopicPartition};
+use std::ops::Range;
+
+/// The partitions that one poll looks at for a plan.
+const PARTITIONS_PER_POLL: usize = 512;
+/// The tail is flushed when it has more data objects. Each may be large although little of it is alive.
+const MAX_OBJECTS: usize = 2048;
+/// The pause after a flush that has achieved nothing. Producers must not fill the tail in this time.
+const SHORT_PAUSE: Millis = Millis(100);
+
+#[derive(Debug, Default)]
+pub(super) struct FlushLane {
+    /// The plan that is being made, or the rest of one that did not fit into the last job.
+    plan: Option<TailPlan>,
+    pub(super) is_running: bool,
+    /// The last job has failed, so there is no telling when the tail will have room.
+    pub(super) is_stuck: bool,
+    pub(super) paused_until: Option<Millis>,
+    /// No batch before this position is adopted, because erasure has to free its segment.
+    pub(super) adopts_from: LogPosition,
+    /// Erasure waits for a flush up to this position.
+    pub(super) for_erasure: Option<LogPosition>,
+    /// Compaction waits for a flush of these partitions, each up to and including an offset.
+    pub(super) for_compaction: Vec<(TopicPartition, Offset)>,
+    /// The job that is running, or else the last one, was for compaction.
+    served_compaction: bool,
+}
+
+impl FlushLane {
+    /// Whether [`FlushLane::plan`] has something to do. This is asked in every turn of the state machine.
+    #[inline]
+    pub(super) fn has_work(
+        &mut self,
+        now: Millis,
+        partitions: &Partitions,
+        limits: &Limits,
+        conditions: &Conditions,
+    ) -> bool {
+        self.paused_until.take_if(|until| *until <= now);
+        if self.is_running || self.paused_until.is_some() {
+            return false;
+        }
+        self.plan.is_some()
+            || self.for_erasure.is_some()
+            || !self.for_compaction.is_empty()
+            || due(partitions, limits, conditions).is_some()
+    }
+
+    /// The range of the log from which an unfinished plan has taken batches.
+    pub(super) fn planned_range(&self) -> Option<Range<LogPosition>> {
+        self.plan.as_ref().filter(|plan| plan.batches > 0).map(|plan| LogPosition(0)..plan.below)
+    }
+
+    /// Whether compaction should wait for the flush that it has asked for.
+    pub(super) fn owes_compaction(&self) -> bool {
+        !self.is_stuck && (!self.for_compaction.is_empty() || (self.is_running && self.served_compaction))
+    }
+
+    pub(super) fn plan(
+        &mut self,
+        context: &mut Context<'_>,
+        actions: &mut Vec<Action>,
+    ) -> Option<PlannedJob> {
+        let shard = context.shard;
+        let max_bytes = context.limits.job_bytes.min(context.room_bytes);
+        let max_batches = usize::try_from(context.limits.tail.batches / 4).unwrap_or(usize::MAX).max(1);
+        let is_continued = self.plan.is_some();
+        if !is_continued {
+            let below = due(shard.partitions(), context.limits, &context.conditions).max(self.for_erasure);
+            // The two kinds alternate. Both shorten the tail.
+            self.served_compaction =
+                !self.for_compaction.is_empty() && (below.is_none() || !self.served_compaction);
+            if self.served_compaction {
+                let mut plan = TailPlan::new(context.conditions.durable, max_batches).within(max_bytes);
+                for (at, last) in self.for_compaction.drain(..) {
+                    shard.partitions().plan_tail_through(shard.catalog(), &mut plan, at, last);
+                }
+                context.wake_at(context.now);
+                return context.tail_job(plan.ranges);
+            }
+            self.for_erasure = None;
+            self.plan = Some(TailPlan::new(below?, max_batches));
+        }
+        let mut plan = self.plan.take()?.within(max_bytes);
+        if !shard.plan_tail(&mut plan, PARTITIONS_PER_POLL) {
+            self.plan = Some(plan);
+            actions.push(Action::Continue);
+            return None;
+        }
+        // The next job continues behind this one, or the last partitions might never have their turn.
+        self.plan = plan.remainder();
+        context.wake_at(context.now);
+        if plan.ranges.is_empty() && !plan.is_remainder() {
+            // Positions are rounded, so the tail can seem to be due although it is not.
+            self.paused_until = Some(context.now.after(SHORT_PAUSE));
+        }
+        self.adopt(context, &mut plan, actions);
+        context.tail_job(plan.ranges)
+    }
+
+    fn adopt(&mut self, context: &Context<'_>, plan: &mut TailPlan, actions: &mut Vec<Action>) {
+        let partitions = context.shard.partitions();
+        // In a bucket, each adopted batch would cost every reader a request. An archive must empty its disk.
+        if context.limits.storage.has_bucket
+            || partitions.oldest_live().is_some_and(|oldest| oldest < self.adopts_from)
+        {
+            return;
+        }
+        let settings = context.shard.catalog().settings();
+        let adoptions = plan.adopt(AdoptionLimits {
+            min_batch_bytes: settings.adopt_min_batch_bytes,
+            adopted_batches: partitions.adopted().batches,
+            max_batches: settings.adopt_max_batches,
+            segment_bytes: context.limits.storage.segment_bytes as u32,
+        });
+        if !adoptions.0.is_empty() {
+            // Their records end this pause. If the log refuses those, the same plan must not follow at once.
+            self.pause(context.now);
+            actions.push(Action::Adopt(adoptions));
+        }
+    }
+
+    pub(super) fn finish_job(&mut self, now: Millis, report: Option<&JobReport>) {
+        self.is_running = false;
+        self.is_stuck = report.is_none();
+        match report {
+            None => self.pause(now),
+            // Its records were deleted meanwhile, or the log has refused them and would do so again.
+            Some(report) if report.installed == 0 => self.paused_until = Some(now.after(SHORT_PAUSE)),
+            Some(_) => {}
+        }
+    }
+
+    fn pause(&mut self, now: Millis) {
+        self.paused_until = Some(now.after(RETRY_DELAY));
+    }
+}
+
+/// The position up to which the tail is due to be flushed. It is due when it has reached half of its limit, in whole
+/// segments or in batches, or when a Produce is waiting for room.
+#[inline]
+pub(super) fn due(partitions: &Partitions, limits: &Limits, conditions: &Conditions) -> Option<LogPosition> {
+    let Conditions { durable, has_waiting_producers, .. } = *conditions;
+    if partitions.object_bytes() > 0 {
+        // Data objects have no position, so the whole tail is taken.
+        let is_half_full = limits.tail.level(Tail::of(partitions, conditions.end)) > 500;
+        return (is_half_full || partitions.objects().len() > MAX_OBJECTS || has_waiting_producers)
+            .then_some(durable);
+    }
+    // Markers have no position either, and may fill the tail alone.
+    let oldest = partitions.oldest_live().unwrap_or(durable);
+    let sealed = limits.segment_start(durable);
+    if sealed.0.saturating_sub(limits.segment_start(oldest).0) >= limits.tail.bytes / 2 {
+        return Some(limits.end_of_flush(oldest).min(sealed));
+    }
+    let batches = partitions.tail_entries();
+    (batches > limits.tail.batches / 2 || (has_waiting_producers && batches > 0)).then_some(durable)
+}

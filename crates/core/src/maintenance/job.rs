@@ -1,0 +1,184 @@
+//! What the planner asks the host to do, and what the host reports back.
+
+use super::budget::JobCost;
+use crate::compaction::{Compactable, PassState};
+use crate::partitions::{AdoptBatches, MergeRange, TailRange};
+use ottla_types::record::{BatchPlace, RunPart};
+use ottla_types::{LogPosition, Millis, TopicPartition};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+/// An instruction to the host.
+#[derive(Debug)]
+pub enum Action {
+    /// Run the job, install its parts, and then call [`super::Planner::finish`].
+    Start(Box<Job>),
+    /// Submit these adoptions before the next poll.
+    Adopt(AdoptBatches),
+    /// Remove these runs once the log is durable up to its present end.
+    RemoveRuns(Vec<u64>),
+    /// Free a range of a run once the log is durable up to its present end.
+    Punch(u64, Range<u64>),
+    /// Poll again soon: there is more to plan than fits into one turn.
+    Continue,
+}
+
+/// Identifies a job. A later job has a larger id.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct JobId(pub u64);
+
+/// The purpose of a job, as metrics show it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum JobKind {
+    /// Moves the tail of the log into runs.
+    Flush,
+    /// Joins small parts into larger ones.
+    Merge,
+    /// Keeps the last record of each key.
+    Compaction,
+    /// Frees dead space in runs and in segments with adopted batches.
+    Reclaim,
+    /// Removes deleted records from files that they share with live ones.
+    Erasure,
+}
+
+impl JobKind {
+    /// Every kind.
+    pub const ALL: [JobKind; 5] =
+        [JobKind::Flush, JobKind::Merge, JobKind::Compaction, JobKind::Reclaim, JobKind::Erasure];
+}
+
+/// A bounded piece of background work.
+#[derive(Debug)]
+pub struct Job {
+    /// The id to report its end under.
+    pub id: JobId,
+    /// Its purpose.
+    pub kind: JobKind,
+    /// Its planned size.
+    pub cost: JobCost,
+    /// The memory that it may read into, in bytes.
+    pub memory_bytes: u64,
+    /// What it does.
+    pub task: Task,
+}
+
+/// What a job does. Ranges are sorted by class, partition and offset, and each class gets a run of its own.
+#[derive(Debug)]
+pub enum Task {
+    /// Copy batches from the log or from data objects into runs.
+    Tail(Vec<TailRange>),
+    /// Copy parts into new runs.
+    Merge(Vec<MergeRange>),
+    /// Make a whole compaction pass over each partition.
+    Compact(Compaction),
+    /// Add the keys of a range to a pass that takes several jobs.
+    CollectKeys(Box<CompactionStep>),
+    /// Compact a range with the keys that the pass has collected.
+    Clean(Box<CompactionStep>),
+    /// Read the sizes of these runs from their footers.
+    Survey(Vec<u64>),
+    /// Search the tables of these runs for parts that begin at none of these places.
+    FindDeadParts(BTreeMap<u64, BTreeSet<u64>>),
+}
+
+impl Task {
+    /// The range of the log that the task reads, if any.
+    pub(super) fn log_range(&self) -> Option<Range<LogPosition>> {
+        let Task::Tail(ranges) = self else { return None };
+        let spans = ranges.iter().flat_map(|range| &range.batches).filter_map(|batch| match batch.place {
+            BatchPlace::Log { position, size } => Some(position..LogPosition(position.0 + u64::from(size))),
+            BatchPlace::Object { .. } | BatchPlace::Marker(_) => None,
+        });
+        spans.reduce(|all, one| all.start.min(one.start)..all.end.max(one.end))
+    }
+}
+
+/// Compaction passes that fit into one job.
+#[derive(Debug)]
+pub struct Compaction {
+    /// The partitions, each from its first part on.
+    pub plan: Vec<Compactable>,
+    /// The wall time by which delete horizons are set and judged.
+    pub now: Millis,
+    /// Memory for keys, in bytes.
+    pub memory: usize,
+}
+
+/// One job of a pass over a large partition.
+#[derive(Debug)]
+pub struct CompactionStep {
+    /// The parts that this job reads.
+    pub range: Compactable,
+    /// See [`Compaction::now`].
+    pub now: Millis,
+    /// What the pass has learned so far. The job returns it in [`JobReport::pass`].
+    pub state: PassState,
+}
+
+/// The size that a run was written with.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RunSize {
+    /// Where its last part ends in the file.
+    pub end: u64,
+    /// The number of its parts, live or not.
+    pub parts: u64,
+}
+
+/// Identifies a part by where it is stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PartPlace {
+    /// The run.
+    pub run: u64,
+    /// [`RunPart::data`], or 0 for the run's header, table and footer.
+    pub data: u64,
+}
+
+impl PartPlace {
+    /// The place of a part.
+    pub fn of(part: &RunPart) -> PartPlace {
+        PartPlace { run: part.run, data: part.data }
+    }
+
+    /// The place that stands for the header, table and footer of a run.
+    pub fn metadata(run: u64) -> PartPlace {
+        PartPlace { run, data: 0 }
+    }
+}
+
+/// The result of [`Task::FindDeadParts`] for one run.
+#[derive(Debug)]
+pub struct DeadRanges {
+    /// The run.
+    pub run: u64,
+    /// How many places the task listed as live.
+    pub live_parts: u64,
+    /// The bytes of the other parts, in order. Neighbours form one range.
+    pub ranges: Vec<Range<u64>>,
+}
+
+/// The result of a job whose parts have been installed.
+#[derive(Debug, Default)]
+pub struct JobReport {
+    /// The runs that it has written.
+    pub runs: BTreeMap<u64, RunSize>,
+    /// See [`Task::Survey`].
+    pub surveyed: BTreeMap<u64, RunSize>,
+    /// How many of its ranges the partitions have accepted.
+    pub installed: usize,
+    /// Damaged parts. The job has left out the ranges that contain them.
+    pub damaged: BTreeSet<PartPlace>,
+    /// Partitions that no further attempt could compact.
+    pub uncleanable: BTreeSet<TopicPartition>,
+    /// See [`Task::FindDeadParts`].
+    pub dead: Vec<DeadRanges>,
+    /// See [`CompactionStep::state`]; none if the step could not be done.
+    pub pass: Option<PassState>,
+}
+
+/// A job has ended without a result, and has left no run behind.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct JobFailure {
+    /// The position of a damaged batch in the log, if that was the cause.
+    pub damaged_at: Option<LogPosition>,
+}

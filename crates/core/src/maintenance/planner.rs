@@ -1,0 +1,325 @@
+//! The planner as the host sees it: it watches records, starts jobs, and takes their reports.
+
+use super::classes::Classes;
+use super::context::{Context, PlannedJob};
+use super::erasure::ErasureGoal;
+use super::job::{Action, Job, JobFailure, JobId, JobKind, JobReport, Task};
+use super::lanes::{Lane, Lanes, RunningJob};
+use super::limits::{Conditions, Limits, Storage};
+use super::run_table::RunTable;
+use super::tail_bound::{Tail, TailBound};
+use super::windows::Generation;
+use super::{flush, holes, merge};
+use crate::shard::Shard;
+use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord};
+use ottla_types::{LogPosition, Millis, Offset, TopicPartition};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+/// Deletions come in bursts, one record per partition. The lanes are asked this long after the first one.
+const SETTLE_DELAY: Millis = Millis(250);
+/// Windows also become due by age, so the lanes are asked at least this often.
+const MAX_POLL_INTERVAL: Millis = Millis(60_000);
+
+/// Decides which background jobs run when. See the [module](super).
+#[derive(Debug)]
+pub struct Planner {
+    limits: Limits,
+    classes: Classes,
+    runs: RunTable,
+    lanes: Lanes,
+    running: BTreeMap<JobId, RunningJob>,
+    next_job: JobId,
+    /// When the lanes other than the flush are asked next.
+    next_poll: Millis,
+}
+
+impl Planner {
+    /// A planner for the runs that the shard refers to.
+    pub fn new(now: Millis, shard: &Shard, storage: Storage) -> Planner {
+        let limits = Limits::new(shard.catalog().settings(), storage);
+        let classes = Classes::default();
+        let mut runs = RunTable::default();
+        for (run, live) in shard.partitions().runs() {
+            // Levels are not stored. A run that is placed too low moves up without a copy, unless merging it pays.
+            let level = u8::from(live.bytes > limits.tail.bytes.min(limits.job_bytes / 2));
+            let age = shard.wall(now).since(shard.partitions().newest_in_run(run)).max(Millis(0));
+            let generation = Generation { level, flushed: now.since(age), sequence: run };
+            runs.insert(shard, &classes, run, generation);
+            runs.enqueue(shard, run, generation);
+        }
+        Planner {
+            limits,
+            classes,
+            runs,
+            lanes: Lanes::new(),
+            running: BTreeMap::new(),
+            next_job: JobId(0),
+            next_poll: now,
+        }
+    }
+
+    /// Takes note of a record before it is applied. `is_retention` says that a timer has caused it, not a client.
+    #[inline]
+    pub fn note(&mut self, now: Millis, shard: &Shard, record: &LogRecord, is_retention: bool) {
+        if !matches!(record, LogRecord::Partitions(PartitionRecord::BatchAppended(_))) {
+            self.note_change(now, shard, record, is_retention);
+        }
+    }
+
+    fn note_change(&mut self, now: Millis, shard: &Shard, record: &LogRecord, is_retention: bool) {
+        match record {
+            LogRecord::Partitions(PartitionRecord::PartsInstalled(installed)) => {
+                return self.note_losses(
+                    now,
+                    shard,
+                    installed.partition,
+                    installed.from..installed.to.plus(1),
+                );
+            }
+            LogRecord::Partitions(PartitionRecord::BatchesAdopted(_)) => self.lanes.flush.paused_until = None,
+            LogRecord::Partitions(PartitionRecord::LogStartMoved(moved)) => {
+                if !is_retention && !shard.import().is_unfinished() {
+                    self.classes.note_purge(now, shard, moved.partition.topic);
+                    self.lanes.erasure.note_deletion(shard, moved.partition.topic);
+                }
+                self.note_losses(now, shard, moved.partition, Offset(0)..moved.log_start);
+            }
+            LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => {
+                let topic = deleted.id;
+                self.classes.forget(topic);
+                self.lanes.erasure.note_deletion(shard, topic);
+                for partition in 0..shard.catalog().stored_topic(topic).map_or(0, |topic| topic.partitions) {
+                    self.note_losses(
+                        now,
+                        shard,
+                        TopicPartition { topic, partition },
+                        Offset(0)..Offset(i64::MAX),
+                    );
+                }
+            }
+            LogRecord::Catalog(CatalogRecord::TopicConfigured(_) | CatalogRecord::BrokerConfigured(_)) => {}
+            _ => return,
+        }
+        self.lanes.adopted.is_settled = false;
+        self.next_poll = self.next_poll.min(now.after(SETTLE_DELAY));
+    }
+
+    /// A partition releases the parts that end within `offsets`.
+    fn note_losses(&mut self, now: Millis, shard: &Shard, at: TopicPartition, offsets: Range<Offset>) {
+        let Some(partition) = shard.partitions().stored(at) else { return };
+        for part in
+            partition.parts_from(offsets.start).iter().take_while(|part| part.last_offset < offsets.end)
+        {
+            self.runs.note_loss(now, at.topic, part);
+        }
+    }
+
+    /// When [`Planner::poll`] should be called even if nothing else happens.
+    #[inline]
+    pub fn deadline(&self) -> Millis {
+        self.lanes.flush.paused_until.map_or(self.next_poll, |until| until.min(self.next_poll))
+    }
+
+    /// Does a bounded amount of planning, and adds what the host has to do to `actions`. Returns false if nothing was due.
+    #[inline]
+    pub fn poll(
+        &mut self,
+        now: Millis,
+        shard: &Shard,
+        conditions: Conditions,
+        actions: &mut Vec<Action>,
+    ) -> bool {
+        let is_due = self.next_poll <= now;
+        if is_due {
+            self.next_poll = now.after(MAX_POLL_INTERVAL);
+            self.plan(now, shard, conditions, false, actions);
+        }
+        let flushes = self.lanes.flush.has_work(now, shard.partitions(), &self.limits, &conditions);
+        if flushes {
+            self.plan(now, shard, conditions, true, actions);
+        }
+        if self.next_poll <= now {
+            actions.push(Action::Continue);
+        }
+        is_due || flushes
+    }
+
+    /// Plans at most one job: a flush, or one of the other lanes.
+    fn plan(
+        &mut self,
+        now: Millis,
+        shard: &Shard,
+        conditions: Conditions,
+        is_flush: bool,
+        actions: &mut Vec<Action>,
+    ) {
+        // Other jobs together take at most half of the free space, which leaves the rest to the flush and the log.
+        let reserved: u64 = self.running.values().map(|job| job.reserved_bytes).sum();
+        let half = conditions.free_bytes / 2;
+        let mut context = Context {
+            now,
+            shard,
+            conditions,
+            limits: &self.limits,
+            classes: &self.classes,
+            runs: &mut self.runs,
+            room_bytes: if is_flush { half } else { half.saturating_sub(reserved) },
+            fence: self.lanes.compaction.fence(),
+            awaited: BTreeSet::new(),
+            next_poll: self.next_poll,
+        };
+        let planned = if is_flush {
+            self.lanes.flush.plan(&mut context, actions).map(|job| (Lane::Flush, job))
+        } else {
+            let dead = self.lanes.reclaim.review(&mut context, self.lanes.compaction.is_active());
+            if !dead.is_empty() {
+                actions.push(Action::RemoveRuns(dead));
+            }
+            self.lanes.plan(&mut context, &self.running, self.next_job)
+        };
+        self.next_poll = context.next_poll;
+        if let Some((lane, job)) = planned {
+            actions.push(Action::Start(Box::new(self.start(shard, lane, job))));
+            // Another slot may be free.
+            self.next_poll = now;
+        }
+    }
+
+    fn start(&mut self, shard: &Shard, lane: Lane, PlannedJob { task, cost, runs }: PlannedJob) -> Job {
+        debug_assert!(cost.bytes <= self.limits.job_bytes || cost.parts <= 1, "a job exceeds its budget");
+        let id = self.next_job;
+        self.next_job.0 += 1;
+        self.runs.claim(&runs);
+        let is_flush = lane == Lane::Flush;
+        self.lanes.flush.is_running |= is_flush;
+        let reserves = !is_flush && !matches!(task, Task::CollectKeys(_));
+        let running = RunningJob {
+            lane,
+            runs,
+            copies_batches: matches!(task, Task::Tail(_)),
+            log_range: task.log_range(),
+            reserved_bytes: if reserves { cost.bytes } else { 0 },
+        };
+        self.running.insert(id, running);
+        let memory_bytes =
+            if is_flush { shard.catalog().settings().rewrite_buffer } else { self.limits.read_bytes };
+        Job { id, kind: lane.kind(), cost, memory_bytes, task }
+    }
+
+    /// Ends a job whose parts have been installed, or that has failed. Poll afterwards.
+    pub fn finish(
+        &mut self,
+        now: Millis,
+        shard: &Shard,
+        id: JobId,
+        outcome: Result<JobReport, JobFailure>,
+    ) -> Vec<Action> {
+        let mut actions = Vec::new();
+        debug_assert!(self.running.contains_key(&id), "{id:?} is not running");
+        let Some(job) = self.running.remove(&id) else { return actions };
+        self.next_poll = now;
+        self.runs.release(&job.runs);
+        if job.copies_batches && job.lane != Lane::Flush {
+            self.lanes.adopted.finish_job(&self.limits, outcome.as_ref().err().copied());
+        }
+        let mut report = outcome.ok();
+        if let Some(report) = &mut report {
+            self.add_runs(now, shard, &job, report);
+            for place in &report.damaged {
+                self.runs.quarantine(*place);
+            }
+            for dead in report.dead.drain(..) {
+                holes::punch(shard, &mut self.runs, dead, &mut actions);
+            }
+        }
+        self.lanes.finish_job(now, job.lane, id, report);
+        actions
+    }
+
+    fn add_runs(&mut self, now: Millis, shard: &Shard, job: &RunningJob, report: &JobReport) {
+        let inherited =
+            job.runs.iter().filter_map(|run| self.runs.get(*run)).map(|state| state.generation).max();
+        let sequence = report.runs.keys().next().copied().unwrap_or(0);
+        let generation = inherited.unwrap_or(Generation { level: 0, flushed: now, sequence });
+        for &run in report.runs.keys() {
+            self.runs.insert(shard, &self.classes, run, generation);
+            if job.copies_batches {
+                self.runs.enqueue(shard, run, generation);
+            }
+        }
+        for (&run, &size) in report.runs.iter().chain(&report.surveyed) {
+            self.runs.set_size(now, run, size, shard.partitions().run(run).unwrap_or_default());
+        }
+    }
+
+    /// The limit of the tail.
+    #[inline]
+    pub fn tail_bound(&self) -> TailBound {
+        self.limits.tail
+    }
+
+    /// Whether the last flush has failed, so that there is no telling when the tail will have room.
+    #[inline]
+    pub fn is_flush_stuck(&self) -> bool {
+        self.lanes.flush.is_stuck
+    }
+
+    /// Whether a flush may read data objects that the partitions no longer refer to.
+    pub fn is_flushing(&self) -> bool {
+        self.lanes.flush.is_running || self.lanes.flush.planned_range().is_some()
+    }
+
+    /// The ranges of the log that jobs read. They must not be freed.
+    pub fn pinned_log(&self) -> Vec<Range<LogPosition>> {
+        let running = self.running.values().filter_map(|job| job.log_range.clone());
+        running.chain(self.lanes.flush.planned_range()).collect()
+    }
+
+    /// Keeps the batches before `position` from being adopted, because erasure will have to free their segments.
+    pub fn adopt_nothing_before(&mut self, position: LogPosition) {
+        self.lanes.flush.adopts_from = self.lanes.flush.adopts_from.max(position);
+    }
+
+    /// Begins the jobs of an erasure pass, which covers all deletions so far. The last pass must have ended.
+    pub fn begin_erasure(&mut self, now: Millis, goal: ErasureGoal) {
+        self.lanes.erasure.begin(goal, self.next_job);
+        self.next_poll = now;
+    }
+
+    /// Once the jobs of the pass have ended: whether all of them have succeeded.
+    pub fn take_erasure_outcome(&mut self) -> Option<bool> {
+        self.lanes.erasure.take_outcome()
+    }
+
+    /// The time at which a further pass should erase the expired records that the last one has left in a bucket.
+    pub fn end_of_erasure_grace(&self) -> Option<Millis> {
+        self.lanes.erasure.end_of_grace
+    }
+
+    /// The number of runs, including dead ones that have not been removed yet.
+    pub fn run_count(&self) -> usize {
+        self.runs.len()
+    }
+
+    /// The runs in which a job has found damage, in order.
+    pub fn quarantined_runs(&self) -> Vec<u64> {
+        self.runs.quarantined()
+    }
+
+    /// The bytes that are due for jobs of this kind and have not been processed yet.
+    pub fn debt_bytes(&self, now: Millis, shard: &Shard, conditions: &Conditions, kind: JobKind) -> u64 {
+        let partitions = shard.partitions();
+        match kind {
+            JobKind::Flush => flush::due(partitions, &self.limits, conditions)
+                .map_or(0, |_| Tail::of(partitions, conditions.end).bytes),
+            JobKind::Merge => {
+                let queued = self.runs.windows.due_bytes(merge::rules(now, shard, &self.limits));
+                queued + self.lanes.merge.remaining_bytes(shard)
+            }
+            JobKind::Compaction => self.lanes.compaction.remaining_bytes(),
+            JobKind::Reclaim => self.lanes.reclaim.remaining_bytes(shard),
+            JobKind::Erasure => self.lanes.erasure.remaining_bytes(shard),
+        }
+    }
+}

@@ -1,0 +1,304 @@
+//! A model of the host: appends batches without bytes, polls the planner, and lets its jobs take time.
+
+use crate::store::Store;
+use bytes::Bytes;
+use ottla_core::catalog::{CreateTopics, NewTopic};
+use ottla_core::config::Settings;
+use ottla_core::maintenance::{
+    Action, Conditions, ErasureGoal, Job, JobCost, JobFailure, JobId, JobKind, Planner, Storage, Tail,
+};
+use ottla_core::partitions::{InstallParts, Partition, PartitionCommand};
+use ottla_core::{Command, Effect, Effects, Input, RecordPosition, Shard, Ticket, TicketId};
+use ottla_types::record::{BatchAppended, BatchReferenced, LogRecord, LogStartMoved};
+use ottla_types::{
+    BatchSummary, LogPosition, Millis, ObjectAddress, Offset, ProducerEpoch, ProducerId, TimestampType,
+    TopicId, TopicPartition,
+};
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+pub(crate) const MIB: u64 = 1 << 20;
+pub(crate) const MINUTE: i64 = 60_000;
+pub(crate) const HOUR: i64 = 60 * MINUTE;
+pub(crate) const DAY: i64 = 24 * HOUR;
+pub(crate) const DISK: Storage = Storage { segment_bytes: 128 * MIB, has_bucket: false };
+pub(crate) const BUCKET: Storage = Storage { segment_bytes: 32 * MIB, has_bucket: true };
+/// A job copies 200 MB/s, and has 16 requests of 30 ms in flight.
+const JOB_BYTES_PER_MS: u64 = 200_000;
+const REQUEST_MS: u64 = 2;
+/// The bytes of a batch's record in addition to the batch.
+const RECORD_BYTES: u64 = 100;
+
+pub(crate) fn at(topic: u8, partition: i32) -> TopicPartition {
+    TopicPartition { topic: TopicId([topic; 16]), partition }
+}
+
+pub(crate) struct Host {
+    pub(crate) shard: Shard,
+    pub(crate) planner: Planner,
+    pub(crate) store: Store,
+    pub(crate) now: Millis,
+    pub(crate) conditions: Conditions,
+    /// The running jobs, by the time at which they end.
+    pub(crate) jobs: BTreeMap<(Millis, JobId), Box<Job>>,
+    /// Jobs of these kinds never end.
+    pub(crate) hanging: Vec<JobKind>,
+    /// Jobs of these kinds fail.
+    pub(crate) failing: Vec<JobKind>,
+    pub(crate) produced_bytes: u64,
+    /// The bytes of the log and of data objects.
+    pub(crate) log_bytes: u64,
+    /// The maximum of each figure over all jobs.
+    pub(crate) largest_job: JobCost,
+    pub(crate) holes: Vec<(u64, Range<u64>)>,
+    written: BTreeMap<JobKind, u64>,
+    storage: Storage,
+    is_erasing: bool,
+}
+
+impl Host {
+    /// Nothing is adopted, so every byte is flushed.
+    pub(crate) fn new(storage: Storage, configs: &[(&str, &str)]) -> Host {
+        let configs = configs.iter().chain(&[("ottla.adopt.max.batches", "0")]);
+        let configs = configs.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+        let shard = Shard::new(Settings::from_configs(&configs).unwrap());
+        let now = Millis(1_700_000_000_000);
+        Host {
+            planner: Planner::new(now, &shard, storage),
+            shard,
+            store: Store::default(),
+            now,
+            conditions: Conditions {
+                end: LogPosition(0),
+                durable: LogPosition(0),
+                has_waiting_producers: false,
+                free_bytes: u64::MAX,
+                is_scarce: false,
+                keeps_history: false,
+            },
+            jobs: BTreeMap::new(),
+            hanging: Vec::new(),
+            failing: Vec::new(),
+            produced_bytes: 0,
+            log_bytes: 0,
+            largest_job: JobCost::default(),
+            holes: Vec::new(),
+            written: BTreeMap::new(),
+            storage,
+            is_erasing: false,
+        }
+    }
+
+    /// The planner forgets everything, and the running jobs are lost.
+    pub(crate) fn restart(&mut self) {
+        self.jobs.clear();
+        self.is_erasing = false;
+        self.store.files.retain(|run, _| self.shard.partitions().run(*run).is_some());
+        self.planner = Planner::new(self.now, &self.shard, self.storage);
+    }
+
+    pub(crate) fn written(&self, kind: JobKind) -> u64 {
+        self.written.get(&kind).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn partition(&self, at: TopicPartition) -> &Partition {
+        self.shard.partitions().get(at).unwrap()
+    }
+
+    pub(crate) fn parts(&self) -> u64 {
+        self.shard.partitions().runs().map(|(_, live)| live.parts).sum()
+    }
+
+    /// How full the tail is, in thousandths. Producers are throttled above 750.
+    pub(crate) fn tail_level(&self) -> u64 {
+        self.planner.tail_bound().level(Tail::of(self.shard.partitions(), self.conditions.end))
+    }
+
+    pub(crate) fn create(&mut self, topic: u8, partitions: i32, configs: &[(&str, &str)]) {
+        let configs =
+            configs.iter().map(|(key, value)| ((*key).to_owned(), Some((*value).to_owned()))).collect();
+        let new = NewTopic {
+            name: format!("topic-{topic}"),
+            id: at(topic, 0).topic,
+            partitions,
+            replication_factor: 1,
+            assignments: Vec::new(),
+            configs,
+        };
+        self.step(
+            CreateTopics { topics: vec![new], validate_only: false }.into_input(Ticket::new(TicketId(0))),
+        );
+    }
+
+    /// Appends a batch of one record: to the log of a disk, or to a data object of a bucket.
+    pub(crate) fn produce(&mut self, partition: TopicPartition, bytes: u64) {
+        let summary = BatchSummary {
+            size: bytes as u32,
+            last_offset_delta: 0,
+            record_count: 1,
+            base_timestamp: self.now,
+            max_timestamp: self.now,
+            timestamp_type: TimestampType::CreateTime,
+            producer_id: ProducerId::NONE,
+            producer_epoch: ProducerEpoch::NONE,
+            base_sequence: -1,
+            transactional: false,
+            control: false,
+        };
+        let base_offset = self.partition(partition).next_offset();
+        let batch = BatchAppended {
+            partition,
+            base_offset,
+            leader_epoch: 0,
+            at: self.now,
+            summary,
+            payload: Bytes::new(),
+        };
+        if self.storage.has_bucket {
+            // Data objects lie one behind the other in the space of addresses.
+            let address = ObjectAddress::from_bits(self.produced_bytes);
+            self.apply(&BatchReferenced { batch, address }.into(), false);
+        } else {
+            let end = &mut self.conditions.end.0;
+            if *end % DISK.segment_bytes + bytes > DISK.segment_bytes {
+                *end = end.next_multiple_of(DISK.segment_bytes);
+            }
+            self.apply(&batch.into(), false);
+            self.conditions.end.0 += bytes;
+        }
+        self.conditions.end.0 += RECORD_BYTES;
+        self.produced_bytes += bytes;
+        self.log_bytes += bytes + RECORD_BYTES;
+    }
+
+    /// Deletes all but the last `kept` records, as a client does.
+    pub(crate) fn purge(&mut self, partition: TopicPartition, kept: i64) {
+        let log_start = Offset(self.partition(partition).next_offset().0 - kept);
+        if log_start > self.partition(partition).log_start() {
+            self.apply(&LogStartMoved { partition, log_start }.into(), false);
+        }
+    }
+
+    /// Begins an erasure pass that covers the whole tail. Returns false if the last one is still under way.
+    pub(crate) fn erase(&mut self) -> bool {
+        if self.is_erasing && self.planner.take_erasure_outcome().is_none() {
+            return false;
+        }
+        self.is_erasing = true;
+        self.conditions.end.0 = self.conditions.end.0.next_multiple_of(self.storage.segment_bytes);
+        let objects = self.shard.partitions().objects().collect();
+        self.planner.begin_erasure(
+            self.now,
+            ErasureGoal { tail_below: Some(self.conditions.end), objects, last_adopted: None },
+        );
+        true
+    }
+
+    /// Flushes the whole tail, as for a waiting producer.
+    pub(crate) fn flush(&mut self) {
+        for _ in 0..1000 {
+            self.conditions.has_waiting_producers = self.shard.partitions().tail_entries() > 0;
+            if !self.conditions.has_waiting_producers {
+                return;
+            }
+            self.pass(100);
+        }
+        panic!("the tail is not flushed");
+    }
+
+    /// Makes the log durable, and lets time pass.
+    pub(crate) fn pass(&mut self, millis: i64) {
+        self.conditions.durable = self.conditions.end;
+        self.step(Input::Durable(self.conditions.end));
+        let until = self.now.after(Millis(millis));
+        loop {
+            while self.shard.deadline().is_some_and(|due| due <= self.now) {
+                self.step(Input::Tick);
+            }
+            while let Some(entry) = self.jobs.first_entry().filter(|entry| entry.key().0 <= self.now) {
+                let job = entry.remove();
+                self.finish(*job);
+            }
+            self.poll();
+            if self.now == until {
+                return;
+            }
+            let next_end = self.jobs.keys().next().map_or(until, |(end, _)| *end);
+            self.now = until.min(next_end).min(self.planner.deadline());
+        }
+    }
+
+    fn poll(&mut self) {
+        for _ in 0..100_000 {
+            let mut actions = Vec::new();
+            if !self.planner.poll(self.now, &self.shard, self.conditions, &mut actions) {
+                return;
+            }
+            self.carry_out(actions);
+        }
+        panic!("the planner never comes to rest");
+    }
+
+    fn carry_out(&mut self, actions: Vec<Action>) {
+        for action in actions {
+            match action {
+                Action::Start(job) => self.start(job),
+                Action::RemoveRuns(runs) => {
+                    for run in runs {
+                        assert_eq!(self.shard.partitions().run(run), None);
+                        self.store.files.remove(&run).unwrap();
+                    }
+                }
+                Action::Punch(run, range) => self.holes.push((run, range)),
+                Action::Adopt(_) => panic!("adoption is off"),
+                Action::Continue => {}
+            }
+        }
+    }
+
+    fn start(&mut self, job: Box<Job>) {
+        self.largest_job = JobCost {
+            bytes: self.largest_job.bytes.max(job.cost.bytes),
+            parts: self.largest_job.parts.max(job.cost.parts),
+            requests: self.largest_job.requests.max(job.cost.requests),
+        };
+        let duration = 30 + job.cost.bytes / JOB_BYTES_PER_MS + job.cost.requests * REQUEST_MS;
+        let duration = if self.hanging.contains(&job.kind) { i64::MAX } else { duration as i64 };
+        self.jobs.insert((self.now.after(Millis(duration)), job.id), job);
+    }
+
+    fn finish(&mut self, job: Job) {
+        let outcome = if self.failing.contains(&job.kind) {
+            Err(JobFailure::default())
+        } else {
+            let mut output = self.store.execute(job.task);
+            *self.written.entry(job.kind).or_default() += output.written_bytes();
+            let command = PartitionCommand::InstallParts(InstallParts { installs: output.installs });
+            output.report.installed = self.step(Input::Partitions(command));
+            Ok(output.report)
+        };
+        let actions = self.planner.finish(self.now, &self.shard, job.id, outcome);
+        self.carry_out(actions);
+    }
+
+    /// Returns the number of records that the step has appended.
+    fn step(&mut self, input: Input) -> usize {
+        let is_timer = matches!(input, Input::Tick);
+        let mut effects = Effects::default();
+        self.shard.step(self.now, input, &mut effects);
+        let mut records = 0;
+        for effect in effects.drain() {
+            if let Effect::Append(record) = effect {
+                self.apply(&record, is_timer);
+                records += 1;
+            }
+        }
+        records
+    }
+
+    fn apply(&mut self, record: &LogRecord, is_timer: bool) {
+        self.planner.note(self.now, &self.shard, record, is_timer);
+        self.shard
+            .apply(RecordPosition { position: self.conditions.end, payload: self.conditions.end }, record);
+    }
+}

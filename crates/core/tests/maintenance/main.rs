@@ -1,0 +1,7 @@
+//! The real planner and the real partitions, with a model of the host that moves no bytes.
+#![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
+
+mod host;
+mod month;
+mod rules;
+mod store;

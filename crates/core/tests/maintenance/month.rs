@@ -1,0 +1,166 @@
+//! Thirty days of mixed traffic. The large cases take minutes in an optimized build:
+//!
+//!     cargo test --release -p ottla-core --test maintenance -- --ignored --nocapture
+
+use crate::host::{BUCKET, DAY, DISK, Host, MIB, MINUTE, at};
+use ottla_core::maintenance::{JobKind, MAX_JOB_PARTS, MAX_JOB_REQUESTS, Storage};
+
+const GIB: u64 = 1 << 30;
+const TIB: u64 = 1 << 40;
+const DAYS: i64 = 30;
+/// The host spaces snapshots so that they take at most this share of the log's bytes. The model charges all of it.
+const SNAPSHOT_SHARE: f64 = 0.05;
+
+struct Topic {
+    /// Its share of the bytes and of the partitions, in percent.
+    share: u64,
+    /// About how many days of its traffic it holds at the end.
+    days: u64,
+    configs: &'static [(&'static str, &'static str)],
+}
+
+const PURGED: u8 = 7;
+const TOPICS: [Topic; 7] = [
+    Topic { share: 30, days: 30, configs: &[("retention.ms", "-1")] },
+    Topic { share: 25, days: 7, configs: &[] },
+    // These two share the runs of each flush with the one above.
+    Topic { share: 15, days: 10, configs: &[("retention.ms", "864000000")] },
+    Topic { share: 15, days: 7, configs: &[("segment.ms", "3600000")] },
+    Topic { share: 9, days: 1, configs: &[("retention.ms", "86400000")] },
+    Topic { share: 5, days: 0, configs: &[("cleanup.policy", "compact"), ("segment.ms", "86400000")] },
+    // Until its first purge, it shares runs with the largest topic.
+    Topic { share: 1, days: 0, configs: &[("retention.ms", "-1")] },
+];
+
+struct Case {
+    storage: Storage,
+    retained_bytes: u64,
+    partitions: u64,
+    batch_bytes: u64,
+}
+
+impl Case {
+    fn partitions_of(&self, topic: &Topic) -> u64 {
+        self.partitions * topic.share / 100
+    }
+
+    /// Returns the highest level of the tail, in thousandths.
+    fn simulate(&self, host: &mut Host) -> u64 {
+        for (number, topic) in (1..).zip(&TOPICS) {
+            host.create(number, self.partitions_of(topic) as i32, topic.configs);
+        }
+        let bytes_per_day =
+            self.retained_bytes * 100 / TOPICS.iter().map(|topic| topic.share * topic.days).sum::<u64>();
+        let step = ((32 * MIB * DAY as u64 / bytes_per_day) as i64).min(15 * MINUTE);
+        let mut batches = [0; TOPICS.len()];
+        let mut highest_level = 0;
+        for elapsed in (step..=DAYS * DAY).step_by(step as usize) {
+            let percent = (bytes_per_day as f64 * elapsed as f64 / DAY as f64 / 100.0) as u64;
+            for ((number, topic), sent) in (1..).zip(&TOPICS).zip(&mut batches) {
+                while *sent < percent * topic.share / self.batch_bytes {
+                    host.produce(at(number, (*sent % self.partitions_of(topic)) as i32), self.batch_bytes);
+                    *sent += 1;
+                }
+            }
+            highest_level = highest_level.max(host.tail_level());
+            let is_due = |interval: i64| elapsed % interval < step;
+            if is_due(MINUTE / 2) {
+                for partition in 0..self.partitions_of(&TOPICS[usize::from(PURGED) - 1]) {
+                    host.purge(at(PURGED, partition as i32), 1);
+                }
+            }
+            if is_due(15 * MINUTE) {
+                host.erase();
+            }
+            if is_due(7 * DAY) {
+                host.restart();
+            }
+            host.pass(step);
+            host.holes.clear();
+        }
+        highest_level
+    }
+
+    fn check(&self) {
+        let mut host = Host::new(self.storage, &[("log.cleaner.backoff.ms", "600000")]);
+        let highest_level = self.simulate(&mut host);
+        let per_byte = |bytes: u64| bytes as f64 / host.produced_bytes as f64;
+        let [flush, merge, compaction, reclaim, erasure] =
+            JobKind::ALL.map(|kind| per_byte(host.written(kind)));
+        let written = per_byte(host.log_bytes) * (1.0 + SNAPSHOT_SHARE) + flush + merge + reclaim + erasure;
+        let retained: u64 = host.shard.partitions().iter().map(|(_, partition)| partition.bytes()).sum();
+        let stored: u64 = host.store.files.keys().map(|run| host.store.size(*run).end).sum();
+        let debt = |kind| host.planner.debt_bytes(host.now, &host.shard, &host.conditions, kind);
+        let debt: u64 = JobKind::ALL.into_iter().map(debt).sum();
+        let job = host.largest_job;
+        println!(
+            "{}, {:.2} TiB retained, {} partitions, batches of {} KiB: {written:.2} bytes written per byte (merges {merge:.2}, \
+             reclaiming {reclaim:.3}, erasure {erasure:.3}), compaction {compaction:.2}; largest job {} MiB, {} requests; \
+             {} runs, {} parts, index {} MiB, snapshot {} MiB; tail at most {} % full",
+            if self.storage.has_bucket { "bucket" } else { "disk" },
+            retained as f64 / TIB as f64,
+            self.partitions,
+            self.batch_bytes >> 10,
+            job.bytes / MIB,
+            job.requests,
+            host.store.files.len(),
+            host.parts(),
+            host.shard.state_bytes().partitions >> 20,
+            snapshot_bytes(&host) >> 20,
+            highest_level / 10,
+        );
+        assert!(
+            (self.retained_bytes..self.retained_bytes * 5 / 4).contains(&retained),
+            "{retained} bytes retained"
+        );
+        assert!(stored < retained * 5 / 4, "{stored} bytes stored");
+        assert!(written <= 4.0 && merge > 0.0 && compaction > 0.0);
+        assert!(job.bytes <= GIB && job.parts <= MAX_JOB_PARTS && job.requests <= MAX_JOB_REQUESTS);
+        assert!(highest_level < 1000, "producers would have waited");
+        assert!(debt < retained / 10, "{debt} bytes of debt");
+    }
+}
+
+fn snapshot_bytes(host: &Host) -> usize {
+    let mut buffer = Vec::new();
+    let size = |row| {
+        buffer.clear();
+        ottla_layout::record::encode(&row, &mut buffer);
+        buffer.len()
+    };
+    host.shard.snapshot().into_iter().map(size).sum()
+}
+
+#[test]
+fn a_small_month_stays_within_all_limits() {
+    for storage in [DISK, BUCKET] {
+        Case { storage, retained_bytes: 16 * GIB, partitions: 100, batch_bytes: 256 << 10 }.check();
+    }
+}
+
+/// Producers send larger batches at higher rates.
+fn check_size(retained_bytes: u64, batch_bytes: u64, storages: &[Storage]) {
+    for &storage in storages {
+        for partitions in [100, 10_000] {
+            Case { storage, retained_bytes, partitions, batch_bytes }.check();
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs an optimized build"]
+fn a_month_with_1_tib() {
+    check_size(TIB, 64 << 10, &[BUCKET, DISK]);
+}
+
+#[test]
+#[ignore = "needs an optimized build"]
+fn a_month_with_10_tib() {
+    check_size(10 * TIB, 256 << 10, &[BUCKET]);
+}
+
+#[test]
+#[ignore = "needs an optimized build"]
+fn a_month_with_100_tib() {
+    check_size(100 * TIB, MIB, &[BUCKET]);
+}
