@@ -21,6 +21,10 @@ pub trait Bucket: std::fmt::Debug + Send + Sync {
     fn upload(&self, key: &str) -> io::Result<Box<dyn Upload>>;
     /// Reads an object, or a non-empty range inside it. None if the key has no object.
     fn get(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>>;
+    /// The size of a non-empty object in bytes. None if the key has no object. The default reads the whole object.
+    fn size(&self, key: &str) -> io::Result<Option<u64>> {
+        Ok(self.get(key, None)?.map(|bytes| bytes.len() as u64))
+    }
     /// Many calls of [`Bucket::get`] in one request. None if the store has no such request.
     fn get_at_once(&self, _reads: &[ObjectRead]) -> io::Result<Option<Vec<Option<Bytes>>>> {
         Ok(None)

@@ -88,7 +88,8 @@ impl Bucket for CloudBucket {
 
     fn create(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
         let (path, bytes) = (self.path(key), bytes.clone());
-        self.executor.run(|store| async move { conflict_as_exists(create(store, path, bytes).await) })
+        self.executor
+            .upload(bytes.len(), |store| async move { conflict_as_exists(create(store, path, bytes).await) })
     }
 
     fn create_hedged(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
@@ -107,6 +108,23 @@ impl Bucket for CloudBucket {
         self.executor.run(|store| async move {
             match with_timeout(0, store.get_opts(&path, options)).await {
                 Ok(found) => with_timeout(found.range.end - found.range.start, found.bytes()).await.map(Some),
+                Err(Error::NotFound { .. }) => Ok(None),
+                Err(error) => Err(error),
+            }
+        })
+    }
+
+    fn size(&self, key: &str) -> io::Result<Option<u64>> {
+        let path = self.path(key);
+        // Unlike HEAD, a GET that fails has a body with the reason.
+        let first_byte = GetOptions::new().with_range(Some(0..1));
+        self.executor.run(|store| async move {
+            match with_timeout(0, store.get_opts(&path, first_byte)).await {
+                Ok(found) => {
+                    let size = found.meta.size;
+                    // The connection is reused only if the body was read.
+                    with_timeout(0, found.bytes()).await.map(|_| Some(size))
+                }
                 Err(Error::NotFound { .. }) => Ok(None),
                 Err(error) => Err(error),
             }

@@ -12,9 +12,11 @@ use tokio::runtime::{Handle, Runtime};
 /// A request may take this long, and a second more for each [`MIN_BYTES_PER_SECOND`] of its body.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const MIN_BYTES_PER_SECOND: u64 = 512 << 10;
-/// The write of a slot must not wait for the checksum of a large upload.
+/// The write of a slot must not wait for the checksum of another slot.
 const MIN_THREADS: usize = 2;
 const MAX_THREADS: usize = 16;
+/// The checksum of a larger body takes long enough to delay other requests.
+const LARGE_BODY_BYTES: usize = 1 << 20;
 
 pub(super) trait Store: ObjectStore + MultipartStore {}
 
@@ -46,9 +48,27 @@ impl Executor {
     where
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
+        self.upload(0, request)
+    }
+
+    /// Runs a request that has a body. Computing a checksum never yields, so a large body gets a thread of its own:
+    /// otherwise a few uploads of runs would occupy all workers, and the writes of the log would wait.
+    pub(super) fn upload<T: Send + 'static, F>(
+        &self,
+        body_bytes: usize,
+        request: impl FnOnce(Arc<dyn Store>) -> F,
+    ) -> io::Result<T>
+    where
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+    {
         let (sender, receiver) = mpsc::sync_channel(1);
         let request = request(Arc::clone(&self.connection.store));
-        self.handle.spawn(async move { drop(sender.send(request.await)) });
+        let task = async move { drop(sender.send(request.await)) };
+        if body_bytes > LARGE_BODY_BYTES {
+            self.handle.spawn_blocking(|| Handle::current().block_on(task));
+        } else {
+            self.handle.spawn(task);
+        }
         let result = receiver.recv().map_err(|_| io::Error::other("the request was cancelled"))?;
         result.map_err(|error| explain(self.connection.observer.service, &error))
     }

@@ -370,3 +370,49 @@ fn writers_that_were_throttled_together_pause_for_different_times() {
         "{pauses:?}"
     );
 }
+
+#[test]
+fn the_size_of_an_object_takes_a_read_of_one_byte() {
+    for url in [S3, GOOGLE, AZURE] {
+        let script = Script::of([
+            with(response(206, "a"), "content-range", "bytes 0-0/5000"),
+            error(404, "NoSuchKey"),
+        ]);
+        let bucket = script.open(url);
+        assert_eq!(bucket.size("run/1").unwrap(), Some(5000));
+        assert_eq!(script.header(0, "range"), "bytes=0-0");
+        assert_eq!(bucket.size("run/2").unwrap(), None);
+    }
+}
+
+#[test]
+fn large_uploads_that_keep_their_threads_busy_do_not_delay_a_slot() {
+    const DEADLINE: Duration = Duration::from_secs(60);
+    let bucket = &Script::of([ok()]).open(S3);
+    std::thread::scope(|scope| {
+        let mut releases = Vec::new();
+        for _ in 0..4 {
+            let (begin, begun) = std::sync::mpsc::channel();
+            let (release, released) = std::sync::mpsc::channel();
+            let checksum = async move {
+                begin.send(()).unwrap();
+                released.recv_timeout(DEADLINE).unwrap();
+                Ok(())
+            };
+            scope.spawn(move || bucket.executor.upload(8 << 20, |_| checksum).unwrap());
+            begun.recv_timeout(DEADLINE).unwrap();
+            releases.push(release);
+        }
+        assert_eq!(bucket.create_hedged("log/1", &BODY).unwrap(), Creation::Created);
+        for release in releases {
+            release.send(()).unwrap();
+        }
+    });
+}
+
+#[test]
+fn a_large_body_is_sent_whole() {
+    let script = Script::of([ok()]);
+    assert_eq!(script.open(S3).create("run/1", &vec![7; 2 << 20].into()).unwrap(), Creation::Created);
+    assert_eq!(script.requests.lock()[0].body().content_length(), 2 << 20);
+}

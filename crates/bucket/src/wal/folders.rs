@@ -69,6 +69,10 @@ impl Bucket for Folder {
         self.bucket.get(&self.key(key), range)
     }
 
+    fn size(&self, key: &str) -> io::Result<Option<u64>> {
+        self.bucket.size(&self.key(key))
+    }
+
     fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
         let after = if after.is_empty() { String::new() } else { self.key(after) };
         let objects = self.bucket.list(&self.key(folder), &after)?.into_iter();

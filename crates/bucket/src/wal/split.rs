@@ -49,6 +49,10 @@ impl Bucket for SplitBucket {
         if is_in_wal { self.wal.get_at_once(reads) } else { Ok(None) }
     }
 
+    fn size(&self, key: &str) -> io::Result<Option<u64>> {
+        self.store_of(key).size(key)
+    }
+
     fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
         self.store_of(folder).list(folder, after)
     }
