@@ -44,6 +44,7 @@ use part::PartView;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// Runs whose header and footer are checked when the log is opened. Those of the others are checked by the first read.
 const CHECKED: usize = 128;
@@ -66,6 +67,9 @@ pub struct Runs {
     queue: Option<Arc<dyn FreeQueue>>,
     /// The numbers that new runs may have.
     numbers: Range<u64>,
+    /// The next of those numbers, if the leader has reserved them. Each job counts for itself, because a replica may
+    /// run several at once and in any order.
+    next_reserved: Option<Arc<AtomicU64>>,
 }
 
 impl std::fmt::Debug for Runs {
@@ -77,7 +81,7 @@ impl std::fmt::Debug for Runs {
 impl Runs {
     /// Without a queue the runs can only be read.
     pub(crate) fn new(files: Arc<RunFiles>, pool: Arc<Pool>, queue: Option<Arc<dyn FreeQueue>>) -> Runs {
-        Runs { files, pool, queue, numbers: 0..u64::MAX }
+        Runs { files, pool, queue, numbers: 0..u64::MAX, next_reserved: None }
     }
 
     fn free_later(&self, targets: Vec<FreeTarget>) {
@@ -98,7 +102,7 @@ impl Runs {
 
     /// A number that no run had since the folder was opened.
     pub fn next_number(&self) -> u64 {
-        self.files.next_number().max(self.numbers.start)
+        self.next_reserved.as_ref().map_or_else(|| self.files.next_number(), |next| next.load(Relaxed))
     }
 
     /// Sets numbers aside for runs that another node will write.
@@ -109,7 +113,7 @@ impl Runs {
     /// The runs for a job that may write only under the numbers that the leader has reserved for it.
     #[must_use]
     pub fn with_numbers(self, numbers: Range<u64>) -> Runs {
-        Runs { numbers, ..self }
+        Runs { next_reserved: Some(Arc::new(numbers.start.into())), numbers, ..self }
     }
 
     /// Makes a run readable and removable that another node has written, or may have written.
@@ -119,7 +123,10 @@ impl Runs {
 
     /// Begins to write a run under the next number. Several threads may do so at once.
     pub fn next_writer(&self) -> Result<RunWriter, RunError> {
-        self.writer(self.files.take_number(self.numbers.start))
+        self.writer(match &self.next_reserved {
+            Some(next) => next.fetch_add(1, Relaxed),
+            None => self.files.take_number(),
+        })
     }
 
     /// Begins to write run `number`, which must be new.
@@ -127,6 +134,9 @@ impl Runs {
         if !self.numbers.contains(&number) {
             let what = "the number is not reserved for this job".to_owned();
             return Err(RunError::InvalidInput { file: run_name(number), what });
+        }
+        if let Some(next) = &self.next_reserved {
+            next.fetch_max(number + 1, Relaxed);
         }
         RunWriter::create(&self.files, &self.pool, number)
     }

@@ -12,6 +12,7 @@ use ottla_core::nodes::check_settings;
 use ottla_store::{BucketOptions, FollowStep, LogFollower, OpenError, RecoveryReport, ReplayItem};
 use ottla_types::LogPosition;
 use ottla_types::record::{LogRecord, SharedSettings};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +24,9 @@ const POLL_INTERVAL: Range<Duration> = Duration::from_millis(5)..Duration::from_
 /// How often a node that starts logs how far it has read.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 /// After this many slots, a replica forgets the objects that its state no longer refers to.
-const SLOTS_BETWEEN_CLEANUPS: u32 = 256;
+const SLOTS_BETWEEN_CLEANUPS: usize = 256;
+/// A cleanup visits every run, so the next one waits at least one slot for this many runs.
+const RUNS_PER_SLOT: usize = 64;
 
 /// The host of a replica. [`RunningHost::failure`] holds a message when the replica has ended. Its thread returns the
 /// host of the leader if the node has taken over, and none after [`Host::stop`].
@@ -156,6 +159,7 @@ fn follow(
     shared: Option<&SharedSettings>,
 ) -> Result<bool, StartError> {
     let (mut items, mut slots, mut step) = (Vec::new(), 0, FollowStep::AtEnd);
+    let mut cleanup_slots = SLOTS_BETWEEN_CLEANUPS;
     let mut poll_interval = POLL_INTERVAL.start;
     loop {
         let news = replica.news();
@@ -186,17 +190,22 @@ fn follow(
             replica.with_shard(|shard| check_fit(shard, shared)).transpose()?;
         }
         items.clear();
-        if slots == SLOTS_BETWEEN_CLEANUPS {
+        if slots == cleanup_slots {
             slots = 0;
-            forget_unused_objects(follower, replica);
+            let runs = forget_unused_objects(follower, replica);
+            cleanup_slots = SLOTS_BETWEEN_CLEANUPS.max(runs / RUNS_PER_SLOT);
         }
     }
 }
 
 /// Makes the reader of a replica forget the runs and slots that its state no longer refers to.
-pub(super) fn forget_unused_objects(follower: &LogFollower, replica: &Replica) {
-    replica.with_shard(|shard| {
-        let runs = shard.partitions().runs().map(|(run, _)| run).collect();
-        follower.retain(&runs, &|start, end| shard.partitions().needs_log(start, end));
+/// Returns the number of runs that remain.
+pub(super) fn forget_unused_objects(follower: &LogFollower, replica: &Replica) -> usize {
+    // Only the caller's thread changes the state, so the lock can be released between the steps, for clients' reads.
+    let runs = replica.with_shard(|shard| Vec::from_iter(shard.partitions().runs().map(|(run, _)| run)));
+    let Some(runs) = runs.map(BTreeSet::from_iter) else { return 0 };
+    follower.retain(&runs, &|start, end| {
+        replica.with_shard(|shard| shard.partitions().needs_log(start, end)).unwrap_or(true)
     });
+    runs.len()
 }

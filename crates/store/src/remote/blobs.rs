@@ -79,8 +79,8 @@ impl BucketBlobs {
 
     /// Looks for a run that another node has written after the listing.
     fn find_run(&self, number: u64) -> io::Result<Option<Object>> {
-        let later = self.client.list(RUN_FOLDER, &run_key(number.saturating_sub(1)))?;
-        let found = later.into_iter().find(|object| object.key == run_key(number));
+        let key = run_key(number);
+        let found = self.client.retry(|bucket| bucket.size(&key))?.map(|size| Object { key, size });
         self.objects.lock().extend(found.clone().map(|object| (run_name(number), object)));
         Ok(found)
     }

@@ -99,10 +99,10 @@ impl RunFiles {
         self.table().last + 1
     }
 
-    /// The next number, or `least` if that is larger. No other caller gets it.
-    pub(crate) fn take_number(&self, least: u64) -> u64 {
+    /// The next number. No other caller gets it.
+    pub(crate) fn take_number(&self) -> u64 {
         let mut table = self.table();
-        table.last = least.max(table.last + 1);
+        table.last += 1;
         table.last
     }
 

@@ -165,3 +165,21 @@ fn a_damaged_or_lost_run_is_freed_without_failing_the_log() {
     assert_eq!(log.runs().list(), [1]);
     assert!(medium.contents("run-000000000001")[4096..40_960].iter().all(|byte| *byte == 0));
 }
+
+#[test]
+fn runs_of_another_node_are_found_in_any_order_without_a_listing() {
+    let bucket = MemoryBucket::new(1);
+    let parts = interleaved(&on_bucket(&bucket).runs(), 3, &[5]);
+    let is_run = |key: &String, _: &mut _| key.starts_with("run/");
+    let hidden: Vec<_> = bucket.with_objects(|objects| objects.extract_if(.., is_run).collect());
+    assert_eq!(hidden.len(), 3);
+    let location = Location::Bucket(BucketOptions::new(bucket.client(), 2));
+    let log = open_on(location, quiet(), Callbacks::none()).unwrap().0.log;
+    bucket.with_objects(|objects| objects.extend(hidden));
+    let listings = bucket.properties().requests["list"];
+    for part in [parts[2], parts[0], parts[1]] {
+        log.runs().add(part.run);
+        assert_eq!(gets_of_scan(&bucket, &log.runs(), &[part], 1 << 20), 4, "size, header, footer, part");
+    }
+    assert_eq!(bucket.properties().requests["list"], listings);
+}

@@ -317,3 +317,13 @@ fn after_a_start_what_is_referred_to_must_be_there_and_the_rest_goes() {
     let missing = log.runs().settle(&BTreeSet::from([2, 5])).unwrap_err().to_string();
     assert!(missing.contains("run-000000000005 is missing"), "{missing}");
 }
+
+#[test]
+fn jobs_with_reserved_numbers_write_in_any_order() {
+    let log = log(&FaultMedium::new(1));
+    let early = log.runs().with_numbers(10..12);
+    let late = log.runs().with_numbers(12..14);
+    let numbers = [&late, &early, &late, &early].map(|runs| runs.next_writer().unwrap().number());
+    assert_eq!(numbers, [12, 10, 13, 11]);
+    assert!(matches!(early.next_writer(), Err(RunError::InvalidInput { .. })));
+}
