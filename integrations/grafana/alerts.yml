@@ -63,6 +63,25 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The tail of the log is full, so producers wait for the disk."
+      - alert: OttlaProducersThrottled
+        expr: rate(ottla_produce_throttled_total[5m]) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Producers are slowed down because maintenance cannot keep up."
+      # Debt rises and falls with each job, so the rule compares its low points. Less than 1 GiB is ignored.
+      - alert: OttlaMaintenanceDebtGrowing
+        expr: min_over_time(ottla_maintenance_debt_bytes[30m]) > min_over_time(ottla_maintenance_debt_bytes[30m] offset 30m) > 1024 ^ 3
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.kind }} debt has been growing for over an hour."
+      - alert: OttlaRunQuarantined
+        expr: ottla_quarantined_runs > 0
+        for: 0m
+        labels: { severity: critical }
+        annotations:
+          summary: "A run is damaged, and some of its records may be unreadable. The console's overview names it."
       - alert: OttlaRewritesFailing
         expr: increase(ottla_rewrites_failed_total[15m]) > 0
         for: 0m

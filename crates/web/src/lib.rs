@@ -25,6 +25,7 @@ mod history;
 mod json_text;
 mod kafka;
 mod layout;
+mod maintenance;
 mod metrics;
 mod pages;
 mod peer;

@@ -6,6 +6,7 @@
 
 mod broker;
 mod clients;
+mod maintenance;
 mod process;
 mod registry;
 mod security;
@@ -101,6 +102,9 @@ impl Collector for Scrape {
         broker::requests(self.app.broker.metrics(), &mut encoder)?;
         broker::connections(&self.app, &mut encoder)?;
         broker::log(&self.app, &mut encoder)?;
+        if !self.app.broker.is_replica() {
+            maintenance::write(self.app.broker.metrics(), &mut encoder)?;
+        }
         serial::write(self.app.broker.metrics(), &mut encoder)?;
         security::listeners(self.app.broker.listeners(), &mut encoder)?;
         security::access(&self.app.broker, &mut encoder)?;

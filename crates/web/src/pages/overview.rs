@@ -7,6 +7,7 @@ use crate::format::{size, span};
 use crate::health::readiness;
 use crate::history::{Subject, quantile_ms};
 use crate::layout::Layout;
+use crate::maintenance::Maintenance;
 use crate::request::PageRequest;
 use crate::shard::summary::{Summary, summary};
 use askama::Template;
@@ -38,6 +39,8 @@ pub(crate) struct Overview {
     cluster: Option<ClusterFacts>,
     /// None if the broker is not ready.
     state: Option<Summary>,
+    /// None on a replica, and for a user who may not describe the cluster.
+    maintenance: Option<Maintenance>,
     /// The most frequent first.
     apis: Vec<ApiRow>,
     charts: Vec<Chart>,
@@ -120,6 +123,7 @@ pub(crate) async fn overview(request: PageRequest) -> Result<Overview, HttpError
         uptime_ms: u64::try_from(request.app.started.elapsed().as_millis()).unwrap_or(u64::MAX),
         cluster: None,
         state,
+        maintenance: None,
         apis: Vec::new(),
         charts: Vec::new(),
     };
@@ -138,6 +142,7 @@ impl Overview {
         self.nodes = broker.nodes().into_iter().map(NodeRow::of).collect();
         self.apis = metrics.apis().filter_map(ApiRow::of).collect();
         self.apis.sort_by_key(|api| Reverse(api.requests));
+        self.maintenance = (!broker.is_replica()).then(|| Maintenance::of(metrics));
         self.cluster = Some(ClusterFacts {
             data: broker.data_folder().to_owned(),
             log_end: broker.reader().end().0,

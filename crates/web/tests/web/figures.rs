@@ -146,3 +146,32 @@ async fn a_compressed_scrape_has_the_series_of_replicas() {
         ["leader", "leader_is_preferred", "replicas", "in_sync_replica", "under_replicated_partition"];
     assert_eq!(names.map(value), [7.0, 1.0, 1.0, 1.0, 0.0]);
 }
+
+#[tokio::test]
+async fn every_kind_of_maintenance_is_in_the_metrics_and_the_overview() {
+    let world = World::new().await;
+    let scrape = world.get("/metrics").await.text;
+    let page = world.page("/").await;
+    let json = world.json("/").await;
+    for (index, kind) in ["flush", "merge", "compaction", "reclaim", "erasure"].into_iter().enumerate() {
+        for name in ["jobs_total", "written_bytes_total", "running_jobs", "debt_bytes"] {
+            let name = format!("ottla_maintenance_{name}{{kind=\"{kind}\"}}");
+            assert!(series(&scrape).contains_key(name.as_str()), "{name}");
+        }
+        assert_eq!(json["maintenance"]["kinds"][index]["kind"], kind);
+        assert!(page.contains(&format!(">{kind}</td>")), "{kind}");
+    }
+    assert_eq!(json["maintenance"]["throttled_requests"], 0);
+}
+
+#[tokio::test]
+async fn quarantined_runs_are_counted_and_named() {
+    let world = World::new().await;
+    assert_eq!(world.metric("ottla_quarantined_runs").await, 0.0);
+    assert!(!world.page("/").await.contains("quarantine"));
+    world.context.metrics().maintenance.set_quarantined(vec![7, 12]);
+    assert_eq!(world.metric("ottla_quarantined_runs").await, 2.0);
+    assert_eq!(world.json("/").await["maintenance"]["quarantined_runs"], serde_json::json!([7, 12]));
+    let page = world.page("/").await;
+    assert!(page.contains("2 damaged runs in quarantine") && page.contains("<code>12</code>"), "{page}");
+}

@@ -1,0 +1,34 @@
+//! Figures of the leader's background jobs.
+
+use super::MetricsEncoder;
+use crate::maintenance::{JobKind, Maintenance};
+use ottla_broker::Metrics;
+use std::fmt;
+
+pub(super) fn write(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
+    let Maintenance { kinds, quarantined_runs, .. } = Maintenance::of(metrics);
+    let by_kind = |figure: fn(&JobKind) -> u64| {
+        kinds.iter().map(move |row| (vec![("kind", row.kind.into())], figure(row)))
+    };
+    encoder.counters(
+        "ottla_maintenance_jobs",
+        "Jobs that have finished",
+        by_kind(|row| row.finished_jobs),
+    )?;
+    encoder.counters(
+        "ottla_maintenance_written_bytes",
+        "Bytes that jobs have written into runs",
+        by_kind(|row| row.written_bytes),
+    )?;
+    encoder.gauges("ottla_maintenance_running_jobs", "Jobs in progress", by_kind(|row| row.running_jobs))?;
+    encoder.gauges(
+        "ottla_maintenance_debt_bytes",
+        "Bytes that are due and not yet processed",
+        by_kind(|row| row.debt_bytes),
+    )?;
+    encoder.gauge(
+        "ottla_quarantined_runs",
+        "Damaged runs that jobs leave alone",
+        quarantined_runs.len() as u64,
+    )
+}
