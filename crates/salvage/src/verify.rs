@@ -240,10 +240,11 @@ impl Findings {
                 );
             }
         }
+        let existing = runs.list();
         for (at, partition) in shard.partitions().iter() {
             for part in partition.parts() {
                 self.checked.parts += 1;
-                if !runs.list().contains(&part.run) {
+                if existing.binary_search(&part.run).is_err() {
                     self.missing.insert(part.run);
                     continue;
                 }
