@@ -10,6 +10,9 @@
 //!
 //! The ceiling is a quarter of the limit above the limit, or above the state that the broker started with, if that is
 //! larger. So existing topics and groups keep working when no new one can be created.
+//!
+//! The lists of parts and aborted transactions grow with the data, and nothing refuses that. They count towards the
+//! limit, but what they add beyond it raises the ceiling, so they never use up that quarter.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -97,13 +100,21 @@ impl Default for Room {
     }
 }
 
-impl Room {
-    /// The room of a state of `used` bytes that had `at_start` bytes when the broker started.
-    pub(crate) fn new(limit: usize, at_start: usize, used: usize) -> Room {
-        let ceiling = limit.max(at_start).saturating_add(limit / 4);
+/// The bytes of the state without its lists, at the last step within the limit, or else at the first step.
+#[derive(Debug, Default)]
+pub(crate) struct Baseline(Option<usize>);
+
+impl Baseline {
+    /// The room of a step. Of the `used` bytes, `lists` are those of parts and aborted transactions.
+    pub(crate) fn room(&mut self, limit: usize, used: usize, lists: usize) -> Room {
+        let baseline = self.0.filter(|_| used > limit).unwrap_or(used.saturating_sub(lists));
+        self.0 = Some(baseline);
+        let ceiling = limit.max(baseline + lists).saturating_add(limit / 4);
         Room { new: limit.saturating_sub(used), existing: ceiling.saturating_sub(used), has_refused: false }
     }
+}
 
+impl Room {
     /// Takes `bytes` of the room. No bytes are never refused.
     pub(crate) fn take(&mut self, growth: Growth, bytes: usize) -> Result<(), NoMemory> {
         if bytes > if growth == Growth::New { self.new } else { self.existing } {

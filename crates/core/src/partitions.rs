@@ -1,12 +1,15 @@
 //! The table of all partitions, their records that wait to become durable, and the ranges of the log that they use.
 
+mod aborted;
 mod batch_size;
 mod command;
 mod delete_records;
+mod image;
 mod index;
 mod live;
 mod lru;
 mod open;
+mod part_list;
 mod partition;
 mod produce;
 mod producer;
@@ -24,6 +27,7 @@ pub use command::{
     AppendResult, DeleteRecords, DeleteRecordsError, DeleteRecordsReply, MarkerError, PartitionCommand,
     Produce, ProduceBatch, ProduceError, ProduceReply, TxnMarker, WriteTxnMarkers, WriteTxnMarkersReply,
 };
+pub(crate) use image::PartitionImage;
 pub use index::Source;
 pub use live::BatchTotals;
 pub use open::Holder;
@@ -46,8 +50,8 @@ use live::LiveBytes;
 use lru::ProducerLru;
 use ottla_types::record::{
     AbortedRestored, BatchAppended, BatchPlace, BatchReferenced, BatchesAdopted, BatchesRestored,
-    CatalogRecord, LogRecord, LogStartMoved, Marker, MarkerAppended, PartitionRecord, PartitionRestored,
-    PartsInstalled, PartsRestored, ProducerRestored, ProducersExpired, SnapshotUnit, TransactionRecord,
+    CatalogRecord, LogStartMoved, Marker, MarkerAppended, PartitionRecord, PartitionRestored, PartsInstalled,
+    PartsRestored, ProducerRestored, ProducersExpired, SnapshotUnit, TransactionRecord,
 };
 use ottla_types::{LogPosition, Millis, Offset, ProducerId, TimestampType, TopicId, TopicPartition};
 use runs::Runs;
@@ -76,6 +80,8 @@ pub struct Partitions {
     sweeps: Sweeps,
     /// The sum of [`Partition::index_bytes`].
     index_bytes: usize,
+    /// The sum of [`Partition::list_bytes`].
+    pub(crate) list_bytes: usize,
 }
 
 /// The other machines, as far as commands for partitions need them.
@@ -179,6 +185,7 @@ impl Partitions {
     fn apply_topic_deleted(&mut self, topic: TopicId) {
         self.hidden.remove(&topic);
         for partition in self.table.remove_topic(topic) {
+            self.list_bytes -= partition.list_bytes();
             self.index_bytes -= partition.index_bytes();
             self.release(&partition.release());
         }
@@ -200,11 +207,15 @@ impl Partitions {
             | PartitionRecord::ProducerRestored(ProducerRestored { partition, .. })
             | PartitionRecord::AbortedRestored(AbortedRestored { partition, .. }) => Some(*partition),
         };
-        let bytes =
-            |table: &PartitionTable| partition.and_then(|at| table.get(at)).map_or(0, Partition::index_bytes);
-        let before = bytes(&self.table);
+        if let Some(before) = partition.and_then(|at| self.table.get(at)) {
+            self.index_bytes -= before.index_bytes();
+            self.list_bytes -= before.list_bytes();
+        }
         self.apply_record(at, record);
-        self.index_bytes = self.index_bytes + bytes(&self.table) - before;
+        if let Some(after) = partition.and_then(|at| self.table.get(at)) {
+            self.index_bytes += after.index_bytes();
+            self.list_bytes += after.list_bytes();
+        }
     }
 
     fn apply_record(&mut self, at: RecordPosition, record: &PartitionRecord) {
@@ -291,7 +302,9 @@ impl Partitions {
     fn apply_marker(&mut self, position: LogPosition, at: TopicPartition, marker: &Marker, offset: Offset) {
         let Some(partition) = self.table.get_mut(at) else { return };
         let before = partition.index_bytes();
+        let lists_before = partition.list_bytes();
         partition.apply_marker(marker, offset);
+        self.list_bytes += partition.list_bytes() - lists_before;
         self.index_bytes += partition.index_bytes() - before;
         self.live.tail_entries += 1;
         self.pending.push_back(Pending { position, partition: at, end: partition.next_offset() });
@@ -384,12 +397,6 @@ impl Partitions {
     /// The partition that follows this one, or the first.
     pub(crate) fn after(&self, after: Option<TopicPartition>) -> Option<TopicPartition> {
         self.table.after(after).next().map(|(at, _)| at)
-    }
-
-    pub(crate) fn snapshot_of(&self, at: TopicPartition, rows: &mut Vec<LogRecord>) {
-        if let Some(partition) = self.table.get(at) {
-            partition.snapshot(at, self.live.segment_bytes, rows);
-        }
     }
 
     /// Everything in the log before `durable` is durable: high watermarks follow, readers are woken.

@@ -4,6 +4,8 @@ mod changes;
 mod hidden_topics;
 mod snapshot;
 
+pub use snapshot::SnapshotPiece;
+
 use crate::acls::Acls;
 use crate::catalog::Catalog;
 use crate::config::Settings;
@@ -12,7 +14,7 @@ use crate::effect::{Effects, RecordPosition, TicketId};
 use crate::groups::Groups;
 use crate::import::{self, Import};
 use crate::input::Input;
-use crate::memory::{Room, StateBytes};
+use crate::memory::{Baseline, StateBytes};
 use crate::nodes::{HISTORY_LEVEL, Nodes, REGISTRY_LEVEL};
 use crate::offsets::Offsets;
 use crate::partitions::{Partition, Partitions, TailPlan};
@@ -45,8 +47,8 @@ pub struct Shard {
     wall_offset: Millis,
     /// When the wall clock was last corrected. Volatile.
     clock_stepped: Option<Millis>,
-    /// The bytes of the state at the first step. Volatile.
-    bytes_at_start: Option<usize>,
+    /// Volatile.
+    memory_baseline: Baseline,
     /// The steps that were refused something for lack of memory. Volatile.
     memory_refusals: u64,
 }
@@ -73,7 +75,7 @@ impl Shard {
             reach: Reach::ALL,
             wall_offset: Millis(0),
             clock_stepped: None,
-            bytes_at_start: None,
+            memory_baseline: Baseline::default(),
             memory_refusals: 0,
         }
     }
@@ -111,8 +113,8 @@ impl Shard {
     /// Judges an input. Changes volatile facts only; what is to last is pushed to `out` as records.
     pub fn step(&mut self, now: Millis, input: Input, out: &mut Effects) {
         let used = self.state_bytes().total();
-        let at_start = *self.bytes_at_start.get_or_insert(used);
-        out.room = Room::new(self.catalog.settings().memory.state, at_start, used);
+        let limit = self.catalog.settings().memory.state;
+        out.room = self.memory_baseline.room(limit, used, self.partitions.list_bytes);
         self.route(now, input, out);
         self.memory_refusals += u64::from(out.room.has_refused);
     }

@@ -6,6 +6,7 @@
 //!      ├── part ──┼ batch ┼ batch ┼── part ──┼ batch ┼── part ──┼ batch ┼ batch ┤
 //! ```
 
+use super::part_list::PartList;
 use super::tail::Tail;
 use ottla_types::record::{PartsInstalled, RunPart, StoredBatch};
 use ottla_types::{Millis, Offset};
@@ -37,10 +38,10 @@ pub(crate) struct ReleasedData {
     pub(super) adopted_end: Offset,
 }
 
-/// The batches of a partition in offset order.
-#[derive(Debug, Default)]
+/// The batches of a partition in offset order. A clone shares the lists.
+#[derive(Clone, Debug, Default)]
 pub(super) struct Index {
-    parts: Vec<RunPart>,
+    parts: PartList,
     /// The adopted batches, and the tail.
     tail: Tail,
     /// The batches before this offset are adopted.
@@ -59,17 +60,21 @@ impl Index {
     }
 
     pub(super) fn parts(&self) -> &[RunPart] {
-        &self.parts
+        self.parts.as_slice()
     }
 
     pub(super) fn tail(&self) -> &Tail {
         &self.tail
     }
 
+    pub(super) fn into_tail(self) -> Tail {
+        self.tail
+    }
+
     /// The parts from the one that holds `offset`, or else follows it, onwards.
     pub(super) fn parts_from(&self, offset: Offset) -> &[RunPart] {
-        let first = self.parts.partition_point(|part| part.last_offset < offset);
-        self.parts.get(first..).unwrap_or_default()
+        let first = self.parts().partition_point(|part| part.last_offset < offset);
+        self.parts().get(first..).unwrap_or_default()
     }
 
     /// Whether an adopted batch is still readable.
@@ -103,16 +108,15 @@ impl Index {
     /// What holds the first record with the largest timestamp of all, which is -1 if no record has any; none if there
     /// is nothing.
     pub(super) fn latest_time(&self, to: Offset) -> Option<Source> {
-        let parts = self.parts.iter().map(|part| Source::Part { part: *part, from: part.base_offset, to });
+        let parts = self.parts().iter().map(|part| Source::Part { part: *part, from: part.base_offset, to });
         let candidates = parts.chain(self.tail.latest_time().map(Source::Batch));
         candidates.min_by_key(|source| (Reverse(source.max_timestamp()), source.base_offset()))
     }
 
     /// Takes out the parts and batches that end before `offset`.
     pub(super) fn drop_below(&mut self, offset: Offset) -> ReleasedData {
-        let count = self.parts.partition_point(|part| part.last_offset < offset);
-        let parts: Vec<_> = self.parts.drain(..count).collect();
-        self.bytes -= bytes(&parts);
+        let count = self.parts().partition_point(|part| part.last_offset < offset);
+        let parts = self.replace_parts(0..count, &[]);
         ReleasedData { parts, batches: self.tail.remove(Offset(0), offset), adopted_end: self.adopted_end }
     }
 
@@ -126,37 +130,46 @@ impl Index {
     /// held; none, without any change, if the parts do not fit.
     pub(super) fn install(&mut self, installed: &PartsInstalled, log_start: Offset) -> Option<ReleasedData> {
         let parts = self.range(installed).filter(|_| in_order(installed))?;
-        let kept = installed.parts.iter().filter(|part| part.last_offset >= log_start).copied();
-        self.bytes += kept.clone().map(|part| part.bytes).sum::<u64>();
-        let parts: Vec<_> = self.parts.splice(parts, kept).collect();
-        self.bytes -= bytes(&parts);
+        let expired = installed.parts.partition_point(|part| part.last_offset < log_start);
+        let parts = self.replace_parts(parts, &installed.parts[expired..]);
+        debug_assert!(
+            parts.iter().all(|part| installed.from <= part.base_offset && part.last_offset <= installed.to)
+        );
         let batches = self.tail.remove(installed.from, installed.to.plus(1));
         Some(ReleasedData { parts, batches, adopted_end: self.adopted_end })
     }
 
     /// The parts that a range holds.
     fn range(&self, PartsInstalled { from, to, .. }: &PartsInstalled) -> Option<Range<usize>> {
-        let first = self.parts.partition_point(|part| part.last_offset < *from);
-        let end = self.parts.partition_point(|part| part.base_offset <= *to).max(first);
+        let first = self.parts().partition_point(|part| part.last_offset < *from);
+        let end = self.parts().partition_point(|part| part.base_offset <= *to).max(first);
         let inside = |part: &RunPart| part.base_offset >= *from && part.last_offset <= *to;
         let begins_before = |searched: Offset, limit: Offset| {
             self.tail.from(searched).next().is_some_and(|batch| batch.base_offset < limit)
         };
         let before = begins_before(self.adopted_end.min(*from), *from);
         let cut = begins_before(to.plus(1), to.plus(1));
-        let whole = self.parts.get(first..end)?.iter().all(inside) && !before && !cut;
+        let whole = self.parts().get(first..end)?.iter().all(inside) && !before && !cut;
         (from <= to && whole).then_some(first..end)
     }
 
     pub(super) fn restore(&mut self, parts: &[RunPart]) {
-        self.bytes += bytes(parts);
-        self.parts.extend_from_slice(parts);
+        let end = self.parts().len();
+        self.replace_parts(end..end, parts);
+    }
+
+    fn replace_parts(&mut self, range: Range<usize>, new: &[RunPart]) -> Vec<RunPart> {
+        let old = self.parts.replace(range, new);
+        self.bytes = self.bytes + bytes(new) - bytes(&old);
+        debug_assert!(self.parts().len() > 1 || self.bytes == bytes(self.parts()));
+        old
     }
 
     /// Everything.
     pub(super) fn release(&self) -> ReleasedData {
+        debug_assert_eq!(self.bytes, bytes(self.parts()));
         ReleasedData {
-            parts: self.parts.clone(),
+            parts: self.parts().to_vec(),
             batches: self.tail.iter().collect(),
             adopted_end: self.adopted_end,
         }

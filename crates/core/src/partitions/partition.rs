@@ -8,21 +8,20 @@
 //!
 //! The high watermark is volatile: it follows what the host calls durable. All else comes from records alone.
 
+use super::aborted::AbortedIndex;
 use super::index::{Index, ReleasedData};
 use super::open::{Holder, OpenTransactions};
 use super::producer::{ProducerRefusal, Producers, Verdict};
 use crate::memory::PRODUCER_BYTES;
 use crate::refusal::Rejection;
 use ottla_types::record::{
-    AbortedRestored, AbortedTransaction, BatchAppended, BatchPlace, BatchesAdopted, BatchesRestored,
-    LogRecord, Marker, PartitionRecord, PartitionRestored, PartsInstalled, PartsRestored, ProducerRestored,
-    ProducerState, RunPart, StoredBatch,
+    AbortedTransaction, BatchAppended, BatchPlace, Marker, PartitionRestored, PartsInstalled, ProducerState,
+    RunPart, StoredBatch,
 };
-use ottla_types::{BatchSummary, Millis, Offset, ProducerId, TopicPartition};
-use std::collections::VecDeque;
+use ottla_types::{BatchSummary, Millis, Offset, ProducerId};
 
-/// Rows of a snapshot hold at most this many batches or aborted transactions.
-const ROW: usize = 1024;
+/// The memory of a part in the index from runs to their parts, in bytes.
+const REVERSE_INDEX_BYTES: usize = 32;
 
 /// One partition.
 #[derive(Debug, Default)]
@@ -33,7 +32,7 @@ pub struct Partition {
     pub(super) index: Index,
     pub(super) producers: Producers,
     pub(super) open: OpenTransactions,
-    pub(super) aborted: VecDeque<AbortedTransaction>,
+    pub(super) aborted: AbortedIndex,
 }
 
 impl Partition {
@@ -104,16 +103,21 @@ impl Partition {
     }
 
     /// Whether parts can take the place of what a range holds: the range cuts no part and no batch, no batch of the
-    /// tail comes before it, and the parts lie in it one after the other. [`LogRecord::from`] of anything else
+    /// tail comes before it, and the parts lie in it one after the other. A record with anything else
     /// has no effect.
     pub fn takes(&self, installed: &PartsInstalled) -> bool {
         self.index.takes(installed)
     }
 
-    /// The memory of its parts, producers and aborted transactions, in bytes. Their lists may be half empty.
+    /// The memory of its parts, producers and aborted transactions, in bytes.
     pub(super) fn index_bytes(&self) -> usize {
-        let lists = size_of_val(self.parts()) + self.aborted.len() * size_of::<AbortedTransaction>();
-        2 * lists + self.producers.count() * PRODUCER_BYTES
+        self.list_bytes() + self.producers.count() * PRODUCER_BYTES
+    }
+
+    /// The memory of its parts and aborted transactions, in bytes. Their lists take at most twice their content.
+    pub(super) fn list_bytes(&self) -> usize {
+        let content = size_of_val(self.parts()) + self.aborted.len() * size_of::<AbortedTransaction>();
+        2 * content + self.parts().len() * REVERSE_INDEX_BYTES
     }
 
     /// How many producers are known.
@@ -176,7 +180,7 @@ impl Partition {
         self.open.end(first_offset, marker.producer_id, offset);
         if !marker.commit && first_offset < offset {
             let producer_id = marker.producer_id;
-            self.aborted.push_back(AbortedTransaction { producer_id, first_offset, marker_offset: offset });
+            self.aborted.push(AbortedTransaction { producer_id, first_offset, marker_offset: offset });
         }
     }
 
@@ -185,9 +189,7 @@ impl Partition {
     pub(crate) fn apply_log_start(&mut self, log_start: Offset) -> ReleasedData {
         self.log_start = self.log_start.max(log_start);
         self.next_offset = self.next_offset.max(self.log_start);
-        while self.aborted.front().is_some_and(|aborted| aborted.marker_offset < self.log_start) {
-            self.aborted.pop_front();
-        }
+        self.aborted.remove_within(None, self.log_start.plus(-1));
         self.index.drop_below(self.log_start)
     }
 
@@ -205,10 +207,7 @@ impl Partition {
     fn forget_aborted(&mut self, PartsInstalled { from, to, .. }: &PartsInstalled) {
         let nothing_before = self.index.parts().first().is_none_or(|part| part.base_offset >= *from);
         let nothing_before = nothing_before && !self.has_adopted();
-        let in_range = |one: &AbortedTransaction| {
-            one.marker_offset <= *to && (nothing_before || one.first_offset >= *from)
-        };
-        self.aborted.retain(|one| !in_range(one));
+        self.aborted.remove_within((!nothing_before).then_some(*from), *to);
     }
 
     pub(crate) fn apply_expired(&mut self, producers: &[ProducerId]) {
@@ -223,6 +222,7 @@ impl Partition {
 
     /// Everything below `end` is durable. True if that is news.
     pub(crate) fn advance(&mut self, end: Offset) -> bool {
+        debug_assert!(end <= self.next_offset, "only appended records become durable");
         if end <= self.high_watermark {
             return false;
         }
@@ -253,42 +253,7 @@ impl Partition {
     }
 
     pub(crate) fn apply_aborted(&mut self, aborted: &[AbortedTransaction]) {
-        self.aborted.extend(aborted);
-    }
-
-    pub(crate) fn snapshot(&self, partition: TopicPartition, segment_bytes: u32, rows: &mut Vec<LogRecord>) {
-        let (log_start, next_offset) = (self.log_start, self.next_offset);
-        rows.push(LogRecord::Partitions(PartitionRecord::PartitionRestored(PartitionRestored {
-            partition,
-            log_start,
-            next_offset,
-        })));
-        for parts in self.parts().chunks(ROW) {
-            rows.push(LogRecord::Partitions(PartitionRecord::PartsRestored(PartsRestored {
-                partition,
-                parts: parts.to_vec(),
-            })));
-        }
-        if self.has_adopted() {
-            rows.push(BatchesAdopted { partition, end: self.index.adopted_end, segment_bytes }.into());
-        }
-        let mut tail = self.tail().peekable();
-        while tail.peek().is_some() {
-            rows.push(BatchesRestored { partition, batches: tail.by_ref().take(ROW).collect() }.into());
-        }
-        for state in self.producers.iter().cloned() {
-            rows.push(LogRecord::Partitions(PartitionRecord::ProducerRestored(ProducerRestored {
-                partition,
-                state,
-            })));
-        }
-        let aborted: Vec<_> = self.aborted.iter().copied().collect();
-        for chunk in aborted.chunks(ROW) {
-            rows.push(LogRecord::Partitions(PartitionRecord::AbortedRestored(AbortedRestored {
-                partition,
-                aborted: chunk.to_vec(),
-            })));
-        }
+        aborted.iter().for_each(|one| self.aborted.push(*one));
     }
 
     /// All that it holds, when it goes.

@@ -1,10 +1,12 @@
 //! The batches of a partition that are not in runs: one small entry for each, in chunks that know their largest
-//! timestamp and their bytes.
+//! timestamp and their bytes. A clone copies only the last chunk and shares the others.
 
 use super::batch_size::{MARKER_BYTES, size};
 use ottla_types::record::{BatchPlace, Marker, StoredBatch};
 use ottla_types::{LogPosition, Millis, ObjectAddress, Offset};
 use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
 
 /// Entries in a chunk, at most.
 const CHUNK: usize = 128;
@@ -30,18 +32,21 @@ struct Entry {
 const _: () = assert!(size_of::<Entry>() == 32);
 
 /// Some batches that follow each other.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Chunk {
     entries: Vec<Entry>,
+    markers: Vec<(Offset, Marker)>,
     latest: Millis,
     bytes: u64,
 }
 
 /// The batches in offset order.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Tail {
-    chunks: VecDeque<Chunk>,
-    markers: VecDeque<(Offset, Marker)>,
+    /// The chunks before the open one, if there are any. None of them is empty.
+    sealed: Option<Arc<VecDeque<Arc<Chunk>>>>,
+    /// The last chunk. It is never shared, so an append needs no atomic operation.
+    open: Chunk,
     entries: usize,
     bytes: u64,
 }
@@ -85,7 +90,12 @@ impl Entry {
 }
 
 impl Chunk {
-    fn push(&mut self, entry: Entry) {
+    fn push(&mut self, batch: &StoredBatch) {
+        debug_assert!(self.entries.len() < CHUNK);
+        if let BatchPlace::Marker(marker) = batch.place {
+            self.markers.push((batch.base_offset, marker));
+        }
+        let entry = Entry::new(batch);
         let latest = if self.entries.is_empty() { Millis::NONE } else { self.latest };
         self.latest = latest.max(entry.max_timestamp());
         self.bytes += entry.bytes();
@@ -97,122 +107,22 @@ impl Chunk {
         self.entries.partition_point(|entry| entry.last_offset() < offset)
     }
 
-    fn remove(&mut self, places: std::ops::Range<usize>) {
-        let mut rest = std::mem::take(self).entries;
-        rest.drain(places);
-        rest.into_iter().for_each(|entry| self.push(entry));
-    }
-}
-
-impl Tail {
-    /// Loads the last entry into the processor's cache.
-    pub(super) fn prefetch(&self) {
-        std::hint::black_box(self.chunks.back().and_then(|chunk| chunk.entries.last()).map(|last| last.size));
+    fn without(&self, places: Range<usize>) -> Chunk {
+        let mut rest = Chunk::default();
+        self.batches(0)
+            .take(places.start)
+            .chain(self.batches(places.end))
+            .for_each(|batch| rest.push(&batch));
+        debug_assert_eq!(rest.bytes + self.entries[places].iter().map(Entry::bytes).sum::<u64>(), self.bytes);
+        rest
     }
 
-    pub(super) fn push(&mut self, batch: &StoredBatch) {
-        if let BatchPlace::Marker(marker) = batch.place {
-            self.markers.push_back((batch.base_offset, marker));
-        }
-        self.entries += 1;
-        self.bytes += u64::from(size(batch));
-        let entry = Entry::new(batch);
-        match self.chunks.back_mut() {
-            Some(chunk) if chunk.entries.len() < CHUNK => chunk.push(entry),
-            _ => {
-                let mut chunk = Chunk::default();
-                chunk.push(entry);
-                self.chunks.push_back(chunk);
-            }
-        }
+    fn batches(&self, skip: usize) -> impl Iterator<Item = StoredBatch> {
+        self.entries[skip..].iter().map(|entry| self.batch(entry))
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.entries
-    }
-
-    pub(super) fn bytes(&self) -> u64 {
-        self.bytes
-    }
-
-    pub(super) fn iter(&self) -> impl Iterator<Item = StoredBatch> {
-        self.chunks.iter().flat_map(|chunk| &chunk.entries).map(|entry| self.batch(entry))
-    }
-
-    /// The batches from the one that holds `offset`, or else follows it, onwards.
-    pub(super) fn from(&self, offset: Offset) -> impl Iterator<Item = StoredBatch> {
-        let (chunk, entry) = self.find(offset);
-        let first = self.chunks.get(chunk).map_or(&[][..], |chunk| &chunk.entries[entry..]);
-        let later = self.chunks.range((chunk + 1).min(self.chunks.len())..);
-        let entries = first.iter().chain(later.flat_map(|chunk| &chunk.entries));
-        entries.map(|entry| self.batch(entry))
-    }
-
-    /// Bytes of the batches from `offset` on that end before `end`, counted up to `enough`.
-    pub(super) fn bytes_between(&self, offset: Offset, end: Offset, enough: u64) -> u64 {
-        let (first, entry) = self.find(offset);
-        let mut bytes = 0;
-        let mut skip = entry;
-        for chunk in self.chunks.range(first.min(self.chunks.len())..) {
-            let whole = skip == 0 && chunk.entries.last().is_some_and(|last| last.last_offset() < end);
-            if whole {
-                bytes += chunk.bytes;
-            } else {
-                let within = chunk.entries[skip..].iter().take_while(|entry| entry.last_offset() < end);
-                bytes += within.map(Entry::bytes).sum::<u64>();
-            }
-            if bytes >= enough || chunk.entries.last().is_none_or(|last| last.last_offset() >= end) {
-                break;
-            }
-            skip = 0;
-        }
-        bytes
-    }
-
-    /// The first batch from `from` on that may hold a record of this time or later. Timestamps have no order, so this
-    /// passes over chunks by their largest one.
-    pub(super) fn at_time(&self, time: Millis, from: Offset) -> Option<StoredBatch> {
-        let (first, skip) = self.find(from);
-        let is_late = |entry: &&Entry| entry.max_timestamp() >= time;
-        let head = self.chunks.get(first)?.entries[skip..].iter().find(is_late);
-        let mut later = self.chunks.range(first + 1..).filter(|chunk| chunk.latest >= time);
-        let found = head.or_else(|| later.find_map(|chunk| chunk.entries.iter().find(is_late)));
-        found.map(|entry| self.batch(entry))
-    }
-
-    /// The first batch with the largest timestamp of all, which is -1 if none has any.
-    pub(super) fn latest_time(&self) -> Option<StoredBatch> {
-        let latest = self.chunks.iter().map(|chunk| chunk.latest).max()?;
-        self.at_time(latest, Offset(0))
-    }
-
-    /// Takes out the batches that end at or after `from`, and before `end`.
-    pub(super) fn remove(&mut self, from: Offset, end: Offset) -> Vec<StoredBatch> {
-        let removed: Vec<_> = self.from(from).take_while(|batch| batch.last_offset < end).collect();
-        let ((mut number, mut skip), mut remaining) = (self.find(from), removed.len());
-        while let Some(chunk) = self.chunks.get_mut(number).filter(|_| remaining > 0) {
-            let count = remaining.min(chunk.entries.len() - skip);
-            if count == chunk.entries.len() {
-                self.chunks.remove(number);
-            } else {
-                chunk.remove(skip..skip + count);
-                number += 1;
-            }
-            (remaining, skip) = (remaining - count, 0);
-        }
-        self.entries -= removed.len();
-        self.bytes -= removed.iter().map(|batch| u64::from(size(batch))).sum::<u64>();
-        let markers_before = |offset| self.markers.partition_point(|(marker, _)| *marker < offset);
-        let markers = markers_before(from)..markers_before(end.max(from));
-        self.markers.drain(markers);
-        removed
-    }
-
-    /// Chunk and place in it of the batch that holds `offset`, or else follows it.
-    fn find(&self, offset: Offset) -> (usize, usize) {
-        let before = |chunk: &Chunk| chunk.entries.last().is_some_and(|last| last.last_offset() < offset);
-        let chunk = self.chunks.partition_point(before);
-        (chunk, self.chunks.get(chunk).map_or(0, |chunk| chunk.find(offset)))
+    fn at_time(&self, time: Millis, skip: usize) -> Option<StoredBatch> {
+        self.entries[skip..].iter().find(|entry| entry.max_timestamp() >= time).map(|entry| self.batch(entry))
     }
 
     fn batch(&self, entry: &Entry) -> StoredBatch {
@@ -232,6 +142,161 @@ impl Tail {
         }
         let found = self.markers.binary_search_by_key(&entry.base_offset, |(offset, _)| *offset).ok()?;
         self.markers.get(found).map(|(_, marker)| *marker)
+    }
+}
+
+impl Tail {
+    /// Loads the last entry into the processor's cache.
+    pub(super) fn prefetch(&self) {
+        std::hint::black_box(self.open.entries.last().map(|last| last.size));
+    }
+
+    pub(super) fn push(&mut self, batch: &StoredBatch) {
+        if self.open.entries.len() == CHUNK {
+            self.seal();
+        }
+        self.entries += 1;
+        self.bytes += u64::from(size(batch));
+        self.open.push(batch);
+    }
+
+    #[cold]
+    fn seal(&mut self) {
+        let full = Arc::new(std::mem::take(&mut self.open));
+        Arc::make_mut(self.sealed.get_or_insert_default()).push_back(full);
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.entries
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = StoredBatch> {
+        self.batches(0, 0)
+    }
+
+    pub(super) fn into_batches(self) -> impl Iterator<Item = StoredBatch> {
+        let sealed = self.sealed.map(Arc::unwrap_or_clone).unwrap_or_default();
+        sealed.into_iter().chain([Arc::new(self.open)]).flat_map(|chunk| chunk.batches(0).collect::<Vec<_>>())
+    }
+
+    /// The batches from the one that holds `offset`, or else follows it, onwards.
+    pub(super) fn from(&self, offset: Offset) -> impl Iterator<Item = StoredBatch> {
+        let (chunk, entry) = self.find(offset);
+        self.batches(chunk, entry)
+    }
+
+    /// Bytes of the batches from `offset` on that end before `end`, counted up to `enough`.
+    pub(super) fn bytes_between(&self, offset: Offset, end: Offset, enough: u64) -> u64 {
+        let (first, entry) = self.find(offset);
+        let mut bytes = 0;
+        let mut skip = entry;
+        for chunk in self.chunks(first) {
+            let whole = skip == 0 && chunk.entries.last().is_some_and(|last| last.last_offset() < end);
+            if whole {
+                bytes += chunk.bytes;
+            } else {
+                let within = chunk.entries[skip..].iter().take_while(|entry| entry.last_offset() < end);
+                bytes += within.map(Entry::bytes).sum::<u64>();
+            }
+            if bytes >= enough || chunk.entries.last().is_none_or(|last| last.last_offset() >= end) {
+                break;
+            }
+            skip = 0;
+        }
+        bytes
+    }
+
+    /// The first batch from `from` on that may hold a record of this time or later. Timestamps have no order, so this
+    /// passes over chunks by their largest one.
+    pub(super) fn at_time(&self, time: Millis, from: Offset) -> Option<StoredBatch> {
+        let (first, skip) = self.find(from);
+        let mut later = self.chunks(first + 1).filter(|chunk| chunk.latest >= time);
+        self.chunk(first).at_time(time, skip).or_else(|| later.find_map(|chunk| chunk.at_time(time, 0)))
+    }
+
+    /// The first batch with the largest timestamp of all, which is -1 if none has any.
+    pub(super) fn latest_time(&self) -> Option<StoredBatch> {
+        let latest = self.chunks(0).map(|chunk| chunk.latest).max()?;
+        self.at_time(latest, Offset(0))
+    }
+
+    /// Takes out the batches that end at or after `from`, and before `end`.
+    pub(super) fn remove(&mut self, from: Offset, end: Offset) -> Vec<StoredBatch> {
+        let removed: Vec<_> = self.from(from).take_while(|batch| batch.last_offset < end).collect();
+        if removed.is_empty() {
+            return removed;
+        }
+        let (first, mut skip) = self.find(from);
+        let mut remaining = removed.len();
+        let mut touched = first..first;
+        let mut rests = Vec::new();
+        while let Some(chunk) = self.sealed().get(touched.end).filter(|_| remaining > 0) {
+            let count = remaining.min(chunk.entries.len() - skip);
+            if count < chunk.entries.len() {
+                rests.push(chunk.without(skip..skip + count));
+            }
+            remaining -= count;
+            skip = 0;
+            touched.end += 1;
+        }
+        self.replace_sealed(touched, rests);
+        if remaining > 0 {
+            self.open = self.open.without(skip..skip + remaining);
+        }
+        self.entries -= removed.len();
+        self.bytes -= removed.iter().map(|batch| u64::from(size(batch))).sum::<u64>();
+        debug_assert_eq!(self.sealed.is_none(), self.entries == self.open.entries.len());
+        debug_assert!(self.entries > 0 || self.bytes == 0);
+        removed
+    }
+
+    fn replace_sealed(&mut self, numbers: Range<usize>, new: Vec<Chunk>) {
+        let Some(sealed) = self.sealed.as_mut().map(Arc::make_mut) else { return };
+        sealed.drain(numbers.clone());
+        for (number, chunk) in numbers.zip(new) {
+            sealed.insert(number, Arc::new(chunk));
+        }
+        if sealed.is_empty() {
+            self.sealed = None;
+        } else if sealed.capacity() > 4 * sealed.len() {
+            sealed.shrink_to(2 * sealed.len());
+        }
+    }
+
+    fn sealed(&self) -> &VecDeque<Arc<Chunk>> {
+        static EMPTY: VecDeque<Arc<Chunk>> = VecDeque::new();
+        self.sealed.as_deref().unwrap_or(&EMPTY)
+    }
+
+    /// The open chunk has the number after the last sealed one.
+    fn chunk(&self, number: usize) -> &Chunk {
+        debug_assert!(number <= self.sealed().len());
+        self.sealed().get(number).map_or(&self.open, Arc::as_ref)
+    }
+
+    /// The chunks that have entries, from number `first` on.
+    fn chunks(&self, first: usize) -> impl Iterator<Item = &Chunk> {
+        let end = self.sealed().len() + usize::from(!self.open.entries.is_empty());
+        (first..end).map(|number| self.chunk(number))
+    }
+
+    /// The batches from place `skip` of chunk `first` on.
+    fn batches(&self, first: usize, skip: usize) -> impl Iterator<Item = StoredBatch> {
+        self.chunk(first).batches(skip).chain(self.chunks(first + 1).flat_map(|chunk| chunk.batches(0)))
+    }
+
+    /// Chunk and place in it of the batch that holds `offset`, or else follows it.
+    fn find(&self, offset: Offset) -> (usize, usize) {
+        let before =
+            |chunk: &Arc<Chunk>| chunk.entries.last().is_some_and(|last| last.last_offset() < offset);
+        // Most readers are near the end.
+        let is_in_open = self.open.entries.first().is_some_and(|first| first.base_offset <= offset);
+        let number = if is_in_open { self.sealed().len() } else { self.sealed().partition_point(before) };
+        (number, self.chunk(number).find(offset))
     }
 }
 
@@ -291,7 +356,9 @@ mod tests {
         let mut tail = tail(&list);
         let end = list[999].last_offset.0 + 2;
         for (first, last) in [(0, 0), (0, 1), (0, 127), (5, 9), (100, 400), (0, 128), (400, 437)] {
+            let shared = tail.clone();
             let removed = tail.remove(list[first].base_offset, list[last].base_offset);
+            assert_eq!(shared.into_batches().collect::<Vec<_>>(), list);
             assert_eq!(removed, list.drain(first..last).collect::<Vec<_>>());
             assert_eq!(tail.iter().collect::<Vec<_>>(), list);
             let bytes: u64 = list.iter().map(|batch| u64::from(size(batch))).sum();
@@ -312,7 +379,7 @@ mod tests {
             assert_eq!(tail.latest_time().map(|batch| batch.max_timestamp), latest);
         }
         assert_eq!(tail.remove(Offset(0), Offset(end)).len(), list.len());
-        assert_eq!((tail.len(), tail.bytes(), tail.markers.len(), tail.chunks.len()), (0, 0, 0, 0));
+        assert_eq!((tail.len(), tail.bytes(), tail.open.markers.len(), tail.chunks(0).count()), (0, 0, 0, 0));
     }
 
     #[test]

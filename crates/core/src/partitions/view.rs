@@ -158,6 +158,7 @@ impl Partition {
             }
         }
         let ReadCollector { sources, bytes, most, .. } = taken;
+        debug_assert!(most <= max_bytes || (first_whole && sources.len() == 1));
         let aborted = match (isolation, sources.last()) {
             (Isolation::Committed, Some(last)) => self.aborted_between(from, last.last_offset()),
             _ => Vec::new(),
@@ -231,9 +232,7 @@ impl Partition {
 
     /// Aborted transactions with records or their marker between these offsets, inclusive, by marker offset.
     pub fn aborted_between(&self, from: Offset, last: Offset) -> Vec<AbortedTransaction> {
-        let first = self.aborted.partition_point(|aborted| aborted.marker_offset < from);
-        let touched = |aborted: &&AbortedTransaction| aborted.first_offset <= last;
-        self.aborted.range(first..).filter(touched).copied().collect()
+        self.aborted.overlapping(from, last)
     }
 }
 

@@ -16,12 +16,37 @@
 
 use super::Shard;
 use crate::effect::RecordPosition;
+use crate::partitions::PartitionImage;
 use crate::reach::Reach;
 use ottla_types::record::{
-    AclRecord, CatalogRecord, GroupRecord, LogRecord, OffsetRecord, PartitionRecord, RegistryRecord,
-    SnapshotReached, SnapshotUnit, TransactionRecord, UserRecord,
+    AclRecord, CatalogRecord, GroupRecord, LogRecord, OffsetRecord, RegistryRecord, SnapshotReached,
+    SnapshotUnit, TransactionRecord, UserRecord,
 };
 use ottla_types::{LogPosition, TopicId, TopicPartition};
+
+/// A piece of a snapshot. Later changes of the state do not affect it, so any thread can turn it into rows.
+#[derive(Debug)]
+pub struct SnapshotPiece {
+    /// The rows of the units before the first partition, or of all units if there is none.
+    before: Vec<LogRecord>,
+    partitions: Vec<PartitionImage>,
+    after: Vec<LogRecord>,
+    reached: SnapshotUnit,
+}
+
+impl SnapshotPiece {
+    /// Its last unit; [`SnapshotUnit::All`] if it completes the snapshot.
+    pub fn reached(&self) -> &SnapshotUnit {
+        &self.reached
+    }
+
+    /// Its rows, of which the last is a [`SnapshotReached`].
+    pub fn into_rows(self) -> impl Iterator<Item = LogRecord> {
+        let partitions = self.partitions.into_iter().flat_map(PartitionImage::into_rows);
+        let last = LogRecord::SnapshotReached(SnapshotReached { unit: self.reached });
+        self.before.into_iter().chain(partitions).chain(self.after).chain([last])
+    }
+}
 
 impl Shard {
     /// The next piece of a snapshot: the units that follow `after`, or all there are from the first one, until the rows
@@ -31,20 +56,34 @@ impl Shard {
         after: Option<&SnapshotUnit>,
         most: usize,
     ) -> (Vec<LogRecord>, SnapshotUnit) {
-        let mut rows = Vec::new();
+        let piece = self.capture_piece(after, most);
+        let reached = piece.reached.clone();
+        (piece.into_rows().collect(), reached)
+    }
+
+    /// As [`Shard::snapshot_piece`], in a time that does not depend on the number of parts, batches and aborted
+    /// transactions of a partition.
+    pub fn capture_piece(&self, after: Option<&SnapshotUnit>, most: usize) -> SnapshotPiece {
+        let reached = self.unit_after(after);
+        let mut piece =
+            SnapshotPiece { before: Vec::new(), partitions: Vec::new(), after: Vec::new(), reached };
         let mut things = 0;
-        let mut unit = self.unit_after(after);
-        while unit != SnapshotUnit::All {
-            let before = rows.len();
-            self.unit_rows(&unit, &mut rows);
-            things += rows.iter().skip(before).map(weight).sum::<usize>() + 1;
+        while piece.reached != SnapshotUnit::All {
+            things += self.capture_unit(&mut piece) + 1;
             if things >= most {
                 break;
             }
-            unit = self.unit_after(Some(&unit));
+            piece.reached = self.unit_after(Some(&piece.reached));
         }
-        rows.push(LogRecord::SnapshotReached(SnapshotReached { unit: unit.clone() }));
-        (rows, unit)
+        piece
+    }
+
+    /// A generous estimate of the size of a snapshot, in bytes.
+    pub fn snapshot_bytes(&self) -> u64 {
+        let memory = self.state_bytes();
+        // Most memory of a topic is that of its empty partitions, whose rows are short.
+        let others = memory.total() - memory.partitions - memory.topics / 4 * 3;
+        others as u64 + self.partitions.snapshot_bytes()
     }
 
     /// The durable state as records that rebuild it, given one after the other to [`Shard::restore`].
@@ -112,8 +151,11 @@ impl Shard {
         next.map_or_else(|| self.registry.unit_after_settings(None), SnapshotUnit::Offsets)
     }
 
-    fn unit_rows(&self, unit: &SnapshotUnit, rows: &mut Vec<LogRecord>) {
-        match unit {
+    /// Adds the unit that the piece has reached, and returns how many items it holds.
+    fn capture_unit(&self, piece: &mut SnapshotPiece) -> usize {
+        let rows = if piece.partitions.is_empty() { &mut piece.before } else { &mut piece.after };
+        let first = rows.len();
+        match &piece.reached {
             SnapshotUnit::Broker => {
                 self.catalog.snapshot_broker(rows);
                 self.transactions.snapshot_ids(rows);
@@ -126,7 +168,13 @@ impl Shard {
                 self.registry.snapshot_contexts(rows);
             }
             SnapshotUnit::Topic(id) => self.catalog.snapshot_topic(*id, rows),
-            SnapshotUnit::Partition(at) => self.partitions.snapshot_of(*at, rows),
+            SnapshotUnit::Partition(at) => {
+                debug_assert!(piece.after.is_empty(), "the partitions follow each other");
+                let image = self.partitions.image_of(*at);
+                let items = image.as_ref().map_or(0, PartitionImage::weight);
+                piece.partitions.extend(image);
+                return items;
+            }
             SnapshotUnit::TransactionalId(id) => self.transactions.snapshot_of(id, rows),
             SnapshotUnit::Group(id) => self.groups.snapshot_of(id, rows),
             SnapshotUnit::Offsets(id) => self.offsets.snapshot_of(id, rows),
@@ -137,6 +185,7 @@ impl Shard {
             }
             SnapshotUnit::All => {}
         }
+        rows[first..].iter().map(weight).sum()
     }
 }
 
@@ -156,7 +205,8 @@ fn weight(row: &LogRecord) -> usize {
         LogRecord::Registry(_) => 0,
         LogRecord::Acls(AclRecord::AclsChanged(row)) => row.added.len(),
         LogRecord::Users(UserRecord::ScramChanged(row)) => row.stored.len(),
-        LogRecord::Partitions(row) => partition_weight(row),
+        // These come from images, which know their weight.
+        LogRecord::Partitions(_) => 0,
         LogRecord::Transactions(row) => match row {
             TransactionRecord::TransactionUpdated(row) => row.partitions.len(),
             TransactionRecord::ProducerIdsReserved(_)
@@ -179,22 +229,5 @@ fn weight(row: &LogRecord) -> usize {
             | OffsetRecord::OffsetsStaged(_)
             | OffsetRecord::OffsetsDeleted(_) => 0,
         },
-    }
-}
-
-fn partition_weight(row: &PartitionRecord) -> usize {
-    match row {
-        PartitionRecord::BatchesRestored(row) => row.batches.len(),
-        PartitionRecord::AbortedRestored(row) => row.aborted.len(),
-        PartitionRecord::PartsRestored(row) => row.parts.len(),
-        PartitionRecord::ProducerRestored(row) => row.state.batches.len(),
-        PartitionRecord::PartitionRestored(_)
-        | PartitionRecord::BatchAppended(_)
-        | PartitionRecord::BatchReferenced(_)
-        | PartitionRecord::BatchesAdopted(_)
-        | PartitionRecord::MarkerAppended(_)
-        | PartitionRecord::LogStartMoved(_)
-        | PartitionRecord::ProducersExpired(_)
-        | PartitionRecord::PartsInstalled(_) => 0,
     }
 }

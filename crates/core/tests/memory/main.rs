@@ -2,6 +2,7 @@
 #![cfg(test)]
 
 mod allocated;
+mod index;
 mod state;
 
 use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicError, TopicRef};
