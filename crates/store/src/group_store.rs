@@ -19,6 +19,7 @@ use crate::buffer::Buffer;
 use crate::error::LogFailure;
 use crate::medium::FreeingPermit;
 use crate::medium::ReadMode;
+use crate::snapshot_reserve::SnapshotReserve;
 use std::io;
 use std::sync::Arc;
 
@@ -161,6 +162,10 @@ pub(crate) trait GroupStore: Send + Sync {
     }
     /// Reserves no space for groups unless `bytes` stay free for the next snapshot.
     fn keep_free(&self, bytes: u64);
+    /// The space for snapshots on its medium, if other programs can fill that.
+    fn snapshot_reserve(&self) -> Option<&Arc<SnapshotReserve>> {
+        None
+    }
     /// Bytes that can still be stored, as far as known.
     fn free_space(&self) -> io::Result<u64>;
     /// The capacity in bytes, if it is known.

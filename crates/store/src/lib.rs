@@ -44,6 +44,7 @@ mod restore;
 mod runs;
 mod segments;
 mod snapshot;
+mod snapshot_reserve;
 pub mod stalls;
 mod stats;
 pub mod testing;

@@ -1,6 +1,7 @@
 //! The public API of the log: append, kick, space, free, close. [`crate::log_core`] and the group store do the work.
 
 mod erasure;
+mod full_disk;
 mod history;
 
 use crate::error::{AppendError, LogFailure};
@@ -97,6 +98,7 @@ impl Log {
         }
         let core = Arc::clone(&self.core);
         let (slot, mut state) = self.slot(&core, len + 4)?;
+        self.check_headroom(record, state.end().max(slot.position), len)?;
         let open = state.open_at(slot, &core.pool);
         let position = LogPosition(open.end());
         let batch = match record {

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 pub(crate) const IDENTITY: &str = "identity";
 /// An empty file that marks a folder whose snapshots and runs are in a bucket.
 pub(crate) const ARCHIVED: &str = "archived";
+/// A file that holds space for snapshots.
+pub(crate) const RESERVE: &str = "reserve";
 
 pub(crate) fn segment_name(number: u64) -> String {
     format!("segment-{number:012}")

@@ -33,6 +33,7 @@ use crate::group_store::{
 use crate::medium::{FreeingPermit, MediumFile, ReadMode};
 use crate::names::segment_name;
 use crate::options::{Durability, Options};
+use crate::snapshot_reserve::SnapshotReserve;
 use crate::stalls::StallTimer;
 use crate::stats::LogStats;
 use ottla_layout::{GROUP_CAP, Geometry, align_up};
@@ -58,6 +59,7 @@ pub(crate) struct SegmentStore {
     /// Only the caller of [`GroupStore::maintain`] locks it.
     reserver: Mutex<Reserver>,
     remnants: Mutex<Remnants>,
+    snapshot_reserve: Arc<SnapshotReserve>,
 }
 
 /// How far the log was written.
@@ -80,6 +82,7 @@ impl SegmentStore {
     ) -> SegmentStore {
         let prepared = files.identity.geometry.replay_segment(room.end);
         SegmentStore {
+            snapshot_reserve: Arc::new(SnapshotReserve::new(Arc::clone(&files.medium))),
             files,
             durability: options.durability,
             epoch,
@@ -322,6 +325,10 @@ impl GroupStore for SegmentStore {
         self.files.keep_free(bytes);
     }
 
+    fn snapshot_reserve(&self) -> Option<&Arc<SnapshotReserve>> {
+        (!self.is_memory()).then_some(&self.snapshot_reserve)
+    }
+
     fn free_space(&self) -> io::Result<u64> {
         self.files.medium.free_space()
     }
@@ -342,6 +349,8 @@ impl GroupStore for SegmentStore {
     }
 
     fn maintain(&self, log: &dyn LogProgress) -> Result<MaintenanceStep, LogFailure> {
+        // First, so that a new segment does not take its space.
+        self.snapshot_reserve.adjust();
         let mut reserver = self.reserver.lock();
         match reserver.step(self, log)? {
             MaintenanceStep::Done => Ok(MaintenanceStep::Done),

@@ -14,6 +14,7 @@ use crate::blob::{BlobWriter, Existing};
 use crate::error::SnapshotFailure;
 use crate::log_core::LogCore;
 use crate::names::{erasure_mark_name, manifest_name, snapshot_name};
+use crate::snapshot_reserve::{ReserveLoan, SnapshotReserve};
 use ottla_layout::history::Checkpoint;
 use ottla_layout::record::encode;
 use ottla_layout::snapshot::{ChunkWriter, SNAPSHOT_FORMAT, SnapshotHeader};
@@ -67,9 +68,22 @@ impl Snapshotter {
             last: position,
             size: 0,
             entry: Vec::new(),
+            _loan: None,
         };
         writer.write(&header.encode())?;
         Ok(writer)
+    }
+
+    /// As [`Snapshotter::begin`], for a snapshot that frees segments. On a full disk it gets the space of
+    /// [`crate::Log::reserve_for_snapshots`].
+    pub fn begin_with_reserve(&self, position: LogPosition) -> Result<SnapshotWriter, SnapshotFailure> {
+        let loan = self.core.snapshot_reserve().and_then(SnapshotReserve::lend);
+        if loan.is_some() {
+            // The thread watches the reserve until it is whole again.
+            self.core.request_maintenance();
+        }
+        let writer = self.begin(position)?;
+        Ok(SnapshotWriter { _loan: loan, ..writer })
     }
 
     /// Writes the snapshot of the state at `position` in one piece.
@@ -185,6 +199,8 @@ pub struct SnapshotWriter {
     last: u64,
     size: u64,
     entry: Vec<u8>,
+    /// Dropped after `blob`, so that the reserve gets the space of an unfinished snapshot back.
+    _loan: Option<ReserveLoan>,
 }
 
 impl std::fmt::Debug for SnapshotWriter {

@@ -5,13 +5,15 @@ use crate::error::LogFailure;
 use crate::free::FreeTarget;
 use crate::group_store::{MaintenanceStep, Reservation};
 use crate::names::run_name;
+use crate::snapshot_reserve::SnapshotReserve;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// How long to wait before asking again for space, or for permission to free.
 const RETRY: Duration = Duration::from_millis(200);
-/// How often an idle log checks whether the disk still has room for its spare segments.
+/// How often an idle log checks whether the disk still has room for its spare segments, or again for its reserve.
 const SPACE_CHECK: Duration = Duration::from_secs(1);
 
 /// The outcome of a step of background work.
@@ -49,13 +51,28 @@ impl LogCore {
             return !state.stop;
         }
         while last == Maintenance::Idle && !state.stop && !self.maintenance_is_due(&state) {
-            if self.store.holds_extra_space() {
+            if self.store.holds_extra_space()
+                || self.snapshot_reserve().is_some_and(|reserve| reserve.needs_adjusting())
+            {
                 let (state, _) = self.maintenance.wait_timeout(state, SPACE_CHECK);
                 return !state.stop;
             }
             state = self.maintenance.wait(state);
         }
         !state.stop
+    }
+
+    /// None unless snapshots are written to a disk.
+    pub(crate) fn snapshot_reserve(&self) -> Option<&Arc<SnapshotReserve>> {
+        self.store.snapshot_reserve().filter(|_| self.remote.is_none())
+    }
+
+    /// Wakes the thread for background work.
+    pub(crate) fn request_maintenance(&self) {
+        // With the lock, the thread cannot be between its check and its wait.
+        let _state = self.lock();
+        self.maintenance_due.store(0, Ordering::Release);
+        self.maintenance.notify_one();
     }
 
     fn maintenance_is_due(&self, state: &State) -> bool {

@@ -152,7 +152,9 @@ impl SegmentFiles {
     /// The bytes that count as allocated of the segment in which a log continues after a start.
     pub(crate) fn resume(&self, number: u64, used: u64) -> u64 {
         let allocate = |bytes: &u64| self.segment(number).and_then(|file| file.allocate(*bytes)).is_ok();
-        let sizes = self.is_disk().then(|| [self.allocation_for(used), self.doubled(used)]);
+        // On a full disk, the segment may have failed to double.
+        let least = self.doubled((used + BLOCK) / 2);
+        let sizes = self.is_disk().then(|| [self.allocation_for(used), self.doubled(used), least]);
         // Some file systems refuse when they are full, also if the file has its space already. The broker must start
         // then, so that records can be deleted.
         sizes.into_iter().flatten().find(allocate).unwrap_or_else(|| match self.is_disk() {
@@ -354,6 +356,16 @@ mod tests {
             let refusal = files.prepare(1, 1, 64 << 10).err().map(|error| error.kind());
             assert_eq!(refusal, copies_on_write.then_some(io::ErrorKind::StorageFull));
         }
+    }
+
+    #[test]
+    fn a_segment_that_could_not_grow_resumes_with_the_space_that_it_has() {
+        let medium = crate::testing::FaultMedium::new(1);
+        let identity = Identity { log_id: 1, shard: 0, geometry: Geometry::new(128 << 20).unwrap() };
+        let files = SegmentFiles::new(Arc::new(medium.clone()), identity, &Listing::default());
+        files.prepare(0, 1, FIRST_ALLOCATION).unwrap();
+        medium.set_spare(0);
+        assert_eq!(files.resume(0, FIRST_ALLOCATION / 4 * 3), FIRST_ALLOCATION);
     }
 
     #[test]
