@@ -11,22 +11,40 @@
 //!   an empty group makes new.
 //!
 //! This ends: only a record that deletes something starts it, and each such snapshot frees the segments that caused it.
+//! Large snapshots are written less often: see [`schedule`].
+
+mod schedule;
 
 use super::mailbox::Mailbox;
 use super::snapshots::{HistoryTime, SnapshotInProgress, Snapshots};
+use super::space::{DiskPressure, Space};
 use crate::Metrics;
 use ottla_core::Shard;
 use ottla_store::{Log, RecoveryReport, Snapshotter};
 use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, Millis};
+use schedule::{Progress, is_large};
 use std::ops::Range;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// Bytes that a batch takes in a snapshot.
-const BYTES_PER_ROW: u64 = 45;
-/// How long large snapshots may keep dead segments from being freed.
-const MAX_FREEING_DELAY: Millis = Millis(10_000);
+/// How often dead segments are looked at while they wait for a snapshot.
+const LOOK_INTERVAL: Millis = Millis(1000);
+/// How long after a failed snapshot for dead segments the next one may begin.
+const RETRY_DELAY: Millis = Millis(5000);
+/// Bytes of log after which the size of the reserve is computed again.
+const RESERVE_INTERVAL: u64 = 16 << 10;
+
+/// Why a snapshot is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Purpose {
+    /// To shorten the replay, for the history, or on request.
+    Routine,
+    /// To free dead segments.
+    Freeing,
+    /// To release the segments that the snapshot before the last one pins.
+    Unpinning,
+}
 
 /// Decides when to write a snapshot, and frees segments that hold nothing live.
 pub(super) struct Housekeeping {
@@ -40,8 +58,16 @@ pub(super) struct Housekeeping {
     since: Option<Millis>,
     /// Something was deleted since the segments were last looked at.
     deleted: bool,
-    /// The purpose of the snapshot that is being written is to release the segments that the one before it pins.
-    second: bool,
+    /// The segments are not looked at before this time.
+    next_look: Option<Millis>,
+    /// An erasure waits for dead segments to be freed.
+    is_erasing: bool,
+    /// When the last batch was appended; none until the end of that turn.
+    last_batch: Option<Millis>,
+    /// Of the snapshot that is being written.
+    purpose: Purpose,
+    /// When the log is durable up to here, the size of the reserve is computed again.
+    reserve_due: LogPosition,
     /// The position of the last snapshot: replay begins there.
     position: LogPosition,
     /// Callers that wait for the snapshot that is being written.
@@ -71,7 +97,11 @@ impl Housekeeping {
             since: None,
             // An earlier run may have ended before it could free what was dead.
             deleted: true,
-            second: false,
+            next_look: None,
+            is_erasing: false,
+            last_batch: None,
+            purpose: Purpose::Routine,
+            reserve_due: LogPosition(0),
             position: recovered.snapshot.unwrap_or(LogPosition(0)),
             waiting: Vec::new(),
             pinned: Vec::new(),
@@ -82,8 +112,14 @@ impl Housekeeping {
         }
     }
 
-    /// Takes note of a record: whether it deletes batches.
+    /// Takes note of a record: whether it appends or deletes batches.
     pub(super) fn applied(&mut self, record: &LogRecord) {
+        if let LogRecord::Partitions(
+            PartitionRecord::BatchAppended(_) | PartitionRecord::BatchReferenced(_),
+        ) = record
+        {
+            self.last_batch = None;
+        }
         self.deleted |= matches!(
             record,
             LogRecord::Catalog(CatalogRecord::TopicDeleted(_))
@@ -92,8 +128,9 @@ impl Housekeeping {
         );
     }
 
-    /// Makes the next turn begin a snapshot if a segment is dead.
+    /// Frees the dead segments soon, however large the snapshots are that this takes.
     pub(super) fn look_for_dead_segments(&mut self) {
+        self.is_erasing = true;
         self.deleted = true;
     }
 
@@ -117,27 +154,61 @@ impl Housekeeping {
         self.pinned = reads;
     }
 
+    /// Keeps the reserve large enough for the two snapshots that freeing takes, and for a third one that replaces the
+    /// older of them. The last snapshot already holds a part of that space.
+    pub(super) fn size_reserve(&mut self, shard: &Shard, log: &Log) {
+        if log.durable() >= self.reserve_due {
+            self.reserve_due = LogPosition(log.durable().0 + RESERVE_INTERVAL);
+            log.reserve_for_snapshots(3 * shard.snapshot_bytes().max(self.size) - self.size);
+        }
+    }
+
+    /// When [`Housekeeping::consider`] should be called even if nothing else happens.
+    pub(super) fn deadline(&self) -> Option<Millis> {
+        self.next_look.filter(|_| self.deleted && !self.is_taking())
+    }
+
     /// Begins a snapshot if one is due.
-    pub(super) fn consider(&mut self, now: Millis, shard: &Shard, log: &Log) {
-        let since = *self.since.get_or_insert(now);
+    pub(super) fn consider(&mut self, now: Millis, shard: &Shard, log: &Log, space: &mut Space) {
+        let since_snapshot = now.since(*self.since.get_or_insert(now));
+        let since_batch = now.since(*self.last_batch.get_or_insert(now));
         if self.is_taking() {
             return;
         }
-        let grown = log.end().0.saturating_sub(self.position.0);
-        let late = now.since(since) >= self.when.after && grown > self.size;
-        // Adopted batches make a snapshot large. Snapshots then take at most a tenth of what is written, and freeing
-        // segments takes two of them.
-        let for_adopted = shard.partitions().adopted().batches * 10 * BYTES_PER_ROW;
-        let may_free = grown >= 2 * for_adopted || now.since(since) >= MAX_FREEING_DELAY;
-        let deleted = may_free && std::mem::take(&mut self.deleted);
-        if grown >= self.when.every.max(for_adopted)
-            || late
-            || self.wants_checkpoint
-            || (deleted && !self.dead_segments(shard, log, log.end()).is_empty())
-        {
+        let progress = Progress {
+            size: self.size,
+            grown: log.end().0.saturating_sub(self.position.0),
+            since_snapshot,
+            since_batch,
+            adopted_batches: shard.partitions().adopted().batches,
+        };
+        let is_due = self.wants_checkpoint || progress.is_due(self.when);
+        self.next_look.take_if(|next| *next <= now || is_due);
+        if self.deleted && self.next_look.is_none() {
+            let is_scarce = space.pressure(now) != DiskPressure::Plenty;
+            if self.look_at_segments(progress, is_scarce, shard, log) {
+                self.purpose = Purpose::Freeing;
+            }
+            self.next_look = (self.deleted || is_large(self.size)).then(|| now.after(LOOK_INTERVAL));
+        }
+        if is_due || self.purpose == Purpose::Freeing {
             self.since = Some(now);
             self.begin_snapshot(shard, log, None);
         }
+    }
+
+    /// Whether a snapshot should free dead segments. If they have to wait for one, `deleted` stays set.
+    fn look_at_segments(&mut self, progress: Progress, is_scarce: bool, shard: &Shard, log: &Log) -> bool {
+        let dead = self.dead_segments(shard, log, log.end());
+        // Segments before both kept snapshots need no further one.
+        let remaining = dead.len() - if is_large(self.size) { free(log, &dead) } else { 0 };
+        // On a large disk, dead segments may grow by much more than is left when space counts as scarce.
+        let exceeds_free_space =
+            || log.reader().free_space().is_ok_and(|bytes| bytes < remaining as u64 * log.segment_size());
+        let begins = remaining > 0 && progress.may_free(self.is_erasing || is_scarce || exceeds_free_space());
+        self.deleted = remaining > 0 && !begins;
+        self.is_erasing &= self.deleted;
+        begins
     }
 
     /// Takes the first piece of a snapshot, unless one is being written. Its writer asks for the next ones.
@@ -157,6 +228,7 @@ impl Housekeeping {
             Arc::clone(&self.metrics),
         ) {
             Ok(taking) if is_checkpoint => self.taking = Some(taking.into_checkpoint(shard, self.position)),
+            Ok(taking) if self.purpose != Purpose::Routine => self.taking = Some(taking.with_reserve()),
             Ok(taking) => self.taking = Some(taking),
             Err(error) => {
                 return self.snapshot_written(Err(format!("cannot start a thread: {error}")), shard, log);
@@ -195,16 +267,23 @@ impl Housekeeping {
 
     pub(super) fn snapshot_written(&mut self, result: Result<u64, String>, shard: &Shard, log: &Log) {
         self.taking = None;
+        let purpose = std::mem::replace(&mut self.purpose, Purpose::Routine);
         match result {
             Ok(size) => {
                 self.size = size;
+                self.reserve_due = LogPosition(0);
                 // A caller that gave up waiting needs no answer.
                 self.waiting.drain(..).for_each(|waiter| waiter.send(()).unwrap_or(()));
-                self.free_dead_segments(shard, log);
+                self.free_dead_segments(purpose, shard, log);
             }
             Err(error) => {
                 self.waiting.clear();
-                self.second = false;
+                // What can be freed without it may make room for the next attempt.
+                free(log, &self.dead_segments(shard, log, self.position));
+                self.deleted = true;
+                if purpose != Purpose::Routine {
+                    self.next_look = self.since.map(|since| since.after(RETRY_DELAY));
+                }
                 tracing::warn!(%error, "no snapshot was written; the next start replays more");
             }
         }
@@ -212,21 +291,16 @@ impl Housekeeping {
 
     /// Frees dead segments. The log keeps those that its snapshots are replayed from; for dead ones among them,
     /// schedules a snapshot that releases them.
-    fn free_dead_segments(&mut self, shard: &Shard, log: &Log) {
+    fn free_dead_segments(&mut self, purpose: Purpose, shard: &Shard, log: &Log) {
         let dead = self.dead_segments(shard, log, self.position);
-        let freed = log.free_segments(&dead);
-        if !freed.is_empty() {
-            tracing::info!(segments = freed.len(), "freed log segments that held nothing readable");
-        }
-        let pinned = freed.len() < dead.len();
-        if std::mem::replace(&mut self.second, false) || !pinned {
+        if free(log, &dead) == dead.len() || purpose == Purpose::Unpinning {
             return;
         }
-        if !log.has_reserved(0) {
-            // An empty group would have to wait for the disk.
+        // The schedule decides on a second large snapshot. Without space, an empty group would wait for the disk.
+        if (purpose == Purpose::Routine && is_large(self.size)) || !log.has_reserved(0) {
             self.deleted = true;
         } else if log.end() > self.position || log.mark() {
-            self.second = true;
+            self.purpose = Purpose::Unpinning;
             self.begin_snapshot(shard, log, None);
         }
     }
@@ -244,4 +318,13 @@ impl Housekeeping {
         };
         log.segments().into_iter().filter(is_dead).collect()
     }
+}
+
+/// Frees those of the dead segments that no kept snapshot needs, and returns how many they are.
+fn free(log: &Log, dead: &[u64]) -> usize {
+    let segments = log.free_segments(dead).len();
+    if segments > 0 {
+        tracing::info!(segments, "freed log segments that held nothing readable");
+    }
+    segments
 }

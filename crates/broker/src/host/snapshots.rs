@@ -12,9 +12,9 @@ use super::Message;
 use super::mailbox::Mailbox;
 use crate::Metrics;
 use crate::observe::serial_time::count_cpu;
-use ottla_core::Shard;
+use ottla_core::{Shard, SnapshotPiece};
 use ottla_store::{Checkpoint, SnapshotFailure, SnapshotWriter, Snapshotter};
-use ottla_types::record::{LogRecord, SnapshotUnit};
+use ottla_types::record::SnapshotUnit;
 use ottla_types::{LogPosition, Millis};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -48,7 +48,8 @@ pub(super) struct HistoryTime {
 /// Rows of the state as it was when the log ended at `position`.
 struct Piece {
     position: LogPosition,
-    rows: Vec<LogRecord>,
+    content: SnapshotPiece,
+    may_use_reserve: bool,
     /// The last piece: with it the snapshot is whole.
     last: bool,
     /// With the last piece of a snapshot that is kept for the history.
@@ -79,9 +80,10 @@ impl SnapshotJob {
     fn try_write(&mut self, piece: Piece) -> Result<(), SnapshotFailure> {
         let mut writer = match self.writer.take() {
             Some(writer) => writer,
+            None if piece.may_use_reserve => self.snapshotter.begin_with_reserve(piece.position)?,
             None => self.snapshotter.begin(piece.position)?,
         };
-        writer.piece(piece.position, &mut piece.rows.into_iter())?;
+        writer.piece(piece.position, &mut piece.content.into_rows())?;
         self.writer = Some(writer);
         self.checkpoint = piece.checkpoint;
         Ok(())
@@ -109,7 +111,7 @@ enum Desk {
     /// To a thread of their own.
     Thread(Sender<Piece>),
     /// They wait for [`SnapshotInProgress::work`].
-    Caller(Box<SnapshotJob>, Option<Piece>),
+    Caller(Box<SnapshotJob>, Option<Box<Piece>>),
 }
 
 /// A snapshot that is being taken.
@@ -117,6 +119,7 @@ pub(super) struct SnapshotInProgress {
     desk: Desk,
     most: usize,
     reached: Option<SnapshotUnit>,
+    may_use_reserve: bool,
     checkpoint: Option<Checkpoint>,
 }
 
@@ -135,7 +138,7 @@ impl SnapshotInProgress {
         let job = SnapshotJob { snapshotter, writer: None, ending: false, checkpoint: None, commands };
         let desk =
             if threads { Desk::Thread(spawn(job, metrics)?) } else { Desk::Caller(Box::new(job), None) };
-        Ok(SnapshotInProgress { desk, most, reached: None, checkpoint: None })
+        Ok(SnapshotInProgress { desk, most, reached: None, may_use_reserve: false, checkpoint: None })
     }
 
     /// Keeps the snapshot for the history. Call this before the first piece, which is taken at `position`.
@@ -145,13 +148,19 @@ impl SnapshotInProgress {
         SnapshotInProgress { checkpoint: Some(checkpoint), ..self }
     }
 
+    /// Lets the snapshot use the reserve of a full disk. Call this before the first piece.
+    pub(super) fn with_reserve(self) -> SnapshotInProgress {
+        SnapshotInProgress { may_use_reserve: true, ..self }
+    }
+
     pub(super) fn is_checkpoint(&self) -> bool {
         self.checkpoint.is_some()
     }
 
     /// Takes the next piece of the state as it is now, when the log ends at `position`.
     pub(super) fn take(&mut self, shard: &Shard, position: LogPosition, time: HistoryTime) {
-        let (rows, reached) = shard.snapshot_piece(self.reached.as_ref(), self.most);
+        let content = shard.capture_piece(self.reached.as_ref(), self.most);
+        let reached = content.reached().clone();
         let last = reached == SnapshotUnit::All;
         let checkpoint = self.checkpoint.as_ref().filter(|_| last).map(|begun| Checkpoint {
             whole: position.0,
@@ -159,12 +168,12 @@ impl SnapshotInProgress {
             elapsed: time.elapsed,
             ..begun.clone()
         });
-        let piece = Piece { position, rows, last, checkpoint };
+        let piece = Piece { position, content, may_use_reserve: self.may_use_reserve, last, checkpoint };
         self.reached = Some(reached);
         match &mut self.desk {
             // A thread that is gone has reported how the snapshot ended.
             Desk::Thread(pieces) => pieces.send(piece).unwrap_or(()),
-            Desk::Caller(_, waiting) => *waiting = Some(piece),
+            Desk::Caller(_, waiting) => *waiting = Some(Box::new(piece)),
         }
     }
 
@@ -180,7 +189,7 @@ impl SnapshotInProgress {
     pub(super) fn work(&mut self) {
         if let Desk::Caller(job, waiting) = &mut self.desk {
             match waiting.take() {
-                Some(piece) => job.write(piece),
+                Some(piece) => job.write(*piece),
                 None if job.ending => job.end(),
                 None => {}
             }

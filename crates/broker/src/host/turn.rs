@@ -61,7 +61,10 @@ impl Machine {
             self.rewrite(now);
         }
         let _timer = StallTimer::start("state machine: beginning a snapshot");
-        self.housekeeping.consider(now, &self.shard, &self.log);
+        if !self.is_offline {
+            self.housekeeping.size_reserve(&self.shard, &self.log);
+        }
+        self.housekeeping.consider(now, &self.shard, &self.log, &mut self.space);
         if !self.failed {
             self.shard.lend(now, self.catalog_end <= self.durable);
         }
@@ -110,6 +113,7 @@ impl Machine {
             Some(self.rewriter.planner.deadline()),
             self.erasure.deadline(),
             self.history.deadline(),
+            self.housekeeping.deadline(),
         ];
         deadlines.into_iter().flatten().min().filter(|_| !self.is_offline)
     }

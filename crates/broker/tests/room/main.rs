@@ -3,4 +3,6 @@
 
 mod freeing;
 mod full;
+mod reserve;
+mod spacing;
 mod world;

@@ -1,5 +1,6 @@
 //! A host on a small disk, and the commands that the tests submit to it.
 
+use bytes::Bytes;
 use ottla_broker::host::{self, Host, HostError, HostOptions, NoRoom, RunningHost, Snapshots};
 use ottla_core::Shard;
 use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicRef};
@@ -16,6 +17,8 @@ use ottla_types::record::BatchPlace;
 use ottla_types::{
     BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, TimestampType, TopicId, TopicPartition,
 };
+use ottla_wire::batch::{BatchBuilder, NewRecord};
+use ottla_wire::codec::Compression;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -30,11 +33,24 @@ pub(crate) const BATCH: usize = 28_000;
 
 pub(crate) type Owner = (ProducerId, ProducerEpoch);
 
+/// The settings of a host.
+#[derive(Clone, Copy)]
+pub(crate) struct Setup {
+    pub(crate) segment_size: u64,
+    pub(crate) snapshot_bytes: u64,
+    pub(crate) configs: &'static [(&'static str, &'static str)],
+}
+
+impl Setup {
+    pub(crate) const DEFAULT: Setup = Setup { segment_size: SEGMENT, snapshot_bytes: u64::MAX, configs: &[] };
+}
+
 pub(crate) struct World {
     pub(crate) medium: FaultMedium,
     pub(crate) host: Host,
     pub(crate) failure: watch::Receiver<Option<String>>,
     reader: LogReader,
+    setup: Setup,
     thread: JoinHandle<()>,
 }
 
@@ -45,23 +61,28 @@ pub(crate) fn at(topic: u8) -> TopicPartition {
 
 impl World {
     pub(crate) fn start(medium: FaultMedium) -> World {
-        let configs = BTreeMap::from([("log.retention.check.interval.ms".to_owned(), "20".to_owned())]);
+        World::start_with(medium, Setup::DEFAULT)
+    }
+
+    pub(crate) fn start_with(medium: FaultMedium, setup: Setup) -> World {
+        let mut configs = BTreeMap::from([("log.retention.check.interval.ms".to_owned(), "20".to_owned())]);
+        configs.extend(setup.configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())));
         let options = HostOptions {
             settings: Settings::from_configs(&configs).unwrap(),
-            log: Options { segment_size: SEGMENT, recent: 0, zero_fill: false, ..Options::disk() },
+            log: Options { segment_size: setup.segment_size, recent: 0, zero_fill: false, ..Options::disk() },
             cluster_id: "ottla-test-cluster-id0".to_owned(),
-            snapshots: Snapshots::every(u64::MAX),
+            snapshots: Snapshots::every(setup.snapshot_bytes),
         };
         let started = host::start(Arc::new(medium.clone()), options).unwrap();
         let RunningHost { host, reader, failure, thread, .. } = started;
-        World { medium, host, failure, reader, thread }
+        World { medium, host, failure, reader, setup, thread }
     }
 
     /// Stops the process in order and starts the next one.
     pub(crate) fn restart(self) -> World {
         self.host.stop();
         self.thread.join().unwrap();
-        World::start(self.medium.restart())
+        World::start_with(self.medium.restart(), self.setup)
     }
 
     /// A power loss, and the next process.
@@ -69,7 +90,7 @@ impl World {
         let medium = self.medium.crash();
         self.host.stop();
         self.thread.join().unwrap();
-        World::start(medium)
+        World::start_with(medium, self.setup)
     }
 
     pub(crate) async fn create(&self, topic: u8, configs: &[(&str, &str)]) {
@@ -199,7 +220,7 @@ impl World {
                 read => read.unwrap(),
             };
             assert_eq!(bytes[..8], batch.base_offset.0.to_be_bytes());
-            assert!(bytes[16..].iter().all(|byte| *byte == topic));
+            assert!(bytes[16..] == payload(topic)[16..]);
         }
         Some(plan.batches().last().map_or(plan.log_start.0, |batch| batch.last_offset.0 + 1))
     }
@@ -212,6 +233,19 @@ impl World {
     pub(crate) fn names(&self, kind: &str) -> Vec<String> {
         self.medium.files().into_iter().map(|(name, _)| name).filter(|name| name.starts_with(kind)).collect()
     }
+}
+
+/// A valid batch of [`BATCH`] bytes, because the rewriter checks what it copies.
+fn payload(topic: u8) -> Bytes {
+    const FRAMING: usize = 72;
+    let mut builder = BatchBuilder::new(Compression::None);
+    builder.push(&NewRecord {
+        timestamp: 1_000_000,
+        key: None,
+        value: Some(&[topic; BATCH - FRAMING]),
+        headers: &[],
+    });
+    builder.build().unwrap()
 }
 
 fn batch(topic: u8, owner: Option<Owner>, first: i32) -> ProduceBatch {
@@ -229,7 +263,7 @@ fn batch(topic: u8, owner: Option<Owner>, first: i32) -> ProduceBatch {
         transactional: owner.is_some(),
         control: false,
     };
-    let payload = vec![topic; BATCH].into();
+    let payload = payload(topic);
     ProduceBatch {
         topic: TopicRef::Id(at(topic).topic),
         partition: 0,

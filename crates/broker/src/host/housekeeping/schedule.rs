@@ -1,0 +1,84 @@
+//! How far apart snapshots are. Small ones are written whenever they help. Large ones take at most a twentieth of the
+//! bytes of the log, unless the broker is idle or freeing is urgent.
+
+use crate::host::snapshots::Snapshots;
+use ottla_types::Millis;
+
+/// A snapshot of more bytes is large.
+const LARGE: u64 = 1 << 20;
+/// Bytes of log for each byte of a large snapshot.
+const SPACING: u64 = 20;
+/// Bytes of log for each adopted batch: ten times its size in a snapshot. This also holds before the first snapshot.
+const SPACING_PER_ADOPTED: u64 = 450;
+/// The time between snapshots that free segments although the log has grown little.
+const FREEING_INTERVAL: Millis = Millis(10_000);
+/// A broker that has appended no batch for this long is idle.
+const IDLE_AFTER: Millis = Millis(30_000);
+
+/// What the schedule depends on.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Progress {
+    /// Bytes of the last snapshot; 0 before the first one of the process.
+    pub(super) size: u64,
+    /// Bytes of log since it was begun.
+    pub(super) grown: u64,
+    pub(super) since_snapshot: Millis,
+    pub(super) since_batch: Millis,
+    pub(super) adopted_batches: u64,
+}
+
+pub(super) fn is_large(snapshot_bytes: u64) -> bool {
+    snapshot_bytes > LARGE
+}
+
+impl Progress {
+    /// Whether a snapshot should shorten the next replay.
+    pub(super) fn is_due(&self, when: Snapshots) -> bool {
+        let is_spaced = !is_large(self.size) || self.grown >= SPACING * self.size;
+        let is_long = self.grown >= when.every.max(self.adopted_batches * SPACING_PER_ADOPTED);
+        let is_late = self.since_snapshot >= when.after && self.grown > self.size;
+        (is_spaced && (is_long || is_late)) || (is_late && self.since_batch >= IDLE_AFTER)
+    }
+
+    /// Whether two snapshots may be written to free segments.
+    pub(super) fn may_free(&self, is_urgent: bool) -> bool {
+        let has_waited = self.since_snapshot >= FREEING_INTERVAL;
+        if is_large(self.size) {
+            // A snapshot that is due anyway must not restart the wait again and again.
+            (has_waited || self.grown >= SPACING * self.size) && (is_urgent || self.since_batch >= IDLE_AFTER)
+        } else {
+            has_waited || self.grown >= 2 * self.adopted_batches * SPACING_PER_ADOPTED
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BUSY: Progress = Progress {
+        size: 600_000_000,
+        grown: 11_999_999_999,
+        since_snapshot: Millis(3_600_000),
+        since_batch: Millis(1000),
+        adopted_batches: 0,
+    };
+
+    #[test]
+    fn a_large_snapshot_waits_for_twenty_times_its_size_unless_idle_or_urgent() {
+        let when = Snapshots::every(256 << 20);
+        assert!(!BUSY.is_due(when) && !BUSY.may_free(false));
+        assert!(Progress { grown: 12_000_000_000, ..BUSY }.is_due(when));
+        let idle = Progress { since_batch: IDLE_AFTER, ..BUSY };
+        assert!(idle.is_due(when) && idle.may_free(false) && BUSY.may_free(true));
+        assert!(!Progress { since_snapshot: Millis(9000), ..idle }.may_free(true));
+    }
+
+    #[test]
+    fn a_small_snapshot_follows_the_settings_and_frees_at_once() {
+        let small = Progress { size: 5000, grown: 8000, since_snapshot: Millis(0), ..BUSY };
+        assert!(small.may_free(false));
+        assert!(small.is_due(Snapshots::every(8000)) && !small.is_due(Snapshots::every(8001)));
+        assert!(Progress { since_snapshot: Millis(60_000), ..small }.is_due(Snapshots::every(8001)));
+    }
+}

@@ -1,0 +1,77 @@
+//! Deleting a topic makes room on a disk that another program has filled to the last byte.
+
+use crate::world::{Setup, World, at, until};
+use ottla_core::Shard;
+use ottla_store::testing::FaultMedium;
+
+const FOREVER: &[(&str, &str)] = &[("retention.ms", "-1")];
+const SEGMENT: u64 = 512 << 10;
+
+/// Where most batches of the deleted topic are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Place {
+    Tail,
+    Adopted,
+    Runs,
+}
+
+async fn place_of(world: &World, topic: u8) -> Place {
+    let look = move |shard: &Shard, _| match shard.partitions().get(at(topic)).unwrap() {
+        partition if partition.has_adopted() => Place::Adopted,
+        partition if partition.parts().is_empty() => Place::Tail,
+        _ => Place::Runs,
+    };
+    world.host.read(look).await.unwrap()
+}
+
+async fn recovers_again_and_again(place: Place, configs: &'static [(&str, &str)]) {
+    let medium = FaultMedium::new(3);
+    medium.set_capacity(40 * SEGMENT);
+    let mut world = World::start_with(medium, Setup { segment_size: SEGMENT, configs, ..Setup::DEFAULT });
+    world.create(1, FOREVER).await;
+    for (topic, restarts, fills_log) in [(2, false, false), (3, true, false), (4, true, true)] {
+        world.medium.set_capacity(40 * SEGMENT);
+        world.create(topic, FOREVER).await;
+        for _ in 0..200 {
+            until("room", async || world.produce(topic, None, 0).await.is_ok()).await;
+        }
+        assert_eq!(place_of(&world, topic).await, place);
+        until("the reserve", async || world.count("reserve") == 1).await;
+        // The other program also takes what the last jobs free.
+        until("a full disk", async || {
+            world.medium.set_spare(0);
+            world.produce(topic, None, 0).await.is_err()
+        })
+        .await;
+        while fills_log && world.commit(1, 1).await.is_ok() {
+            world.medium.set_spare(0);
+        }
+        if restarts {
+            world = world.restart();
+        }
+        world.delete(topic).await;
+        until("room", async || world.produce(1, None, 0).await.is_ok()).await;
+    }
+    assert_eq!(world.crash().produce(1, None, 0).await, Ok(3));
+}
+
+#[tokio::test]
+async fn a_topic_in_the_tail() {
+    recovers_again_and_again(Place::Tail, &[]).await;
+}
+
+#[tokio::test]
+async fn a_topic_in_adopted_segments() {
+    let configs = &[
+        ("ottla.tail.max.bytes", "1"),
+        ("ottla.adopt.min.batch.bytes", "1000"),
+        ("ottla.erase.delay.ms", "-1"),
+    ];
+    recovers_again_and_again(Place::Adopted, configs).await;
+}
+
+#[tokio::test]
+async fn a_topic_in_runs() {
+    recovers_again_and_again(Place::Runs, &[("ottla.tail.max.bytes", "1"), ("ottla.adopt.max.batches", "0")])
+        .await;
+}
