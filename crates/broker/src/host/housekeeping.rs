@@ -23,7 +23,7 @@ use ottla_core::Shard;
 use ottla_store::{Log, RecoveryReport, Snapshotter};
 use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, Millis};
-use schedule::{Progress, is_large};
+use schedule::{Progress, erasure_interval, is_large};
 use std::ops::Range;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -62,6 +62,8 @@ pub(super) struct Housekeeping {
     next_look: Option<Millis>,
     /// An erasure waits for dead segments to be freed.
     is_erasing: bool,
+    /// Until then, an erasure waits for the routine snapshots.
+    next_erasure: Millis,
     /// When the last batch was appended; none until the end of that turn.
     last_batch: Option<Millis>,
     /// Of the snapshot that is being written.
@@ -99,6 +101,7 @@ impl Housekeeping {
             deleted: true,
             next_look: None,
             is_erasing: false,
+            next_erasure: Millis(0),
             last_batch: None,
             purpose: Purpose::Routine,
             reserve_due: LogPosition(0),
@@ -128,7 +131,7 @@ impl Housekeeping {
         );
     }
 
-    /// Frees the dead segments soon, however large the snapshots are that this takes.
+    /// Frees the dead segments for an erasure, even if that takes large snapshots.
     pub(super) fn look_for_dead_segments(&mut self) {
         self.is_erasing = true;
         self.deleted = true;
@@ -186,7 +189,11 @@ impl Housekeeping {
         self.next_look.take_if(|next| *next <= now || is_due);
         if self.deleted && self.next_look.is_none() {
             let is_scarce = space.pressure(now) != DiskPressure::Plenty;
-            if self.look_at_segments(progress, is_scarce, shard, log) {
+            let erases = self.is_erasing && self.next_erasure <= now;
+            if self.look_at_segments(progress, is_scarce || erases, shard, log) {
+                if erases {
+                    self.next_erasure = now.after(erasure_interval(self.size));
+                }
                 self.purpose = Purpose::Freeing;
             }
             self.next_look = (self.deleted || is_large(self.size)).then(|| now.after(LOOK_INTERVAL));
@@ -198,14 +205,14 @@ impl Housekeeping {
     }
 
     /// Whether a snapshot should free dead segments. If they have to wait for one, `deleted` stays set.
-    fn look_at_segments(&mut self, progress: Progress, is_scarce: bool, shard: &Shard, log: &Log) -> bool {
+    fn look_at_segments(&mut self, progress: Progress, is_urgent: bool, shard: &Shard, log: &Log) -> bool {
         let dead = self.dead_segments(shard, log, log.end());
         // Segments before both kept snapshots need no further one.
         let remaining = dead.len() - if is_large(self.size) { free(log, &dead) } else { 0 };
         // On a large disk, dead segments may grow by much more than is left when space counts as scarce.
         let exceeds_free_space =
             || log.reader().free_space().is_ok_and(|bytes| bytes < remaining as u64 * log.segment_size());
-        let begins = remaining > 0 && progress.may_free(self.is_erasing || is_scarce || exceeds_free_space());
+        let begins = remaining > 0 && progress.may_free(is_urgent || exceeds_free_space());
         self.deleted = remaining > 0 && !begins;
         self.is_erasing &= self.deleted;
         begins

@@ -48,12 +48,15 @@ pub(crate) struct Host {
     pub(crate) produced_bytes: u64,
     /// The bytes of the log and of data objects.
     pub(crate) log_bytes: u64,
+    /// What erasure passes write besides runs.
+    pub(crate) pass_bytes: u64,
     /// The maximum of each figure over all jobs.
     pub(crate) largest_job: JobCost,
     pub(crate) holes: Vec<(u64, Range<u64>)>,
     written: BTreeMap<JobKind, u64>,
     storage: Storage,
     is_erasing: bool,
+    last_pass: Millis,
 }
 
 impl Host {
@@ -86,6 +89,8 @@ impl Host {
             written: BTreeMap::new(),
             storage,
             is_erasing: false,
+            last_pass: now,
+            pass_bytes: 0,
         }
     }
 
@@ -185,7 +190,12 @@ impl Host {
             return false;
         }
         self.is_erasing = true;
-        self.conditions.end.0 = self.conditions.end.0.next_multiple_of(self.storage.segment_bytes);
+        let end = self.conditions.end.0.next_multiple_of(self.storage.segment_bytes);
+        // A bucket's segment is filled up. The pass gets two snapshots, and large ones at most at 2 MiB a minute.
+        let filler = if self.storage.has_bucket { end - self.conditions.end.0 } else { 0 };
+        let minutes = std::mem::replace(&mut self.last_pass, self.now).0.abs_diff(self.now.0) / MINUTE as u64;
+        self.pass_bytes += filler + 2 * self.shard.snapshot_bytes().min(minutes.max(1) * MIB);
+        self.conditions.end.0 = end;
         let objects = self.shard.partitions().objects().collect();
         self.planner.begin_erasure(
             self.now,

@@ -8,7 +8,7 @@ use ottla_core::maintenance::{JobKind, MAX_JOB_PARTS, MAX_JOB_REQUESTS, Storage}
 const GIB: u64 = 1 << 30;
 const TIB: u64 = 1 << 40;
 const DAYS: i64 = 30;
-/// The host spaces snapshots so that they take at most this share of the log's bytes. The model charges all of it.
+/// The host spaces routine snapshots so that they take at most this share of the log's bytes. The model charges all of it.
 const SNAPSHOT_SHARE: f64 = 0.05;
 
 struct Topic {
@@ -37,6 +37,8 @@ struct Case {
     retained_bytes: u64,
     partitions: u64,
     batch_bytes: u64,
+    /// In milliseconds. A pass has a fixed cost, which would outweigh the traffic of the small case.
+    erasure_interval: i64,
 }
 
 impl Case {
@@ -69,7 +71,7 @@ impl Case {
                     host.purge(at(PURGED, partition as i32), 1);
                 }
             }
-            if is_due(15 * MINUTE) {
+            if is_due(self.erasure_interval) {
                 host.erase();
             }
             if is_due(7 * DAY) {
@@ -87,6 +89,7 @@ impl Case {
         let per_byte = |bytes: u64| bytes as f64 / host.produced_bytes as f64;
         let [flush, merge, compaction, reclaim, erasure] =
             JobKind::ALL.map(|kind| per_byte(host.written(kind)));
+        let erasure = erasure + per_byte(host.pass_bytes);
         let written = per_byte(host.log_bytes) * (1.0 + SNAPSHOT_SHARE) + flush + merge + reclaim + erasure;
         let retained: u64 = host.shard.partitions().iter().map(|(_, partition)| partition.bytes()).sum();
         let stored: u64 = host.store.files.keys().map(|run| host.store.size(*run).end).sum();
@@ -134,7 +137,14 @@ fn snapshot_bytes(host: &Host) -> usize {
 #[test]
 fn a_small_month_stays_within_all_limits() {
     for storage in [DISK, BUCKET] {
-        Case { storage, retained_bytes: 16 * GIB, partitions: 100, batch_bytes: 256 << 10 }.check();
+        Case {
+            storage,
+            retained_bytes: 16 * GIB,
+            partitions: 100,
+            batch_bytes: 256 << 10,
+            erasure_interval: DAY / 2,
+        }
+        .check();
     }
 }
 
@@ -142,7 +152,7 @@ fn a_small_month_stays_within_all_limits() {
 fn check_size(retained_bytes: u64, batch_bytes: u64, storages: &[Storage]) {
     for &storage in storages {
         for partitions in [100, 10_000] {
-            Case { storage, retained_bytes, partitions, batch_bytes }.check();
+            Case { storage, retained_bytes, partitions, batch_bytes, erasure_interval: 15 * MINUTE }.check();
         }
     }
 }

@@ -31,6 +31,12 @@ pub(super) fn is_large(snapshot_bytes: u64) -> bool {
     snapshot_bytes > LARGE
 }
 
+/// The least time between two erasures that get snapshots of their own: a minute per MiB of a large snapshot. A topic
+/// that is purged every few seconds would otherwise have the whole index written as often.
+pub(super) fn erasure_interval(snapshot_bytes: u64) -> Millis {
+    Millis(if is_large(snapshot_bytes) { (snapshot_bytes * 60_000 / LARGE) as i64 } else { 0 })
+}
+
 impl Progress {
     /// Whether a snapshot should shorten the next replay.
     pub(super) fn is_due(&self, when: Snapshots) -> bool {
