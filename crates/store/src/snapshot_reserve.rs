@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
 /// The file takes at most this part of the disk.
 const DISK_SHARE: u64 = 8;
-/// The file shrinks when it is more than this many times as large as wanted. The size of snapshots varies with the tail.
+/// The file shrinks when it is more than this many times as large as wanted. Snapshots vary with the tail.
 const SLACK: u64 = 4;
 
 pub(crate) struct SnapshotReserve {
