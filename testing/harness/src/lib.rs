@@ -22,6 +22,7 @@ mod registry;
 pub mod rest;
 mod settings;
 mod sim;
+mod soak;
 mod streams;
 mod tls;
 mod tools;
@@ -69,6 +70,8 @@ pub enum Driver {
     Registry(registry::Options),
     /// Simulate the whole broker on virtual clock, network and disk, seed by seed.
     Sim(sim::Options),
+    /// Run a mixed workload until merges, retention and compaction have repeated, and verify every record.
+    Soak(soak::Options),
 }
 
 /// Runs a driver. The error says which check has failed.
@@ -93,5 +96,6 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Streams(options) => streams::run(&options),
         Driver::Registry(options) => registry::run(&options),
         Driver::Sim(options) => sim::run(&options),
+        Driver::Soak(options) => soak::run(&options),
     }
 }

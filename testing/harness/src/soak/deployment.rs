@@ -1,0 +1,171 @@
+//! The brokers of a soak, and what they use of the machine.
+
+use super::Options;
+use super::metrics::Metrics;
+use super::sample::Brokers;
+use crate::files;
+use crate::launch::cluster::Cluster;
+use crate::launch::store::Store;
+use crate::launch::{Node, Program, Storage};
+use crate::process::{Guard, ReservedPort};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+/// With these, every kind of job runs many times within three minutes.
+const SMALL_LIMITS: [(&str, u64); 7] = [
+    ("ottla.runs.max", 8),
+    ("ottla.run.max.bytes", 64 << 20),
+    ("ottla.tail.max.batches", 20_000),
+    ("ottla.snapshot.bytes", 64 << 20),
+    ("ottla.erase.delay.ms", 2000),
+    ("log.retention.check.interval.ms", 10_000),
+    ("log.cleaner.backoff.ms", 2000),
+];
+
+#[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
+pub(super) enum Target {
+    /// One node of Ottla with a data folder.
+    Disk,
+    /// Three nodes of Ottla on a bucket whose requests take 30 ms longer.
+    Cluster,
+    /// One node of Apache Kafka. Latency and memory are not judged.
+    Kafka,
+}
+
+impl Target {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Target::Disk => "disk",
+            Target::Cluster => "cluster",
+            Target::Kafka => "kafka",
+        }
+    }
+
+    /// The bytes in flight while the rate is measured. On a disk, more would give batches that are adopted.
+    pub(super) fn window_bytes(self) -> u64 {
+        if self == Target::Cluster { 48 << 20 } else { 16 << 20 }
+    }
+}
+
+struct DelayedStore {
+    _proxy: Guard,
+    port: ReservedPort,
+    _store: Store,
+}
+
+impl DelayedStore {
+    fn start(program: &Path, store: Store) -> Result<DelayedStore, String> {
+        let port = ReservedPort::new()?;
+        let mut command = Command::new(program);
+        command.arg(format!("-proxy-port={}", port.number));
+        command.arg(format!("-store-port={}", store.port.number)).arg("-delay=30ms");
+        let mut proxy = Guard::start(&mut command)?;
+        proxy.await_port(Duration::from_secs(30), port.number).map_err(|why| format!("the proxy {why}"))?;
+        Ok(DelayedStore { _proxy: proxy, port, _store: store })
+    }
+}
+
+/// Dropping this ends the processes and removes their data. Their logs stay.
+pub(super) struct Deployment {
+    pub(super) folder: PathBuf,
+    pub(super) nodes: Vec<Node>,
+    pub(super) metrics: Metrics,
+    pub(super) kills: usize,
+    store: Option<DelayedStore>,
+    data: PathBuf,
+}
+
+impl Deployment {
+    pub(super) fn start(options: &Options, clients: &Path, folder: &Path) -> Result<Deployment, String> {
+        let program = Program::named(options.against.name(), None)?;
+        let mut deployment = Deployment {
+            folder: folder.to_owned(),
+            nodes: Vec::new(),
+            metrics: Metrics::default(),
+            kills: 0,
+            store: None,
+            data: folder.join("store"),
+        };
+        if options.against == Target::Cluster {
+            let Cluster { nodes, store } = Cluster::new(&program, folder, &[])?;
+            deployment.nodes = nodes;
+            deployment.store = Some(DelayedStore::start(clients, store)?);
+        } else {
+            let node = Node::new(program, folder.join("node-1"))?;
+            deployment.data = node.data();
+            deployment.nodes.push(node);
+        }
+        for node in &mut deployment.nodes {
+            if let Some(store) = &deployment.store {
+                node.storage = Storage::Bucket(store.port.number);
+            }
+            if options.against == Target::Kafka {
+                // Kafka frees the space of DeleteRecords only at this check, so its default overfills the disk.
+                node.set([("log.retention.check.interval.ms", 30_000)]);
+            } else {
+                let address = deployment.metrics.add_node(node.reserve_port()?);
+                node.flags = vec!["--http=off".into(), "--stalls=200".into(), format!("--metrics={address}")];
+            }
+            if options.kill {
+                node.set(SMALL_LIMITS);
+            }
+            node.start_limit = Duration::from_secs(240);
+            node.start()?;
+        }
+        Ok(deployment)
+    }
+
+    pub(super) fn bootstrap(&self) -> String {
+        self.nodes.iter().map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
+    }
+
+    /// Fails if a node has exited.
+    pub(super) fn check(&mut self) -> Result<(), String> {
+        self.nodes.iter_mut().try_for_each(Node::check)
+    }
+
+    pub(super) fn observe(&mut self) -> Brokers {
+        let resident_bytes = |node| 1024.0 * process_figure(node, "status", "VmRSS:").unwrap_or(0.0);
+        let mut brokers = Brokers {
+            resident_bytes: self.nodes.iter().map(resident_bytes).collect(),
+            space_bytes: allocated_bytes(&self.data) as f64,
+            kills: self.kills,
+            ..self.metrics.observe()
+        };
+        if let Some(kafka) = self.nodes.iter().find(|node| matches!(node.program, Program::Kafka)) {
+            brokers.log_bytes = process_figure(kafka, "io", "write_bytes:").unwrap_or(0.0);
+            brokers
+                .jobs
+                .insert("compaction", kafka.output().matches(" cleaned log compacted-").count() as f64);
+        }
+        brokers
+    }
+}
+
+impl Drop for Deployment {
+    fn drop(&mut self) {
+        self.nodes.iter_mut().rev().for_each(Node::kill);
+        self.store = None;
+        if let Err(error) = files::remove_folder(&self.data) {
+            eprintln!("{error}");
+        }
+    }
+}
+
+fn process_figure(node: &Node, file: &str, label: &str) -> Option<f64> {
+    let text = std::fs::read_to_string(format!("/proc/{}/{file}", node.process()?.id())).ok()?;
+    text.lines().find_map(|line| line.strip_prefix(label))?.split_whitespace().next()?.parse().ok()
+}
+
+/// Holes do not count, and neither do files that the broker removes during the walk.
+fn allocated_bytes(folder: &Path) -> u64 {
+    let entries = folder.read_dir().into_iter().flatten().flatten();
+    let sizes = entries.map(|entry| match entry.metadata() {
+        Ok(metadata) if metadata.is_dir() => allocated_bytes(&entry.path()),
+        Ok(metadata) => 512 * metadata.blocks(),
+        Err(_) => 0,
+    });
+    sizes.sum()
+}
