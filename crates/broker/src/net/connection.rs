@@ -11,7 +11,7 @@
 
 use super::request_reader::{InboundRequest, NextRequest, ReadError, RequestReader};
 use super::response_writer::{ResponseWriter, WriteError};
-use super::{BeginError, Reply, ReplyFuture, RequestBudget, RequestHandler};
+use super::{BeginError, Reply, ReplyFuture, RequestBudget, RequestCharge, RequestHandler};
 use crate::Limits;
 use crate::observe::trace::{Arrival, Recording};
 use bytes::Bytes;
@@ -190,7 +190,7 @@ where
 
     /// Waits for one event and handles it.
     async fn step(&mut self, stop: &mut watch::Receiver<bool>) -> Result<(), CloseReason> {
-        self.begin_requests().await;
+        self.begin_requests().await?;
         self.continue_reading();
         if self.pending.is_empty() && (self.stopping || matches!(self.read_state, ReadState::Ended)) {
             let why = if self.stopping { "the broker stops" } else { "the client closed the connection" };
@@ -217,7 +217,7 @@ where
     }
 
     /// Begins the requests at the head of the queue that may begin.
-    async fn begin_requests(&mut self) {
+    async fn begin_requests(&mut self) -> Result<(), CloseReason> {
         while !self.stopping && self.queue.front().is_some_and(|next| self.may_begin(&next.bytes)) {
             let Some(InboundRequest { bytes, mut charge, received }) = self.queue.pop_front() else { break };
             self.overlapping = self.handler.may_overlap(&bytes);
@@ -230,7 +230,7 @@ where
                         break Box::pin(std::future::ready(Reply::Close(why)));
                     }
                     Err(BeginError::NeedsMemory) => {
-                        self.budget.pay(&mut charge, memory * 3).await;
+                        self.pay_while_replying(&mut charge, memory * 3).await?;
                         memory *= 4;
                     }
                 }
@@ -247,6 +247,25 @@ where
                 Poll::Pending => Progress::Running(reply),
             };
             self.pending.push_back(PendingRequest { progress, recording });
+        }
+        Ok(())
+    }
+
+    /// Pays for the memory to decode a request. Earlier requests of this connection may hold that memory, or the turn,
+    /// and release it only if they are polled.
+    async fn pay_while_replying(
+        &mut self,
+        charge: &mut RequestCharge,
+        bytes: usize,
+    ) -> Result<(), CloseReason> {
+        loop {
+            let completed = tokio::select! {
+                biased;
+                () = self.budget.pay(charge, bytes) => return Ok(()),
+                completed = next_replies(&mut self.pending), if !self.pending.is_empty() => completed,
+            };
+            // Boxed, so that this rare case does not enlarge every connection.
+            Box::pin(self.send(completed)).await?;
         }
     }
 

@@ -30,6 +30,8 @@ const NOTHING: u8 = 5;
 /// Gets a response, and mutes its connection for [`MUTED`].
 const MUTE: u8 = 6;
 const MUTED: Duration = Duration::from_secs(5);
+/// Needs more memory than the budget has, and so the turn. Takes a second; may overlap.
+const COSTLY: u8 = 7;
 
 #[derive(Debug, PartialEq)]
 enum Event {
@@ -64,10 +66,13 @@ impl RequestHandler for Script {
         &self,
         (): &mut (),
         frame: Bytes,
-        _: usize,
+        memory: usize,
         _: Option<&Recording>,
     ) -> Result<ReplyFuture, BeginError> {
         let (kind, number) = (frame[0], frame[1]);
+        if kind == COSTLY && memory < 1 << 30 {
+            return Err(BeginError::NeedsMemory);
+        }
         let _ = self.events.send(Event::Began(number));
         let ended = Noted(self.events.clone(), number);
         let mut released = self.released.clone();
@@ -78,6 +83,7 @@ impl RequestHandler for Script {
             let _ended = ended;
             match kind {
                 PANIC => panic!("told to panic"),
+                COSTLY => tokio::time::sleep(Duration::from_secs(1)).await,
                 NOTHING => return Reply::Nothing,
                 HOLD | HOLD_ALONE => {
                     let _ = released.wait_for(|upto| *upto >= number).await;
@@ -102,7 +108,7 @@ impl RequestHandler for Script {
     }
 
     fn may_overlap(&self, head: &[u8]) -> bool {
-        head[0] == HOLD
+        matches!(head[0], HOLD | COSTLY)
     }
 }
 
@@ -501,4 +507,15 @@ async fn requests_of_a_muted_client_are_answered_when_it_disconnects() {
         assert_eq!(answer(&mut peer).await.unwrap()[1], number);
     }
     assert!(begun.elapsed() < MUTED);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_gets_the_memory_that_an_earlier_one_of_its_connection_holds() {
+    let (mut peer, _stop) = piped();
+    ask(&mut peer, COSTLY, 1, 8).await;
+    ask(&mut peer, COSTLY, 2, 8).await;
+    for number in [1, 2] {
+        let response = tokio::time::timeout(Duration::from_secs(60), answer(&mut peer)).await;
+        assert_eq!(response.expect("the connection is deadlocked").unwrap()[1], number);
+    }
 }
