@@ -162,6 +162,11 @@ impl Partitions {
         self.live.tail_entries
     }
 
+    /// The bytes of those batches of the tail that lie in the log.
+    pub(crate) fn tail_bytes(&self) -> u64 {
+        self.live.tail_bytes
+    }
+
     /// The adopted batches of all partitions. Each costs as much memory as one of the tail.
     pub fn adopted(&self) -> BatchTotals {
         self.live.adopted

@@ -19,7 +19,7 @@ use crate::buffer::Buffer;
 use crate::error::LogFailure;
 use crate::medium::FreeingPermit;
 use crate::medium::ReadMode;
-use crate::snapshot_reserve::SnapshotReserve;
+use crate::space_reserve::Reserves;
 use std::io;
 use std::sync::Arc;
 
@@ -162,8 +162,8 @@ pub(crate) trait GroupStore: Send + Sync {
     }
     /// Reserves no space for groups unless `bytes` stay free for the next snapshot.
     fn keep_free(&self, bytes: u64);
-    /// The space for snapshots on its medium, if other programs can fill that.
-    fn snapshot_reserve(&self) -> Option<&Arc<SnapshotReserve>> {
+    /// The space that is held back on its medium, if other programs can fill that.
+    fn reserves(&self) -> Option<&Reserves> {
         None
     }
     /// Bytes that can still be stored, as far as known.

@@ -44,7 +44,7 @@ mod restore;
 mod runs;
 mod segments;
 mod snapshot;
-mod snapshot_reserve;
+mod space_reserve;
 pub mod stalls;
 mod stats;
 pub mod testing;
@@ -77,5 +77,6 @@ pub use runs::{
     RunWriter, Runs,
 };
 pub use snapshot::{SnapshotWriter, Snapshotter};
+pub use space_reserve::ReserveLoan;
 pub use stats::{DURATIONS, Histogram, HistogramView, LogStats};
 pub use wal::{WalAccess, add_wal, attach_wal, remove_wal};

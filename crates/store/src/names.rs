@@ -7,6 +7,8 @@ pub(crate) const IDENTITY: &str = "identity";
 pub(crate) const ARCHIVED: &str = "archived";
 /// A file that holds space for snapshots.
 pub(crate) const RESERVE: &str = "reserve";
+/// A file that holds space for copying the live batches out of one segment.
+pub(crate) const FLUSH_RESERVE: &str = "flush-reserve";
 
 pub(crate) fn segment_name(number: u64) -> String {
     format!("segment-{number:012}")

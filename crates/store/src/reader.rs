@@ -6,6 +6,7 @@ use crate::read_ahead::{LOG_KEY, ReadSource, ReadTarget};
 use crate::recent::MemoryReservation;
 use crate::remote::{DataObjects, WriteWaiter};
 use crate::runs::Runs;
+use crate::space_reserve::ReserveLoan;
 use crate::stats::LogStats;
 use bytes::{Bytes, BytesMut};
 use ottla_layout::{BLOCK, align_up};
@@ -112,7 +113,20 @@ impl LogReader {
 
     /// Bytes that can still be written to the medium, as far as known. Asks the system.
     pub fn free_space(&self) -> io::Result<u64> {
-        self.core.store.free_space()
+        // Space that a reserve has lent is not free for others.
+        let lent = || self.core.reserves().map_or(0, |reserves| reserves.lent_bytes());
+        let lent_before = lent();
+        Ok(self.core.store.free_space()?.saturating_sub(lent_before.max(lent())))
+    }
+
+    /// The bytes that [`LogReader::borrow_reserve`] would free.
+    pub fn reserve_bytes(&self) -> u64 {
+        self.core.reserves().map_or(0, |reserves| reserves.flush.held_bytes())
+    }
+
+    /// On a full disk, frees the space of [`crate::Log::reserve_for_flush`] until the loan is dropped. Blocks.
+    pub fn borrow_reserve(&self) -> Option<ReserveLoan> {
+        self.core.borrow(&self.core.reserves()?.flush)
     }
 
     /// Bytes that fit on the medium, used or not, if that is known. Asks the system.

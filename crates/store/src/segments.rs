@@ -33,7 +33,7 @@ use crate::group_store::{
 use crate::medium::{FreeingPermit, MediumFile, ReadMode};
 use crate::names::segment_name;
 use crate::options::{Durability, Options};
-use crate::snapshot_reserve::SnapshotReserve;
+use crate::space_reserve::Reserves;
 use crate::stalls::StallTimer;
 use crate::stats::LogStats;
 use ottla_layout::{GROUP_CAP, Geometry, align_up};
@@ -59,7 +59,7 @@ pub(crate) struct SegmentStore {
     /// Only the caller of [`GroupStore::maintain`] locks it.
     reserver: Mutex<Reserver>,
     remnants: Mutex<Remnants>,
-    snapshot_reserve: Arc<SnapshotReserve>,
+    reserves: Reserves,
 }
 
 /// How far the log was written.
@@ -82,7 +82,7 @@ impl SegmentStore {
     ) -> SegmentStore {
         let prepared = files.identity.geometry.replay_segment(room.end);
         SegmentStore {
-            snapshot_reserve: Arc::new(SnapshotReserve::new(Arc::clone(&files.medium))),
+            reserves: Reserves::new(&files.medium),
             files,
             durability: options.durability,
             epoch,
@@ -325,8 +325,8 @@ impl GroupStore for SegmentStore {
         self.files.keep_free(bytes);
     }
 
-    fn snapshot_reserve(&self) -> Option<&Arc<SnapshotReserve>> {
-        (!self.is_memory()).then_some(&self.snapshot_reserve)
+    fn reserves(&self) -> Option<&Reserves> {
+        (!self.is_memory()).then_some(&self.reserves)
     }
 
     fn free_space(&self) -> io::Result<u64> {
@@ -350,7 +350,15 @@ impl GroupStore for SegmentStore {
 
     fn maintain(&self, log: &dyn LogProgress) -> Result<MaintenanceStep, LogFailure> {
         // First, so that a new segment does not take its space.
-        self.snapshot_reserve.adjust();
+        let lacks_space = self.reserves.adjust();
+        if lacks_space
+            && self.files.remove_spare().map_err(|error| failure(0, "removing a spare of", error))?
+        {
+            return Ok(MaintenanceStep::Done);
+        }
+        if self.reserves.is_lent() && self.preparation().out_of_space {
+            return Ok(MaintenanceStep::OutOfSpace);
+        }
         let mut reserver = self.reserver.lock();
         match reserver.step(self, log)? {
             MaintenanceStep::Done => Ok(MaintenanceStep::Done),

@@ -14,7 +14,7 @@ use crate::blob::{BlobWriter, Existing};
 use crate::error::SnapshotFailure;
 use crate::log_core::LogCore;
 use crate::names::{erasure_mark_name, manifest_name, snapshot_name};
-use crate::snapshot_reserve::{ReserveLoan, SnapshotReserve};
+use crate::space_reserve::ReserveLoan;
 use ottla_layout::history::Checkpoint;
 use ottla_layout::record::encode;
 use ottla_layout::snapshot::{ChunkWriter, SNAPSHOT_FORMAT, SnapshotHeader};
@@ -77,11 +77,7 @@ impl Snapshotter {
     /// As [`Snapshotter::begin`], for a snapshot that frees segments. On a full disk it gets the space of
     /// [`crate::Log::reserve_for_snapshots`].
     pub fn begin_with_reserve(&self, position: LogPosition) -> Result<SnapshotWriter, SnapshotFailure> {
-        let loan = self.core.snapshot_reserve().and_then(SnapshotReserve::lend);
-        if loan.is_some() {
-            // The thread watches the reserve until it is whole again.
-            self.core.request_maintenance();
-        }
+        let loan = self.core.reserves().and_then(|reserves| self.core.borrow(&reserves.snapshots));
         let writer = self.begin(position)?;
         Ok(SnapshotWriter { _loan: loan, ..writer })
     }

@@ -92,6 +92,7 @@ impl Machine {
             durable: self.durable,
             has_waiting_producers: !self.waiting.is_empty(),
             free_bytes,
+            reserve_bytes: if is_scarce { self.space.reserve_bytes() } else { 0 },
             is_scarce,
             keeps_history: self.history.is_kept(),
         };

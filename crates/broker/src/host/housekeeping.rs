@@ -20,6 +20,7 @@ use super::snapshots::{HistoryTime, SnapshotInProgress, Snapshots};
 use super::space::{DiskPressure, Space};
 use crate::Metrics;
 use ottla_core::Shard;
+use ottla_core::maintenance::Tail;
 use ottla_store::{Log, RecoveryReport, Snapshotter};
 use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, Millis};
@@ -158,11 +159,20 @@ impl Housekeeping {
     }
 
     /// Keeps the reserve large enough for the two snapshots that freeing takes, and for a third one that replaces the
-    /// older of them. The last snapshot already holds a part of that space.
+    /// older of them. The last snapshot already holds a part of that space. Once batches fill more than a segment, a
+    /// second reserve has room for copying the live ones out of one.
     pub(super) fn size_reserve(&mut self, shard: &Shard, log: &Log) {
         if log.durable() >= self.reserve_due {
             self.reserve_due = LogPosition(log.durable().0 + RESERVE_INTERVAL);
+            let in_segments =
+                Tail::of(shard.partitions(), log.end()).bytes + shard.partitions().adopted().bytes;
             log.reserve_for_snapshots(3 * shard.snapshot_bytes().max(self.size) - self.size);
+            // Between these two sizes it stays as it is, so that it does not come and go with every flush.
+            if in_segments > log.segment_size() / 4 * 5 {
+                log.reserve_for_flush(log.segment_size());
+            } else if in_segments < log.segment_size() / 16 {
+                log.reserve_for_flush(0);
+            }
         }
     }
 

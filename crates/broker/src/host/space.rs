@@ -51,6 +51,11 @@ impl Space {
         if self.reader.has_bucket() { (u64::MAX, false) } else { (self.free_bytes, is_scarce) }
     }
 
+    /// The bytes of batches that fit into the reserve for a flush. The rest is for the directories of their runs.
+    pub(super) fn reserve_bytes(&self) -> u64 {
+        self.reader.reserve_bytes() / 8 * 7
+    }
+
     /// The level now, or a moment ago.
     pub(super) fn pressure(&mut self, now: Millis) -> DiskPressure {
         if self.until.is_none_or(|until| until <= now || until > now.after(MEASUREMENT_AGE)) {

@@ -30,13 +30,15 @@ pub(super) fn tail_growth(produce: &Produce) -> Tail {
 pub(super) struct Throttle {
     /// The rewriter's rate in bytes a second.
     rate: u64,
+    /// How long the recent flushes took, in milliseconds. Older ones count less.
+    measured_ms: u64,
     /// When the rewriter will have written all accepted bytes, in microseconds.
     through: u64,
 }
 
 impl Default for Throttle {
     fn default() -> Throttle {
-        Throttle { rate: FIRST_RATE, through: 0 }
+        Throttle { rate: FIRST_RATE, measured_ms: 1000, through: 0 }
     }
 }
 
@@ -44,8 +46,11 @@ impl Throttle {
     /// The rewriter has written `bytes` in `took`.
     pub(super) fn managed(&mut self, bytes: u64, took: Millis) {
         let took = u64::try_from(took.0).unwrap_or(0).max(1);
-        let now = bytes.saturating_mul(1000) / took;
-        self.rate = (self.rate.saturating_mul(3).saturating_add(now) / 4).max(LEAST_RATE);
+        // A small flush mostly measures latency, so each flush counts by its duration.
+        let earlier_ms = self.measured_ms * 3 / 4;
+        self.measured_ms = earlier_ms + took;
+        let total = self.rate.saturating_mul(earlier_ms).saturating_add(bytes.saturating_mul(1000));
+        self.rate = (total / self.measured_ms).max(LEAST_RATE);
     }
 
     /// How long to mute a producer that sends `bytes`, at this level of the tail.

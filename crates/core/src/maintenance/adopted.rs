@@ -44,7 +44,7 @@ impl AdoptedLane {
     ) -> Option<PlannedJob> {
         debug_assert!(!self.is_busy);
         let first = u64::from(size(ranges.first()?.batches.first()?));
-        let limit = context.limits.job_bytes.max(first).min(context.room_bytes);
+        let limit = context.limits.job_bytes.max(first).min(context.room_with_reserve());
         let mut bytes = 0;
         ranges.retain_mut(|range| {
             range.batches.retain(|batch| {

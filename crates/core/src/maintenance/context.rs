@@ -59,6 +59,11 @@ impl Context<'_> {
         !is_blocked
     }
 
+    /// The disk space that a job may take if it empties segments.
+    pub(super) fn room_with_reserve(&self) -> u64 {
+        self.room_bytes.max(self.conditions.reserve_bytes)
+    }
+
     pub(super) fn budget(&self) -> Budget {
         Budget::new(self.limits.job_bytes, self.room_bytes, self.limits.read_bytes)
     }

@@ -71,7 +71,7 @@ impl FlushLane {
         actions: &mut Vec<Action>,
     ) -> Option<PlannedJob> {
         let shard = context.shard;
-        let max_bytes = context.limits.job_bytes.min(context.room_bytes);
+        let max_bytes = context.limits.job_bytes.min(context.room_with_reserve());
         let max_batches = usize::try_from(context.limits.tail.batches / 4).unwrap_or(usize::MAX).max(1);
         let is_continued = self.plan.is_some();
         if !is_continued {
@@ -146,7 +146,7 @@ impl FlushLane {
 }
 
 /// The position up to which the tail is due to be flushed. It is due when it has reached half of its limit, in whole
-/// segments or in batches, or when a Produce is waiting for room.
+/// segments or in batches, when a Produce is waiting for room, or when that makes room on a nearly full disk.
 #[inline]
 pub(super) fn due(partitions: &Partitions, limits: &Limits, conditions: &Conditions) -> Option<LogPosition> {
     let Conditions { durable, has_waiting_producers, .. } = *conditions;
@@ -159,9 +159,22 @@ pub(super) fn due(partitions: &Partitions, limits: &Limits, conditions: &Conditi
     // Markers have no position either, and may fill the tail alone.
     let oldest = partitions.oldest_live().unwrap_or(durable);
     let sealed = limits.segment_start(durable);
+    if conditions.is_scarce && oldest < sealed && frees_space(partitions, conditions) {
+        // Deleted records take space until the live ones have left their segment. Each segment is freed before the
+        // next one needs its space.
+        let segment_bytes = limits.storage.segment_bytes;
+        if conditions.reserve_bytes.max(conditions.free_bytes / 2) >= segment_bytes / 8 {
+            return Some(LogPosition(limits.segment_start(oldest).0 + segment_bytes));
+        }
+    }
     if sealed.0.saturating_sub(limits.segment_start(oldest).0) >= limits.tail.bytes / 2 {
         return Some(limits.end_of_flush(oldest).min(sealed));
     }
     let batches = partitions.tail_entries();
     (batches > limits.tail.batches / 2 || (has_waiting_producers && batches > 0)).then_some(durable)
+}
+
+/// Whether the runs of the tail would be clearly smaller than its segments.
+pub(super) fn frees_space(partitions: &Partitions, conditions: &Conditions) -> bool {
+    !conditions.keeps_history && partitions.tail_bytes() < Tail::of(partitions, conditions.end).bytes / 8 * 7
 }

@@ -31,6 +31,8 @@ pub struct Conditions {
     pub has_waiting_producers: bool,
     /// The free space for runs; `u64::MAX` if it has no limit.
     pub free_bytes: u64,
+    /// Further space that a job may borrow to empty a segment, which then frees at least as much.
+    pub reserve_bytes: u64,
     /// Space for runs is so scarce that only jobs that free some may take some.
     pub is_scarce: bool,
     /// The history keeps the input of every job, so no copy frees space.

@@ -4,7 +4,7 @@ use super::budget::Budget;
 use super::context::{Context, PlannedJob};
 use super::copy::{RunCopy, Slice};
 use super::job::{JobId, JobReport};
-use super::limits::{Limits, RETRY_DELAY};
+use super::limits::Limits;
 use super::windows::{Generation, Window, WindowRules};
 use crate::partitions::{MergeRange, PartKey};
 use crate::shard::Shard;
@@ -48,7 +48,6 @@ impl MergeLane {
             self.merges.remove(index)?.close(context);
         }
         if context.conditions.is_scarce {
-            context.wake_at(context.now.after(RETRY_DELAY));
             return None;
         }
         self.open_windows(context);

@@ -20,6 +20,8 @@ use std::ops::Range;
 const SETTLE_DELAY: Millis = Millis(250);
 /// Windows also become due by age, so the lanes are asked at least this often.
 const MAX_POLL_INTERVAL: Millis = Millis(60_000);
+/// No event says that space has been freed, so a nearly full disk is looked at this often.
+const SCARCE_POLL_INTERVAL: Millis = Millis(1000);
 
 /// Decides which background jobs run when. See the [module](super).
 #[derive(Debug)]
@@ -32,6 +34,8 @@ pub struct Planner {
     next_job: JobId,
     /// When the lanes other than the flush are asked next.
     next_poll: Millis,
+    /// Records may have been deleted since space became scarce.
+    has_deleted: bool,
 }
 
 impl Planner {
@@ -56,6 +60,7 @@ impl Planner {
             running: BTreeMap::new(),
             next_job: JobId(0),
             next_poll: now,
+            has_deleted: true,
         }
     }
 
@@ -79,6 +84,7 @@ impl Planner {
             }
             LogRecord::Partitions(PartitionRecord::BatchesAdopted(_)) => self.lanes.flush.paused_until = None,
             LogRecord::Partitions(PartitionRecord::LogStartMoved(moved)) => {
+                self.has_deleted = true;
                 if !is_retention && !shard.import().is_unfinished() {
                     self.classes.note_purge(now, shard, moved.partition.topic);
                     self.lanes.erasure.note_deletion(shard, moved.partition.topic);
@@ -87,6 +93,7 @@ impl Planner {
             }
             LogRecord::Catalog(CatalogRecord::TopicDeleted(deleted)) => {
                 let topic = deleted.id;
+                self.has_deleted = true;
                 self.classes.forget(topic);
                 self.lanes.erasure.note_deletion(shard, topic);
                 for partition in 0..shard.catalog().stored_topic(topic).map_or(0, |topic| topic.partitions) {
@@ -130,9 +137,14 @@ impl Planner {
         conditions: Conditions,
         actions: &mut Vec<Action>,
     ) -> bool {
+        // The reserve is kept for a deletion. Before that, whatever fills the disk is probably still at work.
+        self.has_deleted &= conditions.is_scarce;
+        let conditions =
+            if self.has_deleted { conditions } else { Conditions { reserve_bytes: 0, ..conditions } };
         let is_due = self.next_poll <= now;
         if is_due {
-            self.next_poll = now.after(MAX_POLL_INTERVAL);
+            self.next_poll =
+                now.after(if conditions.is_scarce { SCARCE_POLL_INTERVAL } else { MAX_POLL_INTERVAL });
             self.plan(now, shard, conditions, false, actions);
         }
         let flushes = self.lanes.flush.has_work(now, shard.partitions(), &self.limits, &conditions);
@@ -157,6 +169,12 @@ impl Planner {
         // Other jobs together take at most half of the free space, which leaves the rest to the flush and the log.
         let reserved: u64 = self.running.values().map(|job| job.reserved_bytes).sum();
         let half = conditions.free_bytes / 2;
+        // Another program may take the reserve while it is lent, so only a job that frees space gets it, one at a time.
+        let frees_space = !is_flush || flush::frees_space(shard.partitions(), &conditions);
+        let may_borrow =
+            frees_space && !conditions.keeps_history && !self.running.values().any(|job| job.copies_batches);
+        let conditions =
+            Conditions { reserve_bytes: if may_borrow { conditions.reserve_bytes } else { 0 }, ..conditions };
         let mut context = Context {
             now,
             shard,
@@ -180,13 +198,19 @@ impl Planner {
         };
         self.next_poll = context.next_poll;
         if let Some((lane, job)) = planned {
-            actions.push(Action::Start(Box::new(self.start(shard, lane, job))));
+            actions.push(Action::Start(Box::new(self.start(shard, &conditions, lane, job))));
             // Another slot may be free.
             self.next_poll = now;
         }
     }
 
-    fn start(&mut self, shard: &Shard, lane: Lane, PlannedJob { task, cost, runs }: PlannedJob) -> Job {
+    fn start(
+        &mut self,
+        shard: &Shard,
+        conditions: &Conditions,
+        lane: Lane,
+        PlannedJob { task, cost, runs }: PlannedJob,
+    ) -> Job {
         debug_assert!(cost.bytes <= self.limits.job_bytes || cost.parts <= 1, "a job exceeds its budget");
         let id = self.next_job;
         self.next_job.0 += 1;
@@ -204,7 +228,8 @@ impl Planner {
         self.running.insert(id, running);
         let memory_bytes =
             if is_flush { shard.catalog().settings().rewrite_buffer } else { self.limits.read_bytes };
-        Job { id, kind: lane.kind(), cost, memory_bytes, task }
+        let borrows_reserve = matches!(task, Task::Tail(_)) && cost.bytes <= conditions.reserve_bytes;
+        Job { id, kind: lane.kind(), cost, memory_bytes, borrows_reserve, task }
     }
 
     /// Ends a job whose parts have been installed, or that has failed. Poll afterwards.

@@ -4,7 +4,6 @@ use super::classes::retention;
 use super::context::{Context, PlannedJob};
 use super::copy::{RunCopy, copy_of_neighbours};
 use super::job::JobReport;
-use super::limits::RETRY_DELAY;
 use crate::partitions::RunUse;
 use crate::shard::Shard;
 use ottla_types::Millis;
@@ -92,7 +91,6 @@ impl ReclaimLane {
             self.postponed.extend(copy.close(context.shard, context.runs));
         }
         if !context.may_reclaim() {
-            context.wake_at(context.now.after(RETRY_DELAY));
             return None;
         }
         if self.copy.is_none() {

@@ -52,6 +52,7 @@ pub(super) struct LiveBytes {
     /// Known from the first adoption on.
     pub(super) segment_bytes: u32,
     pub(super) tail_entries: u64,
+    pub(super) tail_bytes: u64,
     pub(super) object_bytes: u64,
     pub(super) adopted: BatchTotals,
 }
@@ -81,6 +82,7 @@ impl LiveBytes {
                 self.segments.add(self.segment_of(position), bytes)
             }
             BatchPlace::Log { position, size } => {
+                change(&mut self.tail_bytes, bytes);
                 let last = position.0 + u64::from(size).saturating_sub(1);
                 (position.0 / SLICE..=last / SLICE).for_each(|slice| self.slices.add(slice, sign));
             }

@@ -76,6 +76,7 @@ impl Host {
                 durable: LogPosition(0),
                 has_waiting_producers: false,
                 free_bytes: u64::MAX,
+                reserve_bytes: 0,
                 is_scarce: false,
                 keeps_history: false,
             },

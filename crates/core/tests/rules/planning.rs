@@ -22,6 +22,7 @@ fn plan(world: &mut World) -> Vec<Compactable> {
         durable: end,
         has_waiting_producers: false,
         free_bytes: u64::MAX,
+        reserve_bytes: 0,
         is_scarce: false,
         keeps_history: false,
     };

@@ -14,7 +14,18 @@ impl Log {
     /// Holds this many bytes of the disk for [`crate::Snapshotter::begin_with_reserve`]. The background thread
     /// allocates them.
     pub fn reserve_for_snapshots(&self, bytes: u64) {
-        if self.core.snapshot_reserve().is_some_and(|reserve| reserve.set_size(bytes.max(self.headroom()))) {
+        if self
+            .core
+            .reserves()
+            .is_some_and(|reserves| reserves.snapshots.set_size(bytes.max(self.headroom())))
+        {
+            self.core.request_maintenance();
+        }
+    }
+
+    /// Holds this many bytes of the disk for [`crate::LogReader::borrow_reserve`].
+    pub fn reserve_for_flush(&self, bytes: u64) {
+        if self.core.reserves().is_some_and(|reserves| reserves.flush.set_size(bytes)) {
             self.core.request_maintenance();
         }
     }

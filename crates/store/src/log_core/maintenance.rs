@@ -5,7 +5,7 @@ use crate::error::LogFailure;
 use crate::free::FreeTarget;
 use crate::group_store::{MaintenanceStep, Reservation};
 use crate::names::run_name;
-use crate::snapshot_reserve::SnapshotReserve;
+use crate::space_reserve::{ReserveLoan, Reserves, SpaceReserve};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -52,7 +52,7 @@ impl LogCore {
         }
         while last == Maintenance::Idle && !state.stop && !self.maintenance_is_due(&state) {
             if self.store.holds_extra_space()
-                || self.snapshot_reserve().is_some_and(|reserve| reserve.needs_adjusting())
+                || self.reserves().is_some_and(|reserve| reserve.needs_adjusting())
             {
                 let (state, _) = self.maintenance.wait_timeout(state, SPACE_CHECK);
                 return !state.stop;
@@ -63,8 +63,17 @@ impl LogCore {
     }
 
     /// None unless snapshots are written to a disk.
-    pub(crate) fn snapshot_reserve(&self) -> Option<&Arc<SnapshotReserve>> {
-        self.store.snapshot_reserve().filter(|_| self.remote.is_none())
+    pub(crate) fn reserves(&self) -> Option<&Reserves> {
+        self.store.reserves().filter(|_| self.remote.is_none())
+    }
+
+    pub(crate) fn borrow(&self, reserve: &Arc<SpaceReserve>) -> Option<ReserveLoan> {
+        let loan = reserve.lend();
+        if loan.is_some() {
+            // The thread watches the reserve until it is whole again.
+            self.request_maintenance();
+        }
+        loan
     }
 
     /// Wakes the thread for background work.

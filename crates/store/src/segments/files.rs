@@ -274,6 +274,13 @@ impl SegmentFiles {
         surplus.into_iter().try_for_each(|spare| self.medium.remove(&spare_name(spare)))
     }
 
+    /// Removes one spare. Returns false if there is none.
+    pub(crate) fn remove_spare(&self) -> io::Result<bool> {
+        let Some(spare) = self.table().spares.pop_last() else { return Ok(false) };
+        self.medium.remove(&spare_name(spare))?;
+        self.medium.sync_names().map(|()| true)
+    }
+
     /// Removes the files that are not in use: spares, and segment files after the end of the log.
     pub(crate) fn remove_unused(&self) -> io::Result<()> {
         let mut table = self.table();

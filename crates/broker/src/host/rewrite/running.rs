@@ -40,7 +40,7 @@ struct Installation {
 
 impl Rewriter {
     pub(super) fn start(&mut self, now: Millis, planned: maintenance::Job) {
-        let maintenance::Job { id, kind, cost, memory_bytes, task } = planned;
+        let maintenance::Job { id, kind, cost, memory_bytes, borrows_reserve, task } = planned;
         tracing::debug!(id = id.0, ?kind, bytes = cost.bytes, parts = cost.parts, "a job begins");
         let job = Job {
             runs: self.runs.clone(),
@@ -51,7 +51,10 @@ impl Rewriter {
         let workers = Arc::clone(&self.workers);
         let position = self.reader.end();
         let max_shares = self.max_shares;
-        let divide = move || SharedJob::divide(job, task, &workers, position, max_shares);
+        let divide = move || {
+            let loan = borrows_reserve.then(|| job.reader.borrow_reserve()).flatten();
+            SharedJob::divide(job, task, &workers, position, max_shares).with_loan(loan)
+        };
         let stage = if self.reader.is_driven() { Stage::Stepping(divide()) } else { self.spawn(id, divide) };
         self.jobs.insert(id, RunningJob { kind, since: now, stage });
         self.count_running(kind);

@@ -11,7 +11,7 @@ use super::job::{Job, JobResult};
 use super::workers::Workers;
 use ottla_core::maintenance::{Compaction, Task};
 use ottla_core::partitions::TailRange;
-use ottla_store::Runs;
+use ottla_store::{ReserveLoan, Runs};
 use ottla_types::LogPosition;
 use std::time::Duration;
 use tokio::sync::oneshot::{self, error::TryRecvError};
@@ -63,6 +63,7 @@ pub(super) struct SharedJob {
     /// The run numbers under which replicas may have written.
     reserved: Vec<u64>,
     is_delegated: bool,
+    _loan: Option<ReserveLoan>,
 }
 
 impl SharedJob {
@@ -88,13 +89,23 @@ impl SharedJob {
             task => vec![task],
         };
         job.pace.is_shared = tasks.len() > 1 && !is_delegated;
-        let mut shared =
-            SharedJob { shares: Vec::new(), runs: job.runs.clone(), reserved: Vec::new(), is_delegated };
+        let mut shared = SharedJob {
+            shares: Vec::new(),
+            runs: job.runs.clone(),
+            reserved: Vec::new(),
+            is_delegated,
+            _loan: None,
+        };
         for task in tasks {
             let replica = is_delegated.then(|| workers.assign(shared.assignment(&task, position)));
             shared.shares.push(Share { execution: Execution::new(job.clone(), task), replica, result: None });
         }
         shared
+    }
+
+    /// Keeps the reserve of a full disk free until the job has ended.
+    pub(super) fn with_loan(self, loan: Option<ReserveLoan>) -> SharedJob {
+        SharedJob { _loan: loan, ..self }
     }
 
     fn assignment(&mut self, task: &Task, position: LogPosition) -> JobAssignment {

@@ -14,6 +14,7 @@ use super::execution::Execution;
 use super::job::{Job, JobResult};
 use super::pace::Pace;
 use ottla_core::config::Settings;
+use ottla_core::maintenance::Task;
 use ottla_store::LogReader;
 use ottla_sync::{Mutex, MutexGuard};
 use std::collections::VecDeque;
@@ -75,8 +76,15 @@ pub(crate) async fn run_for_leader(
         return None;
     };
     let mut pace = StopOnDrop(Pace::new(reader.clone(), !reader.is_driven()));
+    // A replica has no syncs to yield to, and does not know how full the tail is.
+    pace.0.set_hurried(true);
     let runs = reader.runs().with_numbers(assignment.first_run..assignment.end_run);
-    let job = Job { runs, reader, buffer: settings.rewrite_buffer, pace: pace.0.begin(false) };
+    let job = Job {
+        runs,
+        reader,
+        buffer: settings.rewrite_buffer,
+        pace: pace.0.begin(matches!(task, Task::Tail(_))),
+    };
     match execute(Execution::new(job, task)).await {
         // Only the leader knows whether a run should exist, so it confirms damage itself.
         Ok(result) => result.report.damaged.is_empty().then(|| JobOutcome::of(result)),
