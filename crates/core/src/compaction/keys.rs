@@ -89,7 +89,7 @@ impl Keys {
         if slots > self.most {
             return false;
         }
-        let old = std::mem::replace(&mut self.slots, vec![(0, 0, FREE); slots]);
+        let old = std::mem::replace(&mut self.slots, free_slots(slots));
         for slot in old.into_iter().filter(|slot| slot.2 != FREE) {
             let place = self.place(u128::from(slot.0) << 64 | u128::from(slot.1));
             if let Some(free) = self.slots.get_mut(place) {
@@ -98,6 +98,15 @@ impl Keys {
         }
         true
     }
+}
+
+/// glibc keeps a freed block of up to 32 MiB in the arena of its thread, and every job has a new thread. So a large
+/// table asks for more than that, which is mapped and unmapped directly. The pages that it never touches cost nothing.
+fn free_slots(count: usize) -> Vec<(u64, u64, i64)> {
+    const MAPPED_SLOTS: usize = (33 << 20) / SLOT;
+    let mut slots = Vec::with_capacity(if count > 4 * FEWEST { count.max(MAPPED_SLOTS) } else { count });
+    slots.resize(count, (0, 0, FREE));
+    slots
 }
 
 fn halves(digest: u128) -> (u64, u64) {

@@ -16,6 +16,8 @@ const PARTITIONS_PER_POLL: usize = 512;
 const MAX_OBJECTS: usize = 2048;
 /// The pause after a flush that has achieved nothing. Producers must not fill the tail in this time.
 const SHORT_PAUSE: Millis = Millis(100);
+/// A log that needs flushes at shorter intervals than this is busy.
+const BUSY_INTERVAL: Millis = Millis(10_000);
 
 #[derive(Debug, Default)]
 pub(super) struct FlushLane {
@@ -33,6 +35,8 @@ pub(super) struct FlushLane {
     pub(super) for_compaction: Vec<(TopicPartition, Offset)>,
     /// The job that is running, or else the last one, was for compaction.
     served_compaction: bool,
+    /// Until then, the log counts as busy: it has recently needed a flush.
+    busy_until: Millis,
 }
 
 impl FlushLane {
@@ -52,7 +56,27 @@ impl FlushLane {
         self.plan.is_some()
             || self.for_erasure.is_some()
             || !self.for_compaction.is_empty()
-            || due(partitions, limits, conditions).is_some()
+            || self.due(now, partitions, limits, conditions).is_some()
+    }
+
+    /// As [`due`], but a busy log is flushed from a quarter of its limit on. That doubles the time that one slow flush
+    /// may take before producers are throttled, while a single burst is still not flushed early.
+    #[inline]
+    fn due(
+        &self,
+        now: Millis,
+        partitions: &Partitions,
+        limits: &Limits,
+        conditions: &Conditions,
+    ) -> Option<LogPosition> {
+        due(partitions, limits, conditions).or_else(|| {
+            let is_busy = now < self.busy_until && partitions.object_bytes() == 0;
+            let oldest = is_busy.then(|| partitions.oldest_live())??;
+            let sealed = limits.segment_start(conditions.durable);
+            let end = limits.end_of_flush(oldest);
+            (end <= sealed && sealed.0 - limits.segment_start(oldest).0 >= limits.tail.bytes / 4)
+                .then_some(end)
+        })
     }
 
     /// The range of the log from which an unfinished plan has taken batches.
@@ -75,7 +99,11 @@ impl FlushLane {
         let max_batches = usize::try_from(context.limits.tail.batches / 4).unwrap_or(usize::MAX).max(1);
         let is_continued = self.plan.is_some();
         if !is_continued {
-            let below = due(shard.partitions(), context.limits, &context.conditions).max(self.for_erasure);
+            let due = self.due(context.now, shard.partitions(), context.limits, &context.conditions);
+            if due.is_some() {
+                self.busy_until = context.now.after(BUSY_INTERVAL);
+            }
+            let below = due.max(self.for_erasure);
             // The two kinds alternate. Both shorten the tail.
             self.served_compaction =
                 !self.for_compaction.is_empty() && (below.is_none() || !self.served_compaction);

@@ -10,6 +10,8 @@ use std::time::Duration;
 const STEP: u64 = 1 << 20;
 /// The longest pause.
 const LONGEST: Duration = Duration::from_millis(64);
+/// The least pause of other jobs while the flush is behind. They slow down to 100 MB/s at most, but never stop.
+const PAUSE_FOR_FLUSH: Duration = Duration::from_millis(10);
 
 /// What all jobs share.
 pub(super) struct Pace {
@@ -80,7 +82,8 @@ impl Steps {
         self.bytes = 0;
         self.check()?;
         if self.threads && !self.is_hurried() {
-            std::thread::sleep(self.backoff.pause(self.reader.stats().syncs.view()));
+            let for_flush = if self.hurried.load(Relaxed) { PAUSE_FOR_FLUSH } else { Duration::ZERO };
+            std::thread::sleep(self.backoff.pause(self.reader.stats().syncs.view()).max(for_flush));
         }
         Ok(())
     }

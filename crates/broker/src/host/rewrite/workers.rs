@@ -77,14 +77,9 @@ pub(crate) async fn run_for_leader(
     };
     let mut pace = StopOnDrop(Pace::new(reader.clone(), !reader.is_driven()));
     // A replica has no syncs to yield to, and does not know how full the tail is.
-    pace.0.set_hurried(true);
+    pace.0.set_hurried(matches!(task, Task::Tail(_)));
     let runs = reader.runs().with_numbers(assignment.first_run..assignment.end_run);
-    let job = Job {
-        runs,
-        reader,
-        buffer: settings.rewrite_buffer,
-        pace: pace.0.begin(matches!(task, Task::Tail(_))),
-    };
+    let job = Job { runs, reader, buffer: settings.rewrite_buffer, pace: pace.0.begin(true) };
     match execute(Execution::new(job, task)).await {
         // Only the leader knows whether a run should exist, so it confirms damage itself.
         Ok(result) => result.report.damaged.is_empty().then(|| JobOutcome::of(result)),
