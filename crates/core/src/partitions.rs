@@ -185,6 +185,7 @@ impl Partitions {
     fn release(&mut self, released: &ReleasedData) {
         released.batches.iter().for_each(|batch| self.live.remove(batch, released.adopted_end));
         released.parts.iter().for_each(|part| self.runs.remove(part));
+        released.parts.iter().for_each(|part| self.prune_keys(part.run));
     }
 
     fn apply_topic_deleted(&mut self, topic: TopicId) {

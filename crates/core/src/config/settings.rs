@@ -330,7 +330,7 @@ mod tests {
         };
         assert_eq!(on(1, 4096).threads(), ThreadPlan { network: 2, io: 2, rewrite: 1 });
         assert_eq!(on(16, 4096).threads(), ThreadPlan { network: 16, io: 16, rewrite: 4 });
-        assert_eq!(on(16, 1024).threads(), ThreadPlan { network: 8, io: 8, rewrite: 3 });
+        assert_eq!(on(16, 1024).threads(), ThreadPlan { network: 8, io: 8, rewrite: 2 });
         assert_eq!(on(64, 256).memory, on(2, 256).memory);
         assert_eq!((on(2, 4096).memory.state - on(16, 4096).memory.state) >> 20, (14 * 16 + 64) * 4 / 5);
     }

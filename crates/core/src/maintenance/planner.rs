@@ -128,7 +128,7 @@ impl Planner {
         self.lanes.flush.paused_until.map_or(self.next_poll, |until| until.min(self.next_poll))
     }
 
-    /// Does a bounded amount of planning, and adds what the host has to do to `actions`. Returns false if nothing was due.
+    /// Does a bounded amount of planning, and adds what the host has to do to `actions`. False if nothing was due.
     #[inline]
     pub fn poll(
         &mut self,

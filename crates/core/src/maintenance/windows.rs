@@ -1,8 +1,8 @@
 //! The runs that may still be merged, and the choice of the next window of them.
 //!
 //! A log is written and expires in time order, so only runs of one class that are neighbours in time are merged. The
-//! runs of one flush form a *generation* of level 0. Consecutive generations form a *window*, and the runs that a window
-//! is merged into form one generation of the next level.
+//! runs of one flush form a *generation* of level 0. Consecutive generations form a *window*, and the runs that a
+//! window is merged into form one generation of the next level.
 //!
 //! ```text
 //!   level 0   32 flushes ──merge──▶ level 1   64 windows ──merge──▶ level 2, which stays

@@ -39,7 +39,7 @@ struct Run {
     live: RunUse,
     /// The latest time that retention counts from, among all parts that the run has had.
     newest: Millis,
-    /// In order. Keys of released parts stay, so that releasing is cheap; the partition says which are live.
+    /// In order. Keys of released parts stay for a while, so that releasing is cheap; the partition says which are live.
     keys: Vec<PartKey>,
 }
 
@@ -92,6 +92,16 @@ impl Runs {
 }
 
 impl Partitions {
+    /// Drops the keys of a run's released parts once they are a third of all, so that memory follows the live parts.
+    pub(super) fn prune_keys(&mut self, number: u64) {
+        let is_wasteful = |run: &&mut Run| run.keys.len() as u64 > run.live.parts * 3 / 2 + 4;
+        let Some(run) = self.runs.used.get_mut(&number).filter(is_wasteful) else { return };
+        let mut keys = std::mem::take(&mut run.keys);
+        keys.retain(|key| self.find_part(number, key).is_some());
+        keys.shrink_to_fit();
+        self.runs.used.entry(number).and_modify(|run| run.keys = keys);
+    }
+
     /// The live parts of a run, in the order of the file.
     pub(crate) fn parts_of_run(&self, run: u64) -> impl Iterator<Item = (TopicPartition, &RunPart)> {
         self.runs.keys(run).iter().filter_map(move |key| {

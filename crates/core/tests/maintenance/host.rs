@@ -247,7 +247,7 @@ impl Host {
             }
             self.carry_out(actions);
         }
-        panic!("the planner never comes to rest");
+        panic!("the planner never settles");
     }
 
     fn carry_out(&mut self, actions: Vec<Action>) {

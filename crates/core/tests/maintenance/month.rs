@@ -1,4 +1,4 @@
-//! Thirty days of mixed traffic. The large cases take minutes in an optimized build:
+//! Thirty days of mixed traffic. The large cases take over an hour in an optimized build:
 //!
 //!     cargo test --release -p ottla-core --test maintenance -- --ignored --nocapture
 
@@ -8,7 +8,8 @@ use ottla_core::maintenance::{JobKind, MAX_JOB_PARTS, MAX_JOB_REQUESTS, Storage}
 const GIB: u64 = 1 << 30;
 const TIB: u64 = 1 << 40;
 const DAYS: i64 = 30;
-/// The host spaces routine snapshots so that they take at most this share of the log's bytes. The model charges all of it.
+/// The host spaces routine snapshots so that they take at most this share of the log's bytes.
+/// The model charges all of it.
 const SNAPSHOT_SHARE: f64 = 0.05;
 
 struct Topic {
