@@ -39,7 +39,7 @@ struct Run {
     live: RunUse,
     /// The latest time that retention counts from, among all parts that the run has had.
     newest: Millis,
-    /// In order. Keys of released parts stay for a while, so that releasing is cheap; the partition says which are live.
+    /// In order. Keys of released parts stay a while, so that releasing is cheap; the partition says which are live.
     keys: Vec<PartKey>,
 }
 
