@@ -15,6 +15,8 @@ use std::collections::VecDeque;
 const WINDOWS_PER_LEVEL: usize = 4;
 /// A merge must divide the number of parts by this, or by the number of its generations if that is smaller.
 const MIN_GAIN: u64 = 3;
+/// The same above the first level. A record's fourth copy has to achieve more, unless the index is short of memory.
+const MIN_SECOND_GAIN: u64 = 8;
 /// A window below this size is merged just to have fewer files, and the result counts as unmerged.
 const TINY_WINDOW_BYTES: u64 = 4 << 20;
 
@@ -76,7 +78,7 @@ impl MergeLane {
     fn open_windows(&mut self, context: &mut Context<'_>) {
         let rules = rules(context.now, context.shard, context.limits);
         while let Some(window) = context.runs.windows.take_due(rules, |level| self.has_room(level)) {
-            self.merges.push_back(Merge::open(context, window));
+            self.merges.push_back(Merge::open(context, window, rules));
         }
     }
 
@@ -102,7 +104,7 @@ pub(super) fn rules(now: Millis, shard: &Shard, limits: &Limits) -> WindowRules 
 }
 
 impl Merge {
-    fn open(context: &mut Context<'_>, window: Window) -> Merge {
+    fn open(context: &mut Context<'_>, window: Window, rules: WindowRules) -> Merge {
         let mut parts = 0;
         let mut bytes = 0;
         for run in &window.runs {
@@ -113,7 +115,8 @@ impl Merge {
         let is_tiny = bytes < TINY_WINDOW_BYTES.min(context.limits.job_bytes);
         let level = window.first.level;
         let target = Generation { level: level.saturating_add(u8::from(!is_tiny)), ..window.first };
-        let allowed_parts = parts / MIN_GAIN.min(window.generations as u64);
+        let gain = if level == 0 || rules.is_crowded { MIN_GAIN } else { MIN_SECOND_GAIN };
+        let allowed_parts = parts / gain.min(window.generations as u64);
         Merge {
             level,
             copy: RunCopy::new(context.runs, window.runs.into_iter().collect(), target),

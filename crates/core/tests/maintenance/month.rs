@@ -8,6 +8,7 @@ use ottla_core::maintenance::{JobKind, MAX_JOB_PARTS, MAX_JOB_REQUESTS, Storage}
 const GIB: u64 = 1 << 30;
 const TIB: u64 = 1 << 40;
 const DAYS: i64 = 30;
+const RECONNECT_MS: i64 = 2000;
 /// The host spaces routine snapshots so that they take at most this share of the log's bytes.
 /// The model charges all of it.
 const SNAPSHOT_SHARE: f64 = 0.05;
@@ -77,6 +78,9 @@ impl Case {
             }
             if is_due(7 * DAY) {
                 host.restart();
+                // A restart loses the running flush, and producers have to reconnect. Without this pause they would
+                // fill the tail for the time of two flushes.
+                host.pass(RECONNECT_MS);
             }
             host.pass(step);
             host.holes.clear();

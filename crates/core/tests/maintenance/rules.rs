@@ -1,7 +1,7 @@
 //! One rule of the planner at a time.
 
 use crate::host::{BUCKET, DAY, DISK, HOUR, Host, MIB, MINUTE, at};
-use ottla_core::maintenance::JobKind::{Compaction, Erasure, Merge, Reclaim};
+use ottla_core::maintenance::JobKind::{Compaction, Erasure, Flush, Merge, Reclaim};
 use ottla_core::maintenance::{MAX_JOB_PARTS, PartPlace};
 
 const FOREVER: (&str, &str) = ("retention.ms", "-1");
@@ -34,6 +34,24 @@ fn flushes_continue_while_all_other_jobs_hang() {
 }
 
 #[test]
+fn a_busy_log_is_flushed_earlier_than_a_burst() {
+    let mut host = Host::new(DISK, &[]);
+    host.create(1, 1, &[]);
+    let limit = host.planner.tail_bound().bytes / MIB;
+    let mut flushes_after = |pause, mebibytes| {
+        host.pass(pause);
+        let before = host.written(Flush);
+        (0..mebibytes).for_each(|_| host.produce(at(1, 0), MIB));
+        host.pass(5000);
+        host.written(Flush) > before
+    };
+    assert!(!flushes_after(0, limit / 4 + 8));
+    assert!(flushes_after(0, limit / 4));
+    assert!(flushes_after(0, limit / 4));
+    assert!(!flushes_after(MINUTE, limit / 4));
+}
+
+#[test]
 fn a_window_is_merged_in_slices_but_not_on_a_scarce_disk() {
     let mut host = Host::new(DISK, &[]);
     host.create(1, 1000, &[]);
@@ -56,6 +74,20 @@ fn no_byte_is_merged_more_than_twice() {
     host.pass(HOUR);
     assert_eq!(host.written(Merge) / host.produced_bytes, 2);
     assert!(host.parts() < 1500, "{}", host.parts());
+}
+
+#[test]
+fn a_second_merge_must_leave_at_most_an_eighth_of_the_parts() {
+    let merges = |segment_ms| {
+        let mut host = Host::new(DISK, &[("ottla.runs.max", "8")]);
+        host.create(1, 10, &[FOREVER, ("segment.ms", segment_ms)]);
+        for _ in 0..128 {
+            flushes(&mut host, 1, 250_000);
+            host.pass(MINUTE);
+        }
+        host.written(Merge) / host.produced_bytes
+    };
+    assert_eq!((merges("600000"), merges("1200000")), (1, 2));
 }
 
 #[test]
@@ -111,6 +143,17 @@ fn a_damaged_part_stops_only_the_compaction_of_its_own_partition() {
     host.purge(at(1, 4), 0);
     host.pass(MINUTE);
     assert_eq!(host.planner.quarantined_runs(), [0; 0]);
+}
+
+#[test]
+fn an_uncleanable_partition_is_tried_only_once() {
+    let mut host = Host::new(DISK, &[]);
+    host.create(1, 2, &COMPACTED);
+    host.store.unparsable.insert(at(1, 0), 0);
+    flushes(&mut host, 3, MIB);
+    host.pass(HOUR);
+    assert_eq!(host.store.unparsable[&at(1, 0)], 1);
+    assert!(is_clean(&host, 1, 1));
 }
 
 #[test]

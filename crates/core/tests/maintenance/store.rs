@@ -5,7 +5,7 @@ use ottla_core::maintenance::{DeadRanges, JobReport, PartPlace, RunSize, Task};
 use ottla_core::partitions::{Install, PartLimits, RetentionClass};
 use ottla_layout::run::{PAGE, PAGE_ENTRIES, SMALL_DIRECTORY, SMALL_PART, STRETCH};
 use ottla_types::record::{BatchPlace, RunPart, StoredBatch};
-use ottla_types::{Millis, Offset};
+use ottla_types::{Millis, Offset, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
 const BLOCK: u64 = PAGE as u64;
@@ -17,6 +17,8 @@ pub(crate) struct Store {
     /// For each run, where each of its parts begins, and then where the last one ends.
     pub(crate) files: BTreeMap<u64, Vec<u64>>,
     pub(crate) damaged: BTreeSet<PartPlace>,
+    /// Partitions whose records compaction cannot parse, with the number of attempts.
+    pub(crate) unparsable: BTreeMap<TopicPartition, u32>,
     last_run: u64,
 }
 
@@ -90,7 +92,10 @@ impl Store {
 
     /// Half of the records survive, as in the steady state of a fixed set of keys at the default dirty ratio.
     fn clean(&mut self, range: &Compactable, output: &mut Output) {
-        if self.can_read(&range.parts, output) {
+        if let Some(attempts) = self.unparsable.get_mut(&range.partition) {
+            *attempts += 1;
+            output.report.uncleanable.insert(range.partition);
+        } else if self.can_read(&range.parts, output) {
             let halves = range.parts.iter().map(|part| RunPart {
                 bytes: part.bytes.div_ceil(2),
                 clean: true,

@@ -81,6 +81,12 @@ mod tests {
     }
 
     #[test]
+    fn erasure_waits_a_minute_per_mebibyte_of_a_large_snapshot() {
+        assert_eq!(erasure_interval(1 << 20), Millis(0));
+        assert_eq!(erasure_interval(60 << 20), Millis(3_600_000));
+    }
+
+    #[test]
     fn a_small_snapshot_follows_the_settings_and_frees_at_once() {
         let small = Progress { size: 5000, grown: 8000, since_snapshot: Millis(0), ..BUSY };
         assert!(small.may_free(false));
