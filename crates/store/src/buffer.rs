@@ -39,6 +39,7 @@ struct Memory {
 #[derive(Debug)]
 enum Allocation {
     Heap(Vec<u8>),
+    Mapped(MmapMut),
     Huge(MmapMut),
 }
 
@@ -49,7 +50,14 @@ impl Default for Allocation {
 }
 
 impl Memory {
-    fn on_heap(capacity: usize) -> Memory {
+    /// Large memory bypasses the allocator. Once glibc has freed a large block, each of its arenas keeps up to twice
+    /// that size unused, and the threads of jobs visit all arenas in turn.
+    fn in_ordinary_pages(capacity: usize) -> Memory {
+        if capacity >= HUGE_PAGE
+            && let Ok(map) = MmapMut::map_anon(capacity)
+        {
+            return Memory { allocation: Allocation::Mapped(map), start: 0, capacity };
+        }
         let bytes = vec![0; capacity + ALIGN];
         let start = bytes.as_ptr().align_offset(ALIGN).min(ALIGN);
         Memory { allocation: Allocation::Heap(bytes), start, capacity }
@@ -73,14 +81,14 @@ impl Memory {
     fn bytes(&self) -> &[u8] {
         match &self.allocation {
             Allocation::Heap(bytes) => &bytes[self.start..],
-            Allocation::Huge(map) => &map[self.start..],
+            Allocation::Mapped(map) | Allocation::Huge(map) => &map[self.start..],
         }
     }
 
     fn bytes_mut(&mut self) -> &mut [u8] {
         match &mut self.allocation {
             Allocation::Heap(bytes) => &mut bytes[self.start..],
-            Allocation::Huge(map) => &mut map[self.start..],
+            Allocation::Mapped(map) | Allocation::Huge(map) => &mut map[self.start..],
         }
     }
 }
@@ -110,7 +118,7 @@ impl Pool {
     pub(crate) fn take(self: &Arc<Pool>, capacity: usize) -> Buffer {
         let memory = self.huge_memory(capacity).unwrap_or_else(|| {
             let capacity = size_class(capacity);
-            self.reuse(capacity).unwrap_or_else(|| Memory::on_heap(capacity))
+            self.reuse(capacity).unwrap_or_else(|| Memory::in_ordinary_pages(capacity))
         });
         Buffer { pool: Arc::clone(self), memory, len: 0 }
     }
@@ -270,7 +278,7 @@ impl JobMemory {
     /// At least `len` bytes.
     pub fn new(len: usize) -> JobMemory {
         let huge = (len >= 4 * HUGE_PAGE).then(|| Memory::in_huge_pages(len.next_multiple_of(HUGE_PAGE)));
-        JobMemory(huge.flatten().unwrap_or_else(|| Memory::on_heap(len)))
+        JobMemory(huge.flatten().unwrap_or_else(|| Memory::in_ordinary_pages(len)))
     }
 }
 
