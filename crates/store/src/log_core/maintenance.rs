@@ -9,12 +9,15 @@ use crate::space_reserve::{ReserveLoan, Reserves, SpaceReserve};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 /// How long to wait before asking again for space, or for permission to free.
 const RETRY: Duration = Duration::from_millis(200);
 /// How often an idle log checks whether the disk still has room for its spare segments, or again for its reserve.
 const SPACE_CHECK: Duration = Duration::from_secs(1);
+/// How often the space ahead of the writer is checked while a run is being freed.
+const PREPARE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The outcome of a step of background work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,10 +157,14 @@ impl LogCore {
                     archive.epoch.free_segment(*number);
                     Ok(())
                 }
-                None => self.store.free(*number),
+                None => self.prepare_between_frees().and_then(|_| self.store.free(*number)),
             },
-            FreeTarget::Run(number) => self.runs.retire(*number).map_err(explain(*number)),
-            FreeTarget::RunRange(number, range) => self.runs.punch(*number, range).map_err(explain(*number)),
+            FreeTarget::Run(number) => {
+                self.free_aside(|| self.runs.retire(*number).map_err(explain(*number)))
+            }
+            FreeTarget::RunRange(number, range) => {
+                self.free_aside(|| self.runs.punch(*number, range).map_err(explain(*number)))
+            }
             FreeTarget::Remnants => self.store.erase_remnants(),
             FreeTarget::OtherObjects(needed) => {
                 self.history.lock().live_objects = Some(needed.clone());
@@ -165,5 +172,42 @@ impl LogCore {
                 Ok(())
             }
         }
+    }
+
+    /// Whether freeing takes time during which the writer continues.
+    fn frees_slowly(&self) -> bool {
+        self.options.threads && self.remote.is_none()
+    }
+
+    /// Does a step of the store's work, and returns whether there may be more.
+    fn prepare_between_frees(&self) -> Result<bool, LogFailure> {
+        let has_worked = self.frees_slowly() && matches!(self.store.maintain(self)?, MaintenanceStep::Done);
+        if has_worked {
+            self.wake_waiters();
+        }
+        Ok(has_worked)
+    }
+
+    /// Runs `free` on another thread, and keeps preparing segments until it ends. A file system can take a second to
+    /// free a gigabyte, which is longer than a busy writer takes to fill the prepared segment.
+    fn free_aside(&self, free: impl Fn() -> Result<(), LogFailure> + Sync) -> Result<(), LogFailure> {
+        if !self.frees_slowly() {
+            return free();
+        }
+        let free = &free;
+        std::thread::scope(|scope| {
+            let (sender, outcome) = mpsc::channel();
+            let thread = std::thread::Builder::new().name("ottla-free".to_owned());
+            let _ = thread.spawn_scoped(scope, move || sender.send(free()));
+            loop {
+                let pause = if self.prepare_between_frees()? { Duration::ZERO } else { PREPARE_INTERVAL };
+                match outcome.recv_timeout(pause) {
+                    Ok(outcome) => return outcome,
+                    Err(RecvTimeoutError::Timeout) => {}
+                    // The system has refused the thread.
+                    Err(RecvTimeoutError::Disconnected) => return free(),
+                }
+            }
+        })
     }
 }

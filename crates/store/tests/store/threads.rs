@@ -94,8 +94,9 @@ fn readers_see_what_was_appended_or_that_it_is_gone() {
     assert_eq!(places, tail);
 }
 
-/// A medium that is slow to write zeros, so that the writer catches up with the fill thread.
-struct SlowZeros(MemoryMedium);
+/// A medium that is slow to write zeros, so that the writer catches up with the fill thread. It calls its
+/// function before it removes a file.
+struct SlowZeros(MemoryMedium, Box<dyn Fn(&str) + Send + Sync>);
 
 struct SlowFile(Arc<dyn MediumFile>);
 
@@ -113,6 +114,7 @@ impl Medium for SlowZeros {
         self.0.rename(from, to)
     }
     fn remove(&self, name: &str) -> io::Result<()> {
+        self.1(name);
         self.0.remove(name)
     }
     fn sync_names(&self) -> io::Result<()> {
@@ -150,7 +152,7 @@ impl MediumFile for SlowFile {
 #[test]
 fn zeros_never_cover_what_was_appended() {
     let memory = MemoryMedium::new();
-    let slow = || Arc::new(SlowZeros(memory.clone()));
+    let slow = || Arc::new(SlowZeros(memory.clone(), Box::new(|_| {})));
     let options = Options { segment_size: 4 << 20, zero_fill: true, threads: true, ..Options::memory() };
     let (mut opened, _) = open_on(slow(), options, Callbacks::none()).unwrap();
     for number in 0..4000 {
@@ -162,6 +164,33 @@ fn zeros_never_cover_what_was_appended() {
     }
     opened.log.close().unwrap();
     assert_eq!(open_on(slow(), options, Callbacks::none()).unwrap().1.entries.len(), 4000);
+}
+
+#[test]
+fn the_log_moves_to_new_segments_while_a_run_is_being_deleted() {
+    let (report, reports) = mpsc::channel();
+    let (release, released) = mpsc::channel();
+    let released = Mutex::new(released);
+    let before_removal = move |name: &str| {
+        if name.starts_with("run") {
+            report.send("begun").unwrap();
+            let outcome = released.lock().unwrap().recv_timeout(Duration::from_secs(60));
+            report.send(outcome.unwrap_or("the writer has waited for the deletion")).unwrap();
+        }
+    };
+    let medium = Arc::new(SlowZeros(MemoryMedium::new(), Box::new(before_removal)));
+    let options = Options { segment_size: 64 << 10, ..Options::memory() };
+    let mut log = open_on(medium, options, Callbacks::none()).unwrap().0.log;
+    log.runs().writer(1).unwrap().finish().unwrap();
+    log.runs().remove(&[1]);
+    assert_eq!(reports.recv_timeout(Duration::from_secs(60)), Ok("begun"));
+    for number in 0..100 {
+        log.append(&batch(number, 10_000)).unwrap();
+        log.kick();
+    }
+    release.send("released").unwrap();
+    assert_eq!(reports.recv(), Ok("released"));
+    log.close().unwrap();
 }
 
 #[test]
