@@ -153,29 +153,31 @@ fn a_small_month_stays_within_all_limits() {
     }
 }
 
-/// Producers send larger batches at higher rates.
-fn check_size(retained_bytes: u64, batch_bytes: u64, storages: &[Storage]) {
-    for &storage in storages {
-        for partitions in [100, 10_000] {
-            Case { storage, retained_bytes, partitions, batch_bytes, erasure_interval: 15 * MINUTE }.check();
+/// Each large case is a test of its own, so that they run in parallel. Producers send larger batches at higher rates.
+macro_rules! large_cases {
+    ($($name:ident: $storage:expr, $tebibytes:expr, $partitions:expr, $batch_bytes:expr;)*) => {$(
+        #[test]
+        #[ignore = "needs an optimized build"]
+        fn $name() {
+            let case = Case {
+                storage: $storage,
+                retained_bytes: $tebibytes * TIB,
+                partitions: $partitions,
+                batch_bytes: $batch_bytes,
+                erasure_interval: 15 * MINUTE,
+            };
+            case.check();
         }
-    }
+    )*};
 }
 
-#[test]
-#[ignore = "needs an optimized build"]
-fn a_month_with_1_tib() {
-    check_size(TIB, 64 << 10, &[BUCKET, DISK]);
-}
-
-#[test]
-#[ignore = "needs an optimized build"]
-fn a_month_with_10_tib() {
-    check_size(10 * TIB, 256 << 10, &[BUCKET]);
-}
-
-#[test]
-#[ignore = "needs an optimized build"]
-fn a_month_with_100_tib() {
-    check_size(100 * TIB, MIB, &[BUCKET]);
+large_cases! {
+    disk_with_1_tib_in_100_partitions: DISK, 1, 100, 64 << 10;
+    disk_with_1_tib_in_10000_partitions: DISK, 1, 10_000, 64 << 10;
+    bucket_with_1_tib_in_100_partitions: BUCKET, 1, 100, 64 << 10;
+    bucket_with_1_tib_in_10000_partitions: BUCKET, 1, 10_000, 64 << 10;
+    bucket_with_10_tib_in_100_partitions: BUCKET, 10, 100, 256 << 10;
+    bucket_with_10_tib_in_10000_partitions: BUCKET, 10, 10_000, 256 << 10;
+    bucket_with_100_tib_in_100_partitions: BUCKET, 100, 100, MIB;
+    bucket_with_100_tib_in_10000_partitions: BUCKET, 100, 10_000, MIB;
 }
