@@ -163,7 +163,7 @@ impl Context {
 
     /// Reads records within the memory budget of responses.
     pub(crate) fn record_reader(&self) -> RecordReader<'_> {
-        RecordReader { host: &self.host, log: &self.reader, budget: &self.response_budget }
+        RecordReader { host: &self.host, log: &self.reader, budget: &self.response_budget, backlog: None }
     }
 
     /// Reads the rows of an answer from the state machine.

@@ -3,6 +3,7 @@
 
 pub(crate) mod connections;
 
+use crate::fetch::reading::SharedBacklog;
 use crate::fetch::share_session::ShareConnection;
 use crate::host::UnprovenDuplicates;
 use crate::limits::FrameBounds;
@@ -48,6 +49,7 @@ pub(crate) struct Session {
     software: Arc<OnceLock<[String; 2]>>,
     /// Set when the connection opens its first share session.
     pub(crate) share_connection: Arc<OnceLock<ShareConnection>>,
+    pub(crate) backlog: SharedBacklog,
     /// On a replica: set when the connection forwards its first request.
     upstream: Arc<OnceLock<Upstream>>,
     /// On the leader: the client, if it is connected to a replica.
@@ -83,6 +85,7 @@ impl Session {
             client_id: Text::from_static(""),
             software: Arc::default(),
             share_connection: Arc::default(),
+            backlog: Arc::default(),
             login: None,
             upstream: Arc::default(),
             origin: None,

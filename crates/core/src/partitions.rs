@@ -1,6 +1,7 @@
 //! The table of all partitions, their records that wait to become durable, and the ranges of the log that they use.
 
 mod aborted;
+mod backlog;
 mod batch_size;
 mod command;
 mod delete_records;
@@ -22,6 +23,7 @@ mod tail;
 mod view;
 mod write_txn_markers;
 
+pub use backlog::{BacklogPiece, BacklogRounds};
 pub(crate) use batch_size::size;
 pub use command::{
     AppendResult, DeleteRecords, DeleteRecordsError, DeleteRecordsReply, MarkerError, PartitionCommand,

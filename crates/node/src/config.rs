@@ -259,6 +259,7 @@ impl Config {
             memory_bytes: process::memory_bytes(),
             cores: process::cores(self.cores),
             is_in_cluster: self.is_cluster(),
+            has_bucket: self.bucket.is_some(),
             has_records_in_memory: self.storage == Storage::Memory,
         };
         providers::check_resolved(self)?;

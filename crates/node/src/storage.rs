@@ -141,7 +141,12 @@ fn location(
 ) -> Result<(Location, Options), StartError> {
     let disk = Options { read_ahead_threads: settings.threads().io, ..Options::disk() };
     let spare_buffers = settings.memory.scale(disk.spare_buffers);
-    let log = Options { recent: settings.io.recent_bytes, spare_buffers, ..disk };
+    let log = Options {
+        recent: settings.io.recent_bytes,
+        read_cache: settings.io.bucket_read_cache_bytes,
+        spare_buffers,
+        ..disk
+    };
     match (&config.storage, &config.bucket, config.archive) {
         (Storage::Memory, ..) => {
             let medium = environment.memory.clone().with_capacity(settings.memory.records);

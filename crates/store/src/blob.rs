@@ -12,6 +12,7 @@ pub(crate) use files::FileBlobs;
 #[cfg(test)]
 pub(crate) use files::file_blob;
 
+use bytes::Bytes;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
@@ -61,6 +62,13 @@ pub(crate) trait Blob: Send + Sync {
     fn size(&self) -> io::Result<u64>;
     /// Reads into `buf` from `offset`; fewer bytes than asked for mean that the blob ends there.
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize>;
+    /// As [`Blob::read_at`], into new memory. A remote store returns its response without a copy.
+    fn read_range(&self, range: Range<u64>) -> io::Result<Bytes> {
+        let mut bytes = vec![0; (range.end - range.start) as usize];
+        let length = self.read_at(&mut bytes, range.start)?;
+        bytes.truncate(length);
+        Ok(bytes.into())
+    }
     /// Fills `buf` from `offset` if that needs no wait for the store, and returns whether it did. If not, the content
     /// of `buf` is undefined.
     fn try_read_at(&self, buf: &mut [u8], offset: u64) -> bool;

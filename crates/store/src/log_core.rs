@@ -23,6 +23,7 @@ pub(crate) use writer::GroupChain;
 
 use crate::blob::BlobStore;
 use crate::buffer::Pool;
+use crate::download_pool::DownloadPool;
 use crate::error::LogFailure;
 use crate::free::{FreeQueue, FreeTarget};
 use crate::group_store::{GroupStore, LogProgress};
@@ -60,6 +61,7 @@ pub(crate) struct LogCore {
     pub(crate) runs: Arc<RunFiles>,
     pub(crate) read_ahead: Arc<ReadAhead>,
     pub(crate) remote: Option<Remote>,
+    pub(crate) downloads: DownloadPool,
     /// The memory of groups.
     pub(crate) pool: Arc<Pool>,
     /// The memory of reads, and of runs that are being written.
@@ -105,6 +107,7 @@ impl LogCore {
             runs: storage.runs,
             read_ahead: storage.read_ahead,
             remote: storage.remote,
+            downloads: DownloadPool::default(),
             // The recent groups count a buffer with its capacity, and so bound these huge pages.
             pool: Pool::with_huge_pages(options.spare_buffers - for_reads, usize::MAX),
             read_pool: Pool::with_huge_pages(for_reads, for_reads),

@@ -95,6 +95,8 @@ pub struct Options {
     pub durability: Durability,
     /// Bytes of recent groups that are kept in memory for readers.
     pub recent: usize,
+    /// Bytes of a bucket that are downloaded ahead of readers, or kept for further ones.
+    pub read_cache: u64,
     /// Bytes of unused buffers that are kept for the next write or read.
     pub spare_buffers: usize,
     /// Write zeros ahead of the writer, so that a sync needs no change of metadata. Useless in memory.
@@ -117,6 +119,7 @@ impl Options {
             segment_size: 128 << 20,
             durability: Durability::Sync,
             recent: 48 << 20,
+            read_cache: 256 << 20,
             spare_buffers: 32 << 20,
             zero_fill: true,
             threads: true,

@@ -1,5 +1,7 @@
 //! Reads batch bytes: from recent groups in memory, else from ranges that were read ahead, else from the store.
 
+mod backlog;
+
 use crate::log_core::LogCore;
 use crate::medium::ReadMode;
 use crate::read_ahead::{LOG_KEY, ReadSource, ReadTarget};
@@ -168,6 +170,11 @@ impl LogReader {
         self.core
             .slot_store()
             .map_or_else(Vec::new, |store| store.epoch.slots_from(unread, &self.core.recent))
+    }
+
+    /// The number of slots that this leader has written; none unless each of them costs a reader a request.
+    pub fn written_slots(&self) -> Option<u64> {
+        self.core.slot_store()?.written_slots()
     }
 
     /// The durable bytes of the log that its archive lacks; none without an archive.

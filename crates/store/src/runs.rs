@@ -7,6 +7,7 @@
 //! ```
 
 mod bulk;
+mod cached;
 mod error;
 mod files;
 mod holes;
@@ -21,6 +22,7 @@ mod scan;
 mod verify;
 mod writer;
 
+pub(crate) use cached::PartRange;
 pub use error::RunError;
 pub(crate) use files::RunFiles;
 pub use parts_scan::PartsScan;
@@ -156,6 +158,9 @@ impl Runs {
         wanted: ReadRange,
         mode: ReadMode,
     ) -> Result<PartSlice, RunError> {
+        if let Some(Ok(slice)) = self.cached_view(part).map(|view| view.slice(&wanted)) {
+            return Ok(slice);
+        }
         PartView::open(&self.files, &self.pool, part, mode)?.slice(&wanted)
     }
 
@@ -167,6 +172,9 @@ impl Runs {
         from: Offset,
         to: Offset,
     ) -> Result<Option<PartBatch>, RunError> {
+        if let Some(Ok(found)) = self.cached_view(part).map(|view| view.find_time(time, from, to)) {
+            return Ok(found);
+        }
         self.view(part)?.find_time(time, from, to)
     }
 

@@ -8,7 +8,9 @@ use super::common::subject::Reason;
 use super::{AnswerError, Outcome};
 use crate::context::Context;
 use crate::fetch::fetch_session::{FetchTargets, SessionError};
-use crate::fetch::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError, ReadResult, TopicKey};
+use crate::fetch::reading::{
+    PartitionRead, PartitionRecords, ReadBounds, ReadError, ReadResult, RecordReader, TopicKey,
+};
 use crate::net::ResponseCharge;
 use crate::quota::{self, QuotaKind};
 use crate::security::authorizer::Resource;
@@ -162,7 +164,8 @@ impl FetchAccess<'_> {
             Arc::new(allowed.map(|(read, _)| read.clone()).collect())
         };
         let deadline = if allowed.is_empty() && !reads.is_empty() { Instant::now() } else { deadline };
-        let (results, charge) = ctx.record_reader().read(&allowed, bounds, deadline).await?;
+        let reader = RecordReader { backlog: Some(&self.session.backlog), ..ctx.record_reader() };
+        let (results, charge) = reader.read(&allowed, bounds, deadline).await?;
         // A replica may have learned the name of a topic id only during the read.
         let unchanged = !ctx.is_replica() && acl_changes == ctx.host.settings().access().acl_changes();
         let still = if unchanged { None } else { Some(self.may_read(reads)) };

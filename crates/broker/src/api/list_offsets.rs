@@ -14,6 +14,7 @@ use bytes::Bytes;
 use ottla_core::Shard;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::partitions::{Isolation, Source};
+use ottla_store::{Prefetch, Urgency, WantedRead};
 use ottla_types::acl::Operation;
 use ottla_types::{Millis, Offset};
 use ottla_wire::batch::{Batch, BatchError};
@@ -24,6 +25,7 @@ use ottla_wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -38,6 +40,8 @@ const MOST_RECORDS: usize = 256 << 20;
 const INLINE_BYTES: usize = 256 << 10;
 /// The most batches that a network thread searches for one request.
 const INLINE_SEARCHES: usize = 8;
+/// After this time, each search asks the bucket itself for what has not arrived.
+const MAX_DOWNLOAD_WAIT: Duration = Duration::from_secs(5);
 
 /// Needs DESCRIBE on each topic (S-306).
 pub(crate) fn authorize(
@@ -79,13 +83,18 @@ pub(crate) async fn answer(
     work::release_charge();
     let mut searcher = Searcher::new(ctx);
     let mut rows = Vec::with_capacity(queries.len());
-    for (query, lookup) in queries.iter().zip(lookups) {
-        let mut row = query.settle(&mut searcher, lookup).await?;
-        if version < 4 {
-            // Older versions have no such field.
-            row.leader_epoch = -1;
+    // A search in a bucket downloads up to half a MiB, and all of them may take a quarter of the cache.
+    let at_once = (ctx.reader.read_cache_bytes() >> 21).clamp(1, 256) as usize;
+    for (queries, lookups) in queries.chunks(at_once).zip(lookups.chunks(at_once)) {
+        let _cached = prefetch(ctx, queries, lookups).await;
+        for (query, lookup) in queries.iter().zip(lookups) {
+            let mut row = query.settle(&mut searcher, *lookup).await?;
+            if version < 4 {
+                // Older versions have no such field.
+                row.leader_epoch = -1;
+            }
+            rows.push(row);
         }
-        rows.push(row);
     }
     let mut rows = rows.into_iter();
     let mut topics = Vec::with_capacity(request.topics.len());
@@ -94,6 +103,28 @@ pub(crate) async fn answer(
         topics.push(ListOffsetsTopicResponse { name: topic.name, partitions, ..Default::default() });
     }
     Ok(ListOffsetsResponse { topics, ..Default::default() })
+}
+
+/// Downloads what several searches in a bucket need, all at once.
+async fn prefetch(
+    ctx: &Context,
+    queries: &[PartitionQuery],
+    lookups: &[Result<Lookup, ErrorCode>],
+) -> Option<Prefetch> {
+    let wanted = queries.iter().zip(lookups).filter_map(|(query, lookup)| {
+        let Ok(Lookup::In { source, .. }) = lookup else { return None };
+        Some(match (*source, query.kind) {
+            (Source::Batch(batch), _) => WantedRead::Batch(batch),
+            (Source::Part { part, .. }, Some(OffsetKind::Time(time))) => WantedRead::Time(part, time),
+            (Source::Part { part, .. }, _) => WantedRead::Time(part, part.max_timestamp),
+        })
+    });
+    let wanted: Vec<_> = wanted.collect();
+    if wanted.len() < 2 {
+        return None;
+    }
+    let urgency = Urgency { now: wanted.len(), soon: wanted.len() };
+    Some(stored::prefetch(&ctx.reader, &wanted, urgency, MAX_DOWNLOAD_WAIT).await)
 }
 
 /// Looks up one offset for the broker itself. Without a record of that time, it is the high watermark.
@@ -304,6 +335,7 @@ impl OffsetKind {
 }
 
 /// What the core knows without reading a batch.
+#[derive(Clone, Copy)]
 enum Lookup {
     Offset(Offset),
     Nothing,

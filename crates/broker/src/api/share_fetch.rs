@@ -63,8 +63,15 @@ pub(crate) async fn answer(
         }
     };
     let rights = ctx.rights(session).for_request(ApiKey::SHARE_FETCH, version);
-    let acquisition =
-        Acquisition { ctx, rights, key: &key, bounds: bounds(ctx, &request), partitions, rows: Rows::new() };
+    let acquisition = Acquisition {
+        ctx,
+        rights,
+        key: &key,
+        backlog: &session.backlog,
+        bounds: bounds(ctx, &request),
+        partitions,
+        rows: Rows::new(),
+    };
     // The acknowledgements take effect first, and one sync can make them durable together with the acquisition.
     let acknowledged =
         async { Ok(acknowledgements.submit(ctx, rights, &key, request.share_session_epoch).await?) };

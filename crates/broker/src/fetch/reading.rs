@@ -15,13 +15,17 @@
 //!                                      └───────┘ or nothing is left in the planned range
 //! ```
 //!
+//! Plans that need requests to a bucket are first replaced by those of [`backlog`].
+//!
 //! After [`MAX_READ_TIME`] the results have what was read by then, if that is at least one batch.
 //!
 //! A plan may rest on state that is not durable yet only in one case: an error, such as a deleted topic. The read then
 //! waits until the log is durable before it reports the error. Records below the high watermark are durable.
 
+mod backlog;
 mod plan;
 
+pub(crate) use backlog::SharedBacklog;
 pub(crate) use plan::{PartitionRead, ReadBounds, ReadError, TopicKey};
 
 use crate::host::stored::{self, StoredBatches};
@@ -59,6 +63,8 @@ pub(crate) struct RecordReader<'a> {
     pub(crate) host: &'a Host,
     pub(crate) log: &'a LogReader,
     pub(crate) budget: &'a ResponseBudget,
+    /// Set for a consumer, which will continue where this read ends. Other reads download only what they return.
+    pub(crate) backlog: Option<&'a SharedBacklog>,
 }
 
 /// The records that were read of a partition.
@@ -128,6 +134,9 @@ impl RecordReader<'_> {
                     watch
                 }
                 None => {
+                    if self.has_backlog(&plans) {
+                        Box::pin(self.plan_backlog(reads, &mut plans, bounds)).await?;
+                    }
                     let promised = plans.bytes();
                     let (results, charge) = self.fill(reads, plans, bounds.isolation).await?;
                     let has_news = results.iter().any(|result| result.as_ref().map_or(true, |r| r.bytes > 0));

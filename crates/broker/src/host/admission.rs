@@ -90,6 +90,7 @@ impl Machine {
         let conditions = Conditions {
             end: self.log.end(),
             durable: self.durable,
+            written_slots: self.rewriter.reader.written_slots(),
             has_waiting_producers: !self.waiting.is_empty(),
             free_bytes,
             reserve_bytes: if is_scarce { self.space.reserve_bytes() } else { 0 },

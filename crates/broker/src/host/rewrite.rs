@@ -62,7 +62,7 @@ pub(super) struct Rewriter {
     /// The most threads that share a job.
     max_shares: usize,
     runs: Runs,
-    reader: LogReader,
+    pub(super) reader: LogReader,
     object_sweep: ObjectSweep,
     pub(super) workers: Arc<Workers>,
     pace: Pace,

@@ -3,13 +3,14 @@
 use bytes::Bytes;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::partitions::{ReadPlan, Source};
-use ottla_store::{LogReader, ReadMode, ReadRange};
+use ottla_store::{LogReader, Prefetch, ReadMode, ReadRange, Urgency, WantedRead};
 use ottla_types::record::{BatchPlace, Marker, RunPart, StoredBatch};
 use ottla_types::{BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, TimestampType};
 use ottla_wire::batch::{BatchHeader, EndMarker, control_batch, patch_leader_epoch};
 use std::io;
+use std::time::Duration;
 use tokio::task::spawn_blocking;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 /// How often a read is planned again because its segment or run was freed before it was read. Each time the data has
 /// moved, or is deleted.
@@ -85,6 +86,26 @@ pub(crate) async fn find_time(reader: &LogReader, source: Source, time: Millis) 
         }
     };
     if driven { find() } else { spawn_blocking(find).await.map_err(io::Error::other)? }
+}
+
+/// Starts to download from the bucket, and waits at most `patience` for the urgent items.
+pub(crate) async fn prefetch(
+    reader: &LogReader,
+    wanted: &[WantedRead],
+    urgency: Urgency,
+    patience: Duration,
+) -> Prefetch {
+    let deadline = Instant::now() + patience;
+    let mut prefetch = reader.prefetch(wanted, urgency);
+    // Once for directories, and once for the batches that they point to.
+    for _ in 0..2 {
+        if prefetch.is_pending() {
+            // The next call shows what has arrived in time.
+            let _ = timeout_at(deadline, prefetch.wait()).await;
+            prefetch = reader.prefetch(wanted, urgency);
+        }
+    }
+    prefetch
 }
 
 /// Reads a plan, source after source.
@@ -196,11 +217,14 @@ impl PlanReader {
 
 fn recent(reader: &LogReader, source: &Source) -> Option<Bytes> {
     let Source::Batch(batch) = source else { return None };
-    match batch.place {
+    let newest = match batch.place {
         BatchPlace::Log { position, size } => reader.recent(position, size as usize),
         BatchPlace::Marker(marker) => marker_bytes(&marker, batch.base_offset.0),
-        BatchPlace::Object { .. } => read_objects(reader, &[batch], ReadMode::NonBlocking).ok()?.pop(),
-    }
+        BatchPlace::Object { .. } => {
+            read_objects(reader, &[batch], ReadMode::NonBlocking).unwrap_or_default().pop()
+        }
+    };
+    newest.or_else(|| reader.prefetched(batch, LEADER_EPOCH))
 }
 
 /// The bytes of each batch as clients see it, wherever it is stored.

@@ -216,6 +216,12 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "added to queued.max.request.bytes for a log in a bucket, where each request waits longer",
     ),
     fixed(
+        "ottla.bucket.read.cache.bytes",
+        Kind::Long(0, i64::MAX),
+        "268435456",
+        "older records that are downloaded ahead of consumers and shared among them; 0 turns that off",
+    ),
+    fixed(
         "ottla.clamp.replication.factor",
         Kind::Boolean,
         "true",

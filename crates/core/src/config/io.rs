@@ -16,6 +16,8 @@ pub struct IoSettings {
     pub bucket_puts_per_second: u32,
     /// `ottla.bucket.queued.request.bytes`.
     pub bucket_queued_request_bytes: usize,
+    /// `ottla.bucket.read.cache.bytes`.
+    pub bucket_read_cache_bytes: u64,
     /// `ottla.cluster.cache.bytes`.
     pub cluster_cache_bytes: u64,
     /// `ottla.recent.bytes`.
@@ -49,6 +51,7 @@ impl IoSettings {
             bucket_heartbeat: span("ottla.bucket.heartbeat.ms"),
             bucket_puts_per_second: few("ottla.bucket.puts.per.second"),
             bucket_queued_request_bytes: count("ottla.bucket.queued.request.bytes"),
+            bucket_read_cache_bytes: number("ottla.bucket.read.cache.bytes"),
             cluster_cache_bytes: number("ottla.cluster.cache.bytes"),
             recent_bytes: count("ottla.recent.bytes"),
             snapshot_bytes: number("ottla.snapshot.bytes"),

@@ -21,6 +21,7 @@ const MIN_QUEUE_BYTES: u64 = MIB;
 const SHARED_REQUEST_BYTES: u64 = 24 * MIB;
 
 const LARGEST_REQUEST: &str = "socket.request.max.bytes";
+const READ_CACHE: &str = "ottla.bucket.read.cache.bytes";
 const QUEUED_REQUESTS: &str = "queued.max.request.bytes";
 
 /// A key that sizes a buffer.
@@ -62,13 +63,21 @@ pub struct Process {
     pub cores: usize,
     /// Whether it is a node of a cluster.
     pub is_in_cluster: bool,
+    /// Whether it has a bucket, as a node of a cluster or for an archive.
+    pub has_bucket: bool,
     /// Whether its records are in memory, and not on a disk or in a bucket.
     pub has_records_in_memory: bool,
 }
 
 impl Default for Process {
     fn default() -> Process {
-        Process { memory_bytes: u64::MAX, cores: 2, is_in_cluster: false, has_records_in_memory: false }
+        Process {
+            memory_bytes: u64::MAX,
+            cores: 2,
+            is_in_cluster: false,
+            has_bucket: false,
+            has_records_in_memory: false,
+        }
     }
 }
 
@@ -132,6 +141,12 @@ impl MemoryPlan {
         let window = plan.value("ottla.rewrite.buffer.bytes").unwrap_or(0);
         let windows = plan.threads.fit_windows(window, (remaining as u64).saturating_sub(limit / 8) / 8);
         let mut remaining = (remaining - u128::from(windows)).max(u128::from(limit / 8));
+        if process.has_bucket {
+            let wanted = given(READ_CACHE).unwrap_or(default(READ_CACHE).min(remaining as u64 / 4));
+            let cache = wanted.min(remaining as u64 - limit / 8);
+            plan.values.insert(READ_CACHE, cache);
+            remaining -= u128::from(cache);
+        }
         if process.has_records_in_memory {
             // The records need no second copy for readers.
             let recent = plan.value("ottla.recent.bytes").unwrap_or(0);

@@ -14,6 +14,10 @@ use std::ops::Range;
 const PARTITIONS_PER_POLL: usize = 512;
 /// The tail is flushed when it has more data objects. Each may be large although little of it is alive.
 const MAX_OBJECTS: usize = 2048;
+/// In a bucket, the tail is also flushed after this many slots or this time. A quiet cluster would otherwise keep weeks
+/// of records in one object each.
+const MAX_SLOTS: u64 = 4096;
+const MAX_AGE: Millis = Millis(15 * 60_000);
 /// The pause after a flush that has achieved nothing. Producers must not fill the tail in this time.
 const SHORT_PAUSE: Millis = Millis(100);
 /// A log that needs flushes at shorter intervals than this is busy.
@@ -37,6 +41,8 @@ pub(super) struct FlushLane {
     served_compaction: bool,
     /// Until then, the log counts as busy: it has recently needed a flush.
     busy_until: Millis,
+    /// The time and the number of slots when the tail was first seen with batches after its last flush.
+    unflushed_since: Option<(Millis, u64)>,
 }
 
 impl FlushLane {
@@ -53,6 +59,8 @@ impl FlushLane {
         if self.is_running || self.paused_until.is_some() {
             return false;
         }
+        let slots = conditions.written_slots.filter(|_| partitions.tail_entries() > 0);
+        self.unflushed_since = slots.map(|slots| self.unflushed_since.unwrap_or((now, slots)));
         self.plan.is_some()
             || self.for_erasure.is_some()
             || !self.for_compaction.is_empty()
@@ -69,6 +77,11 @@ impl FlushLane {
         limits: &Limits,
         conditions: &Conditions,
     ) -> Option<LogPosition> {
+        if let Some(((since, first_slot), slots)) = self.unflushed_since.zip(conditions.written_slots)
+            && (now.since(since) >= MAX_AGE || slots >= first_slot + MAX_SLOTS)
+        {
+            return Some(conditions.durable);
+        }
         due(partitions, limits, conditions).or_else(|| {
             let is_busy = now < self.busy_until && partitions.object_bytes() == 0;
             let oldest = is_busy.then(|| partitions.oldest_live())??;
@@ -116,6 +129,7 @@ impl FlushLane {
                 return context.tail_job(plan.ranges);
             }
             self.for_erasure = None;
+            self.unflushed_since = None;
             self.plan = Some(TailPlan::new(below?, max_batches));
         }
         let mut plan = self.plan.take()?.within(max_bytes);

@@ -27,6 +27,8 @@ pub struct Conditions {
     pub end: LogPosition,
     /// Everything before this position is durable.
     pub durable: LogPosition,
+    /// The number of slots that were written since the start; none unless each of them costs a reader a request.
+    pub written_slots: Option<u64>,
     /// A Produce is waiting for room in the tail.
     pub has_waiting_producers: bool,
     /// The free space for runs; `u64::MAX` if it has no limit.

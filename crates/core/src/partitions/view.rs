@@ -141,6 +141,27 @@ impl Partition {
         first_whole: bool,
         isolation: Isolation,
     ) -> Result<ReadPlan, OutOfRange> {
+        self.read_range(from..Offset(i64::MAX), max_bytes, first_whole, isolation)
+    }
+
+    /// The parts and batches that a reader gets from `from` on.
+    pub fn sources_from(&self, from: Offset, isolation: Isolation) -> impl Iterator<Item = Source> {
+        let end = self.end(isolation);
+        self.index.sources(from, end).take_while(move |source| source.is_readable_before(end))
+    }
+
+    /// As [`Partition::read`], but only the batches that end within `offsets`.
+    ///
+    /// # Errors
+    /// As [`Partition::read`].
+    pub fn read_range(
+        &self,
+        offsets: Range<Offset>,
+        max_bytes: u64,
+        first_whole: bool,
+        isolation: Isolation,
+    ) -> Result<ReadPlan, OutOfRange> {
+        let from = offsets.start;
         if from < self.log_start || from > self.high_watermark {
             return Err(OutOfRange {
                 asked: from,
@@ -148,7 +169,7 @@ impl Partition {
                 high_watermark: self.high_watermark,
             });
         }
-        let end = self.end(isolation);
+        let end = self.end(isolation).min(offsets.end);
         let mut taken = ReadCollector { sources: Vec::new(), bytes: 0, most: 0, max_bytes, first_whole };
         let mut following = None;
         for source in self.index.sources(from, end) {
@@ -237,7 +258,7 @@ impl Partition {
 }
 
 /// About how many bytes of a part lie from an offset on and before an end: its share of the offsets.
-fn share(part: &RunPart, from: Offset, to: Offset) -> u64 {
+pub(super) fn share(part: &RunPart, from: Offset, to: Offset) -> u64 {
     let all = part.last_offset.0 - part.base_offset.0 + 1;
     let some = part.last_offset.plus(1).min(to).0 - part.base_offset.max(from).0;
     if some >= all {

@@ -74,6 +74,7 @@ impl Host {
             conditions: Conditions {
                 end: LogPosition(0),
                 durable: LogPosition(0),
+                written_slots: None,
                 has_waiting_producers: false,
                 free_bytes: u64::MAX,
                 reserve_bytes: 0,

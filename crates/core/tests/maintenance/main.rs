@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 #![expect(clippy::disallowed_macros, reason = "the test of a month prints its figures")]
 
+mod backlog;
 mod host;
 mod month;
 mod rules;

@@ -8,7 +8,7 @@ const FOREVER: (&str, &str) = ("retention.ms", "-1");
 const COMPACTED: [(&str, &str); 2] = [("cleanup.policy", "compact"), ("segment.ms", "1000")];
 
 /// Each flush gets one batch of `bytes` for every partition.
-fn flushes(host: &mut Host, count: usize, bytes: u64) {
+pub(crate) fn flushes(host: &mut Host, count: usize, bytes: u64) {
     let partitions: Vec<_> = host.shard.partitions().iter().map(|(at, _)| at).collect();
     for _ in 0..count {
         for partition in &partitions {
@@ -49,6 +49,24 @@ fn a_busy_log_is_flushed_earlier_than_a_burst() {
     assert!(flushes_after(0, limit / 4));
     assert!(flushes_after(0, limit / 4));
     assert!(!flushes_after(MINUTE, limit / 4));
+}
+
+#[test]
+fn a_tail_in_a_bucket_is_flushed_by_slots_and_by_age() {
+    let mut host = Host::new(BUCKET, &[]);
+    host.create(1, 1, &[]);
+    let mut runs_after = |batches, slots, time| {
+        (0..batches).for_each(|_| host.produce(at(1, 0), 200));
+        host.conditions.written_slots = Some(slots);
+        host.pass(time);
+        host.store.files.len()
+    };
+    assert_eq!(runs_after(1, 100, MINUTE), 0);
+    assert_eq!(runs_after(1, 4195, MINUTE), 0);
+    assert_eq!(runs_after(0, 4196, MINUTE), 1);
+    assert_eq!(runs_after(0, 90_000, DAY), 1, "heartbeats alone cause no flush");
+    assert_eq!(runs_after(1, 90_001, 14 * MINUTE), 1);
+    assert_eq!(runs_after(0, 90_001, 3 * MINUTE), 2);
 }
 
 #[test]

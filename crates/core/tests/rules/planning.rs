@@ -20,6 +20,7 @@ fn plan(world: &mut World) -> Vec<Compactable> {
     let conditions = Conditions {
         end,
         durable: end,
+        written_slots: None,
         has_waiting_producers: false,
         free_bytes: u64::MAX,
         reserve_bytes: 0,

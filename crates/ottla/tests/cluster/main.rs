@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod administration;
+mod backlog;
 mod catching_up;
 mod console;
 mod data_objects;

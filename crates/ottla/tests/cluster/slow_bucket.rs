@@ -1,4 +1,5 @@
-//! A Fetch whose batches need many requests to a slow bucket answers with the first of them.
+//! A Fetch whose batches need many requests to a slow bucket answers with the first of them, if it has to send
+//! them one after the other because the read cache has no room.
 
 use crate::requests::{TOPIC, create, fetch, fetched, produce, produced};
 use crate::world::{Cluster, Node, Peer};
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 const BATCHES: i32 = 12;
 
-async fn create_partitions(peer: &mut Peer) -> Uuid {
+pub(crate) async fn create_partitions(peer: &mut Peer) -> Uuid {
     let topic = create(peer).await;
     let more =
         CreatePartitionsTopic { name: TOPIC.into(), count: BATCHES, assignments: None, ..Default::default() };
@@ -20,7 +21,7 @@ async fn create_partitions(peer: &mut Peer) -> Uuid {
     topic
 }
 
-async fn produce_to(peer: &mut Peer, partition: i32, bytes: usize) {
+pub(crate) async fn produce_to(peer: &mut Peer, partition: i32, bytes: usize) {
     let mut request = produce(bytes);
     request.topic_data[0].partition_data[0].index = partition;
     produced(&peer.call(&request, 9).await).unwrap();
@@ -33,7 +34,7 @@ fn slow_down(node: &Node) {
 
 #[tokio::test]
 async fn a_partition_with_scattered_batches_is_read_in_several_answers() {
-    let cluster = Cluster::new(&[]);
+    let cluster = Cluster::new(&[("ottla.bucket.read.cache.bytes", "1024")]);
     let node = cluster.node().await;
     let mut peer = node.connect().await;
     let topic = create_partitions(&mut peer).await;
@@ -53,7 +54,7 @@ async fn a_partition_with_scattered_batches_is_read_in_several_answers() {
 
 #[tokio::test]
 async fn later_partitions_are_left_for_the_next_answer_and_show_their_end() {
-    let cluster = Cluster::new(&[]);
+    let cluster = Cluster::new(&[("ottla.bucket.read.cache.bytes", "1024")]);
     let node = cluster.node().await;
     let mut peer = node.connect().await;
     let topic = create_partitions(&mut peer).await;

@@ -39,6 +39,8 @@ pub(crate) struct Gate {
     is_closed: Mutex<bool>,
     opened: Condvar,
     waiting: AtomicU64,
+    /// Counts requests and responses.
+    pub(crate) passed: AtomicU64,
     /// It holds back only the requests for keys that begin with this.
     pub(crate) prefix: Mutex<&'static str>,
     /// How long each of those requests takes at least.
@@ -65,6 +67,7 @@ impl Gate {
             self.waiting.fetch_add(1, Relaxed);
             drop(self.opened.wait_while(self.is_closed.lock().unwrap(), |is_closed| *is_closed));
             self.waiting.fetch_sub(1, Relaxed);
+            self.passed.fetch_add(1, Relaxed);
             let delay = *self.delay.lock().unwrap();
             std::thread::sleep(delay);
         }
@@ -107,7 +110,8 @@ impl Cluster {
             client.bucket = Arc::new(crate::flow::WithWal(client.bucket));
         }
         let bucket = BucketOptions::new(client, NONCE.fetch_add(1 << 32, Relaxed));
-        let log = Options { segment_size: 1 << 20, recent: 0, ..Options::disk() };
+        let read_cache = self.settings().io.bucket_read_cache_bytes;
+        let log = Options { segment_size: 1 << 20, recent: 0, read_cache, ..Options::disk() };
         let snapshots = Snapshots::every(1 << 20);
         let options = HostOptions { settings: self.settings(), log, cluster_id: "A".repeat(22), snapshots };
         let shared = shared_settings(&options.settings, &ClusterKey::new(&[7; 32]).unwrap()).unwrap();

@@ -250,14 +250,18 @@ impl Blob for ObjectBlob {
     }
 
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        let end = self.size()?.min(offset.saturating_add(buf.len() as u64));
-        let bytes = match &self.content {
-            _ if offset >= end => return Ok(0),
-            Some(content) => content.slice(offset as usize..end as usize),
-            None => self.client.read(&self.object.key, Some(offset..end))?,
-        };
+        let bytes = self.read_range(offset..offset.saturating_add(buf.len() as u64))?;
         buf[..bytes.len()].copy_from_slice(&bytes);
         Ok(bytes.len())
+    }
+
+    fn read_range(&self, range: Range<u64>) -> io::Result<Bytes> {
+        let range = range.start..range.end.min(self.size()?);
+        match &self.content {
+            _ if range.is_empty() => Ok(Bytes::new()),
+            Some(content) => Ok(content.slice(range.start as usize..range.end as usize)),
+            None => self.client.read(&self.object.key, Some(range)),
+        }
     }
 
     fn try_read_at(&self, _buf: &mut [u8], _offset: u64) -> bool {

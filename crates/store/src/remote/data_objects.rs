@@ -75,6 +75,15 @@ struct WantedBatch<'a> {
     has_append_time: bool,
 }
 
+impl WantedBatch<'_> {
+    /// None if the batch is not in a data object.
+    fn new(index: usize, batch: &StoredBatch) -> Option<WantedBatch<'_>> {
+        let BatchPlace::Object { address, size, has_append_time } = batch.place else { return None };
+        let range = address.offset()..address.offset() + u64::from(size);
+        Some(WantedBatch { index, batch, object: address.object(), range, has_append_time })
+    }
+}
+
 impl DataObjects {
     pub(crate) fn new(client: Client, log_id: u64, cache_bytes: u64) -> DataObjects {
         DataObjects {
@@ -124,16 +133,7 @@ impl DataObjects {
     ) -> io::Result<Vec<Bytes>> {
         let mut wanted = Vec::new();
         for batch in batches {
-            if let BatchPlace::Object { address, size, has_append_time } = batch.place {
-                let range = address.offset()..address.offset() + u64::from(size);
-                wanted.push(WantedBatch {
-                    index: wanted.len(),
-                    batch,
-                    object: address.object(),
-                    range,
-                    has_append_time,
-                });
-            }
+            wanted.extend(WantedBatch::new(wanted.len(), batch));
         }
         wanted.sort_unstable_by_key(|one| (one.object, one.range.start));
         let is_near = |one: &WantedBatch<'_>, next: &WantedBatch<'_>| {
@@ -160,6 +160,27 @@ impl DataObjects {
         Ok(results)
     }
 
+    /// Whether an object is among the newest, which are read whole.
+    pub(crate) fn is_recent(&self, number: u64) -> bool {
+        self.cache.lock().objects.contains_key(&number)
+    }
+
+    pub(crate) fn download(&self, number: u64, range: Range<u64>) -> io::Result<Bytes> {
+        self.client.read(&key(number), Some(range))
+    }
+
+    /// A downloaded batch as clients see it; none if it is damaged.
+    pub(crate) fn complete_one(
+        &self,
+        batch: &StoredBatch,
+        bytes: &Bytes,
+        leader_epoch: i32,
+    ) -> Option<Bytes> {
+        let wanted = WantedBatch::new(0, batch)?;
+        let start = wanted.range.start;
+        Some(self.complete(&[wanted], (start, bytes), leader_epoch).ok()?.pop()?.1)
+    }
+
     /// Reads an object into the cache, and returns its size.
     pub(crate) fn load(&self, number: u64) -> io::Result<u64> {
         self.cache.lock().note(number, 0);
@@ -169,7 +190,7 @@ impl DataObjects {
     /// Bytes of an object that include the range, and their offset.
     fn fetch(&self, number: u64, range: Range<u64>) -> io::Result<(u64, Bytes)> {
         let Some(content) = self.cache.lock().content(number) else {
-            return Ok((range.start, self.client.read(&key(number), Some(range))?));
+            return Ok((range.start, self.download(number, range)?));
         };
         let mut content = content.lock();
         if content.is_none() {

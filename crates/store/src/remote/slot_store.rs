@@ -20,7 +20,7 @@ use ottla_layout::{GROUP_CAP, Geometry, align_up};
 use ottla_sync::Mutex;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 /// New data is refused while a slot has been in flight for this long, or while this many bytes wait for a slot.
@@ -36,6 +36,7 @@ pub(crate) struct SlotStore {
     threads: Option<SlotThreads>,
     stats: Arc<LogStats>,
     progress: Mutex<Progress>,
+    begun_slots: AtomicU64,
     /// A slot cannot be skipped, so it is tried until the log closes (C-05).
     retries_without_limit: AtomicBool,
 }
@@ -79,8 +80,14 @@ impl SlotStore {
             heartbeat: options.heartbeat.map(|pause| pause.min(options.timing().max_heartbeat)),
             stats,
             progress: Mutex::new(progress),
+            begun_slots: AtomicU64::new(0),
             retries_without_limit: has_threads.into(),
         }
+    }
+
+    /// See [`crate::LogReader::written_slots`].
+    pub(crate) fn written_slots(&self) -> Option<u64> {
+        (!self.epoch.client.bucket.has_database()).then(|| self.begun_slots.load(Relaxed))
     }
 
     pub(crate) fn holds_lease(&self) -> bool {
@@ -132,6 +139,7 @@ impl SlotStore {
         let now = self.now();
         let position =
             std::mem::replace(&mut progress.next_slot, group.position + align_up(group.buffer.len() as u64));
+        self.begun_slots.fetch_add(1, Relaxed);
         progress.last_submit = now;
         progress.pacing.begin(now);
         progress.gathering.begin(position, Instant::now());

@@ -9,11 +9,13 @@
 
 use crate::blob::BlobStore;
 use crate::names::run_name;
+use crate::range_cache::RangeCache;
 use crate::read_ahead::ReadAhead;
 use crate::runs::error::RunError;
 use crate::runs::holes::Holes;
 use crate::runs::open_run::OpenRun;
 use crate::runs::pages::Pages;
+use bytes::Bytes;
 use ottla_layout::BLOCK;
 use ottla_layout::Identity;
 use ottla_layout::run::{RunFault, RunFooter, RunId};
@@ -67,6 +69,9 @@ pub(crate) struct RunFiles {
     pub(crate) blobs: Arc<dyn BlobStore>,
     pub(crate) identity: Identity,
     pub(crate) pages: Pages,
+    pub(crate) cache: Arc<RangeCache>,
+    /// Downloads from the same run take turns to open it, so that only the first one sends those requests.
+    opening: [Mutex<()>; 32],
     pub(crate) read_ahead: Arc<ReadAhead>,
     table: Mutex<RunTable>,
 }
@@ -83,7 +88,15 @@ impl RunFiles {
             last: numbers.last().copied().unwrap_or(0),
             ..RunTable::default()
         };
-        RunFiles { blobs, identity, pages: Pages::default(), read_ahead, table: Mutex::new(table) }
+        RunFiles {
+            blobs,
+            identity,
+            pages: Pages::default(),
+            cache: Arc::default(),
+            opening: Default::default(),
+            read_ahead,
+            table: Mutex::new(table),
+        }
     }
 
     fn table(&self) -> MutexGuard<'_, RunTable> {
@@ -142,6 +155,15 @@ impl RunFiles {
     /// Opens a run and checks its header and footer.
     pub(crate) fn open(&self, number: u64) -> Result<OpenRun, RunError> {
         self.open_and_keep(number).map_err(|failure| failure.error)
+    }
+
+    /// Opens a run and reads a range of it.
+    pub(crate) fn download(&self, number: u64, range: Range<u64>) -> io::Result<Bytes> {
+        let run = self.open_non_blocking(number).or_else(|_| {
+            let _turn = self.opening[number as usize % self.opening.len()].lock();
+            self.open(number)
+        });
+        run?.blob.read_range(range)
     }
 
     /// As [`RunFiles::open`], and tells a foreign file from a damaged one.

@@ -36,6 +36,7 @@ pub(crate) struct PartView {
     small: Option<(Bytes, Arc<DirectoryPage>)>,
     /// A job reads everything through this, and uses none of the caches.
     stream: Option<PartStream>,
+    reads_ahead: bool,
 }
 
 /// The position of a reader in a directory: before a stretch.
@@ -92,6 +93,7 @@ impl PartView {
             part: *part,
             small: None,
             stream,
+            reads_ahead: true,
         };
         view.check_extent()?;
         if part.pages == 0 {
@@ -114,7 +116,12 @@ impl PartView {
             part: *part,
             small: None,
             stream: None,
+            reads_ahead: true,
         })
+    }
+
+    pub(crate) fn without_read_ahead(self) -> PartView {
+        PartView { reads_ahead: false, ..self }
     }
 
     pub(crate) fn part(&self) -> &RunPart {
@@ -298,7 +305,9 @@ impl PartView {
             return stream.read(&self.run, &self.part, range).map_err(|error| self.or_freed(error));
         }
         match path {
-            ReadPath::Adaptive if range.end - range.start >= self.files.read_ahead.large => {
+            ReadPath::Adaptive
+                if self.reads_ahead && range.end - range.start >= self.files.read_ahead.large =>
+            {
                 self.read_forward(range)
             }
             ReadPath::PageCache | ReadPath::Adaptive => self.read_medium(range, false),

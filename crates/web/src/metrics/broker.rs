@@ -157,10 +157,35 @@ pub(super) fn log(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
         "Requests to the bucket, by the class of their price",
         requests,
     )?;
+    read_cache(app, encoder)?;
     let lag = reader.archive_lag().map(|bytes| (Labels::new(), bytes));
     encoder.gauges("ottla_archive_lag_bytes", "Acknowledged bytes of the log that the archive lacks", lag)?;
     let free = app.disk_free().map(|free| (Labels::new(), free));
     encoder.gauges("ottla_disk_free_bytes", "Bytes that can still be written where the data is", free)
+}
+
+fn read_cache(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
+    let stats = app.broker.reader().read_cache_stats();
+    encoder.gauges(
+        "ottla_read_cache_bytes",
+        "Memory of the ranges that were downloaded for consumers of older records",
+        stats.map(|stats| (Labels::new(), stats.held_bytes)),
+    )?;
+    encoder.counters(
+        "ottla_read_cache_downloaded_bytes",
+        "Bytes that were downloaded into the read cache",
+        stats.map(|stats| (Labels::new(), stats.downloaded_bytes)),
+    )?;
+    encoder.counters(
+        "ottla_read_cache_served_bytes",
+        "Bytes that were read from the read cache",
+        stats.map(|stats| (Labels::new(), stats.served_bytes)),
+    )?;
+    encoder.counters(
+        "ottla_read_cache_refusals",
+        "Downloads that a request needed, and for which the read cache had no room",
+        stats.map(|stats| (Labels::new(), stats.refused_downloads)),
+    )
 }
 
 fn tail(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {

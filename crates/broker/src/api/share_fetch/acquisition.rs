@@ -18,7 +18,7 @@ use crate::api::common::authorization::{TopicChecks, take_denied};
 use crate::api::common::subject::{Partition, Reason};
 use crate::api::list_offsets::offset_of;
 use crate::context::{Context, to_uuid};
-use crate::fetch::reading::{self, PartitionRecords, ReadBounds, ReadError};
+use crate::fetch::reading::{self, PartitionRecords, ReadBounds, ReadError, RecordReader, SharedBacklog};
 use crate::fetch::share_session::ShareSessionKey;
 use crate::host::{HostError, Watch};
 use crate::net::ResponseCharge;
@@ -42,6 +42,7 @@ pub(super) struct Acquisition<'a> {
     pub(super) ctx: &'a Context,
     pub(super) rights: Rights<'a>,
     pub(super) key: &'a ShareSessionKey,
+    pub(super) backlog: &'a SharedBacklog,
     pub(super) bounds: FetchBounds,
     /// The partitions of the session that have not failed.
     pub(super) partitions: Vec<TopicPartition>,
@@ -133,7 +134,8 @@ impl Acquisition<'_> {
         }
         let reads = Arc::new(plan.reads.iter().map(|(_, read)| read.clone()).collect());
         let bounds = ReadBounds { max_bytes: self.bounds.max_bytes, min_bytes: 0, isolation: plan.isolation };
-        let (results, charge) = self.ctx.record_reader().read(&reads, bounds, Instant::now()).await?;
+        let reader = RecordReader { backlog: Some(self.backlog), ..self.ctx.record_reader() };
+        let (results, charge) = reader.read(&reads, bounds, Instant::now()).await?;
         let (mut partitions, mut contents) = (Vec::new(), Vec::new());
         for ((at, read), result) in plan.reads.into_iter().zip(results) {
             match result.and_then(|records| Ok((records.batches()?, records))) {

@@ -138,7 +138,7 @@ impl Plans {
         self.partitions.iter().flatten().map(|(at, _)| *at).collect()
     }
 
-    fn plans(&self) -> impl Iterator<Item = &ReadPlan> {
+    pub(super) fn plans(&self) -> impl Iterator<Item = &ReadPlan> {
         self.partitions.iter().flatten().map(|(_, plan)| plan)
     }
 }
@@ -177,16 +177,18 @@ impl Planner {
     pub(super) fn add(&mut self, shard: &Shard, reads: &[PartitionRead]) -> &[PartitionPlan] {
         let first = self.plans.partitions.len();
         for read in reads {
-            let plan = self.plan(shard, read);
+            let plan = self.plan(shard, read, Offset(i64::MAX));
             self.plans.partitions.push(plan);
         }
         &self.plans.partitions[first..]
     }
 
-    fn plan(&mut self, shard: &Shard, read: &PartitionRead) -> PartitionPlan {
+    /// Plans the next partition, up to the batch boundary `end` at most.
+    pub(super) fn plan(&mut self, shard: &Shard, read: &PartitionRead, end: Offset) -> PartitionPlan {
         let ReadBounds { min_bytes, isolation, .. } = self.bounds;
         let (at, partition) = find(shard, read)?;
-        let plan = partition.read(read.from, self.left.min(read.max_bytes), self.total == 0, isolation);
+        let plan =
+            partition.read_range(read.from..end, self.left.min(read.max_bytes), self.total == 0, isolation);
         let plan = plan.map_err(ReadError::OutOfRange)?;
         // Counting costs time for each batch, so it ends when the read has enough.
         let wanted = read.max_bytes.min(min_bytes.saturating_sub(self.plans.readable));

@@ -1,0 +1,235 @@
+//! Reads of a backlog in a bucket. The response has the partitions whose next batches are downloaded already.
+//!
+//! ```text
+//!   find the partitions that ──▶ order their next ──▶ download ahead, and ──▶ plan the downloaded pieces,
+//!   need the bucket              pieces by file       wait for the first      and the other partitions
+//! ```
+//! If the first piece does not arrive, or the cache has no room, the partitions are read in the order of the request.
+
+use super::plan::{Planner, Plans};
+use super::{MAX_READ_TIME, PIECE_PARTITIONS, PartitionRead, ReadBounds, RecordReader};
+use crate::host::{HostError, stored};
+use ottla_core::Shard;
+use ottla_core::partitions::{BacklogPiece, BacklogRounds, Isolation, Source};
+use ottla_store::{LogReader, Prefetch, Urgency, WantedRead};
+use ottla_sync::Mutex;
+use ottla_types::record::BatchPlace;
+use ottla_types::{Offset, TopicPartition};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The least and the most that is downloaded ahead of a consumer. In between, it is what the consumer has just read.
+const MIN_WINDOW_BYTES: u64 = 4 << 20;
+const MAX_WINDOW_BYTES: u64 = 48 << 20;
+/// A response waits for the pieces that begin within this many bytes.
+const AWAITED_BYTES: u64 = 1 << 20;
+/// How long a read waits for a slow download of its first piece, before it sends a smaller request of its own.
+const MAX_DOWNLOAD_WAIT: Duration = Duration::from_secs(2);
+/// The transaction markers that are skipped to see where a partition's next records are.
+const MAX_MARKERS: usize = 16;
+
+/// What a connection remembers from one read of a backlog to the next.
+#[derive(Debug, Default)]
+pub(crate) struct Backlog {
+    rounds: BacklogRounds,
+    /// Keeps the downloaded pieces in the cache.
+    prefetch: Option<Prefetch>,
+    /// The bytes that were read up to a time. They halve each second.
+    recent: Option<(Instant, f64)>,
+    /// Only the first partition of a response may exceed its limits (KIP-74), so the two kinds take turns.
+    is_backlog_last: bool,
+}
+
+impl Backlog {
+    fn recent_bytes(&self) -> f64 {
+        self.recent.map_or(0.0, |(time, bytes)| bytes * (-time.elapsed().as_secs_f64()).exp2())
+    }
+}
+
+/// A partition of the request that has records, and the offset up to which it may be read.
+#[derive(Clone, Debug)]
+struct Candidate {
+    index: usize,
+    at: TopicPartition,
+    end: Offset,
+    pieces: Vec<BacklogPiece>,
+}
+
+impl RecordReader<'_> {
+    /// Whether any of the plans begins with a request to the bucket. If not, the connection has no backlog.
+    pub(super) fn has_backlog(&self, plans: &Plans) -> bool {
+        let Some(backlog) = self.backlog.filter(|_| self.log.read_cache_bytes() > 0) else { return false };
+        let mut heads = plans.plans().filter_map(|plan| head(plan.sources.iter().copied()));
+        let has_backlog = heads.any(|source| is_remote(self.log, &source));
+        if !has_backlog && plans.bytes() == 0 {
+            *backlog.lock() = Backlog::default();
+        }
+        has_backlog
+    }
+
+    /// Replaces the plans with some that need no request to the bucket, if it can.
+    pub(super) async fn plan_backlog(
+        &self,
+        reads: &Arc<Vec<PartitionRead>>,
+        plans: &mut Plans,
+        bounds: ReadBounds,
+    ) -> Result<(), HostError> {
+        let Some(backlog) = self.backlog else { return Ok(()) };
+        let [local, remote] = self.classify(reads, plans, bounds.isolation).await?;
+        let window = MIN_WINDOW_BYTES + 2 * backlog.lock().recent_bytes() as u64;
+        let window = window.min(MAX_WINDOW_BYTES).min(self.log.read_cache_bytes() / 3);
+        let positions: Vec<_> = remote.iter().map(|one| (one.at, reads[one.index].from)).collect();
+        let shared = Arc::clone(backlog);
+        let order = move |shard: &Shard| {
+            shared.lock().rounds.order(shard.partitions(), &positions, bounds.isolation, window)
+        };
+        let pieces = self.look(order).await?;
+        let Some(first) = pieces.first() else { return Ok(()) };
+        backlog.lock().prefetch = None;
+        let prefetch = self.download(&pieces, window).await;
+        let downloaded = prefetch.ready[0].map(|_| downloaded(&remote, &pieces, &prefetch.ready));
+        let candidates = {
+            let mut backlog = backlog.lock();
+            backlog.prefetch = Some(prefetch);
+            let Some(downloaded) = downloaded else {
+                backlog.rounds.serve(remote[first.position].at, &[*first]);
+                return Ok(());
+            };
+            backlog.is_backlog_last ^= true;
+            if backlog.is_backlog_last { [local, downloaded] } else { [downloaded, local] }
+        };
+        let bounds =
+            ReadBounds { max_bytes: bounds.max_bytes.min(self.budget.most()), min_bytes: 0, ..bounds };
+        let (reads, shared) = (Arc::clone(reads), Arc::clone(backlog));
+        let replan = move |shard: &Shard| {
+            let mut planner = Planner::new(0, bounds);
+            let mut backlog = shared.lock();
+            let planned = candidates.iter().flatten().filter_map(|Candidate { index, at, end, pieces }| {
+                // The next request reports it if the topic or its records were deleted meanwhile.
+                let (found, plan) = planner.plan(shard, &reads[*index], *end).ok()?;
+                let last = plan.last_offset().filter(|_| found == *at)?;
+                backlog.rounds.serve(*at, begun_pieces(pieces, last, plan.bytes));
+                Some((*index, Ok((found, plan))))
+            });
+            planned.collect::<Vec<_>>()
+        };
+        plans.clear();
+        for (index, plan) in self.look(replan).await? {
+            plans.partitions[index] = plan;
+        }
+        let mut backlog = backlog.lock();
+        backlog.recent = Some((Instant::now(), backlog.recent_bytes() + plans.bytes() as f64));
+        Ok(())
+    }
+
+    /// The partitions whose next records need no request to the bucket, and those that do. Each list is limited to what
+    /// one hold of the lock may plan; clients rotate their partitions, so the others follow later.
+    async fn classify(
+        &self,
+        reads: &[PartitionRead],
+        plans: &Plans,
+        isolation: Isolation,
+    ) -> Result<[Vec<Candidate>; 2], HostError> {
+        let position = |(index, read): (usize, &PartitionRead)| {
+            let (at, plan) = plans.partitions[index].as_ref().ok()?;
+            (read.from < plan.high_watermark).then_some((index, *at, read.from))
+        };
+        let positions: Vec<_> = reads.iter().enumerate().filter_map(position).collect();
+        let mut lists = [Vec::new(), Vec::new()];
+        for positions in positions.chunks(PIECE_PARTITIONS).map(<[_]>::to_vec) {
+            let heads = move |shard: &Shard| {
+                let heads = positions.iter().filter_map(|&(index, at, from)| {
+                    Some((index, at, head(shard.partitions().get(at)?.sources_from(from, isolation))?))
+                });
+                heads.collect::<Vec<_>>()
+            };
+            for (index, at, source) in self.look(heads).await? {
+                let list = &mut lists[usize::from(is_remote(self.log, &source))];
+                if list.len() < PIECE_PARTITIONS {
+                    list.push(Candidate { index, at, end: Offset(i64::MAX), pieces: Vec::new() });
+                }
+            }
+        }
+        Ok(lists)
+    }
+
+    async fn download(&self, pieces: &[BacklogPiece], window: u64) -> Prefetch {
+        let wanted = |piece: &BacklogPiece| match piece.source {
+            Source::Batch(batch) => WantedRead::Batch(batch),
+            Source::Part { part, from, to } => WantedRead::Offsets(part, from..to),
+        };
+        let wanted: Vec<_> = pieces.iter().map(wanted).collect();
+        let now = beginning_within(pieces, AWAITED_BYTES.min(window / 2));
+        let urgency = Urgency { now, soon: beginning_within(pieces, window / 3 * 2) };
+        let prefetch = stored::prefetch(self.log, &wanted, urgency, MAX_READ_TIME).await;
+        if prefetch.ready[0].is_some() || !prefetch.is_pending() {
+            return prefetch;
+        }
+        stored::prefetch(self.log, &wanted, Urgency { now: 1, soon: 1 }, MAX_DOWNLOAD_WAIT).await
+    }
+
+    async fn look<R: Send + 'static>(
+        &self,
+        look: impl Fn(&Shard) -> R + Send + 'static,
+    ) -> Result<R, HostError> {
+        match self.host.try_peek(|shard, _| look(shard)) {
+            Some(seen) => Ok(seen),
+            None => self.host.peek(move |shard, _, _| look(shard)).await,
+        }
+    }
+}
+
+/// Where the state of a connection is kept.
+pub(crate) type SharedBacklog = Arc<Mutex<Backlog>>;
+
+/// The first source that is stored somewhere, or else a marker.
+fn head(sources: impl Iterator<Item = Source>) -> Option<Source> {
+    let mut last = None;
+    for source in sources.take(MAX_MARKERS) {
+        last = Some(source);
+        if !matches!(source, Source::Batch(batch) if matches!(batch.place, BatchPlace::Marker(_))) {
+            break;
+        }
+    }
+    last
+}
+
+fn is_remote(log: &LogReader, source: &Source) -> bool {
+    match source {
+        Source::Batch(batch) => log.is_remote(batch),
+        Source::Part { .. } => true,
+    }
+}
+
+/// The number of pieces that begin within the first `bytes`.
+fn beginning_within(pieces: &[BacklogPiece], bytes: u64) -> usize {
+    let starts = pieces.iter().scan(0, |total, piece| Some(std::mem::replace(total, *total + piece.bytes)));
+    starts.take_while(|start| *start < bytes).count()
+}
+
+/// The pieces that a plan reaches. Its last offset says too little, because a large part is cut off by bytes.
+fn begun_pieces(pieces: &[BacklogPiece], last: Offset, bytes: u64) -> &[BacklogPiece] {
+    let planned = pieces.partition_point(|piece| piece.source.base_offset() <= last);
+    &pieces[..planned.min(beginning_within(pieces, bytes))]
+}
+
+/// The partitions whose next piece is downloaded, in the order of those pieces. Each ends at its first missing one.
+fn downloaded(remote: &[Candidate], pieces: &[BacklogPiece], ready: &[Option<Offset>]) -> Vec<Candidate> {
+    let mut candidates: Vec<Candidate> = Vec::new();
+    // By position: its index among the candidates, or none once it has a gap.
+    let mut open = BTreeMap::new();
+    for (piece, end) in pieces.iter().zip(ready) {
+        let slot = open.entry(piece.position).or_insert(Some(candidates.len()));
+        if let Some((index, end)) = slot.zip(*end) {
+            candidates.extend((index == candidates.len()).then(|| remote[piece.position].clone()));
+            candidates[index].end = end;
+            candidates[index].pieces.push(*piece);
+        }
+        if end.is_none_or(|end| end <= piece.source.last_offset()) {
+            *slot = None;
+        }
+    }
+    candidates
+}
