@@ -118,6 +118,11 @@ pub(crate) const TAKEOVER: Figure = Figure::new("takeover, s", 2, Number("takeov
 pub(crate) const LONGEST_WAIT: Figure = Figure::new("longest wait, s", 2, Number("longest"), 1e-6);
 pub(crate) const MONTHLY_COST: Figure =
     Figure::new("requests to the bucket, $ a month", 2, Quotient("dollars", "seconds"), 30.0 * 86_400.0);
+pub(crate) const DURATION: Figure = Figure::new("time, s", 2, Number("duration"), 1.0);
+pub(crate) const GETS: Figure = Figure::new("GETs", 0, Number("gets"), 1.0);
+pub(crate) const GETS_PER_GB: Figure = Figure::new("GETs/GB", 0, Quotient("gets", "bytes"), 1e9);
+pub(crate) const DOWNLOADED: Figure =
+    Figure::new("bytes downloaded / delivered", 2, Quotient("downloaded", "bytes"), 1.0);
 pub(crate) const RESIDENT: Figure = Figure::new("resident memory, MiB", 1, Number("resident"), 1.0);
 pub(crate) const PEAK_MEMORY: Figure = Figure::new("peak memory, MiB", 1, Number("peak"), 1.0);
 pub(crate) const START: Figure = Figure::new("start, ms", 1, Number("start"), 1.0);
@@ -163,6 +168,10 @@ pub(crate) const COLUMNS: &[Figure] = &[
     DATABASE_SHARE,
     TAKEOVER,
     MONTHLY_COST,
+    DURATION,
+    GETS,
+    GETS_PER_GB,
+    DOWNLOADED,
     Figure::new("backlog read, MB/s", 0, Number("drained"), 1.0),
     Figure::new("compaction and deletion, s", 1, Number("compaction"), 1.0),
     Figure::new("disk at the end, MiB", 0, Number("disk"), 1.0),

@@ -3,7 +3,7 @@
 use crate::brokers::Broker;
 use crate::figures::{REQUESTS, Sample};
 use crate::results::{Results, Series};
-use crate::work::{Client, ClusterWork, Copier, Load, Rate, Work};
+use crate::work::{BacklogReader, Client, ClusterWork, Copier, Load, Rate, Work};
 use crate::{programs, system};
 use ottla_harness::launch::kafka;
 use ottla_harness::process;
@@ -13,6 +13,7 @@ use std::time::Duration;
 use transactions::Workers;
 
 mod background;
+pub(crate) mod backlog;
 mod clients;
 pub(crate) mod cluster;
 mod commands;
@@ -22,6 +23,7 @@ mod plain_file;
 mod probe;
 mod produce;
 pub(crate) mod registry;
+mod relay;
 mod serial;
 pub(crate) mod start;
 pub(crate) mod transactions;
@@ -61,6 +63,8 @@ impl Pace {
 /// Installs or builds the client that the work needs.
 pub(crate) fn prepare(work: Work) -> Result<(), String> {
     match (work, work.client()) {
+        (Work::Backlog(_, BacklogReader::RangedGets), _) => process::install_package("curl"),
+        (Work::Backlog(..), _) => programs::build_librdkafka("data/backlog"),
         (Work::Commands, _) => process::install_package("kcat"),
         (Work::Copy(Copier::MirrorMaker), _) => kafka::fetch_mirror_maker().map(drop),
         (Work::Transactions(_), Some(Client::Librdkafka)) => programs::build_librdkafka("txn/txn"),
@@ -107,6 +111,7 @@ pub(crate) fn run(
             serial::around(broker, || workers.measure(transactions, broker, pace))
         }
         Work::Start(_) => Err("a start is not measured on a broker that runs".to_owned()),
+        Work::Backlog(..) => Err("a backlog has processes of its own".to_owned()),
         Work::Cluster(_) => Err("a cluster has processes of its own".to_owned()),
         Work::Registry(_) => Err("a registry has processes of its own".to_owned()),
     }

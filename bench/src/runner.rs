@@ -3,6 +3,7 @@
 
 use crate::brokers::{Broker, FLAGS, PROMPT_CLEANUP};
 use crate::figures::{REQUESTS, Sample};
+use crate::measure::backlog::Backlogs;
 use crate::measure::cluster::Clusters;
 use crate::measure::registry::Registries;
 use crate::measure::start::Starts;
@@ -35,7 +36,7 @@ pub(crate) struct Selection {
     /// A round measures each case on each side once [default: that of the scenario]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     rounds: Option<u16>,
-    /// The size of the data of `commands` and `import`, and half that of `fetch-large-batches`.
+    /// The size of the data of `commands` and `import`, and half that of `fetch-large-batches` and `backlog`.
     #[arg(long, default_value_t = 1000)]
     megabytes: u64,
     /// The size of `registry`: the versions at its start. The requests of a round are in proportion.
@@ -98,7 +99,7 @@ impl Selection {
         let mut text = std::env::var(FLAGS).map_or(String::new(), |flags| format!("{FLAGS}='{flags}' "));
         text += &format!("cargo xtask bench {} --rounds {}", scenario.name, self.rounds(scenario));
         match scenario.cases[0].work {
-            Work::Commands | Work::Readback | Work::Copy(_) => {
+            Work::Commands | Work::Readback | Work::Copy(_) | Work::Backlog(..) => {
                 text += &format!(" --megabytes {}", self.megabytes)
             }
             Work::Registry(_) => text += &format!(" --versions {}", self.versions),
@@ -123,6 +124,7 @@ pub(crate) struct Runner<'a> {
     starts: Starts,
     registries: Registries,
     clusters: Clusters,
+    backlogs: Backlogs,
     started: Instant,
 }
 
@@ -150,6 +152,7 @@ impl<'a> Runner<'a> {
             starts: Starts::default(),
             registries: Registries::default(),
             clusters: Clusters::default(),
+            backlogs: Backlogs::default(),
             started: Instant::now(),
         })
     }
@@ -165,7 +168,7 @@ impl<'a> Runner<'a> {
             java: sides.iter().any(|side| side.is_kafka() || *side == Side::Apicurio).then(java_version),
             measurements: Vec::new(),
         };
-        if matches!(cases[0].work, Work::Cluster(_)) {
+        if matches!(cases[0].work, Work::Cluster(_) | Work::Backlog(..)) {
             self.brokers.clear();
             sides.into_iter().for_each(|side| self.run_alone(scenario, &cases, side, &mut results));
             return Some(results);
@@ -202,6 +205,7 @@ impl<'a> Runner<'a> {
             }
         }
         self.clusters = Clusters::default();
+        self.backlogs = Backlogs::default();
     }
 
     fn round(&mut self, scenario: &Scenario, cases: &[Case], round: usize, results: &mut Results) {
@@ -267,6 +271,9 @@ impl<'a> Runner<'a> {
         }
         if let Work::Cluster(work) = case.work {
             return self.clusters.measure(work, side, pace.millis);
+        }
+        if let Work::Backlog(backlog, reader) = case.work {
+            return self.backlogs.measure(backlog, reader, side, 2 * pace.data_bytes);
         }
         if is_fresh(scenario, side) {
             let mut broker = Broker::start(side, other, &[PROMPT_CLEANUP, case.properties].concat())?;

@@ -3,6 +3,7 @@
 use crate::scenario::Scenario;
 use crate::sides::Side::{self, KafkaCache, KafkaFlush, Kfake, OttlaDisk, OttlaOs, Sink, SinkDiscard};
 
+mod backlog;
 mod clients;
 mod cluster;
 mod fetch;
@@ -50,6 +51,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         security::security(),
         import::import(),
         cluster::cluster(),
+        backlog::backlog(),
     ]
 }
 

@@ -28,6 +28,8 @@ pub(crate) enum Side {
     OttlaSnapshots,
     /// Ottla, synced, with a history of one minute
     OttlaHistory,
+    /// One node of Ottla on versitygw, with 30 ms added to each request
+    OttlaBucket,
     /// Three nodes of Ottla, PostgreSQL with a synchronous standby, and versitygw with 50 ms added to each request
     OttlaCluster,
     /// Three nodes of Apache Kafka with three replicas: it acknowledges from their page caches

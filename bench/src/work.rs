@@ -55,6 +55,8 @@ pub(crate) enum Work {
     Registry(RegistryWork),
     /// Work on three nodes, while no other side runs.
     Cluster(ClusterWork),
+    /// Read old records from a restarted node, while no other side runs.
+    Backlog(Backlog, BacklogReader),
 }
 
 impl Work {
@@ -157,6 +159,28 @@ pub(crate) enum Copier {
     RawConsumer,
     /// Only writes.
     PlainFile,
+}
+
+/// Records that were produced before the measurement.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Backlog {
+    pub(crate) partitions: u32,
+    /// Few records, each in a request of its own.
+    pub(crate) is_sparse: bool,
+}
+
+/// What reads a backlog.
+#[derive(Clone, Copy)]
+pub(crate) enum BacklogReader {
+    /// Each of them reads everything.
+    Consumers {
+        client: Client,
+        count: u32,
+    },
+    OnePartition,
+    TimeLookup,
+    /// The objects themselves, without a broker.
+    RangedGets,
 }
 
 /// What is measured on three nodes.

@@ -1,6 +1,7 @@
 //! Measurements on three nodes. Only one cluster runs at a time.
 
 use super::probe;
+use super::relay::Relay;
 use super::worker::Worker;
 use crate::brokers::{DataFolder, FLAGS};
 use crate::figures::Sample;
@@ -11,15 +12,14 @@ use ottla_harness::launch::cluster::{self, Cluster};
 use ottla_harness::launch::postgres::Pair;
 use ottla_harness::launch::{Node, Program, Storage, kafka, ottla};
 use ottla_harness::{files, process};
-use relay::Relay;
 use std::process::Command;
 use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 mod insert;
-mod relay;
 
+const STORE_DELAY: Duration = Duration::from_millis(50);
 /// As in e2e/bench/cluster/Load.java.
 const RECORD_BYTES: u32 = 1024;
 /// The longest time of a command, and the longest time by which a load may exceed its length.
@@ -86,7 +86,7 @@ impl Deployment {
         } else {
             let mut cluster = Cluster::new(&Program::Ottla(ottla::binary()), &folder, &[])?;
             let pair = cluster.start_postgres(&folder)?;
-            let relay = Relay::start(cluster.store_port()).map_err(|error| error.to_string())?;
+            let relay = Relay::start(cluster.store_port(), STORE_DELAY).map_err(|error| error.to_string())?;
             for node in &mut cluster.nodes {
                 node.storage = Storage::Bucket(relay.port);
                 node.flags

@@ -5,27 +5,30 @@ use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
-use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 use std::thread::{sleep, spawn};
 use std::time::Duration;
 
-/// Half of it passes before the store receives a request, and half before the node receives the answer.
-const DELAY: Duration = Duration::from_millis(50);
 /// The prices of Amazon S3 Standard, as in `ottla cost`.
 const DOLLARS_PER_GET: f64 = 0.4e-6;
 const DOLLARS_PER_PUT: f64 = 5e-6;
 
+#[derive(Default)]
 pub(super) struct Relay {
     pub(super) port: u16,
+    /// Half of it passes before the store receives a request, and half before the node receives the answer.
+    delay_micros: AtomicU64,
     gets: AtomicU32,
+    response_bytes: AtomicU64,
     /// With the listings and all other requests.
     puts: AtomicU32,
 }
 
 impl Relay {
-    pub(super) fn start(store_port: u16) -> io::Result<Arc<Relay>> {
+    pub(super) fn start(store_port: u16, delay: Duration) -> io::Result<Arc<Relay>> {
         let listener = TcpListener::bind(process::local(0))?;
-        let relay = Arc::new(Relay { port: listener.local_addr()?.port(), gets: 0.into(), puts: 0.into() });
+        let relay = Arc::new(Relay { port: listener.local_addr()?.port(), ..Relay::default() });
+        relay.set_delay(delay);
         let shared = Arc::clone(&relay);
         spawn(move || {
             for node in listener.incoming().flatten() {
@@ -34,6 +37,15 @@ impl Relay {
             }
         });
         Ok(relay)
+    }
+
+    pub(super) fn set_delay(&self, delay: Duration) {
+        self.delay_micros.store(delay.as_micros() as u64, SeqCst);
+    }
+
+    /// The GETs so far, and the bytes of all responses.
+    pub(super) fn downloads(&self) -> (u32, u64) {
+        (self.gets.load(SeqCst), self.response_bytes.load(SeqCst))
     }
 
     /// The price of all requests so far.
@@ -52,12 +64,13 @@ impl Relay {
                 let is_get =
                     (line.starts_with("GET ") || line.starts_with("HEAD ")) && !line.contains("list-type");
                 (if is_get { &self.gets } else { &self.puts }).fetch_add(1, SeqCst);
-                sleep(DELAY / 2);
+                sleep(Duration::from_micros(self.delay_micros.load(SeqCst) / 2));
             }
         };
-        let on_answer = |_: &[u8]| {
+        let on_answer = |bytes: &[u8]| {
+            self.response_bytes.fetch_add(bytes.len() as u64, SeqCst);
             if is_requesting.swap(false, SeqCst) {
-                sleep(DELAY / 2);
+                sleep(Duration::from_micros(self.delay_micros.load(SeqCst) / 2));
             }
         };
         std::thread::scope(|scope| {

@@ -1,0 +1,41 @@
+import java.time.Duration;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.stream.IntStream;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+
+/** Reads a backlog at default settings, and checks its offsets. Arguments: HOST:PORT TOPIC PARTITIONS RECORDS. */
+public final class Backlog {
+    private Backlog() { }
+
+    public static void main(String[] arguments) {
+        long[] next = new long[Integer.parseInt(arguments[2])];
+        long wanted = Long.parseLong(arguments[3]);
+        List<TopicPartition> partitions =
+                IntStream.range(0, next.length).mapToObj(index -> new TopicPartition(arguments[1], index)).toList();
+        Map<String, Object> settings = Map.of("bootstrap.servers", arguments[0]);
+        try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
+            long begun = System.nanoTime();
+            consumer.assign(partitions);
+            consumer.seekToBeginning(partitions);
+            long records = 0;
+            long bytes = 0;
+            while (records < wanted) {
+                for (ConsumerRecord<byte[], byte[]> record : consumer.poll(Duration.ofSeconds(1))) {
+                    if (record.offset() != next[record.partition()]++) {
+                        throw new IllegalStateException("a record is out of order: " + record);
+                    }
+                    records++;
+                    bytes += record.value().length;
+                }
+            }
+            double seconds = (System.nanoTime() - begun) / 1e9;
+            System.out.printf(
+                    Locale.ROOT, "requests=1 records=%d bytes=%d seconds=%f duration=%f%n", records, bytes, seconds, seconds);
+        }
+    }
+}
