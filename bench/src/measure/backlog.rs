@@ -69,8 +69,9 @@ impl Deployment {
         let mut bucket = None;
         if side == Side::OttlaBucket {
             let cluster = Cluster::new(&Program::Ottla(ottla::binary()), &folder, &[])?;
-            let relay =
-                Relay::start(cluster.store_port(), Duration::ZERO).map_err(|error| error.to_string())?;
+            // The delay decides how large slots are. Single records have one each anyway, and would take minutes.
+            let delay = if backlog.is_sparse { Duration::ZERO } else { DELAY };
+            let relay = Relay::start(cluster.store_port(), delay).map_err(|error| error.to_string())?;
             node.storage = Storage::Bucket(relay.port);
             bucket = Some((relay, cluster));
         }
@@ -144,7 +145,9 @@ fn fill(node: &Node, backlog: Backlog, bytes: u64) -> Result<u64, String> {
     let shape = if backlog.is_sparse {
         format!("record=200 batch=200 inflight=1 bytes={SPARSE_BYTES}")
     } else {
-        format!("record=1024 batch=16384 inflight=500 each={} bytes={bytes}", backlog.partitions.min(10))
+        // A connection has few requests in flight, so 50 batches share a request or have a connection each.
+        let each = backlog.partitions.min(50);
+        format!("record=1024 batch=16384 inflight=10 each={each} connections={} bytes={bytes}", 50 / each)
     };
     let sample = Sample::read(&run(&format!("produce warm=0 millis={} {shape}", 2 * LIMIT.as_millis()))?)?;
     Ok(sample.get("records").ok_or("the producer has not counted its records")? as u64)

@@ -49,7 +49,7 @@ pub(super) fn backlog() -> Scenario {
         name: "backlog",
         title: "Stock consumers read a backlog from a bucket",
         method: "The data is twice `--megabytes` in batches of 16 KiB, or 20,000 single records of 200 bytes that were \
-                 produced one at a time. It is written without the store's delay, and the node restarts before each \
+                 produced one at a time. The node restarts before each \
                  measurement. Consumers have their default fetch settings and assign all partitions. The clock starts \
                  before they connect. The store's limit is that of curl with 16 ranges of 4 MiB in flight. A consumer's \
                  limit is the lower of that and its rate on a disk, so the higher of its two ratios counts.",
