@@ -23,8 +23,6 @@ use tokio::time::Instant;
 /// The least and the most that is downloaded ahead of a consumer. In between, it is what the consumer has just read.
 const MIN_WINDOW_BYTES: u64 = 4 << 20;
 const MAX_WINDOW_BYTES: u64 = 48 << 20;
-/// A response waits for the pieces that begin within this many bytes.
-const AWAITED_BYTES: u64 = 1 << 20;
 /// How long a read waits for a slow download of its first piece, before it sends a smaller request of its own.
 const MAX_DOWNLOAD_WAIT: Duration = Duration::from_secs(2);
 /// The transaction markers that are skipped to see where a partition's next records are.
@@ -78,7 +76,7 @@ impl RecordReader<'_> {
     ) -> Result<(), HostError> {
         let Some(backlog) = self.backlog else { return Ok(()) };
         let [local, remote] = self.classify(reads, plans, bounds.isolation).await?;
-        let window = MIN_WINDOW_BYTES + 2 * backlog.lock().recent_bytes() as u64;
+        let window = MIN_WINDOW_BYTES.max(2 * plans.most()) + 2 * backlog.lock().recent_bytes() as u64;
         let window = window.min(MAX_WINDOW_BYTES).min(self.log.read_cache_bytes() / 3);
         let positions: Vec<_> = remote.iter().map(|one| (one.at, reads[one.index].from)).collect();
         let shared = Arc::clone(backlog);
@@ -88,7 +86,7 @@ impl RecordReader<'_> {
         let pieces = self.look(order).await?;
         let Some(first) = pieces.first() else { return Ok(()) };
         backlog.lock().prefetch = None;
-        let prefetch = self.download(&pieces, window).await;
+        let prefetch = self.download(&pieces, plans.most(), window).await;
         let downloaded = prefetch.ready[0].map(|_| downloaded(&remote, &pieces, &prefetch.ready));
         let candidates = {
             let mut backlog = backlog.lock();
@@ -155,13 +153,14 @@ impl RecordReader<'_> {
         Ok(lists)
     }
 
-    async fn download(&self, pieces: &[BacklogPiece], window: u64) -> Prefetch {
+    /// Waits for as many pieces as fill a response.
+    async fn download(&self, pieces: &[BacklogPiece], response_bytes: u64, window: u64) -> Prefetch {
         let wanted = |piece: &BacklogPiece| match piece.source {
             Source::Batch(batch) => WantedRead::Batch(batch),
             Source::Part { part, from, to } => WantedRead::Offsets(part, from..to),
         };
         let wanted: Vec<_> = pieces.iter().map(wanted).collect();
-        let now = beginning_within(pieces, AWAITED_BYTES.min(window / 2));
+        let now = beginning_within(pieces, response_bytes.max(1).min(window / 2));
         let urgency = Urgency { now, soon: beginning_within(pieces, window / 3 * 2) };
         let prefetch = stored::prefetch(self.log, &wanted, urgency, MAX_READ_TIME).await;
         if prefetch.ready[0].is_some() || !prefetch.is_pending() {
