@@ -132,6 +132,8 @@ impl Node {
             count(&self.world.figures.refusals_of_wal);
         } else if !matches!(error, OpenError::Outdated | OpenError::Bucket(_) | OpenError::Medium { .. }) {
             self.world.find(format!("the log does not open: {error}"));
+            // Each further start would replay a longer log, only to fail in the same way.
+            return Exit { resigns: false, stays_down: true };
         }
         Exit::default()
     }
