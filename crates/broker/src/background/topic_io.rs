@@ -12,7 +12,8 @@ use ottla_types::{Offset, TopicPartition};
 use ottla_wire::batch::{Batch, BatchBuilder, BatchError, HEADER_SIZE, NewRecord};
 use ottla_wire::codec::Compression;
 use std::sync::Arc;
-use tokio::time::Instant;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
 
 /// The most bytes of one batch that are decompressed.
 pub(super) const MAX_DECOMPRESSED: usize = 32 << 20;
@@ -22,6 +23,8 @@ const CHUNK_BYTES: usize = 256 << 10;
 const FRAMING_BYTES: usize = 36;
 /// The most bytes of a record of the log besides its batch.
 const LOG_RECORD_BYTES: u64 = 512;
+/// The pauses before a failed read is repeated. A transient error must not cost a dead letter the copy of its record.
+const READ_RETRIES: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(500)];
 
 /// Why a writer has to start over.
 #[derive(Debug, thiserror::Error)]
@@ -46,12 +49,17 @@ pub(super) async fn read(
 ) -> Result<Vec<Batch>, Interruption> {
     let bounds =
         ReadBounds { max_bytes: CHUNK_BYTES as u64, min_bytes: 0, isolation: Isolation::Uncommitted };
+    let mut pauses = READ_RETRIES.into_iter();
     loop {
         let reads = Arc::new(vec![PartitionRead::new(at, from, bounds.max_bytes)]);
         match ctx.record_reader().read(&reads, bounds, Instant::now()).await?.0.pop() {
             Some(Ok(records)) if records.is_postponed => return Err(Interruption::NoMemory),
             Some(Ok(records)) => return Ok(records.batches().unwrap_or_default()),
             Some(Err(ReadError::OutOfRange(range))) if from < range.log_start => from = range.log_start,
+            Some(Err(ReadError::Storage)) => {
+                let Some(pause) = pauses.next() else { return Ok(Vec::new()) };
+                sleep(pause).await;
+            }
             _ => return Ok(Vec::new()),
         }
     }
