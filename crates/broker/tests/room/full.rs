@@ -2,9 +2,11 @@
 
 use crate::world::{BATCH, SEGMENT, World, until};
 use ottla_broker::host::{HostError, NoRoom};
+use ottla_store::Medium;
 use ottla_store::testing::FaultMedium;
 use ottla_types::{ProducerEpoch, ProducerId};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// A topic without retention.
 const FOREVER: &[(&str, &str)] = &[("retention.ms", "-1")];
@@ -21,13 +23,32 @@ async fn full(capacity: u64) -> (World, i64) {
     (world, acknowledged)
 }
 
-/// Produces to topic 1 until the disk is full. Returns the offset behind the last acknowledged batch.
+/// Produces to topic 1 until the disk stays full. Returns the offset behind the last acknowledged batch.
+///
+/// The first refusal need not be final: a flush takes space for its run, and only then frees a segment.
 async fn fill(world: &World) -> i64 {
     let mut next = world.read_all(1).await;
-    while let Ok(offset) = world.produce(1, None, 0).await {
-        next = offset + 1;
+    let mut quiet_refusals = 0;
+    let mut free = None;
+    while quiet_refusals < 50 {
+        if let Ok(offset) = world.produce(1, None, 0).await {
+            next = offset + 1;
+            quiet_refusals = 0;
+            continue;
+        }
+        let is_unchanged = std::mem::replace(&mut free, world.medium.free_space().ok()) == free;
+        quiet_refusals = if is_unchanged { quiet_refusals + 1 } else { 0 };
+        tokio::time::sleep(Duration::from_millis(10)).await;
     }
     next
+}
+
+/// Deletes topic 1 from a disk of 80 segments, and writes one batch to topic 2. Segments and runs are freed one by one,
+/// so a producer that begins with the first free space can fill the disk once more.
+async fn make_room(world: &World) {
+    world.delete(1).await;
+    until("free space", async || world.medium.free_space().unwrap() > 50 * SEGMENT).await;
+    until("room", async || world.produce(2, None, 0).await.is_ok()).await;
 }
 
 #[tokio::test]
@@ -140,8 +161,7 @@ async fn deleting_a_topic_makes_room() {
     let (world, acknowledged) = full(80 * SEGMENT).await;
     assert!(acknowledged as u64 > 60);
     assert_eq!(world.produce(2, None, 0).await, Err(NoRoom));
-    world.delete(1).await;
-    until("room", async || world.produce(2, None, 0).await.is_ok()).await;
+    make_room(&world).await;
     // Most of the disk is free again, not a segment or two.
     for _ in 0..60 {
         world.produce(2, None, 0).await.unwrap();
@@ -155,8 +175,7 @@ async fn t_46_a_batch_that_was_refused_for_lack_of_room_comes_before_the_next_of
     let (world, _) = full(80 * SEGMENT).await;
     let producer = (ProducerId(7), ProducerEpoch(0));
     assert_eq!(world.produce_idempotent(2, producer, 0).await, Err(NoRoom));
-    world.delete(1).await;
-    until("room", async || world.produce(2, None, 0).await.is_ok()).await;
+    make_room(&world).await;
     // The second batch was sent before the answer to the first arrived.
     assert_eq!(world.produce_idempotent(2, producer, 1).await, Err(NoRoom));
     let other = (ProducerId(8), ProducerEpoch(0));
@@ -170,7 +189,6 @@ async fn t_46_a_batch_that_was_refused_for_lack_of_room_comes_before_the_next_of
 async fn t_46_a_producer_with_a_new_epoch_does_not_wait_for_a_refused_batch_of_the_old() {
     let (world, _) = full(80 * SEGMENT).await;
     assert_eq!(world.produce_idempotent(2, (ProducerId(7), ProducerEpoch(0)), 0).await, Err(NoRoom));
-    world.delete(1).await;
-    until("room", async || world.produce(2, None, 0).await.is_ok()).await;
+    make_room(&world).await;
     world.produce_idempotent(2, (ProducerId(7), ProducerEpoch(1)), 3).await.unwrap();
 }
