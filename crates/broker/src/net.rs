@@ -8,6 +8,7 @@ mod protocol_errors;
 mod read_ahead;
 mod request_budget;
 mod request_reader;
+mod reset;
 mod response_budget;
 mod response_packed;
 mod response_writer;

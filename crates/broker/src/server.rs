@@ -78,7 +78,11 @@ impl Server {
         let has_tls = listeners.iter().any(|(_, served)| served.tls.is_some());
         let handshakes =
             has_tls.then(|| HandshakeThread::start(context.host.threads().handshakes())).transpose()?;
-        let shared = SharedByListeners { open: Arc::default(), budget: Arc::clone(&context.request_budget) };
+        let shared = SharedByListeners {
+            open: Arc::default(),
+            budget: Arc::clone(&context.request_budget),
+            is_in_cluster: membership.is_some(),
+        };
         let mut tasks = Vec::with_capacity(listeners.len());
         for (socket, served) in listeners {
             let dispatch = Arc::new(Dispatch::new(Arc::clone(&context), served.listener));

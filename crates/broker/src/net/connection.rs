@@ -13,6 +13,7 @@ use super::request_reader::{InboundRequest, NextRequest, ReadError, RequestReade
 use super::response_writer::{ResponseWriter, WriteError};
 use super::{BeginError, Reply, ReplyFuture, RequestBudget, RequestCharge, RequestHandler};
 use crate::Limits;
+use crate::host::HostError;
 use crate::observe::trace::{Arrival, Recording};
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -38,6 +39,7 @@ const FREE_MEMORY: usize = 1 << 10;
 const UNMUTE_INTERVAL: Duration = Duration::from_millis(250);
 /// The connection reads ahead while the requests in its queue are smaller than this together, in bytes.
 const READ_AHEAD: usize = 64 << 10;
+const OUT_OF_TIME: &str = "requests were still pending when the time for them ended";
 
 /// Why a connection ended.
 #[derive(Debug, Error)]
@@ -67,6 +69,17 @@ impl CloseReason {
             }
             CloseReason::Reading(_) | CloseReason::Writing(WriteError::Stalled { .. }) => false,
             CloseReason::Refused(why) => why == super::LEADER_LOST,
+        }
+    }
+
+    /// Whether a request stays unanswered only because this node or the leader ends, so the client should retry it.
+    pub(super) fn is_interruption(&self) -> bool {
+        match self {
+            CloseReason::Normal(why) => *why == OUT_OF_TIME,
+            CloseReason::Refused(why) => {
+                why == super::LEADER_LOST || why.contains(&HostError::Gone.to_string())
+            }
+            CloseReason::Reading(_) | CloseReason::Writing(_) => false,
         }
     }
 }
@@ -207,7 +220,7 @@ where
                 Ok(())
             }
             () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
-                Err(CloseReason::Normal("requests were still pending when the time for them ended"))
+                Err(CloseReason::Normal(OUT_OF_TIME))
             }
             () = unmuted(&*self.handler, self.unmutes, muted.unwrap_or_else(Instant::now)), if muted.is_some() => {
                 self.muted_until = None;

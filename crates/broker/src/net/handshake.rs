@@ -6,6 +6,7 @@
 
 use super::read_ahead::{BUFFERS, ReadAheadSocket};
 use super::request_reader::HANDSHAKE_RECORD;
+use super::reset::Reset;
 use crate::security::crypto::{ListenerTls, TlsConnection};
 use std::io;
 use std::sync::Arc;
@@ -101,6 +102,15 @@ pub(crate) struct TlsHandshakes {
 impl TlsHandshakes {
     /// Makes the handshake. If TLS refuses the client, the client has received the alert that says why (S-29).
     pub(crate) async fn accept(&self, stream: TcpStream) -> Result<TlsConnection, HandshakeError> {
+        self.accept_with_reset(stream, Reset::default()).await
+    }
+
+    /// The same, for a socket whose closing `reset` decides.
+    pub(super) async fn accept_with_reset(
+        &self,
+        stream: TcpStream,
+        reset: Reset,
+    ) -> Result<TlsConnection, HandshakeError> {
         let deadline = Instant::now() + DEADLINE;
         let mut first = [0];
         let peeked =
@@ -109,14 +119,18 @@ impl TlsHandshakes {
             return Err(HandshakeError::HungUp);
         }
         let _slot = timeout(SLOT_WAIT, self.slots.acquire()).await.map_err(|_| HandshakeError::Overload)?;
+        let stream = ReadAheadSocket::new(stream, reset, Arc::clone(&self.read_buffers));
         match self.thread.spawn(self.clone().negotiate(stream, deadline)).await.map_err(io::Error::other)? {
             Err(_) if first != [HANDSHAKE_RECORD] => Err(HandshakeError::NotTls),
             result => result,
         }
     }
 
-    async fn negotiate(self, stream: TcpStream, deadline: Instant) -> Result<TlsConnection, HandshakeError> {
-        let stream = ReadAheadSocket::new(stream, Arc::clone(&self.read_buffers));
+    async fn negotiate(
+        self,
+        stream: ReadAheadSocket,
+        deadline: Instant,
+    ) -> Result<TlsConnection, HandshakeError> {
         tokio::select! {
             biased;
             accepted = timeout_at(deadline, self.tls.accept(Box::new(stream))) => {

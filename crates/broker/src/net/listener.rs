@@ -3,6 +3,7 @@
 use super::connection::CloseReason;
 use super::handshake::{HandshakeError, TlsHandshakes};
 use super::protocol_errors::ProtocolErrors;
+use super::reset::{PlainSink, Reset};
 use super::{
     Connection, ConnectionEvent, ConnectionInfo, RequestBudget, RequestHandler, RequestReader, ResponseWriter,
 };
@@ -166,6 +167,7 @@ impl<H: RequestHandler> Acceptor<H> {
             limits: Arc::clone(&self.limits),
             budget: Arc::clone(&self.shared.budget),
             stopping: self.stopping.clone(),
+            reset: if self.shared.is_in_cluster { Reset::arm(&stream) } else { Reset::default() },
         };
         let tls = self.tls.clone();
         connections.spawn(async move {
@@ -173,7 +175,8 @@ impl<H: RequestHandler> Acceptor<H> {
             let reason = match tls {
                 None => {
                     let (source, sink) = stream.into_split();
-                    Box::pin(acceptance.serve(info, source, sink)).await
+                    let mut sink = PlainSink::new(sink, acceptance.reset.clone());
+                    Box::pin(acceptance.serve(info, source, sink.half())).await
                 }
                 Some(tls) => Box::pin(acceptance.serve_encrypted(&tls, info, stream)).await,
             };
@@ -192,18 +195,24 @@ struct Acceptance<H> {
     limits: Arc<Limits>,
     budget: Arc<RequestBudget>,
     stopping: watch::Receiver<bool>,
+    reset: Reset,
 }
 
 impl<H: RequestHandler> Acceptance<H> {
-    async fn serve<R, W>(self, info: ConnectionInfo, source: R, sink: W) -> CloseReason
+    async fn serve<R, W>(self, info: ConnectionInfo, source: R, mut sink: W) -> CloseReason
     where
         R: AsyncRead + Unpin + Send + 'static,
         W: AsyncWrite + Unpin,
     {
-        let Acceptance { handler, limits, budget, stopping } = self;
+        let Acceptance { handler, limits, budget, stopping, reset } = self;
         let reader = RequestReader::new(source, budget, Arc::clone(&limits), handler.frame_bounds());
-        let connection = Connection::new(handler, limits, info, reader, ResponseWriter::new(sink));
-        connection.serve(stopping).await
+        // A node that changes its role drops this future.
+        reset.set_wanted(true);
+        // The sink is only lent, so that the socket stays open until the reason is known.
+        let writer = ResponseWriter::new(&mut sink);
+        let reason = Connection::new(handler, limits, info, reader, writer).serve(stopping).await;
+        reset.set_wanted(reason.is_interruption());
+        reason
     }
 
     /// The same after the TLS handshake, which says who the client is if it presents a certificate.
@@ -215,7 +224,7 @@ impl<H: RequestHandler> Acceptance<H> {
     ) -> CloseReason {
         let mut stopping = self.stopping.clone();
         let accepted = tokio::select! {
-            accepted = tls.accept(stream) => accepted,
+            accepted = tls.accept_with_reset(stream, self.reset.clone()) => accepted,
             _ = stopping.wait_for(|stopping| *stopping) => return CloseReason::Normal("the broker stops"),
         };
         let serving = match accepted {
@@ -243,6 +252,8 @@ impl<H: RequestHandler> Acceptance<H> {
 pub(crate) struct SharedByListeners {
     pub(crate) open: Arc<OpenConnections>,
     pub(crate) budget: Arc<RequestBudget>,
+    /// A node of a cluster resets the connections that it cuts.
+    pub(crate) is_in_cluster: bool,
 }
 
 /// The connections of all listeners.

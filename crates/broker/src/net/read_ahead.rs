@@ -3,6 +3,7 @@
 //! A connection has a buffer only while it holds unread bytes. All connections share [`BUFFERS`] buffers; a connection
 //! that gets none reads directly.
 
+use super::reset::Reset;
 use bytes::{Buf, BytesMut};
 use std::io::{self, IoSlice};
 use std::pin::{Pin, pin};
@@ -17,13 +18,20 @@ const BUFFER_BYTES: usize = 64 << 10;
 
 pub(super) struct ReadAheadSocket {
     socket: TcpStream,
+    reset: Reset,
     buffers: Arc<Semaphore>,
     unread: Option<(BytesMut, OwnedSemaphorePermit)>,
 }
 
 impl ReadAheadSocket {
-    pub(super) fn new(socket: TcpStream, buffers: Arc<Semaphore>) -> ReadAheadSocket {
-        ReadAheadSocket { socket, buffers, unread: None }
+    pub(super) fn new(socket: TcpStream, reset: Reset, buffers: Arc<Semaphore>) -> ReadAheadSocket {
+        ReadAheadSocket { socket, reset, buffers, unread: None }
+    }
+}
+
+impl Drop for ReadAheadSocket {
+    fn drop(&mut self) {
+        self.reset.prepare_close(&self.socket);
     }
 }
 

@@ -129,7 +129,7 @@ async fn world_for(most: usize, held: Option<Duration>, limits: Limits) -> World
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let script = Script { events: events_in, released, most, held };
     let budget = RequestBudget::of(&limits, None);
-    let shared = SharedByListeners { open: Arc::default(), budget };
+    let shared = SharedByListeners { open: Arc::default(), budget, is_in_cluster: false };
     let server = ListenerTask::start(listener, Arc::new(script), limits, shared, None).unwrap();
     World { server, events, release }
 }

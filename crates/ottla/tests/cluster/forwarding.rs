@@ -1,7 +1,7 @@
 //! Requests that a replica does not answer from its own state.
 
-use crate::requests::{TOPIC, create, end_offset, fetch, fetched, produce, produced};
-use crate::world::Cluster;
+use crate::requests::{TOPIC, create, end_offset, fetch, fetched, latest_offset, produce, produced};
+use crate::world::{Cluster, eventually};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::create_acls_request::AclCreation;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -159,4 +159,41 @@ async fn g_112_closing_one_share_session_keeps_the_records_that_the_member_has_f
     let topics = vec![AcknowledgeTopic { topic_id, partitions, ..Default::default() }];
     let accepted = far.call(&ShareAcknowledgeRequest { topics, ..close }, 1).await;
     assert_eq!(accepted.responses[0].partitions[0].error_code, 0);
+}
+
+/// franz-go fails its records if the stream ends in the orderly way before the first response.
+#[tokio::test]
+async fn a_request_that_a_takeover_interrupts_ends_with_a_reset() {
+    for loses_leader in [true, false] {
+        let cluster = Cluster::new(&[]);
+        let mut leader = cluster.node().await;
+        let mut replica = cluster.node().await;
+        create(&mut leader.connect().await).await;
+        *leader.gate.prefix.lock().unwrap() = "log/";
+        leader.gate.close();
+        let mut peer = replica.connect().await;
+        peer.send(&produce(10), 9).await;
+        eventually(async || leader.gate.waiting() > 0).await;
+        peer.assert_silent().await;
+        // A replica that takes over drops its server.
+        drop(if loses_leader { leader.server.take() } else { replica.server.take() });
+        let error = peer.receive::<ProduceRequest>(9).await.unwrap_err();
+        assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset);
+    }
+}
+
+#[tokio::test]
+async fn a_connection_that_ends_for_another_reason_is_not_reset() {
+    let cluster = Cluster::new(&[]);
+    let mut node = cluster.node().await;
+    let mut refused = node.connect().await;
+    // A Produce without a response can report its unknown topic only by closing the connection.
+    refused.send(&ProduceRequest { acks: 0, ..produce(10) }, 9).await;
+    let mut idle = node.connect().await;
+    idle.call(&latest_offset(), 7).await;
+    let error = refused.receive::<ProduceRequest>(9).await.unwrap_err();
+    assert_eq!(error.kind(), std::io::ErrorKind::UnexpectedEof);
+    node.server.take().unwrap().stop().await;
+    let error = idle.receive::<ProduceRequest>(9).await.unwrap_err();
+    assert_eq!(error.kind(), std::io::ErrorKind::UnexpectedEof);
 }

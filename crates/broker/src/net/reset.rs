@@ -1,0 +1,63 @@
+//! A node of a cluster resets the connections that it cuts, instead of closing them in the orderly way.
+//!
+//! During a takeover clients reconnect, and their first requests wait for a leader until the node changes its role.
+//! franz-go takes an end of stream before the first response for a wrong security setting, and fails its buffered
+//! records. All clients retry after a reset.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use tokio::net::TcpStream;
+use tokio::net::tcp::OwnedWriteHalf;
+
+/// Decides how one socket is closed. Clones share the decision. The default never resets.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reset(Option<Arc<AtomicBool>>);
+
+impl Reset {
+    /// From here on, the kernel also resets the connection if the process is killed.
+    pub(super) fn arm(socket: &TcpStream) -> Reset {
+        Reset(socket.set_zero_linger().is_ok().then(Arc::default))
+    }
+
+    /// A reset discards unsent bytes, so it is not wanted after a response that the client must see.
+    pub(super) fn set_wanted(&self, is_wanted: bool) {
+        if let Some(wanted) = &self.0 {
+            wanted.store(is_wanted, Relaxed);
+        }
+    }
+
+    /// Must be called before the socket is closed. Returns whether closing it resets the connection.
+    pub(super) fn prepare_close(&self, socket: &TcpStream) -> bool {
+        let Some(wanted) = &self.0 else { return false };
+        #[expect(deprecated, reason = "only a linger above zero blocks a thread")]
+        let is_reset = wanted.load(Relaxed) || socket.set_linger(None).is_err();
+        is_reset
+    }
+}
+
+/// The writing half of a socket without TLS. Dropping a bare half sends the end of the stream.
+pub(super) struct PlainSink {
+    half: Option<OwnedWriteHalf>,
+    reset: Reset,
+}
+
+impl PlainSink {
+    pub(super) fn new(half: OwnedWriteHalf, reset: Reset) -> PlainSink {
+        PlainSink { half: Some(half), reset }
+    }
+
+    pub(super) fn half(&mut self) -> &mut OwnedWriteHalf {
+        let Some(half) = &mut self.half else { unreachable!("only `drop` takes the half") };
+        half
+    }
+}
+
+impl Drop for PlainSink {
+    fn drop(&mut self) {
+        if let Some(half) = self.half.take()
+            && self.reset.prepare_close(half.as_ref())
+        {
+            half.forget();
+        }
+    }
+}
