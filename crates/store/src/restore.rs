@@ -1,7 +1,10 @@
 //! Makes a data folder from a bucket, which may be in use. Objects have the positions of segments, so nothing is
 //! converted. The identity is written last: no broker starts on an interrupted copy.
 
-use crate::blob::{BlobStore, Existing, FileBlobs};
+mod blobs;
+
+pub(crate) use blobs::BlobCopy;
+
 use crate::error::OpenError;
 use crate::medium::Medium;
 use crate::names::{ARCHIVED, run_name, segment_name, snapshot_name};
@@ -14,8 +17,6 @@ use ottla_types::LogPosition;
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
-
-const CHUNK_BYTES: usize = 8 << 20;
 
 /// The log of a bucket, read to its end.
 pub struct Restore<'a> {
@@ -78,15 +79,18 @@ impl<'a> Restore<'a> {
             ));
         }
         let blobs = BucketBlobs::load(self.client, None)?;
-        let copy_blob = |name: String| {
-            copy_blob(&blobs, &name, &self.target, self.progress).map_err(OpenError::medium(&name, "copying"))
+        let blob_copy = BlobCopy {
+            source: &blobs,
+            client: Some(self.client),
+            target: &self.target,
+            progress: self.progress,
         };
         // The leader replaces snapshots soonest, and runs last.
-        runs.and(self.scan.snapshot).map(snapshot_name).map_or(Ok(()), copy_blob)?;
+        blob_copy.copy(runs.and(self.scan.snapshot).map(snapshot_name).as_slice())?;
         self.copy_segments(is_needed)?;
         let failed = || OpenError::medium("the new folder", "writing");
         match runs {
-            Some(runs) => runs.iter().copied().map(run_name).try_for_each(copy_blob)?,
+            Some(runs) => blob_copy.copy(&Vec::from_iter(runs.iter().copied().map(run_name)))?,
             None => drop(self.target.create(ARCHIVED).map_err(failed())?),
         }
         self.target.sync_names().map_err(failed())?;
@@ -141,23 +145,4 @@ impl<'a> Restore<'a> {
         (self.progress)(bytes.len() as u64);
         file.sync()
     }
-}
-
-/// Copies a snapshot or a run to a folder. `progress` receives the bytes of each piece.
-pub(crate) fn copy_blob(
-    blobs: &dyn BlobStore,
-    name: &str,
-    target: &Arc<dyn Medium>,
-    progress: &dyn Fn(u64),
-) -> io::Result<()> {
-    let from = blobs.open(name)?;
-    let mut to = FileBlobs::new(Arc::clone(target)).create(name)?;
-    let mut buffer = vec![0; CHUNK_BYTES.min(from.size()? as usize)];
-    for offset in (0..from.size()?).step_by(CHUNK_BYTES) {
-        let len = from.read_at(&mut buffer, offset)?;
-        to.append(&buffer[..len])?;
-        progress(len as u64);
-    }
-    to.seal()?;
-    to.publish(Existing::Keep)
 }

@@ -2,12 +2,13 @@
 //! written last: no broker starts on an interrupted copy.
 
 use super::HistoryReader;
+use super::groups::GroupSource;
 use crate::error::OpenError;
 use crate::log::Log;
 use crate::medium::Medium;
 use crate::names::{run_name, segment_name};
 use crate::recovery::{continue_copy, write_identity};
-use crate::restore::copy_blob;
+use crate::restore::BlobCopy;
 use ottla_layout::{BLOCK, GROUP_HEADER, Group, GroupHeader, Identity, SegmentHeader, seal_group};
 use ottla_types::LogPosition;
 use ottla_types::record::LogRecord;
@@ -58,9 +59,12 @@ impl HistoryReader {
             return Err(self.broken_at(reached));
         }
         let count = |bytes| _ = self.progress.fetch_add(bytes, Relaxed);
-        for name in needed.runs.iter().copied().map(run_name) {
-            copy_blob(&*self.blobs, &name, &target, &count).map_err(OpenError::medium(&name, "copying"))?;
-        }
+        let client = match &self.groups {
+            GroupSource::Bucket(client, _) => Some(client),
+            GroupSource::Folder(_) => None,
+        };
+        let names: Vec<_> = needed.runs.iter().copied().map(run_name).collect();
+        BlobCopy { source: &*self.blobs, client, target: &target, progress: &count }.copy(&names)?;
         let log = continue_copy(Arc::clone(&target), self.identity, last)?;
         Ok(UnfinishedCopy { log, target, identity: self.identity })
     }
