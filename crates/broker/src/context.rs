@@ -33,8 +33,8 @@ use bytes::Bytes;
 use deleted_topics::DeletedTopics;
 use faults::Faults;
 use ottla_core::config::Settings;
-use ottla_core::partitions::ReadPlan;
-use ottla_store::LogReader;
+use ottla_core::partitions::{ReadPlan, Source};
+use ottla_store::{LogReader, Prefetch};
 use ottla_wire::{ErrorCode, Text};
 use registry::RegistryResources;
 use std::io;
@@ -228,5 +228,12 @@ impl Context {
     /// The medium cannot be read. [`io::ErrorKind::NotFound`]: the planned data was freed; plan again.
     pub async fn read_plan(&self, plan: &ReadPlan) -> io::Result<Vec<Bytes>> {
         Ok(stored::read_plan(&self.reader, plan).await?.chunks)
+    }
+
+    /// Downloads parts and batches from the bucket, many at once. Reads find them in memory while the result exists.
+    /// It must not be called without a bucket.
+    pub async fn prefetch(&self, sources: &[Source]) -> Prefetch {
+        let wanted: Vec<_> = sources.iter().map(stored::wanted_read).collect();
+        stored::prefetch_all(&self.reader, &wanted).await
     }
 }

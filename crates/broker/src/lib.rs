@@ -41,7 +41,7 @@ pub use observe::trace::{
     Ending, Exchange, FRAME_CAP, Stages, TRACE_BYTES, TRACE_RING, Trace, TraceFilter, TraceUsage,
     TracedFrame, Verdict,
 };
-pub use ottla_store::HistogramView;
+pub use ottla_store::{HistogramView, Prefetch};
 pub use peers::network::{ClusterKey, PeerDialer, PeerListener, PeerStream};
 pub use quota::Throttling;
 pub use security::authorizer::Resource;

@@ -107,4 +107,6 @@ pub struct Properties {
     pub region: Option<String>,
     /// The number of requests by the class in which S3 bills them: `put`, `get`, `list` and `delete`.
     pub requests: std::collections::BTreeMap<&'static str, u64>,
+    /// The number of responses that asked for fewer requests: those with the status 429 or 503.
+    pub throttled_requests: u64,
 }

@@ -9,10 +9,11 @@ mod coalesce;
 mod download;
 
 use crate::log_core::LogCore;
-use crate::range_cache::{File, Key, Lack, Pins, RangeCache, Ranges};
-use crate::runs::PartRange;
+use crate::range_cache::{File, Key, Lack, MIN_WEIGHT, Pins, RangeCache, Ranges};
+use crate::runs::{PartRange, WHOLE_PART_BYTES};
 use coalesce::{Request, coalesce};
 use download::Download;
+use ottla_layout::run::PAGE;
 use ottla_types::record::{BatchPlace, RunPart, StoredBatch};
 use ottla_types::{Millis, Offset};
 use std::ops::Range;
@@ -21,6 +22,8 @@ use std::task::Poll;
 
 /// The downloads that one call starts. A reader of many scattered ranges thus leaves threads for others.
 const MAX_DOWNLOADS: usize = 256;
+/// A guess for a batch inside a large part, whose size is known only from the directory.
+const USUAL_BATCH_BYTES: u64 = 64 << 10;
 
 /// Something that a reader is going to read.
 #[derive(Clone, Debug)]
@@ -31,6 +34,22 @@ pub enum WantedRead {
     Offsets(RunPart, Range<Offset>),
     /// The first batch of a part with this timestamp or a later one.
     Time(RunPart, Millis),
+}
+
+impl WantedRead {
+    /// About how many bytes it takes in the cache.
+    pub fn estimated_bytes(&self) -> u64 {
+        let bytes = match self {
+            WantedRead::Batch(batch) => match batch.place {
+                BatchPlace::Log { size, .. } | BatchPlace::Object { size, .. } => size.into(),
+                BatchPlace::Marker(_) => 0,
+            },
+            WantedRead::Offsets(part, _) => part.bytes,
+            WantedRead::Time(part, _) if part.bytes <= WHOLE_PART_BYTES => part.bytes,
+            WantedRead::Time(part, _) => u64::from(part.pages) * PAGE as u64 + USUAL_BATCH_BYTES,
+        };
+        bytes.max(MIN_WEIGHT)
+    }
 }
 
 /// How soon the items of a list are needed. Both numbers count from its start.
@@ -69,7 +88,8 @@ struct Place {
 impl Prefetch {
     pub(crate) fn start(core: &Arc<LogCore>, wanted: &[WantedRead], urgency: Urgency) -> Prefetch {
         let cache = &core.runs.cache;
-        let places: Vec<Place> = wanted.iter().map(|item| place(core, item)).collect();
+        let places: Vec<Place> =
+            wanted.iter().enumerate().map(|(rank, item)| place(core, item, rank < urgency.now)).collect();
         let mut prefetch = Prefetch {
             ready: Vec::new(),
             awaited: Vec::new(),
@@ -100,7 +120,12 @@ impl Prefetch {
         for (file, range, is_urgent) in admitted {
             let download = Download::new(core, file, range);
             if core.options.threads {
-                core.downloads.run(is_urgent, Box::new(|| download.run()));
+                let bucket = core.remote.as_ref().map(|remote| Arc::clone(&remote.epoch().client.bucket));
+                let task = move || {
+                    download.run();
+                    bucket.map_or(0, |bucket| bucket.properties().throttled_requests)
+                };
+                core.downloads.run(is_urgent, Box::new(task));
             } else {
                 download.run();
             }
@@ -142,12 +167,12 @@ impl Prefetch {
     }
 }
 
-fn place(core: &Arc<LogCore>, wanted: &WantedRead) -> Place {
+fn place(core: &Arc<LogCore>, wanted: &WantedRead, is_urgent: bool) -> Place {
     let (part, found) = match wanted {
         WantedRead::Batch(batch) => {
             return Place { range: remote_range(core, batch), end: Some(batch.last_offset.plus(1)) };
         }
-        WantedRead::Offsets(part, offsets) => (part, core.runs().locate_offsets(part, offsets)),
+        WantedRead::Offsets(part, offsets) => (part, core.runs().locate_offsets(part, offsets, is_urgent)),
         WantedRead::Time(part, time) => (part, core.runs().locate_time(part, *time)),
     };
     match found {

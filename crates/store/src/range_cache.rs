@@ -19,7 +19,7 @@ const PIN_TIME: Duration = Duration::from_secs(10);
 /// Only clients verify the checksums of batches, so a range that was damaged in transit must not stay forever.
 const LIFETIME: Duration = Duration::from_secs(60);
 /// The least that a range counts, in bytes. It bounds the number of ranges, which eviction has to sort.
-const MIN_WEIGHT: u64 = 16 << 10;
+pub(crate) const MIN_WEIGHT: u64 = 16 << 10;
 
 /// What a range is a part of. The offsets within a segment are log positions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

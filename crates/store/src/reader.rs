@@ -164,6 +164,11 @@ impl LogReader {
         self.core.remote.iter().flat_map(|remote| remote.epoch().client.bucket.properties().requests)
     }
 
+    /// The requests that the bucket has throttled; none without a bucket.
+    pub fn throttled_requests(&self) -> Option<u64> {
+        Some(self.core.remote.as_ref()?.epoch().client.bucket.properties().throttled_requests)
+    }
+
     /// The next slots of this leader from a position on; none without a bucket.
     pub fn slots_from(&self, position: LogPosition) -> Vec<crate::remote::NextSlot> {
         let unread = position.0..self.core.durable();

@@ -19,10 +19,11 @@ mod parts_scan;
 mod read;
 mod salvage;
 mod scan;
+mod slices;
 mod verify;
 mod writer;
 
-pub(crate) use cached::PartRange;
+pub(crate) use cached::{PartRange, WHOLE_PART_BYTES};
 pub use error::RunError;
 pub(crate) use files::RunFiles;
 pub use parts_scan::PartsScan;

@@ -5,6 +5,7 @@
 //! drives it step by step, and cancels it by dropping it.
 
 mod filter;
+mod read_ahead;
 
 pub(crate) use filter::RecordFilter;
 
@@ -15,6 +16,7 @@ use crate::record::{DEFAULT_SHOWN, MAX_DECOMPRESSED, RecordRow, http_error, offs
 use crate::request::PageRequest;
 use crate::shard::records::{self, RecordRange, SearchRange};
 use ottla_wire::batch::{Batch, BatchError, split};
+use read_ahead::ReadAhead;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
@@ -33,6 +35,7 @@ pub(crate) struct Search {
     filter: Arc<RecordFilter>,
     pub(crate) decoder: RecordDecoder,
     cursors: Vec<Cursor>,
+    read_ahead: ReadAhead,
     remaining_rows: usize,
     /// Offsets that the search covers.
     pub(crate) total: i64,
@@ -41,6 +44,8 @@ pub(crate) struct Search {
 /// The position of a search in a partition.
 struct Cursor {
     unread: SearchRange,
+    /// The unread records from this offset on need no further download.
+    downloaded_from: i64,
     /// Matches that were read and not returned yet, newest first.
     rows: VecDeque<RecordRow>,
 }
@@ -61,18 +66,31 @@ impl Search {
         ranges: Vec<SearchRange>,
         count: usize,
     ) -> Search {
-        let cursors: Vec<_> =
-            ranges.into_iter().map(|unread| Cursor { unread, rows: VecDeque::new() }).collect();
+        let downloaded_from = if request.app.broker.reader().read_cache_bytes() > 0 { i64::MAX } else { 0 };
+        let cursors: Vec<_> = ranges
+            .into_iter()
+            .map(|unread| Cursor { unread, downloaded_from, rows: VecDeque::new() })
+            .collect();
         let total = cursors.iter().map(Cursor::unread_offsets).sum();
         let app = Arc::clone(&request.app);
         let decoder = request.decoder(&topic);
-        Search { app, topic, filter: Arc::new(filter), decoder, cursors, remaining_rows: count, total }
+        Search {
+            app,
+            topic,
+            filter: Arc::new(filter),
+            decoder,
+            cursors,
+            read_ahead: ReadAhead::default(),
+            remaining_rows: count,
+            total,
+        }
     }
 
     pub(crate) async fn step(&mut self) -> Result<Step, HttpError> {
         let buffered: usize = self.cursors.iter().map(|cursor| cursor.rows.len()).sum();
-        let open = self.cursors.iter_mut().filter(|cursor| cursor.has_more());
-        let Some(cursor) = open.max_by_key(|cursor| cursor.priority()).filter(|_| self.remaining_rows > 0)
+        let open = self.cursors.iter_mut().enumerate().filter(|(_, cursor)| cursor.has_more());
+        let Some((index, cursor)) =
+            open.max_by_key(|(_, cursor)| cursor.priority()).filter(|_| self.remaining_rows > 0)
         else {
             return Ok(Step::End);
         };
@@ -82,7 +100,13 @@ impl Search {
         }
         let slot = Arc::clone(&self.app.search_slots).acquire_owned().await.map_err(unreadable)?;
         let (partition, offsets) = (cursor.unread.partition, cursor.unread.offsets.clone());
-        let window = records::read_last(&self.app.broker, &self.topic, partition, offsets.clone()).await;
+        if offsets.end <= cursor.downloaded_from {
+            self.read_ahead.download(&self.app.broker, &self.topic, &mut self.cursors, index).await?;
+        }
+        let cursor = &mut self.cursors[index];
+        let downloaded = offsets.start.max(cursor.downloaded_from)..offsets.end;
+        debug_assert!(!downloaded.is_empty(), "the search would not advance");
+        let window = records::read_last(&self.app.broker, &self.topic, partition, downloaded).await;
         let (from, pieces) = window.map_err(|error| http_error(error, &self.topic, partition))?;
         let mut scan = WindowScan {
             filter: Arc::clone(&self.filter),
@@ -101,7 +125,8 @@ impl Search {
         let WindowScan { decoder, offsets, oldest_ms, rows, .. } =
             scanned.await.map_err(unreadable)?.map_err(unreadable)?;
         self.decoder = decoder;
-        *cursor = Cursor { unread: SearchRange { partition, offsets, newest_ms: oldest_ms }, rows };
+        cursor.unread = SearchRange { partition, offsets, newest_ms: oldest_ms };
+        cursor.rows = rows;
         Ok(Step::Progress)
     }
 

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use ottla_core::Shard;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::partitions::{Isolation, Source};
-use ottla_store::{Prefetch, Urgency, WantedRead};
+use ottla_store::{Prefetch, WantedRead};
 use ottla_types::acl::Operation;
 use ottla_types::{Millis, Offset};
 use ottla_wire::batch::{Batch, BatchError};
@@ -25,7 +25,6 @@ use ottla_wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -40,8 +39,8 @@ const MOST_RECORDS: usize = 256 << 20;
 const INLINE_BYTES: usize = 256 << 10;
 /// The most batches that a network thread searches for one request.
 const INLINE_SEARCHES: usize = 8;
-/// After this time, each search asks the bucket itself for what has not arrived.
-const MAX_DOWNLOAD_WAIT: Duration = Duration::from_secs(5);
+/// The most searches in a bucket whose batches are downloaded at once.
+const MAX_DOWNLOADS: usize = 256;
 
 /// Needs DESCRIBE on each topic (S-306).
 pub(crate) fn authorize(
@@ -83,18 +82,21 @@ pub(crate) async fn answer(
     work::release_charge();
     let mut searcher = Searcher::new(ctx);
     let mut rows = Vec::with_capacity(queries.len());
-    // A search in a bucket downloads up to half a MiB, and all of them may take a quarter of the cache.
-    let at_once = (ctx.reader.read_cache_bytes() >> 21).clamp(1, 256) as usize;
-    for (queries, lookups) in queries.chunks(at_once).zip(lookups.chunks(at_once)) {
-        let _cached = prefetch(ctx, queries, lookups).await;
-        for (query, lookup) in queries.iter().zip(lookups) {
-            let mut row = query.settle(&mut searcher, *lookup).await?;
-            if version < 4 {
-                // Older versions have no such field.
-                row.leader_epoch = -1;
-            }
-            rows.push(row);
+    let mut prefetched = 0;
+    let mut _cached = None;
+    for (index, (query, lookup)) in queries.iter().zip(&lookups).enumerate() {
+        if index == prefetched && !searcher.clock.is_exhausted() {
+            _cached = None;
+            let (count, cached) = prefetch(ctx, &queries[index..], &lookups[index..]).await;
+            prefetched += count;
+            _cached = cached;
         }
+        let mut row = query.settle(&mut searcher, *lookup).await?;
+        if version < 4 {
+            // Older versions have no such field.
+            row.leader_epoch = -1;
+        }
+        rows.push(row);
     }
     let mut rows = rows.into_iter();
     let mut topics = Vec::with_capacity(request.topics.len());
@@ -105,26 +107,43 @@ pub(crate) async fn answer(
     Ok(ListOffsetsResponse { topics, ..Default::default() })
 }
 
-/// Downloads what several searches in a bucket need, all at once.
+/// Downloads what the first queries search in a bucket. Returns how many queries that covers, which is at least one.
 async fn prefetch(
     ctx: &Context,
     queries: &[PartitionQuery],
     lookups: &[Result<Lookup, ErrorCode>],
-) -> Option<Prefetch> {
-    let wanted = queries.iter().zip(lookups).filter_map(|(query, lookup)| {
-        let Ok(Lookup::In { source, .. }) = lookup else { return None };
-        Some(match (*source, query.kind) {
+) -> (usize, Option<Prefetch>) {
+    let max_bytes = ctx.reader.read_cache_bytes() / 2;
+    if max_bytes == 0 {
+        return (queries.len(), None);
+    }
+    let mut count = queries.len();
+    let (mut indexes, mut wanted, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for (index, (query, lookup)) in queries.iter().zip(lookups).enumerate() {
+        let Ok(Lookup::In { source, .. }) = lookup else { continue };
+        let read = match (*source, query.kind) {
             (Source::Batch(batch), _) => WantedRead::Batch(batch),
             (Source::Part { part, .. }, Some(OffsetKind::Time(time))) => WantedRead::Time(part, time),
             (Source::Part { part, .. }, _) => WantedRead::Time(part, part.max_timestamp),
-        })
-    });
-    let wanted: Vec<_> = wanted.collect();
-    if wanted.len() < 2 {
-        return None;
+        };
+        bytes += read.estimated_bytes();
+        if !wanted.is_empty() && (bytes > max_bytes || wanted.len() == MAX_DOWNLOADS) {
+            count = index;
+            break;
+        }
+        indexes.push(index);
+        wanted.push(read);
     }
-    let urgency = Urgency { now: wanted.len(), soon: wanted.len() };
-    Some(stored::prefetch(&ctx.reader, &wanted, urgency, MAX_DOWNLOAD_WAIT).await)
+    if wanted.len() < 2 {
+        return (count, None);
+    }
+    let cached = stored::prefetch_all(&ctx.reader, &wanted).await;
+    // Batches that are larger than estimated fill the cache early, and the next call downloads the rest. If even the
+    // first one is missing, the store fails, and a call for each query would only multiply the requests.
+    if let Some(missing @ 1..) = cached.ready.iter().position(Option::is_none) {
+        count = indexes[missing];
+    }
+    (count, Some(cached))
 }
 
 /// Looks up one offset for the broker itself. Without a record of that time, it is the high watermark.

@@ -108,6 +108,32 @@ pub(crate) async fn prefetch(
     prefetch
 }
 
+/// Downloads all items, in as many rounds as they need. A read asks the bucket itself for what is still missing.
+pub(crate) async fn prefetch_all(reader: &LogReader, wanted: &[WantedRead]) -> Prefetch {
+    const PATIENCE: Duration = Duration::from_secs(5);
+    let deadline = Instant::now() + PATIENCE;
+    let urgency = Urgency { now: wanted.len(), soon: wanted.len() };
+    let mut ready_before = 0;
+    loop {
+        let done =
+            prefetch(reader, wanted, urgency, deadline.saturating_duration_since(Instant::now())).await;
+        let ready = done.ready.iter().flatten().count();
+        // Downloads that fail at once would otherwise be repeated until the deadline.
+        if !done.is_pending() || ready <= ready_before || Instant::now() >= deadline {
+            return done;
+        }
+        ready_before = ready;
+    }
+}
+
+/// What has to be downloaded to read a source.
+pub(crate) fn wanted_read(source: &Source) -> WantedRead {
+    match *source {
+        Source::Batch(batch) => WantedRead::Batch(batch),
+        Source::Part { part, from, to } => WantedRead::Offsets(part, from..to),
+    }
+}
+
 /// Reads a plan, source after source.
 struct PlanReader {
     reader: LogReader,

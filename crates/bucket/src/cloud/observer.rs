@@ -55,6 +55,9 @@ impl Observer {
             |name| response.headers().get(name)?.to_str().ok().filter(|value| !["", "null"].contains(value));
         let mut properties = self.properties();
         properties.date = header("date").and_then(|date| httpdate::parse_http_date(date).ok());
+        let is_throttled =
+            matches!(response.status(), StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE);
+        properties.throttled_requests += u64::from(is_throttled);
         properties.locks_objects |= LOCK_HEADERS.into_iter().any(|name| header(name).is_some());
         properties.keeps_versions |= VERSION_HEADERS.into_iter().any(|name| header(name).is_some());
         if let Some(region) = header("x-amz-bucket-region").filter(|_| !response.status().is_success()) {

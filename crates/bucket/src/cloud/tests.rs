@@ -372,6 +372,18 @@ fn writers_that_were_throttled_together_pause_for_different_times() {
 }
 
 #[test]
+fn a_throttled_read_is_counted_and_repeated() {
+    for (url, status, code) in [(S3, 503, "SlowDown"), (GOOGLE, 429, "SlowDown"), (AZURE, 503, "ServerBusy")]
+    {
+        let found = with(response(206, "a"), "content-range", "bytes 0-0/5000");
+        let script = Script::of([error(status, code), error(500, "InternalError"), found]);
+        let client = Client::new(Arc::new(script.open(url)));
+        assert_eq!(client.read("run/1", Some(0..1)).unwrap(), "a");
+        assert_eq!(client.bucket.properties().throttled_requests, 1);
+    }
+}
+
+#[test]
 fn the_size_of_an_object_takes_a_read_of_one_byte() {
     for url in [S3, GOOGLE, AZURE] {
         let script = Script::of([

@@ -6,11 +6,12 @@
 
 use super::batch_size::size;
 use super::view::share;
-use super::{Isolation, Partitions, Source};
+use super::{Isolation, Partition, Partitions, Source};
 use ottla_types::record::{BatchPlace, RunPart};
 use ottla_types::{Millis, Offset, TopicPartition};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
+use std::ops::Range;
 
 /// A partition's share of a round, and the size up to which a part is one piece.
 const ROUND_BYTES: u64 = 8 << 20;
@@ -131,6 +132,41 @@ impl BacklogRounds {
         self.accounts.retain(|_, account| account.bytes > 0);
         for account in self.accounts.values_mut() {
             account.bytes = account.bytes.saturating_sub(count * ROUND_BYTES);
+        }
+    }
+}
+
+impl Partition {
+    /// For a reader that goes backwards: an offset near the end of a range, and the parts and batches from there to
+    /// that end. They are within the limits, unless they hold just the last offset.
+    pub fn last_sources(
+        &self,
+        offsets: Range<Offset>,
+        max_bytes: u64,
+        max_count: usize,
+    ) -> (Offset, Vec<Source>) {
+        let end = offsets.end;
+        let pieces_from = |from| {
+            let sources = self.sources_from(from, Isolation::Uncommitted);
+            sources.take_while(move |source| source.base_offset() < end).map(move |source| match source {
+                Source::Batch(batch) => (source, u64::from(size(&batch))),
+                Source::Part { part, from, to } => {
+                    (Source::Part { part, from, to: to.min(end) }, share(&part, from, to.min(end)))
+                }
+            })
+        };
+        let fits = |from| {
+            let mut pieces = pieces_from(from);
+            let bytes: u64 = pieces.by_ref().take(max_count).map(|(_, bytes)| bytes).sum();
+            bytes <= max_bytes && pieces.next().is_none()
+        };
+        let mut from = end.plus(-1);
+        loop {
+            let earlier = from.plus(from.0 - end.0).max(offsets.start);
+            if earlier >= from || !fits(earlier) {
+                return (from, pieces_from(from).map(|(source, _)| source).collect());
+            }
+            from = earlier;
         }
     }
 }

@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 /// A page as alice sees it.
-async fn get(address: SocketAddr, path: &str) -> String {
+pub(crate) async fn get(address: SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let request =
         format!("GET {path} HTTP/1.0\r\nHost: localhost\r\nAuthorization: Basic YWxpY2U6YWxpY2U=\r\n\r\n");
@@ -23,6 +23,13 @@ async fn get(address: SocketAddr, path: &str) -> String {
 
 fn context(node: &Node) -> &Arc<ottla_broker::Context> {
     node.server.as_ref().unwrap().context()
+}
+
+pub(crate) async fn start_console(node: &Node) -> (Web, SocketAddr) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let app = App::new(Arc::clone(context(node)), tokio::sync::watch::channel(None).1, address, Vec::new());
+    (Web::start(Some(listener), None, app).unwrap(), address)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -40,11 +47,7 @@ async fn the_console_of_a_replica_follows_the_acls_of_the_cluster() {
     let leader = cluster.node().await;
     let replica = cluster.node().await;
     context(&leader).create_topic("t", 1, &[]).await.unwrap();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    let app =
-        App::new(Arc::clone(context(&replica)), tokio::sync::watch::channel(None).1, address, Vec::new());
-    let _web = Web::start(Some(listener), None, app).unwrap();
+    let (_web, address) = start_console(&replica).await;
     assert!(get(address, "/topics/t/0").await.contains("lacks the right"));
 
     // The leader judges what a replica forwards for a user of its console.

@@ -8,7 +8,7 @@ use ottla_wire::messages::{ProduceRequest, UpdateFeaturesRequest};
 use ottla_wire::{ErrorCode, Records, Uuid};
 
 /// Every request goes to a data object.
-const ALWAYS: [(&str, &str); 3] = [
+pub(crate) const ALWAYS: [(&str, &str); 3] = [
     ("ottla.cluster.inline.max.bytes", "0"),
     ("ottla.cluster.flush.ms", "5"),
     ("ottla.bucket.delete.delay.ms", "0"),
@@ -19,7 +19,7 @@ fn keys(cluster: &Cluster, folder: &str) -> usize {
 }
 
 /// Produces until the replica has its numbers, and returns the next offset.
-async fn start_uploads(replica: &Node, peer: &mut Peer) -> i64 {
+pub(crate) async fn start_uploads(replica: &Node, peer: &mut Peer) -> i64 {
     let before = replica.host.metrics().uploaded.get();
     eventually(async || {
         produced(&peer.call(&produce(10), 9).await).is_ok() && replica.host.metrics().uploaded.get() > before

@@ -1,6 +1,7 @@
 //! The binary on folders, and on a mock of S3 on loopback: the probe, first users, and what remains in files.
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
+mod backlog;
 mod files;
 mod folder_import;
 mod history;

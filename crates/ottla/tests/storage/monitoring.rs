@@ -23,7 +23,7 @@ fn status(address: SocketAddr, path: &str) -> String {
     get(attempts.find_map(Result::ok).unwrap(), path).unwrap()[9..12].to_owned()
 }
 
-fn get(mut stream: TcpStream, path: &str) -> io::Result<String> {
+pub(crate) fn get(mut stream: TcpStream, path: &str) -> io::Result<String> {
     stream.set_read_timeout(Some(Duration::from_secs(60)))?;
     stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes())?;
     io::read_to_string(stream)

@@ -14,7 +14,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// A part of up to this size is downloaded whole, which is faster than asking for its directory first.
-const WHOLE_PART_BYTES: u64 = 512 << 10;
+pub(crate) const WHOLE_PART_BYTES: u64 = 512 << 10;
 /// Batches are rarely so uneven in size that a reader's estimate exceeds this. It then gets fewer offsets.
 const MAX_RANGE_BYTES: u64 = 12 << 20;
 
@@ -37,14 +37,31 @@ impl Runs {
         PartView::of_run(&self.files, &self.pool, run, part, None).ok().map(PartView::without_read_ahead)
     }
 
-    pub(crate) fn locate_offsets(&self, part: &RunPart, offsets: &Range<Offset>) -> PartRange {
+    /// With `is_read_next`, the result also means that the part's directory is in memory.
+    pub(crate) fn locate_offsets(
+        &self,
+        part: &RunPart,
+        offsets: &Range<Offset>,
+        is_read_next: bool,
+    ) -> PartRange {
         if offsets.start <= part.base_offset
             && part.last_offset < offsets.end
             && part.bytes <= MAX_RANGE_BYTES
         {
             return whole(part);
         }
-        self.locate(part, |stretch| stretch.next_offset > offsets.start, offsets.end)
+        let locate = || self.locate(part, |stretch| stretch.next_offset > offsets.start, offsets.end);
+        if is_read_next {
+            return locate();
+        }
+        if let Some((range, end)) = self.files.slices.get(part, offsets) {
+            return PartRange::Batches(range, end);
+        }
+        let found = locate();
+        if let PartRange::Batches(range, end) = &found {
+            self.files.slices.insert(part, offsets, (range.clone(), *end));
+        }
+        found
     }
 
     pub(crate) fn locate_time(&self, part: &RunPart, time: Millis) -> PartRange {

@@ -15,6 +15,7 @@ use crate::runs::error::RunError;
 use crate::runs::holes::Holes;
 use crate::runs::open_run::OpenRun;
 use crate::runs::pages::Pages;
+use crate::runs::slices::Slices;
 use bytes::Bytes;
 use ottla_layout::BLOCK;
 use ottla_layout::Identity;
@@ -69,6 +70,7 @@ pub(crate) struct RunFiles {
     pub(crate) blobs: Arc<dyn BlobStore>,
     pub(crate) identity: Identity,
     pub(crate) pages: Pages,
+    pub(crate) slices: Slices,
     pub(crate) cache: Arc<RangeCache>,
     /// Downloads from the same run take turns to open it, so that only the first one sends those requests.
     opening: [Mutex<()>; 32],
@@ -92,6 +94,7 @@ impl RunFiles {
             blobs,
             identity,
             pages: Pages::default(),
+            slices: Slices::default(),
             cache: Arc::default(),
             opening: Default::default(),
             read_ahead,

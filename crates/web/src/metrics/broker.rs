@@ -157,6 +157,11 @@ pub(super) fn log(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
         "Requests to the bucket, by the class of their price",
         requests,
     )?;
+    encoder.counters(
+        "ottla_bucket_throttled_requests",
+        "Requests that the bucket answered with the status 429 or 503",
+        reader.throttled_requests().map(|count| (Labels::new(), count)),
+    )?;
     read_cache(app, encoder)?;
     let lag = reader.archive_lag().map(|bytes| (Labels::new(), bytes));
     encoder.gauges("ottla_archive_lag_bytes", "Acknowledged bytes of the log that the archive lacks", lag)?;

@@ -50,7 +50,8 @@ pub(crate) async fn records(request: PageRequest) -> Result<RecordsPage, HttpErr
     let offset = request.number::<i64>("offset")?;
     let count = request.number::<usize>("count")?.unwrap_or(DEFAULT_ROWS).clamp(1, MAX_ROWS);
     let shown = request.number::<usize>("bytes")?.unwrap_or(DEFAULT_SHOWN).clamp(1, MAX_SHOWN / count);
-    let query = RecordQuery { topic: topic.clone(), partition, offset, count, max_bytes: MAX_BYTES };
+    let query =
+        RecordQuery { topic: topic.clone(), partition, offset, count, end: None, max_bytes: MAX_BYTES };
     let range = records::read(&request.app.broker, query).await;
     let range = range.map_err(|error| http_error(error, &topic, partition))?;
     let decoder = request.decoder(&topic);

@@ -47,6 +47,7 @@ impl OldestUnread {
     ) -> Result<Option<OldestUnread>, ReadError> {
         loop {
             let query = RecordQuery {
+                end: None,
                 topic: topic.to_owned(),
                 partition,
                 offset: Some(offset),

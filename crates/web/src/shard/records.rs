@@ -15,7 +15,7 @@ use std::io;
 use std::ops::Range;
 
 /// Bytes of batches that one step of a search reads.
-const WINDOW_BYTES: u64 = 256 << 10;
+pub(crate) const WINDOW_BYTES: u64 = 256 << 10;
 /// How often a read starts again because its segment or run was freed.
 const MAX_REPLANS: usize = 8;
 
@@ -27,6 +27,8 @@ pub(crate) struct RecordQuery {
     /// The first offset; without one, the last `count` records are read. An offset out of range is moved into it.
     pub(crate) offset: Option<i64>,
     pub(crate) count: usize,
+    /// Parts and batches that begin at or after this offset are not read.
+    pub(crate) end: Option<i64>,
     /// The most bytes of batches; the first batch may be larger.
     pub(crate) max_bytes: u64,
 }
@@ -150,6 +152,7 @@ pub(crate) async fn read_last(
             partition,
             offset: Some(next),
             count: 0,
+            end: Some(end),
             max_bytes: WINDOW_BYTES,
         };
         let piece = read(broker, query).await?;
@@ -166,7 +169,8 @@ fn plan(shard: &Shard, query: &RecordQuery) -> Option<(RecordRange, ReadPlan)> {
     let (start, high_watermark) = (partition.log_start(), partition.high_watermark());
     let last = high_watermark.0 - i64::try_from(query.count).unwrap_or(i64::MAX);
     let offset = Offset(query.offset.unwrap_or(last)).min(high_watermark).max(start);
-    let plan = partition.read(offset, query.max_bytes, true, Isolation::Uncommitted).ok()?;
+    let mut plan = partition.read(offset, query.max_bytes, true, Isolation::Uncommitted).ok()?;
+    plan.sources.retain(|source| query.end.is_none_or(|end| source.base_offset().0 < end));
     let last = plan.last_offset().unwrap_or(offset);
     let open = partition.producers().filter_map(|state| Some((state.producer_id, state.transaction_start?)));
     let range = RecordRange {

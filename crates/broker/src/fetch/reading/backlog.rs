@@ -11,7 +11,7 @@ use super::{MAX_READ_TIME, PIECE_PARTITIONS, PartitionRead, ReadBounds, RecordRe
 use crate::host::{HostError, stored};
 use ottla_core::Shard;
 use ottla_core::partitions::{BacklogPiece, BacklogRounds, Isolation, Source};
-use ottla_store::{LogReader, Prefetch, Urgency, WantedRead};
+use ottla_store::{LogReader, Prefetch, Urgency};
 use ottla_sync::Mutex;
 use ottla_types::record::BatchPlace;
 use ottla_types::{Offset, TopicPartition};
@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 /// The least and the most that is downloaded ahead of a consumer. In between, it is what the consumer has just read.
 const MIN_WINDOW_BYTES: u64 = 4 << 20;
-const MAX_WINDOW_BYTES: u64 = 48 << 20;
+const MAX_WINDOW_BYTES: u64 = 128 << 20;
 /// How long a read waits for a slow download of its first piece, before it sends a smaller request of its own.
 const MAX_DOWNLOAD_WAIT: Duration = Duration::from_secs(2);
 /// The transaction markers that are skipped to see where a partition's next records are.
@@ -155,11 +155,7 @@ impl RecordReader<'_> {
 
     /// Waits for as many pieces as fill a response.
     async fn download(&self, pieces: &[BacklogPiece], response_bytes: u64, window: u64) -> Prefetch {
-        let wanted = |piece: &BacklogPiece| match piece.source {
-            Source::Batch(batch) => WantedRead::Batch(batch),
-            Source::Part { part, from, to } => WantedRead::Offsets(part, from..to),
-        };
-        let wanted: Vec<_> = pieces.iter().map(wanted).collect();
+        let wanted: Vec<_> = pieces.iter().map(|piece| stored::wanted_read(&piece.source)).collect();
         let now = beginning_within(pieces, response_bytes.max(1).min(window / 2));
         let urgency = Urgency { now, soon: beginning_within(pieces, window / 3 * 2) };
         let prefetch = stored::prefetch(self.log, &wanted, urgency, MAX_READ_TIME).await;
