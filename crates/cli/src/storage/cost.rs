@@ -44,6 +44,12 @@ pub(crate) struct Cost {
     /// The cluster has a WAL. Requests to that store are not included.
     #[arg(long, conflicts_with = "http")]
     with_wal: bool,
+    /// The number of partitions that receive records. With a dozen or more, the estimate includes merges.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "http")]
+    partitions: u32,
+    /// What all consumers read of older records on average, for example 20MB/s.
+    #[arg(long, value_name = "BYTES/s", value_parser = bytes_per_second, conflicts_with = "http")]
+    backlog_rate: Option<f64>,
     /// The HTTP address of a node; repeat it for each node.
     #[arg(long, value_name = "HOST:PORT", group = "source")]
     http: Vec<String>,
@@ -91,6 +97,8 @@ impl Cost {
                     put_seconds,
                     producers_wait: self.waiting_producers,
                     has_wal: self.with_wal,
+                    partitions: self.partitions.into(),
+                    backlog_bytes_per_second: self.backlog_rate.unwrap_or(0.0),
                 }
                 .requests()
             }

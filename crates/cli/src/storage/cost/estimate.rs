@@ -1,5 +1,5 @@
 //! The requests of a cluster with the default configuration, under a steady load of many producers that is spread
-//! evenly over the nodes. Consumers read the newest records. docs/guide/cluster.md compares this with measurements.
+//! evenly over the nodes. docs/guide/cluster.md compares this with measurements.
 
 use super::Requests;
 
@@ -31,6 +31,11 @@ const CACHE_BYTES: f64 = 64.0 * MIB;
 const READS_PER_SLOT: f64 = 2.0;
 /// By half of `ottla.bucket.delete.delay.ms`.
 const SWEEPS_PER_SECOND: f64 = 1.0 / 30.0;
+/// A merge must leave a third of the parts, and a part has at most 64 MiB.
+const MAX_MERGED_PART_BYTES: f64 = 64.0 * MIB / 3.0;
+const MERGE_READ_BYTES: f64 = 2.0 * MIB;
+/// The average download for a consumer of a backlog, as `cargo xtask bench backlog` measures it.
+const BACKLOG_READ_BYTES: f64 = 5e6;
 
 pub(super) struct Load {
     pub(super) bytes_per_second: f64,
@@ -40,6 +45,8 @@ pub(super) struct Load {
     pub(super) put_seconds: f64,
     pub(super) producers_wait: bool,
     pub(super) has_wal: bool,
+    pub(super) partitions: f64,
+    pub(super) backlog_bytes_per_second: f64,
 }
 
 impl Load {
@@ -54,9 +61,15 @@ impl Load {
         if is_bulk { share } else { 0.0 }
     }
 
+    /// The bytes per second that merges copy. A second merge is rare, and is left out.
+    fn merged(&self) -> f64 {
+        if JOB_BYTES / self.partitions <= MAX_MERGED_PART_BYTES { self.bytes_per_second } else { 0.0 }
+    }
+
     pub(super) fn requests(&self) -> Vec<Requests> {
-        let Load { bytes_per_second, request_bytes, nodes, zones, put_seconds, producers_wait, has_wal } =
-            *self;
+        let Load {
+            bytes_per_second, request_bytes, nodes, zones, put_seconds, producers_wait, has_wal, ..
+        } = *self;
         let replicas = nodes - 1.0;
         let uploaded = self.uploaded_by_node();
         let uploaders = if uploaded > 0.0 { replicas + f64::from(has_wal) } else { 0.0 };
@@ -92,6 +105,9 @@ impl Load {
                 "put",
                 bytes_per_second / OBJECT_BYTES + jobs * (2.0 * runs_per_job + 2.0),
             ),
+            ("merges", "get", self.merged() / MERGE_READ_BYTES),
+            ("merges", "put", self.merged() / OBJECT_BYTES),
+            ("older records", "get", self.backlog_bytes_per_second / BACKLOG_READ_BYTES),
         ];
         let row = |(purpose, class, per_second): (&str, _, f64)| Requests {
             purpose: purpose.to_owned(),
@@ -120,6 +136,8 @@ mod tests {
             put_seconds: 0.2,
             producers_wait: false,
             has_wal: false,
+            partitions: 1.0,
+            backlog_bytes_per_second: 0.0,
         }
     }
 
@@ -141,6 +159,13 @@ mod tests {
                 [0.0, 0.0, objects]
             );
         }
+    }
+
+    #[test]
+    fn many_partitions_cost_merges_and_a_backlog_costs_reads() {
+        let merges = |partitions| rate("merges", &Load { partitions, ..load(50.0, 3.0) }).round();
+        assert_eq!([1.0, 11.0, 13.0, 1000.0].map(merges), [0.0, 0.0, 30.0, 30.0]);
+        assert_eq!(rate("older records", &Load { backlog_bytes_per_second: 1e8, ..load(0.0, 3.0) }), 20.0);
     }
 
     #[test]
