@@ -22,6 +22,7 @@ var (
 	rate        = flag.Float64("rate", 0, "bytes per second; 0 produces as fast as the consumers follow")
 	windowBytes = flag.Int64("window", 16<<20, "without a rate, the limit of bytes that are produced and not yet consumed")
 	short       = flag.Bool("short", false, "size the topics for a run of a few minutes")
+	pauseLength = flag.Duration("pause", 0, "a further consumer pauses repeatedly for this long")
 	proxyPort   = flag.Int("proxy-port", 0, "only be a proxy, on this port of 127.0.0.1")
 	storePort   = flag.Int("store-port", 0, "the port of 127.0.0.1 behind the proxy")
 	storeDelay  = flag.Duration("delay", 0, "how long the proxy holds each request")
@@ -67,6 +68,9 @@ func soak(load *workload) {
 		stopProducing()
 	}()
 	begun := time.Now()
+	if *pauseLength > 0 {
+		background.Go(func() { pauseAndCatchUp(producing, load.kept, *pauseLength, stats) })
+	}
 	background.Go(func() { stats.printSamples(producing, load, begun) })
 	producer.run(producing, *rate, begun)
 	stats.printSample(load, begun)

@@ -29,6 +29,8 @@ type sample struct {
 	Purges                   int64           `json:"purges"`
 	PurgerErrors             int64           `json:"purger_errors"`
 	Retentions               int64           `json:"retentions"`
+	CatchUps                 int64           `json:"catch_ups"`
+	LongestCatchUpMillis     int64           `json:"longest_catch_up_millis"`
 }
 
 type statistics struct {

@@ -62,6 +62,11 @@ impl Options {
         self.max_minutes.map_or(3.0 * self.min_seconds(), |minutes| 60.0 * minutes)
     }
 
+    /// How long a further consumer pauses each time; zero if there is none. A disk has no slower path for a backlog.
+    fn pause_seconds(&self) -> f64 {
+        if self.against == Target::Cluster { self.min_seconds() / 6.0 } else { 0.0 }
+    }
+
     fn min_bytes(&self) -> f64 {
         GB * self.gigabytes.unwrap_or(if self.kill { 0.0 } else { 20.0 })
     }
@@ -139,7 +144,11 @@ impl Soak<'_> {
     fn run(&self, folder: &Path, rate: f64, samples: &mut Vec<Sample>) -> Result<String, String> {
         let options = self.options;
         let mut deployment = Deployment::start(options, &self.program, folder)?;
-        let flags = [format!("-rate={rate}"), format!("-short={}", options.kill)];
+        let flags = [
+            format!("-rate={rate}"),
+            format!("-short={}", options.kill),
+            format!("-pause={}s", options.pause_seconds()),
+        ];
         let mut clients = Clients::start(&self.program, &deployment, &flags)?;
         let mut killer = options.kill.then(Killer::new);
         let is_last = |sample: &Sample| {

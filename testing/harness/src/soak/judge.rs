@@ -34,6 +34,7 @@ pub(super) fn shortfalls(options: &Options, sample: &Sample) -> Vec<String> {
         ("purges", load.purges as f64, repeats),
         ("commits", load.commits as f64, repeats),
         ("aborts", load.aborts as f64, repeats),
+        ("catch-ups", load.catch_ups as f64, if options.pause_seconds() > 0.0 { repeats } else { 0.0 }),
         ("kills", brokers.kills as f64, if options.kill { MIN_KILLS } else { 0.0 }),
     ];
     let missed = minimums.into_iter().filter(|(_, reached, minimum)| reached < minimum);
@@ -100,6 +101,7 @@ mod tests {
             aborts: third,
             purges: third,
             retentions: third,
+            catch_ups: third,
             ..Load::default()
         };
         let jobs = [("merge", 2.0), ("compaction", 2.0)].into();
@@ -121,6 +123,7 @@ mod tests {
         assert!(verdict("--against=disk", slow(1_001_000)).contains("took 1001 ms"));
         assert_eq!(verdict("--against=cluster", slow(2_000_000)), "");
         assert!(verdict("--against=cluster", slow(2_001_000)).contains("took 2001 ms"));
+        assert_eq!(verdict("--against=cluster", |last| last.load.catch_ups = 1), "only 1 of 2 catch-ups");
         assert_eq!(verdict("--against=kafka", slow(9_000_000)), "");
         assert_eq!(verdict("--kill", slow(9_000_000)), "only 0 of 4 kills");
     }

@@ -107,6 +107,12 @@ pub(super) fn summary(samples: &[Sample]) -> Vec<String> {
         format!("peak space: {:.1} GB", peak(&|sample| sample.brokers.space_bytes) / GB),
         format!("peak consumer lag: {:.0} MB", peak(&|sample| sample.load.lag_bytes) / MB),
     ];
+    if load.catch_ups > 0 {
+        lines.push(format!(
+            "catch-ups after a pause: {}, longest {} ms",
+            load.catch_ups, load.longest_catch_up_millis
+        ));
+    }
     for node in 0..brokers.resident_bytes.len() {
         let medians = megabytes(&thirds.map(|third| sample::median_resident_bytes(third, node)));
         let highest = peak(&|sample| sample.brokers.resident_bytes[node]) / MB;

@@ -20,6 +20,9 @@ pub(super) struct Load {
     pub(super) purger_errors: u64,
     /// How often retention has moved the start of the bulk topic.
     pub(super) retentions: u64,
+    /// How often the consumer that pauses has caught up.
+    pub(super) catch_ups: u64,
+    pub(super) longest_catch_up_millis: u64,
 }
 
 /// The state of the brokers. The counters cover the whole run.
