@@ -123,6 +123,10 @@ pub(crate) const GETS: Figure = Figure::new("GETs", 0, Number("gets"), 1.0);
 pub(crate) const GETS_PER_GB: Figure = Figure::new("GETs/GB", 0, Quotient("gets", "bytes"), 1e9);
 pub(crate) const DOWNLOADED: Figure =
     Figure::new("bytes downloaded / delivered", 2, Quotient("downloaded", "bytes"), 1.0);
+pub(crate) const PRODUCER_SLOWDOWN: Figure =
+    Figure::new("producer's p99 / before", 2, Quotient("produce_p99", "produce_p99_before"), 1.0);
+pub(crate) const CONSUMER_SLOWDOWN: Figure =
+    Figure::new("tailing consumer's p99 / before", 2, Quotient("tail_p99", "tail_p99_before"), 1.0);
 pub(crate) const RESIDENT: Figure = Figure::new("resident memory, MiB", 1, Number("resident"), 1.0);
 pub(crate) const PEAK_MEMORY: Figure = Figure::new("peak memory, MiB", 1, Number("peak"), 1.0);
 pub(crate) const START: Figure = Figure::new("start, ms", 1, Number("start"), 1.0);
@@ -172,6 +176,11 @@ pub(crate) const COLUMNS: &[Figure] = &[
     GETS,
     GETS_PER_GB,
     DOWNLOADED,
+    Figure::new("CPU of all processes, s/GB", 2, Quotient("machine_cpu", "bytes"), 1e9),
+    Figure::new("producer's p99, ms", 0, Number("produce_p99"), 1e-3),
+    PRODUCER_SLOWDOWN,
+    Figure::new("tailing consumer's p99, ms", 0, Number("tail_p99"), 1e-3),
+    CONSUMER_SLOWDOWN,
     Figure::new("backlog read, MB/s", 0, Number("drained"), 1.0),
     Figure::new("compaction and deletion, s", 1, Number("compaction"), 1.0),
     Figure::new("disk at the end, MiB", 0, Number("disk"), 1.0),

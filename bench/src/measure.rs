@@ -64,7 +64,8 @@ impl Pace {
 pub(crate) fn prepare(work: Work) -> Result<(), String> {
     match (work, work.client()) {
         (Work::Backlog(_, BacklogReader::RangedGets), _) => process::install_package("curl"),
-        (Work::Backlog(..), _) => programs::build_librdkafka("data/backlog"),
+        (Work::Backlog(_, BacklogReader::Streams), _) => kafka::fetch_streams().map(drop),
+        (Work::Backlog(..) | Work::CatchUp(_), _) => programs::build_librdkafka("data/backlog"),
         (Work::Commands, _) => process::install_package("kcat"),
         (Work::Copy(Copier::MirrorMaker), _) => kafka::fetch_mirror_maker().map(drop),
         (Work::Transactions(_), Some(Client::Librdkafka)) => programs::build_librdkafka("txn/txn"),
@@ -111,7 +112,7 @@ pub(crate) fn run(
             serial::around(broker, || workers.measure(transactions, broker, pace))
         }
         Work::Start(_) => Err("a start is not measured on a broker that runs".to_owned()),
-        Work::Backlog(..) => Err("a backlog has processes of its own".to_owned()),
+        Work::Backlog(..) | Work::CatchUp(_) => Err("a backlog has processes of its own".to_owned()),
         Work::Cluster(_) => Err("a cluster has processes of its own".to_owned()),
         Work::Registry(_) => Err("a registry has processes of its own".to_owned()),
     }

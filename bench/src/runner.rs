@@ -168,7 +168,7 @@ impl<'a> Runner<'a> {
             java: sides.iter().any(|side| side.is_kafka() || *side == Side::Apicurio).then(java_version),
             measurements: Vec::new(),
         };
-        if matches!(cases[0].work, Work::Cluster(_) | Work::Backlog(..)) {
+        if matches!(cases[0].work, Work::Cluster(_) | Work::Backlog(..) | Work::CatchUp(_)) {
             self.brokers.clear();
             sides.into_iter().for_each(|side| self.run_alone(scenario, &cases, side, &mut results));
             return Some(results);
@@ -274,6 +274,9 @@ impl<'a> Runner<'a> {
         }
         if let Work::Backlog(backlog, reader) = case.work {
             return self.backlogs.measure(backlog, reader, side, 2 * pace.data_bytes);
+        }
+        if let Work::CatchUp(client) = case.work {
+            return self.backlogs.catch_up(client, Duration::from_millis(300 * self.selection.megabytes));
         }
         if is_fresh(scenario, side) {
             let mut broker = Broker::start(side, other, &[PROMPT_CLEANUP, case.properties].concat())?;

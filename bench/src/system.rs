@@ -24,6 +24,18 @@ pub(crate) fn cpu_seconds(process: u32) -> Result<f64, String> {
     }
 }
 
+/// Seconds for which the cores of the machine have been busy, added together.
+pub(crate) fn machine_cpu_seconds() -> Result<f64, String> {
+    let text = files::read("/proc/stat".as_ref())?;
+    let ticks: Vec<f64> = text.split_whitespace().skip(1).map_while(|word| word.parse().ok()).collect();
+    match ticks[..] {
+        [user, nice, system, _idle, _waiting, interrupts, soft_interrupts, ..] => {
+            Ok((user + nice + system + interrupts + soft_interrupts) / 100.0)
+        }
+        _ => Err("/proc/stat has no CPU times".to_owned()),
+    }
+}
+
 fn first_number(process: u32, file: &str, label: &str) -> Result<f64, String> {
     let number = numbers(process, file, &format!("\n{label}:"))?.first().copied().flatten();
     number.ok_or_else(|| format!("/proc/{process}/{file} has no {label}"))

@@ -57,6 +57,8 @@ pub(crate) enum Work {
     Cluster(ClusterWork),
     /// Read old records from a restarted node, while no other side runs.
     Backlog(Backlog, BacklogReader),
+    /// Catch up with a producer on three nodes after a pause, while no other side runs.
+    CatchUp(Client),
 }
 
 impl Work {
@@ -165,8 +167,18 @@ pub(crate) enum Copier {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Backlog {
     pub(crate) partitions: u32,
+    pub(crate) shape: Shape,
+}
+
+/// How the records of a backlog were written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Shape {
+    /// In batches of 16 KiB.
+    Dense,
     /// Few records, each in a request of its own.
-    pub(crate) is_sparse: bool,
+    Sparse,
+    /// As the changelog of a store of Kafka Streams, with half the bytes.
+    Changelog,
 }
 
 /// What reads a backlog.
@@ -179,6 +191,8 @@ pub(crate) enum BacklogReader {
     },
     OnePartition,
     TimeLookup,
+    /// Kafka Streams, which restores its store.
+    Streams,
     /// The objects themselves, without a broker.
     RangedGets,
 }

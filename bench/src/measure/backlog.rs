@@ -1,12 +1,15 @@
 //! Reads of a backlog on a node that has just started. Cases with the same data share one node.
 
+mod catch_up;
+
 use super::probe;
 use super::relay::Relay;
 use crate::brokers::{self, DataFolder};
 use crate::figures::Sample;
 use crate::sides::Side;
-use crate::work::{Backlog, BacklogReader, Client};
+use crate::work::{Backlog, BacklogReader, Client, Shape};
 use crate::{programs, system};
+use catch_up::Traffic;
 use ottla_harness::launch::cluster::Cluster;
 use ottla_harness::launch::{Node, Program, Storage, kafka, ottla};
 use ottla_harness::{files, process};
@@ -17,15 +20,29 @@ use std::time::{Duration, Instant};
 
 const DELAY: Duration = Duration::from_millis(30);
 const LIMIT: Duration = Duration::from_secs(600);
+/// Longer than the time without a GET between two merges, in which the first one finishes its upload.
+const QUIET_TIME: Duration = Duration::from_secs(4);
 const TOPIC: &str = "backlog";
 /// A batch with one record of 200 bytes has 270 bytes.
 const SPARSE_BYTES: u64 = 20_000 * 270;
 const RANGE_BYTES: u64 = 4 << 20;
 
 #[derive(Default)]
-pub(crate) struct Backlogs(Option<Deployment>);
+pub(crate) struct Backlogs {
+    /// At most one of the two runs.
+    deployment: Option<Deployment>,
+    traffic: Option<Traffic>,
+}
 
 impl Backlogs {
+    pub(crate) fn catch_up(&mut self, client: Client, pause: Duration) -> Result<Sample, String> {
+        self.deployment = None;
+        let mut traffic = self.traffic.take().map_or_else(|| Traffic::start(pause), Ok)?;
+        let sample = traffic.catch_up(client)?;
+        self.traffic = Some(traffic);
+        Ok(sample)
+    }
+
     pub(crate) fn measure(
         &mut self,
         backlog: Backlog,
@@ -33,20 +50,23 @@ impl Backlogs {
         side: Side,
         bytes: u64,
     ) -> Result<Sample, String> {
-        let running = self.0.take().filter(|running| running.key == (side, backlog));
+        self.traffic = None;
+        let running = self.deployment.take().filter(|running| running.key == (side, backlog));
         let mut deployment = running.map_or_else(|| Deployment::start(side, backlog, bytes), Ok)?;
         deployment.restart()?;
         let process = deployment.node.process().ok_or("the node has exited")?.id();
         let before = deployment.downloads();
         let cpu_before = system::cpu_seconds(process)?;
+        let machine_before = system::machine_cpu_seconds()?;
         let mut sample = deployment.read(reader)?;
+        sample.add("machine_cpu", system::machine_cpu_seconds()? - machine_before);
         if let Some((before, after)) = before.zip(deployment.downloads()) {
             sample.add("gets", f64::from(after.0 - before.0));
             sample.add("downloaded", (after.1 - before.1) as f64);
         }
         sample.add("broker_cpu", system::cpu_seconds(process)? - cpu_before);
         sample.add("peak", system::peak_mebibytes(process)?);
-        self.0 = Some(deployment);
+        self.deployment = Some(deployment);
         Ok(sample)
     }
 }
@@ -70,7 +90,7 @@ impl Deployment {
         if side == Side::OttlaBucket {
             let cluster = Cluster::new(&Program::Ottla(ottla::binary()), &folder, &[])?;
             // The delay decides how large slots are. Single records have one each anyway, and would take minutes.
-            let delay = if backlog.is_sparse { Duration::ZERO } else { DELAY };
+            let delay = if backlog.shape == Shape::Sparse { Duration::ZERO } else { DELAY };
             let relay = Relay::start(cluster.store_port(), delay).map_err(|error| error.to_string())?;
             node.storage = Storage::Bucket(relay.port);
             bucket = Some((relay, cluster));
@@ -97,7 +117,7 @@ impl Deployment {
             if Instant::now() > deadline {
                 return Err("the idle node keeps reading from its bucket".to_owned());
             }
-            std::thread::sleep(Duration::from_secs(1));
+            std::thread::sleep(QUIET_TIME);
         }
         rustix::fs::sync();
         self.bucket.iter().for_each(|(relay, _)| relay.set_delay(DELAY));
@@ -108,13 +128,7 @@ impl Deployment {
         let partitions = self.key.1.partitions;
         let address = self.node.address().to_string();
         let run = |client, action, partitions: u32, records: u64| {
-            let mut command = Command::new(programs::librdkafka("data/backlog"));
-            if client == Client::Java {
-                command = programs::java(&kafka::fetch()?);
-                command.arg(process::root().join("e2e/bench/data/Backlog.java"));
-            } else {
-                command.arg(action);
-            }
+            let mut command = consumer(client, action)?;
             command.args([&address, TOPIC, &partitions.to_string(), &records.to_string()]);
             Sample::read(&process::output(&mut command, LIMIT)?)
         };
@@ -127,6 +141,11 @@ impl Deployment {
                 run(Client::Librdkafka, "consume", 1, self.records / u64::from(partitions))
             }
             BacklogReader::TimeLookup => run(Client::Librdkafka, "look-up", partitions, 0),
+            BacklogReader::Streams => {
+                let state = DataFolder(files::fresh_folder("bench/backlog-streams")?);
+                let mut command = changelog("restore", &self.node, self.records)?;
+                Sample::read(&process::output(command.arg(&state.0), LIMIT)?)
+            }
             BacklogReader::RangedGets => {
                 ranged_gets(self.bucket.as_ref().ok_or("this side has no store")?.0.port, &self.data.0)
             }
@@ -134,15 +153,40 @@ impl Deployment {
     }
 }
 
+/// The program of a stock consumer. The caller adds the address, the topic, the partitions and the records.
+fn consumer(client: Client, action: &str) -> Result<Command, String> {
+    let mut command;
+    if client == Client::Java {
+        command = programs::java(&kafka::fetch()?);
+        command.arg(process::root().join("e2e/bench/data/Backlog.java"));
+    } else {
+        command = Command::new(programs::librdkafka("data/backlog"));
+        command.arg(action);
+    }
+    Ok(command)
+}
+
+fn changelog(action: &str, node: &Node, records: u64) -> Result<Command, String> {
+    let mut command = programs::java(&kafka::fetch_streams()?);
+    command.arg(process::root().join("e2e/bench/data/Changelog.java"));
+    command.args([action, &node.address().to_string(), &records.to_string()]);
+    Ok(command)
+}
+
 /// Returns the number of records.
 fn fill(node: &Node, backlog: Backlog, bytes: u64) -> Result<u64, String> {
+    if backlog.shape == Shape::Changelog {
+        let records = bytes / 2 / 1024;
+        process::output(changelog("write", node, records)?.arg(backlog.partitions.to_string()), LIMIT)?;
+        return Ok(records);
+    }
     let run = |words: &str| {
         let words =
             format!("{words} broker={} topic={TOPIC} partitions={}", node.address(), backlog.partitions);
         process::output(programs::load().args(words.split(' ')), LIMIT)
     };
     run("topic do=create")?;
-    let shape = if backlog.is_sparse {
+    let shape = if backlog.shape == Shape::Sparse {
         format!("record=200 batch=200 inflight=1 bytes={SPARSE_BYTES}")
     } else {
         // A connection has few requests in flight, so 50 batches share a request or have a connection each.

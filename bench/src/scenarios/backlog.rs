@@ -1,27 +1,42 @@
 //! Stock consumers read a backlog from a bucket, next to the same consumers on a disk and to the store's own limit.
 
 use super::counted;
-use crate::figures::{DOWNLOADED, DURATION, GETS, GETS_PER_GB, MEGABYTES};
+use crate::figures::{
+    CONSUMER_SLOWDOWN, DOWNLOADED, DURATION, GETS, GETS_PER_GB, MEGABYTES, PRODUCER_SLOWDOWN,
+};
 use crate::goal::Goal;
 use crate::scenario::{Case, Scenario};
 use crate::sides::Side::{OttlaBucket, OttlaDisk};
-use crate::work::{Backlog, BacklogReader, Client, Work};
+use crate::work::{Backlog, BacklogReader, Client, Shape, Work};
 
 const STORE: &str = "ranged GETs without a broker";
 const ONE_GROUP: &str = "50 partitions, librdkafka";
 const TEN_GROUPS: &str = "ten groups together";
 const ONE_PARTITION: &str = "one partition of 1000";
 const LOOKUP: &str = "timestamp lookup";
+const STREAMS: &str = "Kafka Streams restores a changelog";
+const CLIENTS: [(Client, &str); 2] = [(Client::Librdkafka, "librdkafka"), (Client::Java, "Java")];
+
+const METHOD: &str = "The data is twice `--megabytes` in batches of 16 KiB, or 20,000 single records of 200 bytes that \
+    were produced one at a time, or a changelog of `--megabytes`. The node restarts before each measurement. Consumers \
+    have their default fetch settings and assign all partitions. The clock starts before they connect. The store's \
+    limit is that of curl with 16 ranges of 4 MiB in flight. A consumer's limit is the lower of that and its rate on a \
+    disk, so the higher of its two ratios counts. For a catch-up, three nodes receive 20 MB/s in 50 partitions from a \
+    Java producer, and a Java consumer tails them. After five minutes, in proportion to `--megabytes`, one consumer \
+    after the other reads from the start until each partition has delivered a record that is less than 2 s old. The \
+    latencies meanwhile are compared with those of the last three quarters of the pause.";
 
 pub(super) fn backlog() -> Scenario {
     let ottla = |figure, case: &str| Goal::new(figure, case, OttlaBucket);
     let mut cases = Vec::new();
     let mut goals = Vec::new();
-    for (partitions, is_sparse) in [(1, false), (50, false), (1000, false), (6, true)] {
-        let work = |reader| Work::Backlog(Backlog { partitions, is_sparse }, reader);
-        for (client, name) in [(Client::Librdkafka, "librdkafka"), (Client::Java, "Java")] {
+    for (partitions, shape) in
+        [(1, Shape::Dense), (50, Shape::Dense), (1000, Shape::Dense), (6, Shape::Sparse)]
+    {
+        let work = |reader| Work::Backlog(Backlog { partitions, shape }, reader);
+        for (client, name) in CLIENTS {
             let work = work(BacklogReader::Consumers { client, count: 1 });
-            if is_sparse {
+            if shape == Shape::Sparse {
                 let name = format!("single records, {name}");
                 goals.push(ottla(DURATION, &name).at_most(5.0));
                 cases.push(Case::new(name, work, &[OttlaBucket]));
@@ -45,14 +60,24 @@ pub(super) fn backlog() -> Scenario {
     goals.push(ottla(GETS, TEN_GROUPS).by_case(ONE_GROUP, OttlaBucket).at_most(2.0));
     goals.push(ottla(DOWNLOADED, ONE_PARTITION).at_most(4.0));
     goals.push(ottla(DURATION, LOOKUP).at_most(3.0));
+    let changelog = Backlog { partitions: 12, shape: Shape::Changelog };
+    cases.push(Case::new(
+        STREAMS,
+        Work::Backlog(changelog, BacklogReader::Streams),
+        &[OttlaDisk, OttlaBucket],
+    ));
+    goals.push(ottla(MEGABYTES, STREAMS).by(OttlaDisk).at_least(0.6));
+    for (client, name) in CLIENTS {
+        let name = format!("catch-up on three nodes, {name}");
+        goals.push(ottla(DURATION, &name).at_most(300.0));
+        goals.push(ottla(PRODUCER_SLOWDOWN, &name).at_most(2.0));
+        goals.push(ottla(CONSUMER_SLOWDOWN, &name).at_most(2.0));
+        cases.push(Case::new(name, Work::CatchUp(client), &[OttlaBucket]));
+    }
     Scenario {
         name: "backlog",
         title: "Stock consumers read a backlog from a bucket",
-        method: "The data is twice `--megabytes` in batches of 16 KiB, or 20,000 single records of 200 bytes that were \
-                 produced one at a time. The node restarts before each \
-                 measurement. Consumers have their default fetch settings and assign all partitions. The clock starts \
-                 before they connect. The store's limit is that of curl with 16 ranges of 4 MiB in flight. A consumer's \
-                 limit is the lower of that and its rate on a disk, so the higher of its two ratios counts.",
+        method: METHOD,
         rounds: 1,
         cases,
         goals,

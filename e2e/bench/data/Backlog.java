@@ -1,4 +1,5 @@
 import java.time.Duration;
+import java.util.BitSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -8,8 +9,13 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
-/** Reads a backlog at default settings, and checks its offsets. Arguments: HOST:PORT TOPIC PARTITIONS RECORDS. */
+/**
+ * Reads a backlog at default settings, and checks its offsets. Arguments: BOOTSTRAP TOPIC PARTITIONS RECORDS. With 0
+ * records, it reads until each partition has delivered a record that is less than two seconds old.
+ */
 public final class Backlog {
+    private static final long FRESH_MILLIS = 2000;
+
     private Backlog() { }
 
     public static void main(String[] arguments) {
@@ -24,13 +30,17 @@ public final class Backlog {
             consumer.seekToBeginning(partitions);
             long records = 0;
             long bytes = 0;
-            while (records < wanted) {
+            BitSet caughtUp = new BitSet();
+            while (wanted > 0 ? records < wanted : caughtUp.cardinality() < next.length) {
                 for (ConsumerRecord<byte[], byte[]> record : consumer.poll(Duration.ofSeconds(1))) {
                     if (record.offset() != next[record.partition()]++) {
                         throw new IllegalStateException("a record is out of order: " + record);
                     }
                     records++;
                     bytes += record.value().length;
+                    if (wanted == 0 && System.currentTimeMillis() - record.timestamp() < FRESH_MILLIS) {
+                        caughtUp.set(record.partition());
+                    }
                 }
             }
             double seconds = (System.nanoTime() - begun) / 1e9;

@@ -1,6 +1,7 @@
 // Reads a backlog with librdkafka at its default settings, and prints one line of NAME=NUMBER words.
 //   backlog consume HOST:PORT TOPIC PARTITIONS RECORDS   reads the first PARTITIONS partitions, and checks their offsets
 //   backlog look-up HOST:PORT TOPIC PARTITIONS 0         finds their first records by timestamp
+// With 0 records, `consume` reads until each partition has delivered a record that is less than two seconds old.
 // The declarations are those of librdkafka's stable interface, so that only the library itself is needed.
 #include <stdint.h>
 #include <stdio.h>
@@ -36,9 +37,10 @@ rd_kafka_position_t *rd_kafka_topic_partition_list_find(const rd_kafka_list_t *,
 int rd_kafka_assign(rd_kafka_t *, const rd_kafka_list_t *);
 int rd_kafka_offsets_for_times(rd_kafka_t *, rd_kafka_list_t *, int);
 rd_kafka_message_t *rd_kafka_consumer_poll(rd_kafka_t *, int);
+int64_t rd_kafka_message_timestamp(const rd_kafka_message_t *, void *);
 void rd_kafka_message_destroy(rd_kafka_message_t *);
 
-enum { CONSUMER = 1, PATIENCE_MS = 60000 };
+enum { CONSUMER = 1, PATIENCE_MS = 60000, FRESH_MS = 2000 };
 
 static double now(void) {
     struct timespec time;
@@ -59,19 +61,32 @@ static rd_kafka_list_t *positions(const char *topic, int partitions, int64_t off
     return list;
 }
 
+static int is_fresh(const rd_kafka_message_t *message) {
+    struct timespec time;
+    clock_gettime(CLOCK_REALTIME, &time);
+    return time.tv_sec * 1000 + time.tv_nsec / 1000000 - rd_kafka_message_timestamp(message, NULL) < FRESH_MS;
+}
+
 static void consume(rd_kafka_t *client, const char *topic, int partitions, long records) {
     int64_t *next = calloc(partitions, sizeof *next);
-    require(next && !rd_kafka_assign(client, positions(topic, partitions, 0)), "the assignment failed");
+    char *has_caught_up = calloc(partitions, 1);
+    require(next && has_caught_up && !rd_kafka_assign(client, positions(topic, partitions, 0)), "the assignment failed");
     size_t bytes = 0;
-    for (long seen = 0; seen < records; seen++) {
+    long seen = 0;
+    for (int behind = partitions; records > 0 ? seen < records : behind > 0; seen++) {
         rd_kafka_message_t *message = rd_kafka_consumer_poll(client, PATIENCE_MS);
         require(message && !message->err, "no further record has arrived");
         require(message->offset == next[message->partition]++, "a record is out of order");
         bytes += message->length;
+        if (records == 0 && !has_caught_up[message->partition] && is_fresh(message)) {
+            has_caught_up[message->partition] = 1;
+            behind--;
+        }
         rd_kafka_message_destroy(message);
     }
     free(next);
-    printf("records=%ld bytes=%zu ", records, bytes);
+    free(has_caught_up);
+    printf("records=%ld bytes=%zu ", seen, bytes);
 }
 
 static void look_up(rd_kafka_t *client, const char *topic, int partitions) {

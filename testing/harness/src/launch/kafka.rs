@@ -82,6 +82,11 @@ pub fn fetch_tools() -> Result<PathBuf, String> {
     fetch_jars(&process::root().join(format!("target/kafka-tools-{VERSION}")), &["kafka-tools"], VERSION)
 }
 
+/// Fetches Kafka Streams in the same way.
+pub fn fetch_streams() -> Result<PathBuf, String> {
+    fetch_jars(&process::root().join(format!("target/kafka-streams-{VERSION}")), &["kafka-streams"], VERSION)
+}
+
 /// Fetches MirrorMaker 2 in the same way. It is the release that e2e/witnesses runs.
 pub fn fetch_mirror_maker() -> Result<PathBuf, String> {
     const RELEASE: &str = "4.3.1";

@@ -1,0 +1,84 @@
+//! A consumer that has been paused catches up on three nodes, while a producer and a tailing consumer continue.
+
+use super::{DELAY, LIMIT, TOPIC, consumer};
+use crate::brokers::{DataFolder, FLAGS};
+use crate::figures::Sample;
+use crate::measure::relay::Relay;
+use crate::measure::worker::Worker;
+use crate::work::Client;
+use crate::{programs, system};
+use ottla_harness::launch::cluster::Cluster;
+use ottla_harness::launch::{Program, Storage, kafka, ottla};
+use ottla_harness::{files, process};
+use std::process::Command;
+use std::thread::sleep;
+use std::time::Duration;
+
+const BYTES_PER_SECOND: u32 = 20_000_000;
+const PARTITIONS: u32 = 50;
+
+/// The fields are in the order in which they end.
+pub(super) struct Traffic {
+    clients: Worker,
+    /// The latencies of those clients during the pause.
+    undisturbed: Sample,
+    bootstrap: String,
+    cluster: Cluster,
+    _data: DataFolder,
+}
+
+impl Traffic {
+    /// Returns when the traffic has run for the length of the pause.
+    pub(super) fn start(pause: Duration) -> Result<Traffic, String> {
+        let folder = files::fresh_folder("bench/backlog-catch-up")?;
+        let data = DataFolder(folder.join("store"));
+        let mut cluster = Cluster::new(&Program::Ottla(ottla::binary()), &folder, &[])?;
+        let relay = Relay::start(cluster.store_port(), DELAY).map_err(|error| error.to_string())?;
+        for node in &mut cluster.nodes {
+            node.storage = Storage::Bucket(relay.port);
+            node.flags.extend(std::env::var(FLAGS).unwrap_or_default().split_whitespace().map(str::to_owned));
+        }
+        cluster.start()?;
+        let addresses: Vec<_> = cluster.nodes.iter().map(|node| node.address().to_string()).collect();
+        let bootstrap = addresses.join(",");
+        let mut create = Command::new(ottla::binary());
+        create.args(["topic", "create", TOPIC, &format!("--partitions={PARTITIONS}"), "-b", &bootstrap]);
+        process::output(&mut create, LIMIT)?;
+
+        let mut java = programs::java(&kafka::fetch()?);
+        java.arg(process::root().join("e2e/bench/data/Traffic.java"));
+        java.args([&bootstrap, TOPIC, &PARTITIONS.to_string(), &BYTES_PER_SECOND.to_string()]);
+        let mut clients = Worker::start(&mut java)?;
+        // The latencies of a cold JVM would make the comparison too easy.
+        sleep(pause / 4);
+        latencies(&mut clients)?;
+        sleep(pause - pause / 4);
+        let undisturbed = latencies(&mut clients)?;
+        Ok(Traffic { clients, undisturbed, bootstrap, cluster, _data: data })
+    }
+
+    /// The consumer begins at the first record, so a later call has a longer backlog.
+    pub(super) fn catch_up(&mut self, client: Client) -> Result<Sample, String> {
+        let mut command = consumer(client, "consume")?;
+        command.args([&self.bootstrap, TOPIC, &PARTITIONS.to_string(), "0"]);
+        latencies(&mut self.clients)?;
+        let mut sample = Sample::read(&process::output(&mut command, LIMIT)?)?;
+        let disturbed = latencies(&mut self.clients)?;
+        for name in ["produce_p99", "tail_p99"] {
+            let missing = || format!("the other clients have no {name}: they have made no progress");
+            sample.add(name, disturbed.get(name).ok_or_else(missing)?);
+            sample.add(&format!("{name}_before"), self.undisturbed.get(name).ok_or_else(missing)?);
+        }
+        let mut peak = 0.0_f64;
+        for node in &self.cluster.nodes {
+            peak = peak.max(system::peak_mebibytes(node.process().ok_or("a node has exited")?.id())?);
+        }
+        sample.add("peak", peak);
+        Ok(sample)
+    }
+}
+
+/// Those since the previous call.
+fn latencies(clients: &mut Worker) -> Result<Sample, String> {
+    Sample::read(clients.ask("report", "done ", LIMIT)?.trim_start_matches("done "))
+}
