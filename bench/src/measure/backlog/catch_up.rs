@@ -49,6 +49,10 @@ impl Traffic {
         java.arg(process::root().join("e2e/bench/data/Traffic.java"));
         java.args([&bootstrap, TOPIC, &PARTITIONS.to_string(), &BYTES_PER_SECOND.to_string()]);
         let mut clients = Worker::start(&mut java)?;
+        // The pause begins with the first acknowledgement. If none comes, the producer times out and ends the program.
+        while clients.ask("report", "done ", LIMIT)?.split_whitespace().any(|word| word == "requests=0") {
+            sleep(Duration::from_millis(100));
+        }
         // The latencies of a cold JVM would make the comparison too easy.
         sleep(pause / 4);
         latencies(&mut clients)?;
