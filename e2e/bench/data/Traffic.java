@@ -6,9 +6,14 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.LongConsumer;
 import java.util.stream.IntStream;
 import java.util.stream.LongStream;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -18,12 +23,19 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
- * A producer at a fixed rate and a tailing consumer, both at default settings. Arguments: BOOTSTRAP TOPIC PARTITIONS
- * BYTES_PER_SECOND. For each line on stdin it prints the latencies since the previous line, in microseconds from the
- * time at which a record was due.
+ * Writes a topic at a fixed rate, and measures what other clients notice: a producer and a tailing consumer of a second
+ * topic, both at default settings. Arguments: BOOTSTRAP TOPIC BYTES_PER_SECOND. For each line on stdin it prints their
+ * latencies since the previous line, in microseconds from the time at which a record was due.
  */
 public final class Traffic {
-    private static final int RECORD_BYTES = 1024;
+    /** Large records keep this program from taking the cores of the brokers. */
+    private static final int LOAD_RECORD_BYTES = 16_000;
+    /** A load that is further behind its schedule does not arrive at the stated rate. */
+    private static final Duration MAX_LOAD_DELAY = Duration.ofSeconds(10);
+    private static final String OTHER_TOPIC = "other";
+    private static final int OTHER_PARTITIONS = 6;
+    private static final int OTHER_RECORD_BYTES = 1024;
+    private static final int OTHER_RECORDS_PER_SECOND = 200;
     private static final Latencies ACKNOWLEDGED = new Latencies();
     private static final Latencies RECEIVED = new Latencies();
 
@@ -48,28 +60,41 @@ public final class Traffic {
         Runtime.getRuntime().halt(1);
     }
 
-    private static void produce(Map<String, Object> settings, String topic, long bytesPerSecond) {
+    private static void produce(Map<String, Object> settings, String topic, int recordBytes, long perSecond, LongConsumer onAcknowledged) {
         try (var producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer())) {
-            producer.partitionsFor(topic);
-            long intervalNanos = 1_000_000_000L * RECORD_BYTES / bytesPerSecond;
-            for (long next = System.nanoTime(); ; next += intervalNanos) {
-                long due = next;
+            int partitions = producer.partitionsFor(topic).size();
+            long start = System.nanoTime();
+            for (long count = 0; ; count++) {
+                long due = start + count * 1_000_000_000L / perSecond;
                 while (System.nanoTime() < due) {
-                    LockSupport.parkNanos(1_000_000);
+                    LockSupport.parkNanos(5_000_000);
                 }
-                byte[] value = ByteBuffer.allocate(RECORD_BYTES).putLong(due).array();
-                producer.send(new ProducerRecord<>(topic, value), (metadata, error) -> {
+                byte[] value = ByteBuffer.allocate(recordBytes).putLong(due).array();
+                producer.send(new ProducerRecord<>(topic, (int) (count % partitions), null, value), (metadata, error) -> {
                     if (error != null) {
                         fail(error);
                     }
-                    ACKNOWLEDGED.add(due);
+                    onAcknowledged.accept(due);
                 });
             }
         }
     }
 
-    private static void tail(Map<String, Object> settings, String topic, int count) {
-        List<TopicPartition> partitions = IntStream.range(0, count).mapToObj(index -> new TopicPartition(topic, index)).toList();
+    /** The settings are those that docs/guide/performance.md recommends for a bucket. */
+    private static void load(String bootstrap, String topic, long bytesPerSecond) {
+        Map<String, Object> settings = Map.of(
+                "bootstrap.servers", bootstrap, "batch.size", 256 << 10, "linger.ms", 100,
+                "max.request.size", 8 << 20, "buffer.memory", 128 << 20);
+        produce(settings, topic, LOAD_RECORD_BYTES, bytesPerSecond / LOAD_RECORD_BYTES, due -> {
+            if (System.nanoTime() - due > MAX_LOAD_DELAY.toNanos()) {
+                fail(new IllegalStateException("the load is more than " + MAX_LOAD_DELAY.toSeconds() + " s behind its schedule"));
+            }
+        });
+    }
+
+    private static void tail(Map<String, Object> settings) {
+        List<TopicPartition> partitions =
+                IntStream.range(0, OTHER_PARTITIONS).mapToObj(index -> new TopicPartition(OTHER_TOPIC, index)).toList();
         try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
             consumer.assign(partitions);
             consumer.seekToBeginning(partitions);
@@ -85,11 +110,15 @@ public final class Traffic {
         return sorted.length == 0 ? "" : " " + name + "=" + sorted[(int) (sorted.length * 0.99)];
     }
 
-    public static void main(String[] arguments) throws IOException {
+    public static void main(String[] arguments) throws IOException, ExecutionException, InterruptedException {
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> fail(error));
         Map<String, Object> settings = Map.of("bootstrap.servers", arguments[0]);
-        new Thread(() -> tail(settings, arguments[1], Integer.parseInt(arguments[2]))).start();
-        new Thread(() -> produce(settings, arguments[1], Long.parseLong(arguments[3]))).start();
+        try (Admin admin = Admin.create(settings)) {
+            admin.createTopics(List.of(new NewTopic(OTHER_TOPIC, Optional.of(OTHER_PARTITIONS), Optional.empty()))).all().get();
+        }
+        new Thread(() -> load(arguments[0], arguments[1], Long.parseLong(arguments[2]))).start();
+        new Thread(() -> tail(settings)).start();
+        new Thread(() -> produce(settings, OTHER_TOPIC, OTHER_RECORD_BYTES, OTHER_RECORDS_PER_SECOND, ACKNOWLEDGED::add)).start();
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         while (lines.readLine() != null) {
             long[] acknowledged = ACKNOWLEDGED.take().sorted().toArray();

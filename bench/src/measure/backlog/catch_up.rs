@@ -1,4 +1,4 @@
-//! A consumer that has been paused catches up on three nodes, while a producer and a tailing consumer continue.
+//! A consumer that has been paused catches up on three nodes, while the load and two other clients continue.
 
 use super::{DELAY, LIMIT, TOPIC, consumer};
 use crate::brokers::{DataFolder, FLAGS};
@@ -47,7 +47,7 @@ impl Traffic {
 
         let mut java = programs::java(&kafka::fetch()?);
         java.arg(process::root().join("e2e/bench/data/Traffic.java"));
-        java.args([&bootstrap, TOPIC, &PARTITIONS.to_string(), &BYTES_PER_SECOND.to_string()]);
+        java.args([&bootstrap, TOPIC, &BYTES_PER_SECOND.to_string()]);
         let mut clients = Worker::start(&mut java)?;
         // The pause begins with the first acknowledgement. If none comes, the producer times out and ends the program.
         while clients.ask("report", "done ", LIMIT)?.split_whitespace().any(|word| word == "requests=0") {
@@ -65,7 +65,7 @@ impl Traffic {
     pub(super) fn catch_up(&mut self, client: Client) -> Result<Sample, String> {
         let mut command = consumer(client, "consume")?;
         command.args([&self.bootstrap, TOPIC, &PARTITIONS.to_string(), "0"]);
-        latencies(&mut self.clients)?;
+        self.clients.ask("report", "done ", LIMIT)?;
         let mut sample = Sample::read(&process::output(&mut command, LIMIT)?)?;
         let disturbed = latencies(&mut self.clients)?;
         for name in ["produce_p99", "tail_p99"] {
