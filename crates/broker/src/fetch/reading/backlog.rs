@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 /// The least and the most that is downloaded ahead of a consumer. In between, it is what the consumer has just read.
 const MIN_WINDOW_BYTES: u64 = 4 << 20;
-const MAX_WINDOW_BYTES: u64 = 128 << 20;
+const MAX_WINDOW_BYTES: u64 = 48 << 20;
 /// How long a read waits for a slow download of its first piece, before it sends a smaller request of its own.
 const MAX_DOWNLOAD_WAIT: Duration = Duration::from_secs(2);
 /// The transaction markers that are skipped to see where a partition's next records are.
