@@ -31,7 +31,13 @@ pub struct BacklogPiece {
     pub source: Source,
     /// Estimated inside a part.
     pub bytes: u64,
+    file: FileAge,
+    /// Its place in that file.
+    place: u64,
 }
+
+/// The newest timestamp in a file, and its number. The number alone would not do: a merge gives old data a new one.
+type FileAge = (Millis, u64);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Account {
@@ -42,6 +48,8 @@ struct Account {
     /// Where the last responses began, and how many of them did.
     from: Option<Offset>,
     repeats: u8,
+    /// The youngest run that the partition has reached, and the offset at which its last piece began.
+    reached: Option<(FileAge, Offset)>,
 }
 
 impl Account {
@@ -54,9 +62,18 @@ impl Account {
         (!self.has_begun(piece)).then_some(self.bytes / ROUND_BYTES)
     }
 
+    /// Producers choose the timestamps, so a partition's later records may be in a run that seems older. They still wait
+    /// until the other partitions have left the run before them, or each partition would go through all runs alone.
+    fn age_of(&self, piece: &BacklogPiece) -> FileAge {
+        let is_part = matches!(piece.source, Source::Part { .. });
+        let reached = self.reached.filter(|(_, offset)| is_part && *offset <= piece.source.base_offset());
+        reached.map_or(piece.file, |(file, _)| file.max(piece.file))
+    }
+
     fn charge(&mut self, piece: &BacklogPiece) {
-        if !self.has_begun(piece) && matches!(piece.source, Source::Part { .. }) {
-            self.bytes += piece.bytes;
+        if matches!(piece.source, Source::Part { .. }) {
+            self.bytes += if self.has_begun(piece) { 0 } else { piece.bytes };
+            self.reached = Some((self.age_of(piece), piece.source.base_offset()));
         }
         self.begun = Some(piece.source.last_offset());
     }
@@ -79,10 +96,12 @@ impl BacklogRounds {
     ) -> Vec<BacklogPiece> {
         let next = |position: usize, from: Offset| {
             let source = partitions.get(positions[position].0)?.sources_from(from, isolation).next()?;
-            Some(first_piece(position, source))
+            Some(first_piece(partitions, position, source))
         };
         let rank = |account: &Account, piece: &BacklogPiece| {
-            Reverse((account.round_of(piece), storage_order(partitions, &piece.source), piece.position))
+            let age = account.age_of(piece);
+            let order = (age, age != piece.file, piece.file, piece.place);
+            Reverse((account.round_of(piece), order, piece.position))
         };
         let head = |(position, (at, from)): (usize, &(TopicPartition, Offset))| {
             Some((self.accounts.get(at).copied().unwrap_or_default(), next(position, *from)?))
@@ -171,14 +190,16 @@ impl Partition {
     }
 }
 
-fn first_piece(position: usize, source: Source) -> BacklogPiece {
+fn first_piece(partitions: &Partitions, position: usize, source: Source) -> BacklogPiece {
+    let (file, place) = location(partitions, &source);
     match source {
-        Source::Batch(batch) => BacklogPiece { position, source, bytes: size(&batch).into() },
+        Source::Batch(batch) => BacklogPiece { position, source, bytes: size(&batch).into(), file, place },
         Source::Part { part, to, .. } => {
             let from = source.base_offset();
             let to = to.min(end_of_slice(&part, from));
             debug_assert!(from < to, "an empty piece would be repeated forever");
-            BacklogPiece { position, source: Source::Part { part, from, to }, bytes: share(&part, from, to) }
+            let source = Source::Part { part, from, to };
+            BacklogPiece { position, source, bytes: share(&part, from, to), file, place }
         }
     }
 }
@@ -191,15 +212,15 @@ fn end_of_slice(part: &RunPart, offset: Offset) -> Offset {
     part.base_offset.plus(end.min(offsets) as i64)
 }
 
-/// The age of the file, the file, and the offset in it. A run's number would not do: a merge gives old data a new one.
-fn storage_order(partitions: &Partitions, source: &Source) -> (Millis, u64, u64) {
+/// The file, and the place in it.
+fn location(partitions: &Partitions, source: &Source) -> (FileAge, u64) {
     const TAIL: Millis = Millis(i64::MAX);
     match source {
-        Source::Part { part, .. } => (partitions.newest_in_run(part.run), part.run, part.data),
+        Source::Part { part, .. } => ((partitions.newest_in_run(part.run), part.run), part.data),
         Source::Batch(batch) => match batch.place {
-            BatchPlace::Log { position, .. } => (TAIL, u64::MAX, position.0),
-            BatchPlace::Object { address, .. } => (TAIL, address.object(), address.offset()),
-            BatchPlace::Marker(_) => (Millis::NONE, 0, 0),
+            BatchPlace::Log { position, .. } => ((TAIL, u64::MAX), position.0),
+            BatchPlace::Object { address, .. } => ((TAIL, address.object()), address.offset()),
+            BatchPlace::Marker(_) => ((Millis::NONE, 0), 0),
         },
     }
 }

@@ -3,7 +3,7 @@
 use crate::host::{BUCKET, Host, MIB, MINUTE, at};
 use crate::rules::flushes;
 use ottla_core::partitions::{BacklogRounds, Isolation, Source};
-use ottla_types::Offset;
+use ottla_types::{Millis, Offset};
 
 /// Reads one piece at a time, and returns the partition and the run of each. A `stuck` partition never advances.
 fn read(host: &Host, partitions: &[i32], stuck: Option<i32>) -> Vec<(i32, u64)> {
@@ -32,6 +32,25 @@ fn small_parts_are_read_in_the_order_of_their_files() {
     host.conditions.is_scarce = false;
     host.pass(MINUTE);
     assert_eq!(read(&host, &[2, 0, 1], None), [(0, 4), (1, 4), (2, 4), (0, 3), (1, 3), (2, 3)]);
+}
+
+#[test]
+fn the_order_of_the_files_does_not_depend_on_timestamps() {
+    for minutes in [[0, 0, 0], [9, 0, 1], [2, 1, 0]] {
+        let mut host = Host::new(BUCKET, &[("ottla.runs.max", "8")]);
+        host.create(1, 3, &[]);
+        let start = host.now;
+        host.conditions.is_scarce = true;
+        for minute in minutes {
+            let timestamp = start.after(Millis(minute * MINUTE));
+            (0..3).for_each(|partition| host.produce_with_timestamp(at(1, partition), MIB, timestamp));
+            host.flush();
+        }
+        host.conditions.is_scarce = false;
+        host.pass(MINUTE);
+        let expected = [(0, 4), (1, 4), (2, 4), (0, 3), (1, 3), (2, 3)];
+        assert_eq!(read(&host, &[2, 0, 1], None), expected, "{minutes:?}");
+    }
 }
 
 #[test]

@@ -139,12 +139,21 @@ impl Host {
 
     /// Appends a batch of one record: to the log of a disk, or to a data object of a bucket.
     pub(crate) fn produce(&mut self, partition: TopicPartition, bytes: u64) {
+        self.produce_with_timestamp(partition, bytes, self.now);
+    }
+
+    pub(crate) fn produce_with_timestamp(
+        &mut self,
+        partition: TopicPartition,
+        bytes: u64,
+        timestamp: Millis,
+    ) {
         let summary = BatchSummary {
             size: bytes as u32,
             last_offset_delta: 0,
             record_count: 1,
-            base_timestamp: self.now,
-            max_timestamp: self.now,
+            base_timestamp: timestamp,
+            max_timestamp: timestamp,
             timestamp_type: TimestampType::CreateTime,
             producer_id: ProducerId::NONE,
             producer_epoch: ProducerEpoch::NONE,
