@@ -14,7 +14,7 @@ pub use status::Memory;
 pub(crate) use topic_ids::{random_topic_id, to_topic_id, to_uuid};
 
 use crate::fetch::fetch_session::FetchSessions;
-use crate::fetch::reading::RecordReader;
+use crate::fetch::reading::{Pacing, RecordReader};
 use crate::fetch::share_session::ShareSessions;
 use crate::host::{Host, HostError, stored};
 use crate::net::{RequestBudget, ResponseBudget};
@@ -53,6 +53,8 @@ pub struct Context {
     pub(crate) request_budget: Arc<RequestBudget>,
     /// The memory budget of responses.
     pub(crate) response_budget: ResponseBudget,
+    /// The rate limit for consumers of a backlog in a bucket.
+    pub(crate) backlog_pacing: Arc<Pacing>,
     /// The threads and the memory for expensive requests.
     pub(crate) work: Work,
     pub(crate) registry: Arc<RegistryResources>,
@@ -130,6 +132,7 @@ impl Context {
             fetch_sessions: FetchSessions::new(randomness.clone()),
             request_budget: RequestBudget::of(&limits, Some(reader.clone())),
             response_budget: ResponseBudget::new(limits.max_response_bytes),
+            backlog_pacing: Arc::new(Pacing::new()),
             work: Work::new(&limits, (!reader.is_driven()).then(|| host.threads().io)),
             registry: Arc::new(RegistryResources::new(settings.memory.scale(registry::CACHE_BYTES))),
             deleted_topics: DeletedTopics::default(),
@@ -163,7 +166,13 @@ impl Context {
 
     /// Reads records within the memory budget of responses.
     pub(crate) fn record_reader(&self) -> RecordReader<'_> {
-        RecordReader { host: &self.host, log: &self.reader, budget: &self.response_budget, backlog: None }
+        RecordReader {
+            host: &self.host,
+            log: &self.reader,
+            budget: &self.response_budget,
+            pacing: &self.backlog_pacing,
+            backlog: None,
+        }
     }
 
     /// Reads the rows of an answer from the state machine.

@@ -56,6 +56,7 @@ public final class Traffic {
     }
 
     private static void fail(Throwable error) {
+        error.printStackTrace();
         System.out.println("error " + error.toString().replace('\n', ' '));
         Runtime.getRuntime().halt(1);
     }

@@ -23,9 +23,11 @@
 //! waits until the log is durable before it reports the error. Records below the high watermark are durable.
 
 mod backlog;
+mod pacing;
 mod plan;
 
 pub(crate) use backlog::SharedBacklog;
+pub(crate) use pacing::Pacing;
 pub(crate) use plan::{PartitionRead, ReadBounds, ReadError, TopicKey};
 
 use crate::host::stored::{self, StoredBatches};
@@ -63,6 +65,7 @@ pub(crate) struct RecordReader<'a> {
     pub(crate) host: &'a Host,
     pub(crate) log: &'a LogReader,
     pub(crate) budget: &'a ResponseBudget,
+    pub(crate) pacing: &'a Pacing,
     /// Set for a consumer, which will continue where this read ends. Other reads download only what they return.
     pub(crate) backlog: Option<&'a SharedBacklog>,
 }

@@ -6,25 +6,30 @@
 //! ```
 //! If the first piece does not arrive, or the cache has no room, the partitions are read in the order of the request.
 
+use super::pacing::Produced;
 use super::plan::{Planner, Plans};
 use super::{MAX_READ_TIME, PIECE_PARTITIONS, PartitionRead, ReadBounds, RecordReader};
 use crate::host::{HostError, stored};
+use crate::observe::metrics::count_as_wait;
 use ottla_core::Shard;
 use ottla_core::partitions::{BacklogPiece, BacklogRounds, Isolation, Source};
 use ottla_store::{LogReader, Prefetch, Urgency};
 use ottla_sync::Mutex;
 use ottla_types::record::BatchPlace;
 use ottla_types::{Offset, TopicPartition};
+use ottla_wire::ApiKey;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 /// The least and the most that is downloaded ahead of a consumer. In between, it is what the consumer has just read.
 const MIN_WINDOW_BYTES: u64 = 4 << 20;
 const MAX_WINDOW_BYTES: u64 = 48 << 20;
 /// How long a read waits for a slow download of its first piece, before it sends a smaller request of its own.
 const MAX_DOWNLOAD_WAIT: Duration = Duration::from_secs(2);
+/// The longest that the rate limit delays a read, which is far below the request timeouts of clients.
+const MAX_PACING_DELAY: Duration = Duration::from_secs(1);
 /// The transaction markers that are skipped to see where a partition's next records are.
 const MAX_MARKERS: usize = 16;
 
@@ -38,6 +43,8 @@ pub(crate) struct Backlog {
     recent: Option<(Instant, f64)>,
     /// Only the first partition of a response may exceed its limits (KIP-74), so the two kinds take turns.
     is_backlog_last: bool,
+    /// The rate limit delays the next read until then.
+    not_before: Option<Instant>,
 }
 
 impl Backlog {
@@ -75,6 +82,7 @@ impl RecordReader<'_> {
         bounds: ReadBounds,
     ) -> Result<(), HostError> {
         let Some(backlog) = self.backlog else { return Ok(()) };
+        let (begun, limit) = self.wait_for_turn(backlog).await;
         let [local, remote] = self.classify(reads, plans, bounds.isolation).await?;
         let window = MIN_WINDOW_BYTES.max(2 * plans.most()) + 2 * backlog.lock().recent_bytes() as u64;
         let window = window.min(MAX_WINDOW_BYTES).min(self.log.read_cache_bytes() / 3);
@@ -119,7 +127,23 @@ impl RecordReader<'_> {
         }
         let mut backlog = backlog.lock();
         backlog.recent = Some((Instant::now(), backlog.recent_bytes() + plans.bytes() as f64));
+        let delay = |limit| Duration::from_secs_f64(plans.bytes() as f64 / limit).min(MAX_PACING_DELAY);
+        backlog.not_before = limit.map(|limit| begun + delay(limit));
         Ok(())
+    }
+
+    /// Returns the time at which the turn began, and the bytes per second that the connection may read.
+    async fn wait_for_turn(&self, backlog: &SharedBacklog) -> (Instant, Option<f64>) {
+        let turn = backlog.lock().not_before.take().filter(|turn| *turn > Instant::now());
+        if let Some(turn) = turn {
+            count_as_wait(sleep_until(turn)).await;
+        }
+        let now = Instant::now();
+        // Latencies are real time, on which a simulation must not depend.
+        let metrics = self.host.metrics().api(ApiKey::PRODUCE).filter(|_| !self.log.is_driven());
+        let limit =
+            metrics.and_then(|metrics| self.pacing.limit(now, turn.is_some(), || Produced::of(metrics)));
+        (turn.unwrap_or(now), limit)
     }
 
     /// The partitions whose next records need no request to the bucket, and those that do. Each list is limited to what

@@ -1,0 +1,205 @@
+//! Slows the consumers of a backlog down while producers wait much longer than usual.
+//!
+//! Such a consumer takes all the network, CPU and store throughput that it can get, and the writes of the log need the
+//! same. Whichever runs out, Produce requests take longer. So their latency controls a rate limit, which grows slowly
+//! and halves quickly. It applies to each connection, and stays well above what producers write, so that every consumer
+//! still catches up.
+
+use crate::observe::metrics::ApiMetrics;
+use ottla_sync::Mutex;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How often the limit changes.
+const STEP: Duration = Duration::from_millis(250);
+/// After this long without a read of a backlog, the latency in between counts as the usual one.
+const UNDISTURBED: Duration = Duration::from_secs(10);
+/// With fewer Produce requests per second, reading starts without a limit.
+const MIN_REQUEST_RATE: f64 = 10.0;
+/// The latency, relative to the usual one, from which the limit falls.
+const MAX_SLOWDOWN: f64 = 1.3;
+/// How much a limit that consumers reach grows in one step: while producers write, and while they do not.
+const GROWTH: f64 = 1.03;
+const IDLE_GROWTH: f64 = 1.25;
+/// The lowest limit, in bytes per second and relative to what is produced through this node.
+const MIN_RATE: f64 = 16e6;
+const MIN_CATCH_UP_FACTOR: f64 = 3.0;
+/// The weight of one step in the recent averages, and in the usual latency while the limit is at its lowest.
+const RECENT_WEIGHT: f64 = 0.25;
+const USUAL_WEIGHT: f64 = 1.0 / 256.0;
+
+/// All Produce requests of this node so far.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Produced {
+    requests: u64,
+    nanos: u64,
+    bytes: u64,
+}
+
+impl Produced {
+    pub(super) fn of(metrics: &ApiMetrics) -> Produced {
+        let latency = metrics.latency();
+        let requests = latency.above + latency.buckets.iter().map(|(_, count)| count).sum::<u64>();
+        Produced { requests, nanos: latency.sum, bytes: metrics.bytes_in.get() }
+    }
+}
+
+/// The limit of one node.
+#[derive(Debug)]
+pub(crate) struct Pacing(Mutex<State>);
+
+#[derive(Debug)]
+struct State {
+    last_step: Instant,
+    produced: Produced,
+    /// The mean latencies in nanoseconds. None until a request was measured.
+    usual: Option<f64>,
+    recent: Option<f64>,
+    bytes_per_second: f64,
+    limit: Option<f64>,
+    /// A consumer has waited since the last step. A limit that nobody reaches must not grow.
+    was_reached: bool,
+}
+
+impl Pacing {
+    pub(crate) fn new() -> Pacing {
+        Pacing(Mutex::new(State {
+            last_step: Instant::now(),
+            produced: Produced::default(),
+            usual: None,
+            recent: None,
+            bytes_per_second: 0.0,
+            limit: None,
+            was_reached: false,
+        }))
+    }
+
+    /// The bytes per second that one connection may read. `has_waited` says whether the last limit held it back.
+    pub(super) fn limit(
+        &self,
+        now: Instant,
+        has_waited: bool,
+        produced: impl FnOnce() -> Produced,
+    ) -> Option<f64> {
+        let mut state = self.0.lock();
+        state.was_reached |= has_waited;
+        if now >= state.last_step + STEP {
+            state.step(now, produced());
+        }
+        state.limit
+    }
+}
+
+impl State {
+    fn step(&mut self, now: Instant, produced: Produced) {
+        let elapsed = now - std::mem::replace(&mut self.last_step, now);
+        let before = std::mem::replace(&mut self.produced, produced);
+        // Large responses are further apart than a step.
+        let growing_steps =
+            if std::mem::take(&mut self.was_reached) { elapsed.div_duration_f64(STEP) } else { 0.0 };
+        let requests = produced.requests.saturating_sub(before.requests) as f64;
+        let latency = (requests > 0.0).then(|| produced.nanos.wrapping_sub(before.nanos) as f64 / requests);
+        let bytes_per_second = produced.bytes.saturating_sub(before.bytes) as f64 / elapsed.as_secs_f64();
+        if elapsed >= UNDISTURBED {
+            (self.usual, self.recent, self.bytes_per_second) = (latency, latency, bytes_per_second);
+            let is_busy = requests >= MIN_REQUEST_RATE * elapsed.as_secs_f64();
+            self.limit = is_busy.then(|| self.lowest_limit());
+            return;
+        }
+        self.bytes_per_second = blend(self.bytes_per_second, bytes_per_second, RECENT_WEIGHT);
+        match latency {
+            Some(latency) => self.adapt(latency, GROWTH.powf(growing_steps)),
+            // Nobody produces. If requests are stuck instead, their latency lowers the limit when they end.
+            None => self.limit = self.limit.map(|limit| limit * IDLE_GROWTH.powf(growing_steps)),
+        }
+    }
+
+    fn adapt(&mut self, latency: f64, growth: f64) {
+        let recent = self.recent.map_or(latency, |recent| blend(recent, latency, RECENT_WEIGHT));
+        let mut usual = self.usual.unwrap_or(latency);
+        let lowest = self.lowest_limit();
+        if recent > MAX_SLOWDOWN * usual {
+            let halved = self.limit.map_or(0.0, |limit| limit / 2.0);
+            self.limit = Some(halved.max(lowest));
+            // Latency that stays high at the lowest limit has another cause, such as a higher load.
+            usual = if halved <= lowest { blend(usual, recent, USUAL_WEIGHT) } else { usual };
+        } else {
+            self.limit = self.limit.map(|limit| (growth * limit).max(lowest));
+            usual = if recent < usual { blend(usual, recent, USUAL_WEIGHT) } else { usual };
+        }
+        (self.usual, self.recent) = (Some(usual), Some(recent));
+    }
+
+    fn lowest_limit(&self) -> f64 {
+        MIN_RATE.max(MIN_CATCH_UP_FACTOR * self.bytes_per_second)
+    }
+}
+
+fn blend(average: f64, value: f64, weight: f64) -> f64 {
+    average + weight * (value - average)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Node {
+        pacing: Pacing,
+        now: Instant,
+        produced: Produced,
+    }
+
+    impl Node {
+        fn new() -> Node {
+            let pacing = Pacing::new();
+            Node { pacing, now: Instant::now(), produced: Produced::default() }
+        }
+
+        /// Each step has this many requests of 100 kB. So 25 are 10 MB/s.
+        fn produce(&mut self, steps: u32, requests: u64, millis: u64) {
+            let requests = u64::from(steps) * requests;
+            self.now += STEP * steps;
+            self.produced.requests += requests;
+            self.produced.nanos += requests * millis * 1_000_000;
+            self.produced.bytes += requests * 100_000;
+        }
+
+        /// The same while a consumer reads as fast as it may. Returns the last limit in MB/s.
+        fn read(&mut self, steps: u32, requests: u64, millis: u64) -> Option<u64> {
+            let mut limit = None;
+            for _ in 0..steps {
+                self.produce(1, requests, millis);
+                limit = self.pacing.limit(self.now, true, || self.produced);
+            }
+            limit.map(|limit| (limit / 1e6).round() as u64)
+        }
+    }
+
+    #[test]
+    fn there_is_no_limit_until_producers_suffer() {
+        let mut node = Node::new();
+        node.produce(100, 0, 0);
+        assert_eq!(node.read(100, 0, 0), None);
+        assert_eq!(node.read(100, 1, 50), None);
+        assert_eq!(node.read(4, 1, 500), Some(16));
+    }
+
+    #[test]
+    fn the_limit_grows_while_latency_is_usual_and_falls_to_a_rate_that_still_catches_up() {
+        let mut node = Node::new();
+        node.produce(100, 25, 50);
+        assert_eq!(node.read(1, 25, 50), Some(30));
+        assert!(node.read(120, 25, 60) > Some(1000));
+        assert_eq!(node.read(8, 25, 150), Some(30));
+    }
+
+    #[test]
+    fn the_limit_recovers_when_a_higher_latency_lasts_or_producers_stop() {
+        for (steps, requests) in [(600, 25), (20, 0)] {
+            let mut node = Node::new();
+            node.produce(100, 25, 50);
+            assert_eq!(node.read(20, 25, 150), Some(30));
+            assert!(node.read(steps, requests, 150) > Some(1000));
+        }
+    }
+}
