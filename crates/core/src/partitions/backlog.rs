@@ -62,8 +62,8 @@ impl Account {
         (!self.has_begun(piece)).then_some(self.bytes / ROUND_BYTES)
     }
 
-    /// Producers choose the timestamps, so a partition's later records may be in a run that seems older. They still wait
-    /// until the other partitions have left the run before them, or each partition would go through all runs alone.
+    /// Producers choose the timestamps, so a partition's later records may be in a run that seems older. They still
+    /// wait until the others have left the run before them, or each partition would go through all runs alone.
     fn age_of(&self, piece: &BacklogPiece) -> FileAge {
         let is_part = matches!(piece.source, Source::Part { .. });
         let reached = self.reached.filter(|(_, offset)| is_part && *offset <= piece.source.base_offset());

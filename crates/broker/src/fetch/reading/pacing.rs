@@ -57,7 +57,7 @@ struct State {
     recent: Option<f64>,
     bytes_per_second: f64,
     limit: Option<f64>,
-    /// A consumer has waited since the last step. A limit that nobody reaches must not grow.
+    /// A consumer has waited since the last step. A limit that no consumer reaches must not grow.
     was_reached: bool,
 }
 
@@ -109,7 +109,7 @@ impl State {
         self.bytes_per_second = blend(self.bytes_per_second, bytes_per_second, RECENT_WEIGHT);
         match latency {
             Some(latency) => self.adapt(latency, GROWTH.powf(growing_steps)),
-            // Nobody produces. If requests are stuck instead, their latency lowers the limit when they end.
+            // No client produces. If requests are stuck instead, their latency lowers the limit when they end.
             None => self.limit = self.limit.map(|limit| limit * IDLE_GROWTH.powf(growing_steps)),
         }
     }
