@@ -48,6 +48,9 @@ wal:
   # A Secret with the password for PostgreSQL, and its key.
   passwordSecret: ""
   passwordKey: password
+  # Instead of passwordKey: a key of that Secret with lines HOST:PORT:DATABASE:USER:PASSWORD. It is mounted as a file,
+  # so a new password needs no restart.
+  passfileKey: ""
   # A Secret whose key ca.crt signs the certificate of PostgreSQL. The chart adds it to the URL as sslrootcert.
   caSecret: ""
 

@@ -25,6 +25,15 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
+{{/* podLabels, and the label without which Azure's webhook gives a pod no workload identity. */}}
+{{- define "ottla.podLabels" -}}
+{{- $labels := deepCopy (default dict .Values.podLabels) }}
+{{- if and (hasPrefix "az://" .Values.bucket.url) .Values.serviceAccountName (not .Values.bucket.credentialsSecret) }}
+  {{- $labels = merge $labels (dict "azure.workload.identity/use" "true") }}
+{{- end }}
+{{- with $labels }}{{ toYaml . }}{{ end }}
+{{- end }}
+
 {{- define "ottla.container" -}}
 image: {{ printf "%s:%s" .Values.image.repository (default .Chart.AppVersion .Values.image.tag) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -72,9 +81,12 @@ resources: {{- toYaml .Values.resources | nindent 2 }}
   valueFrom: {secretKeyRef: {name: {{ quote $secret }}, key: {{ . }}}}
 {{- end }}
 {{- end }}
-{{- with (.Values.wal).passwordSecret }}
+{{- if (.Values.wal).passfileKey }}
+- name: PGPASSFILE
+  value: /etc/ottla/wal-password/{{ .Values.wal.passfileKey }}
+{{- else if (.Values.wal).passwordSecret }}
 - name: PGPASSWORD
-  valueFrom: {secretKeyRef: {name: {{ quote . }}, key: {{ default "password" $.Values.wal.passwordKey | quote }}}}
+  valueFrom: {secretKeyRef: {name: {{ quote .Values.wal.passwordSecret }}, key: {{ default "password" .Values.wal.passwordKey | quote }}}}
 {{- end }}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}
@@ -98,6 +110,9 @@ resources: {{- toYaml .Values.resources | nindent 2 }}
     - {name: first-users, mountPath: /etc/ottla/first-users, readOnly: true}
     {{- if eq $root.Values.mode "single" }}
     - {name: data, mountPath: /var/lib/ottla}
+    {{- end }}
+    {{- if ($root.Values.wal).passfileKey }}
+    - {name: wal-password, mountPath: /etc/ottla/wal-password, readOnly: true}
     {{- end }}
     {{- if ($root.Values.wal).caSecret }}
     - {name: wal-ca, mountPath: /etc/ottla/wal-ca, readOnly: true}

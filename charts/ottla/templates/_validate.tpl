@@ -21,6 +21,9 @@
   {{- if and (or .passwordSecret .caSecret) (not (hasPrefix "postgres" $url)) }}
     {{- fail "wal.passwordSecret and wal.caSecret have no effect unless wal.url begins with postgres://" }}
   {{- end }}
+  {{- if and .passfileKey (not .passwordSecret) }}
+    {{- fail "wal.passfileKey needs wal.passwordSecret" }}
+  {{- end }}
   {{- if and .endpoint (not (hasPrefix "s3" $url)) }}
     {{- fail "wal.endpoint has no effect unless wal.url begins with s3://" }}
   {{- end }}

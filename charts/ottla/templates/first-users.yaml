@@ -17,8 +17,8 @@ spec:
     metadata:
       labels:
         {{- include "ottla.instance" . | nindent 8 }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
+        {{- with include "ottla.podLabels" . }}
+        {{- . | nindent 8 }}
         {{- end }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
@@ -37,6 +37,10 @@ spec:
       volumes:
         - name: first-users
           secret: {secretName: {{ quote .Values.sasl.firstUsers.secret }}}
+        {{- with (.Values.wal).passfileKey }}
+        - name: wal-password
+          secret: {secretName: {{ quote $.Values.wal.passwordSecret }}, items: [{key: {{ quote . }}, path: {{ quote . }}}]}
+        {{- end }}
         {{- with (.Values.wal).caSecret }}
         - name: wal-ca
           secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}

@@ -8,6 +8,10 @@ metadata:
   labels: {{- include "ottla.labels" . | nindent 4 }}
 spec:
   maxUnavailable: {{ .Values.cluster.maxUnavailable }}
+  {{- if semverCompare ">=1.27.0-0" .Capabilities.KubeVersion.Version }}
+  # Pods are not ready during an outage of the bucket or the WAL, and would otherwise block every drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  {{- end }}
   selector:
     matchLabels: {{- include "ottla.selector" . | nindent 6 }}
 {{- end }}

@@ -25,8 +25,8 @@ spec:
     metadata:
       labels:
         {{- include "ottla.selector" . | nindent 8 }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
+        {{- with include "ottla.podLabels" . }}
+        {{- . | nindent 8 }}
         {{- end }}
       annotations:
         checksum/config: {{ include "ottla.properties" . | sha256sum | quote }}
@@ -131,6 +131,9 @@ spec:
             {{- if .Values.sasl.plainUsersSecret }}
             - {name: plain-users, mountPath: /etc/ottla/plain-users, readOnly: true}
             {{- end }}
+            {{- if (.Values.wal).passfileKey }}
+            - {name: wal-password, mountPath: /etc/ottla/wal-password, readOnly: true}
+            {{- end }}
             {{- if (.Values.wal).caSecret }}
             - {name: wal-ca, mountPath: /etc/ottla/wal-ca, readOnly: true}
             {{- end }}
@@ -151,6 +154,10 @@ spec:
         {{- with .Values.sasl.plainUsersSecret }}
         - name: plain-users
           secret: {secretName: {{ quote . }}}
+        {{- end }}
+        {{- with (.Values.wal).passfileKey }}
+        - name: wal-password
+          secret: {secretName: {{ quote $.Values.wal.passwordSecret }}, items: [{key: {{ quote . }}, path: {{ quote . }}}]}
         {{- end }}
         {{- with (.Values.wal).caSecret }}
         - name: wal-ca
