@@ -6,7 +6,7 @@
 //! ```
 //! If the first piece does not arrive, or the cache has no room, the partitions are read in the order of the request.
 
-use super::pacing::Produced;
+use super::pacing::{Produced, RESPONSE_TIME};
 use super::plan::{Planner, Plans};
 use super::{MAX_READ_TIME, PIECE_PARTITIONS, PartitionRead, ReadBounds, RecordReader};
 use crate::host::{HostError, stored};
@@ -84,7 +84,9 @@ impl RecordReader<'_> {
         let Some(backlog) = self.backlog else { return Ok(()) };
         let (begun, limit) = self.wait_for_turn(backlog).await;
         let [local, remote] = self.classify(reads, plans, bounds.isolation).await?;
-        let window = MIN_WINDOW_BYTES.max(2 * plans.most()) + 2 * backlog.lock().recent_bytes() as u64;
+        let paced_bytes = limit.map_or(u64::MAX, |limit| (limit * RESPONSE_TIME.as_secs_f64()) as u64);
+        let response_bytes = plans.most().min(paced_bytes);
+        let window = MIN_WINDOW_BYTES.max(2 * response_bytes) + 2 * backlog.lock().recent_bytes() as u64;
         let window = window.min(MAX_WINDOW_BYTES).min(self.log.read_cache_bytes() / 3);
         let positions: Vec<_> = remote.iter().map(|one| (one.at, reads[one.index].from)).collect();
         let shared = Arc::clone(backlog);
@@ -94,7 +96,7 @@ impl RecordReader<'_> {
         let pieces = self.look(order).await?;
         let Some(first) = pieces.first() else { return Ok(()) };
         backlog.lock().prefetch = None;
-        let prefetch = self.download(&pieces, plans.most(), window).await;
+        let prefetch = self.download(&pieces, response_bytes, window).await;
         let downloaded = prefetch.ready[0].map(|_| downloaded(&remote, &pieces, &prefetch.ready));
         let candidates = {
             let mut backlog = backlog.lock();
@@ -106,8 +108,11 @@ impl RecordReader<'_> {
             backlog.is_backlog_last ^= true;
             if backlog.is_backlog_last { [local, downloaded] } else { [downloaded, local] }
         };
-        let bounds =
-            ReadBounds { max_bytes: bounds.max_bytes.min(self.budget.most()), min_bytes: 0, ..bounds };
+        let bounds = ReadBounds {
+            max_bytes: bounds.max_bytes.min(self.budget.most()).min(paced_bytes),
+            min_bytes: 0,
+            ..bounds
+        };
         let (reads, shared) = (Arc::clone(reads), Arc::clone(backlog));
         let replan = move |shard: &Shard| {
             let mut planner = Planner::new(0, bounds);

@@ -2,7 +2,7 @@
 //!
 //! Such a consumer takes all the network, CPU and store throughput that it can get, and the writes of the log need the
 //! same. Whichever runs out, Produce requests take longer. So their latency controls a rate limit, which grows slowly
-//! and halves quickly. It applies to each connection, and stays well above what producers write, so that every consumer
+//! and halves quickly. It applies to each connection, and stays above what producers write, so that every consumer
 //! still catches up.
 
 use crate::observe::metrics::ApiMetrics;
@@ -24,6 +24,10 @@ const IDLE_GROWTH: f64 = 1.25;
 /// The lowest limit, in bytes per second and relative to what is produced through this node.
 const MIN_RATE: f64 = 16e6;
 const MIN_CATCH_UP_FACTOR: f64 = 3.0;
+/// At this multiple of the usual latency, producers matter more than a quick catch-up, so the lowest limit halves.
+const SEVERE_SLOWDOWN: f64 = 1.8;
+/// A response has at most what the limit allows in this time, because a large one would delay producers all at once.
+pub(super) const RESPONSE_TIME: Duration = Duration::from_millis(250);
 /// The weight of one step in the recent averages, and in the usual latency while the limit is at its lowest.
 const RECENT_WEIGHT: f64 = 0.25;
 const USUAL_WEIGHT: f64 = 1.0 / 256.0;
@@ -117,7 +121,7 @@ impl State {
     fn adapt(&mut self, latency: f64, growth: f64) {
         let recent = self.recent.map_or(latency, |recent| blend(recent, latency, RECENT_WEIGHT));
         let mut usual = self.usual.unwrap_or(latency);
-        let lowest = self.lowest_limit();
+        let lowest = self.lowest_limit() / if recent > SEVERE_SLOWDOWN * usual { 2.0 } else { 1.0 };
         if recent > MAX_SLOWDOWN * usual {
             let halved = self.limit.map_or(0.0, |limit| limit / 2.0);
             self.limit = Some(halved.max(lowest));
@@ -181,7 +185,7 @@ mod tests {
         node.produce(100, 0, 0);
         assert_eq!(node.read(100, 0, 0), None);
         assert_eq!(node.read(100, 1, 50), None);
-        assert_eq!(node.read(4, 1, 500), Some(16));
+        assert_eq!(node.read(4, 1, 500), Some(8));
     }
 
     #[test]
@@ -190,7 +194,8 @@ mod tests {
         node.produce(100, 25, 50);
         assert_eq!(node.read(1, 25, 50), Some(30));
         assert!(node.read(120, 25, 60) > Some(1000));
-        assert_eq!(node.read(8, 25, 150), Some(30));
+        assert_eq!(node.read(12, 25, 80), Some(30));
+        assert_eq!(node.read(8, 25, 150), Some(15));
     }
 
     #[test]
@@ -198,7 +203,7 @@ mod tests {
         for (steps, requests) in [(600, 25), (20, 0)] {
             let mut node = Node::new();
             node.produce(100, 25, 50);
-            assert_eq!(node.read(20, 25, 150), Some(30));
+            assert_eq!(node.read(20, 25, 150), Some(15));
             assert!(node.read(steps, requests, 150) > Some(1000));
         }
     }
