@@ -16,7 +16,7 @@ PARTS = {
     "bucket": r"ottla_bucket|object_store|reqwest|quick_xml|\bh2::|\burl::|idna|icu_|chrono",
     "pages": r"ottla_web|axum|askama|hyper|prometheus|\bhttp::",
     "microscope and tap": r"ottla_microscope|ottla_schema|ottla_tap|ottla_wire::(explain|tables)|pcap|etherparse",
-    "commands": r"ottla_cli|ottla_client|ottla_salvage|clap|ratatui|crossterm|indicatif|ureq|\bzip::",
+    "commands": r"ottla_cli|ottla_client|ottla_import|ottla_salvage|clap|ratatui|crossterm|indicatif|ureq|\bzip::",
     "compression": r"ZSTD|HUF_|FSE_|zstd|zlib|flate|lz4|\bsnap::",
     "broker": r"\bottla|tokio",
 }

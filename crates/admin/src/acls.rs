@@ -34,7 +34,8 @@ pub fn read(response: &DescribeAclsResponse) -> Option<BTreeSet<Acl>> {
     resources.flat_map(|resource| resource.acls.iter().map(|entry| decode(resource, entry))).collect()
 }
 
-fn decode(resource: &DescribeAclsResource, entry: &AclDescription) -> Option<Acl> {
+/// One ACL of a response; none if it has an unknown type or operation.
+pub fn decode(resource: &DescribeAclsResource, entry: &AclDescription) -> Option<Acl> {
     Some(Acl {
         resource_type: ResourceType::from_number(resource.resource_type.cast_unsigned())?,
         pattern_type: PatternType::from_number(resource.pattern_type.cast_unsigned())?,

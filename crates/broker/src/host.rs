@@ -15,6 +15,7 @@ mod history;
 mod housekeeping;
 mod import;
 mod leader;
+mod lease_waiters;
 mod live_access;
 mod live_settings;
 mod live_tokens;
@@ -23,7 +24,9 @@ mod machine;
 mod mailbox;
 mod outbox;
 mod past_state;
+mod protections;
 pub(crate) mod randomness;
+mod recovered;
 mod refused_batches;
 mod replica;
 mod restore;
@@ -62,6 +65,7 @@ pub use following::{ClusterHost, ReplicaHost, start_on_bucket};
 pub use import::{imported_record, marker_of};
 pub use machine::HostOptions;
 pub use past_state::PastState;
+pub use recovered::{RecoveredLog, end_recovered_log, last_write};
 pub use replica::replay;
 pub use restore::import_data_objects;
 pub use segment_export::export_segments;
@@ -117,12 +121,23 @@ type PeekShard = Box<dyn FnOnce(&Shard, Millis, &mut Watchers) + Send>;
 /// Where the stages of a request are noted that is traced.
 type TraceNotes = Option<Arc<Notes>>;
 
+/// What a read looks at. It need not wait for the records of anything else.
+#[derive(Clone, Copy, Debug)]
+enum ReadScope {
+    All,
+    /// See [`Host::read_catalog`].
+    Catalog,
+    /// See [`Host::read_bounds`].
+    Bounds,
+    /// See [`Host::confirm_leadership`].
+    Nothing,
+}
+
 /// Everything that reaches the state machine.
 enum Message {
     Submit(Box<dyn Submission>, TraceNotes),
     Produce(Box<ProduceSubmission>),
-    Read(ReadShard, TraceNotes),
-    ReadCatalog(ReadShard, TraceNotes),
+    Read(ReadScope, ReadShard, TraceNotes),
     Peek(PeekShard),
     /// Asks whether the tail is within its bound.
     TailRoom(oneshot::Sender<Result<bool, NoRoom>>),
@@ -144,7 +159,7 @@ impl Message {
     fn stall_cause(&self) -> &'static str {
         match self {
             Message::Produce(_) => "state machine: produce",
-            Message::Read(..) | Message::ReadCatalog(..) | Message::Peek(_) => "state machine: read",
+            Message::Read(..) | Message::Peek(_) => "state machine: read",
             Message::Durable(_) => "state machine: replies",
             Message::Snapshot(_) | Message::SnapshotPiece => "state machine: piece of a snapshot",
             Message::SnapshotWritten(_) => "state machine: freeing segments",
@@ -220,7 +235,7 @@ impl Host {
         &self,
         look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
     ) -> Result<R, HostError> {
-        self.read_as(Message::Read, look).await
+        self.read_as(ReadScope::All, look).await
     }
 
     /// As [`Host::read`], for a look at topics, configuration, rights and nodes only. On a disk it does not wait for
@@ -238,12 +253,27 @@ impl Host {
             shared.try_read(|view| Some(look.take_if(|_| view.may_show_catalog())?(&view.shard, view.now)))?
         });
         let Some(look) = look else { return seen.ok_or(HostError::Gone) };
-        self.read_as(if self.replica().is_some() { Message::Read } else { Message::ReadCatalog }, look).await
+        self.read_as(ReadScope::Catalog, look).await
+    }
+
+    /// As [`Host::read`], for reading the catalog, the starts of partitions, and what lies below their high watermarks.
+    /// It is also answered while a WAL commits nothing.
+    pub(crate) async fn read_bounds<R: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
+    ) -> Result<R, HostError> {
+        self.read_as(ReadScope::Bounds, look).await
+    }
+
+    /// As [`Host::settled`], but while a WAL commits nothing, it only waits for the proof that no other node had led
+    /// before the call.
+    pub(crate) async fn confirm_leadership(&self) -> Result<(), HostError> {
+        self.read_as(ReadScope::Nothing, |_, _| ()).await
     }
 
     async fn read_as<R: Send + 'static>(
         &self,
-        message: fn(ReadShard, TraceNotes) -> Message,
+        scope: ReadScope,
         look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
     ) -> Result<R, HostError> {
         let (seen, arrived) = oneshot::channel();
@@ -251,7 +281,7 @@ impl Host {
             let result = look(shard, now);
             Box::new(move || drop(seen.send(result)))
         });
-        self.send(message(look, self.asked()))?;
+        self.send(Message::Read(scope, look, self.asked()))?;
         arrived.await.map_err(|_| HostError::Gone)
     }
 

@@ -31,4 +31,4 @@ pub use probe::{Probe, ProbeError, ProbeReport, ProbeStep};
 pub use speed::Speed;
 #[cfg(feature = "postgres")]
 pub use wal::PostgresWal;
-pub use wal::{BucketWal, MemoryDatabase, SplitBucket, WalKind, WalStore};
+pub use wal::{BucketWal, MemoryDatabase, SplitBucket, WalKind, WalOutage, WalStore};

@@ -5,9 +5,9 @@ use std::io;
 /// The WAL has gone back in time. Repeating the request cannot help.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error(
-    "the WAL has lost acknowledged writes: it lacks {key}. A failover to an asynchronous standby does that, and so does \
-     a database from a backup. Bring back the server that has them; or save the rest with `ottla restore`, and make a \
-     new cluster of it with `ottla import folder`"
+    "the WAL has lost acknowledged writes: it lacks {key}. It may be a copy of the database, a backup, or a standby that \
+     was promoted without the last commits. Point --wal at the server that has them; if that is gone, stop all nodes \
+     and run `ottla wal recover`"
 )]
 pub struct LostWrites {
     /// A missing object.

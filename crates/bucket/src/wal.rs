@@ -7,10 +7,12 @@
 //! ```
 //! docs/internals/wal.md explains why a database can stand in for a bucket.
 
+mod connection_string;
 mod database;
 mod database_bucket;
 mod folders;
 mod memory_database;
+mod outage;
 #[cfg(feature = "postgres")]
 mod postgres;
 mod split;
@@ -18,6 +20,7 @@ mod url;
 
 pub use folders::BucketWal;
 pub use memory_database::MemoryDatabase;
+pub use outage::WalOutage;
 #[cfg(feature = "postgres")]
 pub use postgres::PostgresWal;
 pub use split::SplitBucket;

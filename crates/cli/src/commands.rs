@@ -160,7 +160,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Config(command) => command.run(out),
             Command::Import(command) => command.run(out).await,
             Command::Backup(command) => command.run(out),
-            Command::Restore(command) => command.run(out),
+            Command::Restore(command) => command.run(out).await,
             Command::History(command) => command.run(out),
             Command::Bucket(command) => command.run(out).await,
             Command::Wal(command) => command.run(out),

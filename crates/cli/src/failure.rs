@@ -1,6 +1,7 @@
 //! Why a command failed: one sentence, and what to do about it where that is known.
 
 use ottla_client::{ClientError, SecurityError};
+use ottla_import::{Cause, ImportFailure};
 use ottla_salvage::{OpenError, SalvageError};
 use ottla_wire::ErrorCode;
 use std::fmt;
@@ -171,6 +172,27 @@ impl From<SalvageError> for Failure {
             | SalvageError::Changed
             | SalvageError::Write(_) => failure,
         }
+    }
+}
+
+impl From<ImportFailure> for Failure {
+    fn from(error: ImportFailure) -> Failure {
+        let what = error.what();
+        let failure = match *error.cause {
+            Cause::Source(error) => error.into(),
+            Cause::Outage(_) => Failure::new(what).into_outage(),
+            Cause::Usage(_) => Failure::usage(what),
+            Cause::UnknownTopic { name, known } => Failure::new(what).suggest(&name, known),
+            Cause::Other(_) => Failure::new(what),
+        };
+        Failure { remedy: error.remedy.or(failure.remedy), ..failure }
+    }
+}
+
+impl From<Failure> for ImportFailure {
+    fn from(failure: Failure) -> ImportFailure {
+        let cause = if failure.is_outage { Cause::Outage } else { Cause::Other };
+        ImportFailure { cause: Box::new(cause(failure.what().to_owned())), remedy: failure.remedy }
     }
 }
 

@@ -4,8 +4,10 @@ use crate::cluster::{Coordinator, Node, View};
 use crate::connection::Connection;
 use crate::error::{ClientError, check_with};
 use crate::security::Security;
+use crate::versions::ours;
 use ottla_sync::{Mutex, MutexGuard};
-use ottla_wire::messages::FindCoordinatorRequest;
+use ottla_wire::messages::find_coordinator_response::Coordinator as FoundCoordinator;
+use ottla_wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use ottla_wire::{ErrorCode, Request, Versions};
 use std::collections::HashMap;
 use std::future::Future;
@@ -17,6 +19,8 @@ use tokio::time::{Instant, sleep};
 
 /// Every version that the schema has.
 const ANY_VERSION: Versions = Versions::new(0, i16::MAX);
+/// The first version of FindCoordinator with a list of keys, from Kafka 3.0.
+const FIND_MANY_COORDINATORS: i16 = 4;
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// Attempts before an unknown topic counts as missing, because a broker may not know a topic yet that was just created.
@@ -145,6 +149,28 @@ impl Client {
         connection.call(&request, version, self.0.options.request_timeout + held).await
     }
 
+    /// Sends a request whose form depends on the version: the newest of `versions` that the broker has.
+    pub(crate) async fn call_in_form<R: Request>(
+        &self,
+        node: Node,
+        versions: Versions,
+        request: impl FnOnce(i16) -> R,
+    ) -> Result<(R::Response, i16), ClientError> {
+        let connection = self.connection(node).await?;
+        let version = connection.served().choose_of::<R>(connection.peer(), versions)?;
+        Ok((connection.call(&request(version), version, self.0.options.request_timeout).await?, version))
+    }
+
+    /// The newest of `versions` that a broker has.
+    pub(crate) async fn version_of<R: Request>(
+        &self,
+        node: Node,
+        versions: Versions,
+    ) -> Result<i16, ClientError> {
+        let connection = self.connection(node).await?;
+        connection.served().choose_of::<R>(connection.peer(), versions)
+    }
+
     /// Sends requests to several brokers at once and waits for all the responses.
     pub(crate) async fn call_each<R: Request + Send + Sync + 'static>(
         &self,
@@ -178,12 +204,30 @@ impl Client {
         if let Some(id) = self.view().coordinators.get(&(kind, key.to_owned())) {
             return Ok(Node::Id(*id));
         }
-        let request = FindCoordinatorRequest {
-            key_type: kind as i8,
-            coordinator_keys: vec![key.into()],
-            ..Default::default()
+        let request = |version| match version {
+            ..FIND_MANY_COORDINATORS => {
+                FindCoordinatorRequest { key_type: kind as i8, key: key.into(), ..Default::default() }
+            }
+            _ => FindCoordinatorRequest {
+                key_type: kind as i8,
+                coordinator_keys: vec![key.into()],
+                ..Default::default()
+            },
         };
-        let answer = self.call(Node::Any, request).await?;
+        let versions = Versions::new(1, ours::<FindCoordinatorRequest>(ANY_VERSION).max);
+        let (mut answer, version) = self.call_in_form(Node::Any, versions, request).await?;
+        if version < FIND_MANY_COORDINATORS {
+            let FindCoordinatorResponse { error_code, error_message, node_id, host, port, .. } =
+                answer.clone();
+            answer.coordinators.push(FoundCoordinator {
+                error_code,
+                error_message,
+                node_id,
+                host,
+                port,
+                ..Default::default()
+            });
+        }
         let found = answer.coordinators.into_iter().next().ok_or_else(|| ClientError::Malformed {
             what: format!("answer to FindCoordinator for {key:?}"),
             reason: "it names no coordinator".to_owned(),

@@ -36,6 +36,7 @@ mod error;
 mod group;
 mod metadata;
 mod murmur;
+mod offset_fetch;
 mod offsets;
 mod producer;
 mod record;

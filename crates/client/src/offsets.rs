@@ -5,11 +5,10 @@ use crate::cluster::{Coordinator, Node};
 use crate::commit::{GroupOffset, Membership};
 use crate::consumer::Isolation;
 use crate::error::{ClientError, check};
+use ottla_wire::Versions;
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use ottla_wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
-use ottla_wire::messages::{ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest};
-use ottla_wire::{ErrorCode, Versions};
+use ottla_wire::messages::{ListOffsetsRequest, OffsetCommitRequest};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -152,49 +151,8 @@ impl Client {
         within: Option<(&str, &[i32])>,
         require_stable: bool,
     ) -> Result<Vec<CommittedOffset>, ClientError> {
-        let topics = within.map(|(topic, partitions)| {
-            vec![OffsetFetchRequestTopics {
-                name: topic.into(),
-                partition_indexes: partitions.into(),
-                ..Default::default()
-            }]
-        });
-        let wanted = OffsetFetchRequestGroup { group_id: group.into(), topics, ..Default::default() };
-        let request = OffsetFetchRequest { groups: vec![wanted], require_stable, ..Default::default() };
         let node = self.coordinator(Coordinator::Group, group).await?;
-        let answer = self.call(node, request).await?;
-        let mut committed = Vec::new();
-        for found in &answer.groups {
-            if ErrorCode(found.error_code) == ErrorCode::GROUP_ID_NOT_FOUND {
-                continue;
-            }
-            check(found.error_code, "OffsetFetch", || format!("group {group:?}"))?;
-            for (topic, partition) in
-                found.topics.iter().flat_map(|t| t.partitions.iter().map(move |p| (t, p)))
-            {
-                let about = || {
-                    format!(
-                        "group {group:?}, partition {} of topic {:?}",
-                        partition.partition_index, topic.name
-                    )
-                };
-                check(partition.error_code, "OffsetFetch", about)?;
-                if partition.committed_offset < 0 {
-                    continue;
-                }
-                let offset = GroupOffset {
-                    topic: topic.name.to_string(),
-                    partition: partition.partition_index,
-                    offset: partition.committed_offset,
-                };
-                let metadata = partition.metadata.as_deref().unwrap_or_default().to_owned();
-                committed.push(CommittedOffset { offset, metadata });
-            }
-        }
-        committed.sort_by(|a, b| {
-            (&a.offset.topic, a.offset.partition).cmp(&(&b.offset.topic, b.offset.partition))
-        });
-        Ok(committed)
+        self.committed_at(node, group, within, require_stable).await
     }
 
     /// Commits offsets of a group, outside of any transaction.

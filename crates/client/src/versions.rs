@@ -15,7 +15,11 @@ pub(crate) struct BrokerVersions {
 impl BrokerVersions {
     /// The newest version of `R` that the broker, this client and `within` have in common.
     pub(crate) fn choose<R: Request>(&self, peer: &str, within: Versions) -> Result<i16, ClientError> {
-        let ours = ours::<R>(within);
+        self.choose_of::<R>(peer, ours::<R>(within))
+    }
+
+    /// As [`BrokerVersions::choose`], among versions that the caller implements itself.
+    pub(crate) fn choose_of<R: Request>(&self, peer: &str, ours: Versions) -> Result<i16, ClientError> {
         let theirs = self.ranges.get(&R::KEY.0).copied().unwrap_or(Versions::NONE);
         let best = ours.max.min(theirs.max);
         if best >= ours.min && best >= theirs.min {
@@ -51,7 +55,7 @@ pub(crate) fn offered(answer: &ApiVersionsResponse) -> i16 {
 
 /// The versions of `R` that this client implements.
 ///
-/// If an API has had two forms (one key or a list of keys), the client implements only the newer form.
+/// If an API has had two forms (one key or a list of keys), a caller's request is sent only in the newer form.
 /// AddPartitionsToTxn from version 4 on is for brokers only (T-80), and OffsetFetch from 10 on names topics by ids,
 /// which can be resolved only for existing topics. A version that Kafka marks unstable is never used.
 pub(crate) fn ours<R: Request>(within: Versions) -> Versions {

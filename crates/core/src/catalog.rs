@@ -13,6 +13,7 @@ mod broker_configs;
 mod command;
 mod hidden;
 mod judge;
+mod protections;
 
 pub use broker_configs::{ANY_BROKER, BrokerConfigs};
 pub use command::{
@@ -24,7 +25,7 @@ pub use command::{
 pub use hidden::HiddenTopic;
 pub use judge::check_name;
 
-use crate::config::{GroupConfig, Settings, TOPIC_KEYS, TopicSettings};
+use crate::config::{GroupConfig, Protections, Settings, TOPIC_KEYS, TopicSettings};
 use crate::memory::config_bytes;
 use crate::reach::Reach;
 use hidden::HiddenTopics;
@@ -125,6 +126,8 @@ pub struct Catalog {
     given: Settings,
     settings: Settings,
     broker_configs: BrokerConfigs,
+    /// See [`crate::Shard::assume_protections`]. Volatile.
+    assumed_protections: Protections,
     client_metrics: NamedConfigs,
     group_configs: NamedConfigs,
     /// How often topics were created, deleted or extended since the start. Volatile.
@@ -147,6 +150,7 @@ impl Catalog {
             given: settings.clone(),
             settings,
             broker_configs: BrokerConfigs::default(),
+            assumed_protections: Protections::new(),
             client_metrics: BTreeMap::new(),
             group_configs: BTreeMap::new(),
             topic_changes: 0,
@@ -368,8 +372,13 @@ impl Catalog {
         self.bytes -= self.broker_configs.bytes();
         self.broker_configs = BrokerConfigs::from_record(configured);
         self.bytes += self.broker_configs.bytes();
-        let before =
-            std::mem::replace(&mut self.settings, self.given.overlaid(&self.broker_configs.in_force()));
+        self.resolve_settings();
+    }
+
+    fn resolve_settings(&mut self) {
+        let mut overrides = self.held_protections();
+        overrides.extend(self.broker_configs.in_force());
+        let before = std::mem::replace(&mut self.settings, self.given.overlaid(&overrides));
         let inherited = |settings: &Settings| -> Vec<_> {
             TOPIC_KEYS.iter().filter_map(|key| settings.value(key.broker_key?)).collect()
         };

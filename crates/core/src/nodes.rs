@@ -15,7 +15,7 @@
 
 mod shared_settings;
 
-pub use shared_settings::{Difference, SettingsMismatch, check_settings, shared_settings};
+pub use shared_settings::{Difference, SettingsMismatch, check_settings, is_shared, shared_settings};
 
 use crate::effect::{Effects, Ticket};
 use ottla_types::record::{

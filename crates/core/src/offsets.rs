@@ -23,7 +23,7 @@ use ottla_types::record::{
     CatalogRecord, CommittedOffset, GroupDeleted, GroupRecord, LogRecord, OffsetRecord, OffsetsCommitted,
     OffsetsDeleted, OffsetsRestored, OffsetsStaged, SnapshotUnit, StagedRestored, TransactionRecord,
 };
-use ottla_types::{LogPosition, Millis, ProducerId, TopicId, TopicPartition};
+use ottla_types::{LogPosition, Millis, Offset, ProducerId, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, RangeInclusive};
 
@@ -98,6 +98,12 @@ impl Offsets {
                 group.committed().range((first.map_or(Bound::Unbounded, Bound::Included), Bound::Unbounded));
             committed.map(move |(partition, _)| (*partition, group.fetch(*partition, require_stable)))
         })
+    }
+
+    /// The groups that have committed an offset of a partition.
+    pub(crate) fn committed_in(&self, at: TopicPartition) -> impl Iterator<Item = (&str, Offset)> {
+        let committed = move |id| Some((id, self.groups.get::<str>(id)?.committed().get(&at)?.value.offset));
+        self.by_topic.groups_of(at.topic).filter_map(committed)
     }
 
     /// A value that changes whenever the committed offsets of a group do.

@@ -40,6 +40,7 @@ pub use rewrite::{
 };
 pub(crate) use runs::PartKey;
 pub use runs::RunUse;
+pub(crate) use sweep::ImportedRecords;
 pub use view::{Isolation, OutOfRange, ReadPlan};
 
 use crate::catalog::Catalog;

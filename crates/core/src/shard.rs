@@ -2,6 +2,7 @@
 
 mod changes;
 mod hidden_topics;
+mod retention;
 mod snapshot;
 
 pub use snapshot::SnapshotPiece;
@@ -338,7 +339,14 @@ impl Shard {
         let next_offset = &|at| self.partitions.stored(at).map(Partition::next_offset);
         let wall = self.wall(now);
         self.transactions.tick(now, MarkerContext { next_offset, wall }, out);
-        self.partitions.tick((now, wall), &self.catalog, out);
+        let imported = self.import.state().map(|import| partitions::ImportedRecords {
+            switch: import.caught_up,
+            first_unread: |at, log_start| {
+                let positions = retention::group_positions(&self.offsets, &self.groups, at);
+                positions.map(|(_, offset)| offset).filter(|offset| *offset >= log_start).min()
+            },
+        });
+        self.partitions.tick((now, wall), &self.catalog, imported, out);
         self.groups.tick((now, wall), &self.catalog, out);
         self.offsets.tick((now, wall), (&self.catalog, &self.groups), out);
         self.expire_hidden_topic(now, out);

@@ -5,6 +5,7 @@
 //! the code. Tags and versions are frozen: a change is a new version, and the old one can still be read.
 #![forbid(unsafe_code)]
 
+pub mod backup;
 mod checksum;
 pub mod data_object;
 pub mod explain;

@@ -9,6 +9,7 @@
 //! The state machines here send no request and read no clock. The broker, the simulator and the model checker
 //! (tests/slots.rs) run the same code. docs/internals/bucket.md explains why the protocol is safe.
 
+mod bundle;
 mod fence;
 mod follower;
 mod inventory;
@@ -17,10 +18,11 @@ mod seal;
 mod timing;
 mod writer;
 
+pub use bundle::{BUNDLE_FOLDER, BundleName, decode_bundle, encode_bundle, next_bundle};
 pub use fence::{Fence, REACHED_FOLDER, WAL_KEY};
 pub use follower::{Event, Follower, SlotError, groups_of};
 pub use inventory::{Inventory, SlotObject};
 pub use names::{Claim, LOG_FOLDER, SNAPSHOT_FOLDER, Slot};
-pub use seal::Seal;
+pub use seal::{CLAIM_FOLDER, Seal};
 pub use timing::{Lease, PutBudget, Timing};
 pub use writer::{MAX_IN_FLIGHT, Request, Response, SlotWriter, WriteOutcome};

@@ -89,7 +89,7 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
                 if let NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) =
                     &started
                 {
-                    log_recovery(&running.recovered, begun);
+                    log_recovery(config, &running.recovered, begun);
                     first_user::create_if_missing(config, &running.host).inspect_err(|_| started.stop())?;
                 }
                 first_user::warn_if_missing(config, &options.settings, started.host());
@@ -209,7 +209,10 @@ fn refusal(config: &Config, error: host::StartError) -> StartError {
     StartError::Data { place, source }
 }
 
-fn log_recovery(report: &RecoveryReport, begun: Instant) {
+fn log_recovery(config: &Config, report: &RecoveryReport, begun: Instant) {
+    if report.epoch == 1 && report.snapshot.is_none() && config.storage != Storage::Memory {
+        tracing::info!(target: LOG_TARGET, place = storage_name(config), "found no data, and created an empty log; if you expected data, check the name");
+    }
     tracing::info!(
         target: LOG_TARGET,
         start = report.epoch,

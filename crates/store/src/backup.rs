@@ -8,6 +8,7 @@
 //! 3. The runs. A run is complete before a record refers to it.
 //! 4. The identity. No broker starts on an interrupted copy, because it lacks this file.
 
+use crate::backup_end;
 use crate::blob::FileBlobs;
 use crate::buffer::Pool;
 use crate::error::OpenError;
@@ -15,26 +16,28 @@ use crate::history::read_manifest;
 use crate::medium::{Medium, MediumFile};
 use crate::names::{IDENTITY, Listing, manifest_name, run_name, segment_name, snapshot_name};
 use crate::recovery::{current_end, list, read_identity};
+use ottla_types::Millis;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// Copies a log to an empty medium, with everything that was acknowledged before the call. `progress` receives the
-/// number of bytes of each chunk.
+/// number of bytes of each chunk. If the source is a backup itself, its time is returned.
 ///
 /// # Errors
-/// A medium fails, or the log is damaged after its newest snapshot.
+/// A medium fails, the log is damaged after its newest snapshot, or the source is an incomplete backup.
 pub fn back_up(
     source: &Arc<dyn Medium>,
     target: &dyn Medium,
     progress: &mut dyn FnMut(u64),
-) -> Result<(), OpenError> {
+) -> Result<Option<Millis>, OpenError> {
     let identity = read_identity(source.as_ref(), 0)?;
     let mut copier = Copier { source, target, progress };
     copier.copy_checkpoints(identity.log_id)?;
     let end = current_end(source, identity, copier.copy_snapshot()?)?;
     let listing = copier.list()?;
+    let time = backup_end::check(&**source, &listing, end)?;
     for &number in listing.segments.range(..=identity.geometry.replay_segment(end)) {
         copier.copy(&segment_name(number), end - identity.geometry.start_of(number))?;
     }
@@ -44,7 +47,18 @@ pub fn back_up(
     let sync_names = || target.sync_names().map_err(OpenError::medium(&target.describe(), "syncing"));
     sync_names()?;
     copier.copy(IDENTITY, u64::MAX)?;
-    sync_names()
+    sync_names().map(|()| time)
+}
+
+/// Records in a finished copy where it ends, and that it has everything from before `time`.
+///
+/// # Errors
+/// The medium fails, or the log is damaged after its newest snapshot.
+pub fn record_backup_end(copy: &Arc<dyn Medium>, time: Millis) -> Result<(), OpenError> {
+    let listing = list(&**copy, &FileBlobs::new(Arc::clone(copy)))?;
+    let end = current_end(copy, read_identity(&**copy, 0)?, listing.snapshots.last().copied().unwrap_or(0))?;
+    backup_end::write(&**copy, &listing, end, time)
+        .map_err(OpenError::medium(&copy.describe(), "recording the end of"))
 }
 
 struct Copier<'a> {

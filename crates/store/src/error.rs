@@ -1,6 +1,6 @@
 //! Errors: one enum for each operation.
 
-use ottla_bucket::LostWrites;
+use ottla_bucket::{LostWrites, WalOutage};
 use ottla_layout::record::DecodeError;
 use ottla_layout::{GeometryError, IdentityError};
 use std::io;
@@ -26,8 +26,8 @@ pub enum OpenError {
         /// The medium's error.
         source: io::Error,
     },
-    /// Requests to the bucket fail.
-    #[error("the bucket is not available: {0}")]
+    /// Requests to the bucket or the WAL fail.
+    #[error("{store} is not available: {0}", store = WalOutage::store_of(.0))]
     Bucket(#[source] io::Error),
     /// The WAL cannot be used, or is not that of the bucket. The text says what to do.
     #[error("{0}")]
@@ -35,6 +35,22 @@ pub enum OpenError {
     /// The WAL lacks slots that were acknowledged.
     #[error(transparent)]
     Lost(LostWrites),
+    /// The log has continued in another copy of the WAL.
+    #[error(
+        "the WAL has lost acknowledged writes, or is a copy: the bucket belongs to a leader that it does not know \
+         ({claim}). Point --wal at the database that the cluster uses; if that is gone, stop all nodes and run \
+         `ottla wal recover`"
+    )]
+    OtherHistory {
+        /// The key of that leader's claim.
+        claim: String,
+    },
+    /// A backup lacks a part of what it had.
+    #[error("the backup is incomplete: {what}; copy it again, or save the rest with `ottla log salvage`")]
+    IncompleteBackup {
+        /// What is missing.
+        what: String,
+    },
     /// The folder or the bucket cannot be used in this way. The text says what to do.
     #[error("{0}")]
     Refused(&'static str),

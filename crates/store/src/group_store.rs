@@ -174,6 +174,10 @@ pub(crate) trait GroupStore: Send + Sync {
     fn is_memory(&self) -> bool {
         false
     }
+    /// See [`crate::Medium::is_gone`].
+    fn is_gone(&self) -> Option<bool> {
+        None
+    }
     /// A short description for a log line.
     fn describe(&self) -> String;
     /// Does the most urgent step of background work: reserves space, prepares it, syncs data that no caller waits for.

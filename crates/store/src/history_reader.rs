@@ -5,6 +5,7 @@ mod groups;
 
 pub use copy::{NeededStorage, UnfinishedCopy};
 
+use crate::backup_end;
 use crate::blob::{BlobStore, FileBlobs};
 use crate::error::OpenError;
 use crate::history::read_manifest;
@@ -19,6 +20,7 @@ use ottla_bucket::Client;
 use ottla_layout::Identity;
 use ottla_layout::history::Checkpoint;
 use ottla_layout::slots::{Inventory, LOG_FOLDER};
+use ottla_types::Millis;
 use ottla_types::record::LogRecord;
 use std::ops::Range;
 use std::sync::Arc;
@@ -34,6 +36,7 @@ pub struct HistoryReader {
     blobs: Box<dyn BlobStore>,
     checkpoints: Vec<Checkpoint>,
     end: u64,
+    backup_time: Option<Millis>,
     progress: Arc<AtomicU64>,
 }
 
@@ -55,8 +58,9 @@ impl HistoryReader {
         let end = current_end(&medium, identity, listing.snapshots.last().copied().unwrap_or(0))?;
         // The log may have reached further segments.
         let listing = list(&*medium, &*blobs)?;
+        let backup_time = backup_end::check(&*medium, &listing, end)?;
         let groups = GroupSource::Folder(SegmentFiles::new(medium, identity, &listing));
-        Ok(HistoryReader { identity, groups, blobs, checkpoints, end, progress: Arc::default() })
+        Ok(HistoryReader { identity, groups, blobs, checkpoints, end, backup_time, progress: Arc::default() })
     }
 
     /// Opens the history of a cluster or an archive.
@@ -84,6 +88,7 @@ impl HistoryReader {
             blobs,
             checkpoints,
             end: end.position,
+            backup_time: None,
             progress: Arc::default(),
         })
     }
@@ -101,6 +106,11 @@ impl HistoryReader {
     /// The position after the last group.
     pub fn end(&self) -> u64 {
         self.end
+    }
+
+    /// If the log is a backup: the time from which on it may lack what its original has.
+    pub fn backup_time(&self) -> Option<Millis> {
+        self.backup_time
     }
 
     /// The data objects, if the log is in a bucket.

@@ -21,6 +21,7 @@
 mod access_counts;
 mod backoff;
 mod backup;
+mod backup_end;
 mod blob;
 mod buffer;
 mod download_pool;
@@ -54,7 +55,7 @@ pub mod testing;
 mod wal;
 
 pub use backoff::IoBackoff;
-pub use backup::back_up;
+pub use backup::{back_up, record_backup_end};
 pub use buffer::JobMemory;
 pub use error::{AppendError, LogFailure, OpenError, SnapshotFailure};
 pub use group_store::SpaceLevel;
@@ -84,4 +85,7 @@ pub use runs::{
 pub use snapshot::{SnapshotWriter, Snapshotter};
 pub use space_reserve::ReserveLoan;
 pub use stats::{DURATIONS, Histogram, HistogramView, LogStats};
-pub use wal::{WalAccess, add_wal, attach_wal, remove_wal};
+pub use wal::{
+    BucketRemains, LogSource, RemainingLog, WalAccess, WalRecovery, add_wal, attach_wal, has_wal,
+    recover_wal, remaining_log, remove_wal,
+};

@@ -3,6 +3,7 @@
 mod erasure;
 mod full_disk;
 mod history;
+mod lease;
 
 use crate::error::{AppendError, LogFailure};
 use crate::free::{FreeQueue, FreeTarget};
@@ -71,6 +72,9 @@ impl Log {
             log.spawn("ottla-fill", |core| core.maintain_until_stopped())?;
             if log.core.remote.is_some() {
                 log.spawn("ottla-bucket", |core| core.work_on_bucket_until_stopped())?;
+            }
+            if log.core.bundler().is_some() {
+                log.spawn("ottla-bundle", |core| core.work_on_bundles_until_stopped())?;
             }
         }
         Ok(log)
@@ -266,20 +270,6 @@ impl Log {
         LogPosition(self.core.lock().end())
     }
 
-    /// The position that a reply computed now has to wait for: [`Log::end`], after a new group if the lease has ended.
-    /// That group becomes durable only if no other node has led meanwhile (C-16).
-    pub fn reply_position(&self) -> LogPosition {
-        if self.core.slot_store().is_some_and(|store| !store.holds_lease()) {
-            self.mark();
-        }
-        self.end()
-    }
-
-    /// As [`Log::reply_position`], for a reply that depends on no record after `needed`.
-    pub fn reply_position_for(&self, needed: LogPosition) -> LogPosition {
-        if self.core.slot_store().is_some() { self.reply_position() } else { needed }
-    }
-
     /// Everything before this position is durable.
     pub fn durable(&self) -> LogPosition {
         LogPosition(self.core.durable())
@@ -438,7 +428,7 @@ impl Log {
             let _ = thread.join();
         }
         let result = result.inspect(|()| self.core.leave_bucket());
-        self.core.note_reached();
+        self.core.leave_wal();
         result
     }
 

@@ -3,10 +3,11 @@
 //! `log_core/state.rs` holds what changes under the lock, `writer.rs` seals groups and hands them to the store,
 //! `caller.rs` lets other threads do that while the log is idle, `in_flight.rs` orders what the store has finished,
 //! `content.rs` and `assembler.rs` copy large batches outside the locks,
-//! `maintenance.rs`, `bucket_work.rs` and `history_work.rs` do the background work.
+//! `maintenance.rs`, `bucket_work.rs`, `bundle_work.rs` and `history_work.rs` do the background work.
 
 mod assembler;
 mod bucket_work;
+mod bundle_work;
 mod caller;
 mod content;
 mod history_work;

@@ -56,6 +56,11 @@ pub trait Medium: Send + Sync + 'static {
     fn permit_freeing(&self) -> Option<FreeingPermit> {
         Some(Box::new(()))
     }
+    /// Whether the files have been taken away since the medium was opened. Open files still accept writes then. None
+    /// if that cannot happen.
+    fn is_gone(&self) -> Option<bool> {
+        None
+    }
     /// A short description for a log line.
     fn describe(&self) -> String;
 }

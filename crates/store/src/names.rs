@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 pub(crate) const IDENTITY: &str = "identity";
 /// An empty file that marks a folder whose snapshots and runs are in a bucket.
 pub(crate) const ARCHIVED: &str = "archived";
+/// Records where a backup ends, until a broker continues it.
+pub(crate) const BACKUP_END: &str = "backup";
 /// A file that holds space for snapshots.
 pub(crate) const RESERVE: &str = "reserve";
 /// A file that holds space for copying the live batches out of one segment.
@@ -73,6 +75,7 @@ pub(crate) struct Listing {
     pub(crate) temporary: Vec<String>,
     pub(crate) identity: bool,
     pub(crate) is_archived: bool,
+    pub(crate) has_backup_end: bool,
 }
 
 impl Listing {
@@ -83,6 +86,8 @@ impl Listing {
                 listing.temporary.push(name);
             } else if name == ARCHIVED {
                 listing.is_archived = true;
+            } else if name == BACKUP_END {
+                listing.has_backup_end = true;
             } else if name == IDENTITY {
                 listing.identity = true;
             } else if let Some(found) = number(&name, "segment-") {

@@ -187,6 +187,16 @@ impl LogReader {
         self.core.archive().map(|archive| self.core.durable().saturating_sub(archive.end()))
     }
 
+    /// The durable bytes of the log that only the WAL has; none unless this node leads one.
+    pub fn wal_lag(&self) -> Option<u64> {
+        self.core.bundler().map(|bundler| self.core.durable().saturating_sub(bundler.end()))
+    }
+
+    /// For how long the oldest write has waited for the WAL; none unless this node leads one.
+    pub fn wal_stall(&self) -> Option<std::time::Duration> {
+        self.core.bundler().and(self.core.slot_store()).map(|store| store.stall())
+    }
+
     /// Figures since the log was opened.
     pub fn stats(&self) -> &LogStats {
         &self.core.stats

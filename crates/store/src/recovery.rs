@@ -24,6 +24,7 @@ pub(crate) use bucket_scan::BucketScan;
 pub(crate) use identity::{read_identity, write_identity};
 pub use stopped::StoppedLog;
 
+use crate::backup_end;
 use crate::blob::{BlobStore, FileBlobs};
 use crate::error::{LogFailure, OpenError};
 use crate::group_store::GroupStore;
@@ -31,7 +32,7 @@ use crate::history::{History, read_manifest};
 use crate::log::{EntryRange, Log};
 use crate::log_core::{GroupChain, LogCore, OpenGroup, State, Storage};
 use crate::medium::Medium;
-use crate::names::{Listing, segment_name, snapshot_name};
+use crate::names::{BACKUP_END, Listing, segment_name, snapshot_name};
 use crate::options::{Callbacks, Location, Options};
 use crate::read_ahead::ReadAhead;
 use crate::remote::{Archive, BucketBlobs, Epoch, Remote};
@@ -176,8 +177,12 @@ fn open_folder(
     remove_temporary(medium.as_ref(), &listing)?;
     let identity = identity::read_or_make(medium.as_ref(), &options, &listing)?;
     let snapshots = find_newest(&blobs, &identity, listing.snapshots.iter().copied())?;
-    let recovery =
-        recover(SegmentFiles::new(medium, identity, &listing), &listing, snapshots, options.threads, replay)?;
+    let files = SegmentFiles::new(Arc::clone(&medium), identity, &listing);
+    let recovery = recover(files, &listing, snapshots, options.threads, replay)?;
+    if listing.has_backup_end {
+        let removed = medium.remove(BACKUP_END).and_then(|()| medium.sync_names());
+        removed.map_err(OpenError::medium(BACKUP_END, "removing"))?;
+    }
     begin(recovery, &listing, (options, callbacks), None)
 }
 
@@ -234,10 +239,12 @@ fn recover(
 ) -> Result<Recovery, OpenError> {
     let snapshot = newest.as_ref().map(|pieces| pieces.first);
     let first = files.identity.geometry.replay_segment(snapshot.unwrap_or(0));
+    // Without its only segment, a backup would look like a new folder. The check after the replay notices that.
     check_first(listing, first, &skipped)?;
 
     let mut scan = Scan::new(files, first, newest, threads);
     let reason = scan.replay(replay)?;
+    backup_end::check(&*scan.files.medium, listing, scan.chain.end())?;
     let torn = scan.check_end(reason)?;
     let recovery =
         RecoveryReport { torn, ..RecoveryReport::new(snapshot, &skipped, scan.records, &scan.chain) };

@@ -3,6 +3,7 @@
 //! ```text
 //!                    epoch: writes slots, knows which objects exist, deletes them
 //!                      ├── slot_store   the group store of a leader
+//!                      ├── bundler      copies the slots of a WAL, and checks the claim of the bucket
 //!                      ├── archive      copies the groups of a disk
 //!                      ├── data_objects batches that bypass the log
 //!                      └── blobs        snapshots and runs, in both cases
@@ -11,6 +12,9 @@
 
 mod archive;
 mod blobs;
+mod bundler;
+mod bundles;
+mod claims;
 mod data_objects;
 mod epoch;
 mod gathering;
@@ -24,6 +28,9 @@ mod slot_threads;
 
 pub(crate) use archive::Archive;
 pub(crate) use blobs::BucketBlobs;
+pub(crate) use bundler::Bundler;
+pub(crate) use bundles::{bundle_stopped_log, bundled_end, list_bundles};
+pub(crate) use claims::{check_claims, claim_bucket, delete_claims, list_claims, write_claim};
 pub use data_objects::DataObjects;
 pub use epoch::NextSlot;
 pub(crate) use epoch::{Epoch, MAX_KEYS_PER_DELETE, RUNS_PER_EPOCH, WriteError};

@@ -317,6 +317,10 @@ impl GroupStore for SegmentStore {
         Ok(())
     }
 
+    fn is_gone(&self) -> Option<bool> {
+        self.files.medium.is_gone()
+    }
+
     fn holds_extra_space(&self) -> bool {
         self.files.has_extra_spares()
     }

@@ -137,11 +137,11 @@ impl Snapshotter {
             self.core.fail(failure.clone());
             SnapshotFailure::Ended(failure)
         })?;
-        let not_archived = |error| SnapshotFailure::Medium {
-            file: "the archive".to_owned(),
+        let not_copied = |error| SnapshotFailure::Medium {
+            file: "the log in the bucket".to_owned(),
             source: io::Error::other(error),
         };
-        self.core.update_archive().map_err(not_archived)
+        self.core.update_bucket().map_err(not_copied)
     }
 
     /// A replay from the new snapshot does not see the deletions that have raised the mark.

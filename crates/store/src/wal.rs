@@ -1,13 +1,21 @@
-//! Binds a bucket to its WAL (C-38), and moves the slots of a stopped cluster between the two.
+//! Binds a bucket to its WAL (C-38), moves the slots of a stopped cluster between the two, and recovers from the
+//! loss of a WAL.
 //!
 //! ```text
 //!   namespace in the WAL ──▶ fence in the first free slot of the bucket ──▶ copy the slots ──▶ object `wal`
 //! ```
 //! A new cluster has no slot to copy. Its nodes compete for the first slot, so all get the same WAL, or none.
 
+mod bundled_log;
 mod moving;
+mod recovering;
+mod remaining;
+mod remains;
 
 pub use moving::{add_wal, remove_wal};
+pub use recovering::{WalRecovery, recover_wal};
+pub use remaining::{LogSource, RemainingLog, remaining_log};
+pub use remains::BucketRemains;
 
 use crate::error::OpenError;
 use bytes::Bytes;
@@ -44,7 +52,7 @@ pub fn attach_wal(
         (None, None, _) => return Ok(bucket.clone()),
         (Some(binding), None, _) => {
             return Err(OpenError::Wal(format!(
-                "the newest part of this log is in a WAL: add --wal {}",
+                "the newest part of this log is in a WAL: add --wal {}; if that is lost, run `ottla wal recover`",
                 binding.url
             )));
         }
@@ -57,6 +65,14 @@ pub fn attach_wal(
     };
     binding.check(bucket, wal, matches!(access, WalAccess::Write { .. }))?;
     Ok(binding.client(bucket, wal))
+}
+
+/// Whether the log of a bucket has a WAL.
+///
+/// # Errors
+/// The bucket fails.
+pub fn has_wal(bucket: &Client) -> Result<bool, OpenError> {
+    Ok(Binding::read(bucket)?.is_some())
 }
 
 /// The content of the object `wal`.
@@ -94,7 +110,8 @@ impl Binding {
         let id = self.fence.wal_id;
         match ask_wal(bucket, wal, || wal.owner(id))? {
             None => Err(OpenError::Wal(format!(
-                "--wal {} is not the WAL of this bucket: it lacks the log {id:016x}, which was made in {}",
+                "--wal {} is not the WAL of this bucket: it lacks the log {id:016x}, which was made in {}; if that is lost, \
+                 stop all nodes and run `ottla wal recover`",
                 wal.url(),
                 self.url
             ))),

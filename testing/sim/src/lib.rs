@@ -316,6 +316,7 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("faults of nodes", get(&figures.node_faults)),
         ("failovers of the WAL", get(&figures.failovers)),
         ("refusals of a WAL that has lost slots", get(&figures.refusals_of_wal)),
+        ("refusals of a copy of the WAL", get(&figures.refused_copies)),
         ("takeovers", get(&figures.takeovers)),
         ("undeletions", get(&figures.undeletions)),
         ("bytes in data objects", get(&figures.uploaded)),

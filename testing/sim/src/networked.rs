@@ -6,6 +6,7 @@
 //! every node serves again after a fault.
 
 mod clock;
+mod copies;
 mod events;
 mod lost_writes;
 mod node;
@@ -54,6 +55,7 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
     let mut probes = Probes::new(&world, &mut random);
     probes.check(None, "the start").await;
 
+    let old_copy = database.as_ref().map(MemoryDatabase::copy);
     world.set_calm(false);
     if plan.has_single_events {
         let mut events_random = random.fork();
@@ -73,6 +75,10 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
     (0..NODES).for_each(|node| cluster.recover(node));
     probes.check(None, "the last fault").await;
 
+    if let Some((database, old_copy)) = database.as_ref().zip(old_copy) {
+        copies::check(&world, (&bucket, &time), &old_copy, random.next()).await;
+        copies::check(&world, (&bucket, &time), &database.copy(), random.next()).await;
+    }
     // Requests in flight arrive.
     sleep(ms(2 * LATEST)).await;
     if timeout(ms(600_000), reader::drain(&world, &mut random)).await.is_err() {

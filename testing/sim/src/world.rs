@@ -98,6 +98,7 @@ pub(crate) struct Figures {
     pub(crate) node_faults: AtomicU64,
     pub(crate) failovers: AtomicU64,
     pub(crate) refusals_of_wal: AtomicU64,
+    pub(crate) refused_copies: AtomicU64,
     pub(crate) takeovers: AtomicU64,
     /// Bytes of batches that replicas wrote to data objects.
     pub(crate) uploaded: AtomicU64,

@@ -106,6 +106,7 @@ fn c_40_c_41_c_42_a_cluster_is_exact_through_failovers_of_its_wal_and_stops_afte
         "bytes in objects of leaders",
         "failovers of the WAL",
         "refusals of a WAL that has lost slots",
+        "refusals of a copy of the WAL",
     ] {
         assert!(totals[name] > 0, "no {name}");
     }

@@ -77,7 +77,7 @@ pub(crate) async fn answer(
     let queries = Arc::new(queries);
     let scan =
         by_keys(Arc::clone(&queries), |shard, query: &PartitionQuery| query.look(shard, Offset(0)), |_| 0);
-    let lookups = ctx.rows().scan(scan).await?;
+    let lookups = ctx.rows().of_bounds().scan(scan).await?;
     // Searches may take long, and other answers must not wait for them. The rows are smaller than the request.
     work::release_charge();
     let mut searcher = Searcher::new(ctx);
@@ -250,7 +250,7 @@ impl PartitionQuery {
                 Err(SearchError::Refused(code)) => return Ok(self.refused(ctx, code)),
             }
             let again = self.clone();
-            lookup = ctx.host.read(move |shard, _| again.look(shard, from)).await?;
+            lookup = ctx.host.read_bounds(move |shard, _| again.look(shard, from)).await?;
         }
     }
 }

@@ -1,8 +1,11 @@
-//! The lines of the broker's log that say what happened to topics, groups and transactions.
+//! The lines of the broker's log that say what happened to topics, groups, transactions and old records.
 
 use crate::observe::log_limit::LogLimit;
+use ottla_core::catalog::BrokerConfigs;
 use ottla_core::{NoMemory, Shard};
-use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, TransactionRecord};
+use ottla_types::record::{
+    CatalogRecord, GroupRecord, LogRecord, LogStartMoved, PartitionRecord, TransactionRecord,
+};
 use std::time::Instant;
 use tracing::{info, warn};
 
@@ -16,6 +19,8 @@ pub(super) struct EventLog {
     aborts: LogLimit,
     timeouts: LogLimit,
     rebalances: LogLimit,
+    retention: LogLimit,
+    unread_retention: LogLimit,
     no_memory: LogLimit,
     memory_refusals: u64,
 }
@@ -26,6 +31,9 @@ impl EventLog {
         match record {
             LogRecord::Catalog(record) => log_catalog(shard, record),
             LogRecord::Groups(record) => self.log_group(record),
+            LogRecord::Partitions(PartitionRecord::LogStartMoved(moved)) if self.is_timer => {
+                self.log_retention(shard, moved)
+            }
             LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) if !ended.marker.commit => {
                 let (transactional_id, partitions) = (&ended.state.transactional_id, ended.partitions.len());
                 let timeout_ms = ended.state.timeout.0;
@@ -52,6 +60,27 @@ impl EventLog {
             let limit_bytes = shard.catalog().settings().memory.state;
             warn!(target: TARGET, used = ?shard.state_bytes(), limit_bytes, suppressed, "new state was refused: {NoMemory}");
         });
+    }
+
+    fn log_retention(&self, shard: &Shard, LogStartMoved { partition: at, log_start }: &LogStartMoved) {
+        let Some((topic, old)) = shard.catalog().topic(at.topic).zip(shard.partitions().get(*at)) else {
+            return;
+        };
+        let deleted = old.log_start()..*log_start;
+        let (retention_ms, retention_bytes) =
+            (topic.settings.retention.map(|time| time.0), topic.settings.retention_bytes);
+        let (topic, partition, log_start) = (&topic.name, at.partition, log_start.0);
+        limited(&self.retention, |suppressed| {
+            let offsets = log_start - deleted.start.0;
+            info!(target: TARGET, topic, partition, offsets, log_start, retention_ms, retention_bytes, suppressed, "retention deleted records");
+        });
+        for (group, position) in shard.group_positions(*at).filter(|(_, position)| deleted.contains(position))
+        {
+            limited(&self.unread_retention, |suppressed| {
+                let committed = position.0;
+                warn!(target: TARGET, topic, partition, group, committed, log_start, suppressed, "retention deleted records that a group has not read");
+            });
+        }
     }
 
     fn log_group(&self, record: &GroupRecord) {
@@ -113,9 +142,12 @@ fn log_catalog(shard: &Shard, record: &CatalogRecord) {
             info!(target: TARGET, group = new.group_id, configs = ?new.configs, "group configured");
         }
         CatalogRecord::BrokerConfigured(new) => {
+            let (old, new) = (shard.catalog().broker_configs(), BrokerConfigs::from_record(new));
+            if new.protections() != old.protections() {
+                return info!(target: TARGET, settings = ?new.protections(), "stored the settings that protect the data");
+            }
             // The values may be secrets.
-            let keys: Vec<_> = new.configs.iter().map(|(key, _)| key).collect();
-            info!(target: TARGET, ?keys, "broker configured");
+            info!(target: TARGET, keys = ?Vec::from_iter(new.in_force().keys()), "broker configured");
         }
         CatalogRecord::ClusterCreated(_) | CatalogRecord::ClientMetricsConfigured(_) => {}
     }

@@ -179,7 +179,13 @@ fn follow(
             poll_interval = POLL_INTERVAL.end.min(2 * poll_interval);
         }
         follower.set_next_slots(replica.replace_next_slots(Vec::new()));
-        step = follower.read_next(&mut |item| items.push(item))?;
+        step = match follower.read_next(&mut |item| items.push(item)) {
+            Err(error) if items.is_empty() && follower.outlast(&error) => {
+                tracing::warn!(%error, "the log cannot be read; this node still serves what it has");
+                FollowStep::AtEnd
+            }
+            step => step?,
+        };
         match step {
             FollowStep::Advanced if !replica.apply(&items, follower.end()) => return Ok(false),
             FollowStep::Advanced => slots += 1,

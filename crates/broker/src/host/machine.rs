@@ -7,9 +7,11 @@ use super::events::EventLog;
 use super::history::HistoryTimer;
 use super::housekeeping::Housekeeping;
 use super::import::check_servable;
+use super::lease_waiters::LeaseWaiters;
 use super::live_settings::LiveSettings;
 use super::mailbox::{Inbox, Mailbox, Wakeup, mailbox};
 use super::outbox::{DelayedSend, Outbox};
+use super::protections::ProtectionTimer;
 use super::refused_batches::RefusedBatches;
 use super::replica::record_position;
 use super::rewrite::Rewriter;
@@ -19,14 +21,14 @@ use super::space::Space;
 use super::submission::Pending;
 use super::tail::Throttle;
 use super::waiting::WaitingProduces;
-use super::{Backend, Host, Leader, Message, ReadShard, TraceNotes, reach};
+use super::{Backend, Host, Leader, Message, ReadScope, ReadShard, TraceNotes, reach};
 use crate::Metrics;
 use crate::observe::trace::Stage;
 use ottla_core::config::Settings;
 use ottla_core::{Effect, Effects, Input, Reply, Shard, TicketId};
 use ottla_store::stalls::StallTimer;
 use ottla_store::{AppendError, Callbacks, Log, OpenError, OpenLog, Options, RecoveryReport};
-use ottla_types::record::{CatalogRecord, ClusterCreated, LogRecord};
+use ottla_types::record::{CatalogRecord, ClusterCreated, LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, Millis};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -67,15 +69,14 @@ pub(super) fn prepare(
     wakeup: Wakeup,
 ) -> Result<Ready, OpenError> {
     let (mailbox, inbox) = mailbox(wakeup);
-    let (durable, failed) = (mailbox.clone(), mailbox.clone());
-    let hooks = Callbacks {
-        on_durable: Box::new(move |position| durable.report(Message::Durable(position))),
-        on_failure: Box::new(move |why| failed.report(Message::LogFailed(why.to_string()))),
-    };
-    let OpenLog { log, recovery: recovered } = open(&mut shard, hooks)?;
+    let OpenLog { log, recovery: recovered } = open(&mut shard, log_callbacks(&mailbox))?;
     if !options.log.is_offline {
         check_servable(&shard)?;
     }
+    let protections = match options.log.is_offline || log.is_in_memory() {
+        true => ProtectionTimer::default(),
+        false => ProtectionTimer::start(now(), &mut shard, &log),
+    };
     let (failure, failure_seen) = watch::channel(None);
     let metrics = Arc::new(Metrics::new());
     let settings = Arc::new(LiveSettings::new(&shard));
@@ -86,6 +87,7 @@ pub(super) fn prepare(
         settings: Arc::clone(&settings),
         rewriter,
         history,
+        protections,
         throttle: Throttle::default(),
         waiting: WaitingProduces::new(most_waiting(&shard)),
         full_tail: None,
@@ -104,6 +106,7 @@ pub(super) fn prepare(
         waits_for_log: false,
         last_turn: Millis(0),
         catalog_end: LogPosition(0),
+        log_start_end: LogPosition(0),
         is_offline: options.log.is_offline,
         mailbox: mailbox.clone(),
         shard: OwnedShard::new(shard, log.reader()),
@@ -115,6 +118,7 @@ pub(super) fn prepare(
         tickets: BTreeMap::new(),
         next_ticket: 0,
         held: VecDeque::new(),
+        lease_waiters: LeaseWaiters::default(),
         events: EventLog::default(),
         refused: false,
         failed: false,
@@ -124,6 +128,14 @@ pub(super) fn prepare(
     let leader = Leader::new(mailbox, machine.shard.shared(), workers, machine.log.caller_writer());
     let host = Host { backend: Backend::Leader(Arc::new(leader)), metrics, settings, traced: None };
     Ok(Ready { machine, host, failure: failure_seen, recovered })
+}
+
+fn log_callbacks(mailbox: &Mailbox) -> Callbacks {
+    let (durable, failed) = (mailbox.clone(), mailbox.clone());
+    Callbacks {
+        on_durable: Box::new(move |position| durable.report(Message::Durable(position))),
+        on_failure: Box::new(move |why| failed.report(Message::LogFailed(why.to_string()))),
+    }
 }
 
 /// Bytes of requests that may wait for room: most of what requests share, so that other requests find memory.
@@ -144,6 +156,8 @@ pub(super) struct Machine {
     pub(super) last_turn: Millis,
     /// The end of the last record that [`Host::read_catalog`] may see.
     pub(super) catalog_end: LogPosition,
+    /// The end of the last record that has moved the start of a partition.
+    log_start_end: LogPosition,
     /// See [`Options::is_offline`].
     pub(super) is_offline: bool,
     pub(super) erasure: Erasure,
@@ -153,10 +167,12 @@ pub(super) struct Machine {
     next_ticket: u64,
     /// Answers that wait for the log to be durable up to a position, in the order of the positions.
     held: VecDeque<(LogPosition, DelayedSend)>,
+    lease_waiters: LeaseWaiters,
     pub(super) durable: LogPosition,
     pub(super) outbox: Outbox,
     events: EventLog,
     pub(super) history: HistoryTimer,
+    pub(super) protections: ProtectionTimer,
     pub(super) housekeeping: Housekeeping,
     pub(super) rewriter: Rewriter,
     pub(super) throttle: Throttle,
@@ -182,7 +198,18 @@ impl Machine {
                 .append(LogRecord::Catalog(CatalogRecord::ClusterCreated(ClusterCreated { cluster_id })));
             self.carry_out();
         }
+        self.store_protections(now);
         self.log.kick();
+    }
+
+    pub(super) fn store_protections(&mut self, now: Millis) {
+        let Some(record) = self.protections.consider(now, &self.shard) else { return };
+        let window = self.shard.catalog().settings().history;
+        self.effects.append(record);
+        self.carry_out();
+        if self.shard.catalog().settings().history != window {
+            self.history = HistoryTimer::new(now, &self.shard, &self.log, self.is_offline);
+        }
     }
 
     /// Makes durable what was appended; the answers that waited for it leave.
@@ -213,8 +240,7 @@ impl Machine {
                 self.submit(now, input, (id, Pending::Command(caller), traced));
             }
             Message::Produce(submission) => self.produce(now, submission),
-            Message::Read(look, traced) => self.read(now, look, traced, None),
-            Message::ReadCatalog(look, traced) => self.read(now, look, traced, Some(self.catalog_end)),
+            Message::Read(scope, look, traced) => self.read(now, scope, look, traced),
             Message::Peek(look) => look(&self.shard, now, &mut self.shard.watchers()),
             Message::TailRoom(caller) => drop(caller.send(self.tail_has_room(now))),
             Message::Durable(position) => self.became_durable(now, position),
@@ -231,8 +257,7 @@ impl Machine {
         !self.failed
     }
 
-    /// `needed` is the end of the last record that the read may see; none for the end of the log.
-    fn read(&mut self, now: Millis, look: ReadShard, traced: TraceNotes, needed: Option<LogPosition>) {
+    fn read(&mut self, now: Millis, scope: ReadScope, look: ReadShard, traced: TraceNotes) {
         let deliver = look(&self.shard, now);
         reach(&traced, Stage::Judged);
         let send = DelayedSend::Read(match traced {
@@ -242,12 +267,17 @@ impl Machine {
                 deliver();
             }),
         });
-        match needed.map(|needed| self.log.reply_position_for(needed)) {
-            None => self.hold(send),
-            Some(stamp) if stamp <= self.durable => self.outbox.answers.push(send),
-            Some(stamp) => {
-                self.held.insert(self.held.partition_point(|(held, _)| *held <= stamp), (stamp, send))
-            }
+        // The end of the last record that the read may see.
+        let (needed, stamp) = match scope {
+            ReadScope::All => return self.hold(send),
+            ReadScope::Catalog => (self.catalog_end, self.log.reply_position_for(self.catalog_end)),
+            ReadScope::Bounds => (self.catalog_end.max(self.log_start_end), self.log.reply_position()),
+            ReadScope::Nothing => (LogPosition(0), self.log.reply_position()),
+        };
+        match self.log.next_check().filter(|_| needed <= self.durable) {
+            _ if stamp <= self.durable => self.outbox.answers.push(send),
+            Some(check) => self.lease_waiters.push(stamp, check, send),
+            None => self.held.insert(self.held.partition_point(|(held, _)| *held <= stamp), (stamp, send)),
         }
     }
 
@@ -321,6 +351,8 @@ impl Machine {
                 self.rewriter.note(self.last_turn, &self.shard, record, self.events.is_timer);
                 if is_of_catalog(record) {
                     self.catalog_end = at.end;
+                } else if let LogRecord::Partitions(PartitionRecord::LogStartMoved(_)) = record {
+                    self.log_start_end = at.end;
                 }
                 self.shard.apply(record_position(at), record);
                 self.housekeeping.applied(record);
@@ -364,11 +396,15 @@ impl Machine {
                 self.outbox.answers.push(held);
             }
         }
+        while let Some(waiter) = self.lease_waiters.pop(self.durable, || self.log.confirmed_check()) {
+            self.outbox.answers.push(waiter);
+        }
     }
 
     fn became_durable(&mut self, now: Millis, position: LogPosition) {
         if position <= self.durable {
-            return;
+            // The log also reports a check of the bucket's claims in this way.
+            return self.release();
         }
         self.durable = position;
         self.step(now, Input::Durable(position));
@@ -382,6 +418,7 @@ impl Machine {
             return;
         }
         self.held.clear();
+        self.lease_waiters.clear();
         self.waiting.clear();
         self.deferred.clear();
         self.tickets.clear();

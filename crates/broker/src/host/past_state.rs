@@ -52,18 +52,7 @@ impl<'a> PastState<'a> {
             runs: shard.partitions().runs().map(|(run, _)| run).collect(),
         };
         let mut copy = history.copy(position, &needed, Arc::clone(&target))?;
-        // First, because an abort takes a new id if the epochs of the old one are exhausted.
-        let mut effects = Effects::default();
-        let next = shard.transactions().first_unreserved_id().0.saturating_add(SKIPPED_PRODUCER_IDS);
-        effects.append(ProducerIdsReserved { next: ProducerId(next) });
-        append(&mut effects, &mut shard, &mut copy.log)?;
-
-        let aborts: Vec<AbortTransaction> = shard.transactions().open().map(abort_of).collect();
-        let aborted = aborts.iter().map(|abort| abort.transactional_id.clone()).collect();
-        for abort in aborts {
-            shard.step(time, abort.into_input(Ticket::new(TicketId(0))), &mut effects);
-            append(&mut effects, &mut shard, &mut copy.log)?;
-        }
+        let aborted = abort_transactions(&mut shard, &mut copy.log, time)?;
         let first = shard.snapshot_piece(None, ROWS_PER_PIECE);
         let pieces = std::iter::successors(Some(first), |(_, unit)| {
             (*unit != SnapshotUnit::All).then(|| shard.snapshot_piece(Some(unit), ROWS_PER_PIECE))
@@ -77,6 +66,28 @@ impl<'a> PastState<'a> {
     }
 }
 
+/// Skips the producer ids that the original of this state may have handed out since, and aborts the open transactions.
+/// Returns their transactional ids.
+pub(super) fn abort_transactions(
+    shard: &mut Shard,
+    log: &mut Log,
+    time: Millis,
+) -> Result<Vec<String>, OpenError> {
+    // First, because an abort takes a new id if the epochs of the old one are exhausted.
+    let mut effects = Effects::default();
+    let next = shard.transactions().first_unreserved_id().0.saturating_add(SKIPPED_PRODUCER_IDS);
+    effects.append(ProducerIdsReserved { next: ProducerId(next) });
+    append(&mut effects, shard, log)?;
+
+    let aborts: Vec<AbortTransaction> = shard.transactions().open().map(abort_of).collect();
+    let aborted = aborts.iter().map(|abort| abort.transactional_id.clone()).collect();
+    for abort in aborts {
+        shard.step(time, abort.into_input(Ticket::new(TicketId(0))), &mut effects);
+        append(&mut effects, shard, log)?;
+    }
+    Ok(aborted)
+}
+
 fn abort_of(transaction: &Transaction) -> AbortTransaction {
     let state = transaction.state();
     AbortTransaction {
@@ -87,11 +98,11 @@ fn abort_of(transaction: &Transaction) -> AbortTransaction {
     }
 }
 
-fn append(effects: &mut Effects, shard: &mut Shard, log: &mut Log) -> Result<(), OpenError> {
+pub(super) fn append(effects: &mut Effects, shard: &mut Shard, log: &mut Log) -> Result<(), OpenError> {
     for effect in effects.drain() {
         if let Effect::Append(record) = effect {
             let at = log.append(&record).map_err(|error| OpenError::Medium {
-                file: "the new folder".to_owned(),
+                file: "the log".to_owned(),
                 doing: "writing",
                 source: io::Error::other(error),
             })?;

@@ -111,7 +111,7 @@ impl Replica {
                 let State { shard, watchers, .. } = state.as_mut().ok_or(HostError::Gone)?;
                 look(shard, self.clock.now(), watchers);
             }
-            Message::Read(look, _) => {
+            Message::Read(_, look, _) => {
                 self.state().as_mut().ok_or(HostError::Gone)?.unindexed.push_back(look);
                 self.needs_read_index.notify_one();
             }

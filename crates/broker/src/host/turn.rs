@@ -54,6 +54,7 @@ impl Machine {
         if !self.log.has_reserved(0) {
             self.waits_for_log = true;
         } else if !self.is_offline {
+            self.store_protections(now);
             self.run_timers(now);
             self.rewrite(now);
             self.history.consider(now, &self.shard, &self.log, &mut self.housekeeping);
@@ -113,6 +114,7 @@ impl Machine {
             Some(self.rewriter.planner.deadline()),
             self.erasure.deadline(),
             self.history.deadline(),
+            self.protections.deadline(),
             self.housekeeping.deadline(),
         ];
         deadlines.into_iter().flatten().min().filter(|_| !self.is_offline)

@@ -110,6 +110,7 @@ pub(crate) struct RowReader<'a> {
 enum Durable {
     Log,
     Catalog,
+    Bounds,
     Nothing,
 }
 
@@ -128,6 +129,11 @@ impl<'a> RowReader<'a> {
         RowReader { waits_for: Durable::Catalog, ..self }
     }
 
+    /// A reader whose rows show only what [`Host::read_bounds`] may look at.
+    pub(crate) fn of_bounds(self) -> RowReader<'a> {
+        RowReader { waits_for: Durable::Bounds, ..self }
+    }
+
     async fn read<R: Send + 'static>(
         self,
         look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
@@ -135,6 +141,7 @@ impl<'a> RowReader<'a> {
         match self.waits_for {
             Durable::Log => self.host.read(look).await,
             Durable::Catalog => self.host.read_catalog(look).await,
+            Durable::Bounds => self.host.read_bounds(look).await,
             Durable::Nothing => self.host.peek(move |shard, now, _| look(shard, now)).await,
         }
     }

@@ -112,6 +112,10 @@ fn from_connection_string(text: &str) -> io::Result<MicrosoftAzureBuilder> {
     if let Some((account, suffix)) = fields.get("AccountName").zip(fields.get("EndpointSuffix")) {
         builder = builder.with_endpoint(format!("https://{account}.blob.{suffix}"));
     }
+    // The string of a SAS has no field AccountName.
+    if let Some(account) = fields.get("BlobEndpoint").and_then(|endpoint| account_of(endpoint)) {
+        builder = builder.with_account(account);
+    }
     for (name, key) in [
         ("AccountName", Key::AccountName),
         ("AccountKey", Key::AccessKey),
@@ -123,6 +127,14 @@ fn from_connection_string(text: &str) -> io::Result<MicrosoftAzureBuilder> {
         }
     }
     Ok(builder)
+}
+
+/// The account in `https://ACCOUNT.blob.SUFFIX`, or in an emulator's `http://HOST/ACCOUNT`.
+fn account_of(endpoint: &str) -> Option<&str> {
+    let address = endpoint.split_once("://")?.1;
+    let (host, path) = address.split_once('/').unwrap_or((address, ""));
+    let in_host = host.split_once('.').filter(|_| host.contains(".blob.")).map(|(account, _)| account);
+    in_host.or(path.split('/').next()).filter(|account| !account.is_empty())
 }
 
 /// The source of credentials that object_store chooses.
@@ -141,4 +153,18 @@ fn source(builder: &MicrosoftAzureBuilder) -> String {
         (builder.get_config_value(&Key::UseAzureCli).is_some_and(|value| is_true(&value)), "the Azure CLI"),
     ];
     sources.iter().find(|(is_set, _)| *is_set).map_or("the managed identity", |(_, name)| name).to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_connection_string_of_a_sas_names_its_account_in_the_endpoint() {
+        for endpoint in ["https://shop.blob.core.windows.net/", "http://127.0.0.1:10000/shop"] {
+            let builder =
+                from_connection_string(&format!("BlobEndpoint={endpoint};SharedAccessSignature=sv=1&sig=a"));
+            assert_eq!(builder.unwrap().get_config_value(&Key::AccountName).unwrap(), "shop");
+        }
+    }
 }

@@ -84,6 +84,13 @@ impl MemoryDatabase {
         (0..lost_rows).for_each(|_| drop(servers.primary.rows.pop_last()));
     }
 
+    /// Other servers with the rows of this moment, as a backup or a clone has them.
+    pub fn copy(&self) -> MemoryDatabase {
+        let copy = MemoryDatabase::new(0);
+        copy.0.lock().primary = self.0.lock().primary.clone();
+        copy
+    }
+
     /// The number of promotions so far.
     pub fn failovers(&self) -> u64 {
         self.0.lock().failovers.unsigned_abs()

@@ -4,15 +4,19 @@
 mod address;
 mod connection;
 mod error;
+mod parameters;
 mod password;
 mod pool;
 mod primary;
 mod rows;
+mod server;
 mod sql;
 mod status;
 mod tls;
+mod transport;
 
 use super::WalStore;
+use super::database::Database;
 use super::database_bucket::DatabaseBucket;
 use crate::bucket::Bucket;
 use address::Address;
@@ -22,15 +26,15 @@ use sql::Namespace;
 use std::io;
 use std::sync::Arc;
 
-/// The database of a `postgres://` URL.
+/// The database of a connection string.
 #[derive(Debug)]
 pub struct PostgresWal(Arc<Pool>);
 
 impl PostgresWal {
-    /// Sends no request. The URL and the `PG…` variables have the meaning that libpq gives them.
+    /// Sends no request. The string and the `PG…` variables have the meaning that libpq gives them.
     ///
     /// # Errors
-    /// The URL has the wrong form, or a file that it names cannot be used.
+    /// The string has the wrong form, a parameter is not supported, or a file that it names cannot be used.
     pub fn new(url: &str) -> io::Result<PostgresWal> {
         let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         Ok(PostgresWal(Arc::new(Pool::new(Address::parse(url, &variable)?))))
@@ -43,26 +47,23 @@ impl WalStore for PostgresWal {
     }
 
     fn create(&self, id: u64, owner: &str) -> io::Result<()> {
-        let namespace = Namespace(id);
-        let server = primary::find(&self.0, namespace)?;
-        self.0
-            .with(Lane::Writes, |connection| connection.script(&namespace.create(server, owner)))?
-            .replicated()
+        let primary = primary::find(&self.0, id, None)?;
+        let script = Namespace::new(id, &primary.schema).create(primary.id, owner);
+        self.0.with(Lane::Writes, |connection| connection.script(&script))?.replicated()
     }
 
     fn owner(&self, id: u64) -> io::Result<Option<String>> {
-        let namespace = Namespace(id);
-        let server = primary::find(&self.0, namespace)?;
-        Rows::new(Arc::clone(&self.0), namespace).note(server, sql::OWNER)
+        let rows = Rows::new(Arc::clone(&self.0), id);
+        let server = rows.find_primary()?;
+        if rows.exist() { rows.note(server, sql::OWNER) } else { Ok(None) }
     }
 
     fn open(&self, id: u64) -> Arc<dyn Bucket> {
-        Arc::new(DatabaseBucket::new(Rows::new(Arc::clone(&self.0), Namespace(id))))
+        Arc::new(DatabaseBucket::new(Rows::new(Arc::clone(&self.0), id)))
     }
 
     fn remove(&self, id: u64) -> io::Result<()> {
-        let namespace = Namespace(id);
-        primary::find(&self.0, namespace)?;
-        self.0.with(Lane::Writes, |connection| connection.script(&namespace.remove()))?.replicated()
+        let script = Namespace::new(id, &primary::find(&self.0, id, None)?.schema).remove();
+        self.0.with(Lane::Writes, |connection| connection.script(&script))?.replicated()
     }
 }

@@ -1,5 +1,6 @@
 //! A bucket and its WAL as one store.
 
+use super::WalOutage;
 use crate::bucket::{Bucket, Creation, Object, ObjectRead, Properties, Upload};
 use bytes::Bytes;
 use std::io;
@@ -18,8 +19,12 @@ pub struct SplitBucket {
 }
 
 impl SplitBucket {
-    fn store_of(&self, key: &str) -> &dyn Bucket {
-        if key.starts_with(self.folder) { &*self.wal } else { &*self.bucket }
+    fn send<T>(&self, key: &str, request: impl FnOnce(&dyn Bucket) -> io::Result<T>) -> io::Result<T> {
+        if key.starts_with(self.folder) {
+            request(&*self.wal).map_err(WalOutage::mark)
+        } else {
+            request(&*self.bucket)
+        }
     }
 }
 
@@ -29,39 +34,39 @@ impl Bucket for SplitBucket {
     }
 
     fn create(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
-        self.store_of(key).create(key, bytes)
+        self.send(key, |store| store.create(key, bytes))
     }
 
     fn create_hedged(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
-        self.store_of(key).create_hedged(key, bytes)
+        self.send(key, |store| store.create_hedged(key, bytes))
     }
 
     fn upload(&self, key: &str) -> io::Result<Box<dyn Upload>> {
-        self.store_of(key).upload(key)
+        self.send(key, |store| store.upload(key))
     }
 
     fn get(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>> {
-        self.store_of(key).get(key, range)
+        self.send(key, |store| store.get(key, range))
     }
 
     fn get_at_once(&self, reads: &[ObjectRead]) -> io::Result<Option<Vec<Option<Bytes>>>> {
         let is_in_wal = reads.iter().all(|read| read.key.starts_with(self.folder));
-        if is_in_wal { self.wal.get_at_once(reads) } else { Ok(None) }
+        if is_in_wal { self.wal.get_at_once(reads).map_err(WalOutage::mark) } else { Ok(None) }
     }
 
     fn size(&self, key: &str) -> io::Result<Option<u64>> {
-        self.store_of(key).size(key)
+        self.send(key, |store| store.size(key))
     }
 
     fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
-        self.store_of(folder).list(folder, after)
+        self.send(folder, |store| store.list(folder, after))
     }
 
     fn delete(&self, keys: &[String]) -> io::Result<()> {
         let (slots, others): (Vec<_>, Vec<_>) =
             keys.iter().cloned().partition(|key| key.starts_with(self.folder));
         let mut shares = [others, slots].into_iter().filter(|keys| !keys.is_empty());
-        shares.try_for_each(|keys| self.store_of(&keys[0]).delete(&keys))
+        shares.try_for_each(|keys| self.send(&keys[0], |store| store.delete(&keys)))
     }
 
     fn properties(&self) -> Properties {
@@ -73,7 +78,7 @@ impl Bucket for SplitBucket {
     }
 
     fn note_durable(&self, object: Object) {
-        self.store_of(&object.key).note_durable(object);
+        self.wal.note_durable(object);
     }
 
     fn has_wal(&self) -> bool {

@@ -1,9 +1,11 @@
 //! The kinds of WAL, by their URLs.
 
+use super::connection_string::{self, HAS_PASSWORD, is_keyword, url_body};
+
 /// What the URL of a WAL names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WalKind {
-    /// `postgres://` or `postgresql://`.
+    /// `postgres://`, `postgresql://`, or libpq's `KEYWORD=VALUE` pairs.
     Postgres,
     /// A second bucket.
     Bucket,
@@ -15,19 +17,21 @@ impl WalKind {
     /// # Errors
     /// What to write instead. The text never quotes the URL.
     pub fn of(url: &str) -> Result<WalKind, &'static str> {
-        let (kind, rest) = match url.split_once("://") {
-            Some(("postgres" | "postgresql", rest)) => (WalKind::Postgres, rest),
-            Some(("s3" | "gs" | "az", rest)) => (WalKind::Bucket, rest),
-            _ => return Err("it must be postgres://USER@HOST:PORT/DATABASE or s3://BUCKET/PREFIX"),
-        };
-        let follows_user = rest.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
-        if follows_user || rest.to_ascii_lowercase().contains("password=") {
-            return Err(
-                "the URL has a password, which lists of processes and settings would show: put it into \
-                        PGPASSWORD, or into a file that PGPASSFILE names",
-            );
+        let has_keywords = url.split_once('=').is_some_and(|(first, _)| is_keyword(first.trim()));
+        if url_body(url).is_some() || has_keywords {
+            return connection_string::parse(url).map(|_| WalKind::Postgres);
         }
-        Ok(kind)
+        match url.split_once("://") {
+            Some(("s3" | "gs" | "az", rest))
+                if rest.rsplit_once('@').is_some_and(|(login, _)| login.contains(':')) =>
+            {
+                Err(HAS_PASSWORD)
+            }
+            Some(("s3" | "gs" | "az", _)) => Ok(WalKind::Bucket),
+            _ => Err(
+                "it must be postgres://USER@HOST:PORT/DATABASE, 'host=HOST user=USER …' or s3://BUCKET/PREFIX",
+            ),
+        }
     }
 }
 
@@ -40,6 +44,8 @@ mod tests {
         for url in [
             "postgres://u:secret@h/d",
             "postgres://u:se/c?r@et@h/d",
+            "postgres://u:se=cret@h/d",
+            "postgres://u:se/c=ret@h/d",
             "postgresql://h/d?sslmode=require&password=secret",
             "postgres://h/d?sslpassword=secret",
             "host=h password=secret",
@@ -48,6 +54,7 @@ mod tests {
             assert!(WalKind::of(url).is_err(), "{url}");
         }
         assert_eq!(WalKind::of("postgres://u@a:1,[::1]:2/d?passfile=/run/password"), Ok(WalKind::Postgres));
+        assert_eq!(WalKind::of("postgres://a:1/d?user=me@corp.example"), Ok(WalKind::Postgres));
         assert_eq!(WalKind::of("s3://fast/shop"), Ok(WalKind::Bucket));
     }
 }

@@ -98,6 +98,9 @@ pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
 }
 
 fn time_at(text: &str, now: Timestamp) -> Option<i64> {
+    if let Some(usual) = usual_spelling(text) {
+        return time_at(&usual, now);
+    }
     let time = if let Some(millis) = text.strip_prefix('@') {
         return millis.parse().ok();
     } else if text == "now" {
@@ -113,6 +116,17 @@ fn time_at(text: &str, now: Timestamp) -> Option<i64> {
         text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp()
     };
     Some(time.as_millisecond())
+}
+
+/// Rewrites the forms that `date`, `git log` and people use: `2 hours ago`, `… 12:00 UTC` and `… 12:00 +0100`.
+fn usual_spelling(text: &str) -> Option<String> {
+    let (first, last) = text.rsplit_once(' ')?;
+    match last {
+        "ago" if !first.starts_with('-') => Some(format!("-{first}")),
+        "UTC" | "GMT" | "Z" => Some(format!("{first}Z")),
+        _ if last.starts_with(['+', '-']) && first.contains(':') => Some(format!("{first}{last}")),
+        _ => None,
+    }
 }
 
 /// Parses a duration into milliseconds.
@@ -152,6 +166,10 @@ mod tests {
             ("1970-01-02T00:01Z", DAY + 60_000),
             ("1970-01-02 00:00:01.5", DAY + 1_500),
             ("1970-01-02T02:00+02:00", DAY),
+            ("1970-01-02 00:01:00 UTC", DAY + 60_000),
+            ("1970-01-02 02:00:00 +0200", DAY),
+            ("2 seconds ago", 10 * DAY - 2_000),
+            ("3 days ago", 7 * DAY),
         ] {
             assert_eq!(time_at(text, now), Some(millis), "{text}");
         }

@@ -74,6 +74,7 @@ impl ImportFolder {
         let runs = shard.partitions().runs().map(|(run, _)| run).collect();
         let import =
             BucketImport::begin(source, runs, &target).map_err(|error| self.bucket_failure(error))?;
+        keep_protections(&mut shard);
         copy(&import, &mut shard)?;
         let bytes = verify(&import, &shard).map_err(unfinished)?;
         import.finish(cluster_rows(&shard)).map_err(unfinished)?;
@@ -165,6 +166,14 @@ fn copy(import: &BucketImport, shard: &mut Shard) -> Result<(), Failure> {
     let advance = |bytes| progress.advance(bytes);
     import.copy_runs(&advance).map_err(unfinished)?;
     export_segments(shard, &import.reader(), &advance).map_err(interrupted)
+}
+
+/// A folder from `ottla restore` may have its retention only among the settings of its former cluster.
+fn keep_protections(shard: &mut Shard) {
+    shard.assume_protections(shard.protections_of_cluster());
+    if let Some(record) = shard.catalog().protections_record(shard.catalog().kept_protections()) {
+        shard.restore(&record);
+    }
 }
 
 /// Returns the number of bytes.

@@ -1,173 +1,184 @@
-//! `ottla import kafka`: a client of the source cluster, and the only writer of a log that no broker serves yet.
-//!
-//! Each part compares the copy with the source and writes the difference. So a run that was killed needs no cleanup,
-//! and running again is the same as catching up.
+//! `ottla import kafka`: its flags, and the call of the importer.
 
-mod access;
-mod compare;
-mod configs;
-mod fetcher;
-mod finish;
-mod flags;
-mod groups;
-mod meter;
-mod records;
 mod report;
 mod schemas;
-mod source;
-mod target;
-mod topics;
-mod transactions;
-mod verify;
 
-pub(super) use flags::ImportKafka;
-
+use crate::arguments::wal::WalFlags;
+use crate::connection::security::SecurityFlags;
+use crate::connection::{ClusterAccess, DEFAULT_TIMEOUT_SECONDS, bootstrap};
 use crate::failure::Failure;
-use crate::output::out::Out;
+use crate::output::out::{Out, OutputFlags};
+use crate::output::progress::Progress;
 use crate::output::terminal::say;
 use crate::signals::stop_signal;
-use fetcher::Fetcher;
-use meter::Meter;
-use ottla_types::record::{ImportStage, ImportUpdated};
-use ottla_types::{Millis, TopicId, TopicPartition};
-use report::Report;
-use schemas::SchemaOrigin;
-use source::Source;
-use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
-use target::Target;
+use bytesize::ByteSize;
+use ottla_import::{ImportOptions, Mode, Output, ProgressBar, Verification, import_kafka};
+use ottla_node::{BadConfig, Config, Storage};
+use schemas::SchemaFlags;
+use std::io::{self, IsTerminal};
+use std::path::PathBuf;
 
-/// The pause of `--follow` when the copy has caught up.
-const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
-/// How often `--follow` copies everything other than records.
-const METADATA_INTERVAL: Duration = Duration::from_secs(30);
+/// The least rate in bytes a second. A smaller number probably lacks its unit.
+const MIN_RATE: u64 = 1000;
 
-/// One run of the command.
-struct Importer {
-    source: Source,
-    schemas: SchemaOrigin,
-    fetcher: Fetcher,
-    target: Target,
-    /// As in the log.
-    state: ImportUpdated,
-    started: Millis,
-    /// The topics that this run has created, and when.
-    created: BTreeMap<TopicId, Millis>,
-    /// The source's leader epoch in which the copy of each partition is known to be a prefix of the source's.
-    checked_epochs: BTreeMap<TopicPartition, i32>,
-    meter: Meter,
-    report: Report,
+/// Copy a running Kafka cluster with the same offsets: records, groups, configurations, ACLs, quotas and schemas.
+///
+/// It only reads the source. Run it again to catch up, also after a crash. Then stop the source's clients, run it with
+/// --finish, and start `ottla serve` on the copy.
+#[derive(clap::Args)]
+pub(crate) struct ImportKafka {
+    /// Brokers of the source, as HOST:PORT, separated by commas.
+    #[arg(value_name = "BOOTSTRAP")]
+    bootstrap: String,
+    /// Folder of the copy; created if it does not exist.
+    #[arg(long, value_name = "FOLDER", required_unless_present_any = ["bucket", "dry_run"])]
+    data: Option<PathBuf>,
+    /// Bucket of the copy, for a cluster.
+    #[arg(long, value_name = "s3://BUCKET/PREFIX")]
+    bucket: Option<String>,
+    /// Address of the store [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud]
+    #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
+    bucket_endpoint: Option<String>,
+    #[command(flatten)]
+    wal: WalFlags,
+    /// The bucket is the archive of the data folder, as for `ottla serve`.
+    #[arg(long, requires_all = ["data", "bucket"])]
+    archive: bool,
+    /// Only the topics whose whole name matches; later runs remember it [default: all but Kafka's internal ones]
+    #[arg(long, value_name = "REGEX")]
+    topics: Option<String>,
+    /// Keep copying until Ctrl-C, also through outages of the source.
+    #[arg(long, conflicts_with_all = ["finish", "verify"])]
+    follow: bool,
+    /// Catch up a last time, and let `ottla serve` serve the copy. The source's clients must have stopped.
+    #[arg(long)]
+    finish: bool,
+    /// Finish despite active or hidden groups or a copy that has lagged too long, and abort open transactions in it.
+    #[arg(long, requires = "finish")]
+    force: bool,
+    /// Say what would be copied, what would not, and what will behave differently. Nothing is written.
+    #[arg(long, conflicts_with_all = ["finish", "follow", "recopy"])]
+    dry_run: bool,
+    /// Read at most this many bytes of records a second, such as 50MB.
+    #[arg(long, value_name = "BYTES", value_parser = parse_rate)]
+    rate: Option<u64>,
+    /// How much of each partition to compare with the source at the end.
+    #[arg(long, value_enum, default_value = "ends")]
+    verify: Depth,
+    /// Remove a topic from the copy first, so that it is copied from its start; may be repeated.
+    #[arg(long, value_name = "TOPIC")]
+    recopy: Vec<String>,
+    /// Broker configuration for writing the copy, as for `ottla serve`; may be repeated.
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    settings: Vec<String>,
+    /// How long to retry while the source does not answer, in seconds.
+    #[arg(long, value_name = "SECONDS", env = "OTTLA_TIMEOUT", default_value_t = DEFAULT_TIMEOUT_SECONDS)]
+    timeout: u32,
+    #[command(flatten)]
+    output: OutputFlags,
+    #[command(flatten)]
+    schemas: SchemaFlags,
+    #[command(flatten)]
+    security: SecurityFlags,
+}
+
+/// How much of each partition is compared.
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Depth {
+    /// The bounds, and the first and the last batch.
+    Ends,
+    /// Every batch; this reads the source a second time.
+    All,
 }
 
 impl ImportKafka {
     pub(super) async fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let mut importer = self.start().await?;
-        if self.dry_run {
-            importer.preview().await?;
-        } else if importer.state.stage != ImportStage::Copying {
-            importer.close().await?;
-        } else if self.follow {
-            tokio::select! {
-                biased;
-                () = stop_signal() => {}
-                failure = importer.follow() => return Err(failure),
-            }
-        } else {
-            importer.copy_metadata().await?;
-            importer.catch_up().await?;
-            match self.finish {
-                true => importer.finish(self.verify, self.force).await?,
-                false => importer.verify(self.verify).await?,
-            }
-        }
-        importer.print_report(&self, out).await
-    }
-
-    async fn start(&self) -> Result<Importer, Failure> {
         let config = self.config()?;
         let access = self.access()?;
         let schemas = self.schemas.origin(&access).await?;
-        let mut source = Source::connect(&access, self.topics.as_deref()).await?;
-        let mut target = Target::open(&config)?;
-        let mut state = target.begin(&source.cluster_id, self.topics.clone(), config.is_cluster()).await?;
-        if state.stage != ImportStage::Copying && (!self.finish || !self.recopy.is_empty()) {
-            return Err(Failure::new(format!("the import into {} has been finished", target.place()))
-                .remedy(
-                    "Repeat --finish if it was interrupted. For another import, name a new folder or prefix.",
-                ));
+        let client = access.client().await.map_err(|failure| match failure.is_outage() {
+            true => failure.remedy("Check the address of the source, and whether it needs TLS or a login."),
+            false => failure,
+        })?;
+        let verify = match self.verify {
+            Depth::Ends => Verification::Ends,
+            Depth::All => Verification::All,
+        };
+        let (topics, recopy) = (self.topics.clone(), self.recopy.clone());
+        let options =
+            ImportOptions { mode: self.mode(), config, topics, recopy, rate: self.rate, verify, schemas };
+        let output = Output { say: |text| say(text), bar: progress_bar };
+        let outcome = import_kafka(client, options, output, async { stop_signal().await }).await?;
+        if self.output.is_json() {
+            return Ok(out.json(&report::document(&outcome, self.dry_run))?);
         }
-        if !self.recopy.is_empty() {
-            topics::remove(&target, &self.recopy, &mut state).await?;
-            // A job that rewrites the old batches must end before the topic gets new ones.
-            drop(target);
-            target = Target::open(&config)?;
+        report::print(&outcome, (!self.dry_run).then(|| self.serve_command()).as_deref(), out)
+    }
+
+    fn mode(&self) -> Mode {
+        match self {
+            ImportKafka { dry_run: true, .. } => Mode::DryRun,
+            ImportKafka { follow: true, .. } => Mode::Follow,
+            ImportKafka { finish: true, force, .. } => Mode::Finish { force: *force },
+            _ => Mode::CatchUp,
         }
-        if self.topics.is_none() {
-            source.choose_topics(state.topics.as_deref())?;
+    }
+
+    fn access(&self) -> Result<ClusterAccess, Failure> {
+        let mut properties = self.security.properties()?;
+        properties.entry("client.id".to_owned()).or_insert_with(|| "ottla-import".to_owned());
+        let addresses = bootstrap::addresses(Some(&self.bootstrap), &mut properties)?;
+        Ok(ClusterAccess { addresses, properties, timeout_seconds: self.timeout })
+    }
+
+    /// The configuration of the copy.
+    fn config(&self) -> Result<Config, Failure> {
+        let wrong = |error: BadConfig| Failure::usage(error.to_string());
+        let mut config = Config::default();
+        for setting in &self.settings {
+            let (name, value) = setting
+                .split_once('=')
+                .ok_or_else(|| Failure::usage(format!("--set: '{setting}' is not NAME=VALUE")))?;
+            config.set("--set", name.trim(), value).map_err(wrong)?;
         }
-        Ok(Importer {
-            fetcher: Fetcher::new(&source.client, self.rate),
-            started: target.wall().await?,
-            source,
-            schemas,
-            target,
-            state,
-            created: BTreeMap::new(),
-            checked_epochs: BTreeMap::new(),
-            meter: Meter::default(),
-            report: Report::default(),
-        })
+        if self.dry_run {
+            return Ok(Config {
+                storage: Storage::Memory,
+                bucket: None,
+                wal: None,
+                archive: false,
+                ..config
+            });
+        }
+        if let Some(folder) = &self.data {
+            config.set_folder("--data", folder.clone());
+        }
+        config.bucket.clone_from(&self.bucket);
+        config.bucket_endpoint = self.bucket_endpoint.clone().or(config.bucket_endpoint);
+        if self.bucket.is_some() {
+            self.wal.apply(&mut config);
+        }
+        config.archive = self.archive;
+        config.check_storage().map_err(wrong)?;
+        Ok(config)
+    }
+
+    /// The command that serves the copy.
+    fn serve_command(&self) -> String {
+        let mut words = vec!["ottla serve".to_owned()];
+        words.extend(self.data.iter().map(|folder| format!("--data {}", folder.display())));
+        words.extend(self.bucket.iter().map(|bucket| format!("--bucket {bucket}{}", self.wal.text())));
+        words.extend(self.archive.then(|| "--archive".to_owned()));
+        words.join(" ")
     }
 }
 
-impl Importer {
-    /// Copies everything other than records and transactional ids.
-    async fn copy_metadata(&mut self) -> Result<(), Failure> {
-        self.report.left_out.clear();
-        self.source.check_cluster().await?;
-        self.copy_cluster_configs().await?;
-        self.copy_topics().await?;
-        self.copy_topic_configs().await?;
-        self.copy_access().await?;
-        self.copy_schemas().await?;
-        self.copy_groups(groups::OffsetRead::Changes).await.map(drop)
-    }
+fn progress_bar(verb: &str, total: u64) -> Option<ProgressBar> {
+    let progress = io::stderr().is_terminal().then(|| Progress::bytes(verb, Some(total)))?;
+    Some(Box::new(move |bytes| progress.advance(bytes)))
+}
 
-    /// The target of a dry run is in memory, so it judges everything as a real one would.
-    async fn preview(&mut self) -> Result<(), Failure> {
-        self.copy_metadata().await?;
-        let partitions = self.copy_topics().await?;
-        let sizes = self.source.sizes(&partitions).await;
-        self.report.preview(&partitions, sizes.as_deref());
-        Ok(())
-    }
-
-    /// Returns only a failure that waiting does not mend.
-    async fn follow(&mut self) -> Failure {
-        let mut metadata_due = Instant::now();
-        let mut is_announced = false;
-        loop {
-            match self.follow_once(&mut metadata_due).await {
-                Ok(()) if is_announced => {}
-                Ok(()) => {
-                    say("the copy has caught up, and follows the source until Ctrl-C");
-                    is_announced = true;
-                }
-                Err(failure) if failure.is_outage() => {
-                    say(format!("{}; trying again", failure.what()));
-                    is_announced = false;
-                }
-                Err(failure) => return failure,
-            }
-            tokio::time::sleep(FOLLOW_PAUSE).await;
-        }
-    }
-
-    async fn follow_once(&mut self, metadata_due: &mut Instant) -> Result<(), Failure> {
-        if *metadata_due <= Instant::now() {
-            self.copy_metadata().await?;
-            *metadata_due = Instant::now() + METADATA_INTERVAL;
-        }
-        self.catch_up().await
-    }
+fn parse_rate(text: &str) -> Result<u64, &'static str> {
+    let rate = text.trim_end_matches("/s").parse::<ByteSize>().ok().map(|size| size.as_u64());
+    rate.filter(|rate| *rate >= MIN_RATE).ok_or("expected bytes a second, at least 1kB, such as 50MB")
 }

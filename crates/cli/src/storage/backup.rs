@@ -1,10 +1,12 @@
 //! `ottla backup`: a consistent and verified copy of a data folder, whether its broker runs or not.
 
+use crate::arguments::position::now_ms;
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
 use crate::output::progress::Progress;
 use bytesize::ByteSize;
 use ottla_store::{DiskMedium, Medium};
+use ottla_types::Millis;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -27,9 +29,10 @@ pub(crate) struct Backup {
 
 impl Backup {
     pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let bytes = self.copy()?;
+        let begun = Millis(now_ms());
+        let (bytes, time_of_source) = self.copy()?;
         let target = self.target.display().to_string();
-        verify(&self.target)?;
+        complete(&self.target, time_of_source.unwrap_or(begun))?;
         if self.output.is_json() {
             return Ok(out.json(&json!({ "folder": target, "bytes": bytes }))?);
         }
@@ -39,8 +42,8 @@ impl Backup {
         ))?)
     }
 
-    /// Returns the number of bytes.
-    fn copy(&self) -> Result<u64, Failure> {
+    /// Returns the number of bytes, and the time of the source if that is a backup itself.
+    fn copy(&self) -> Result<(u64, Option<Millis>), Failure> {
         let source = DiskMedium::open_for_backup(&self.data);
         let source: Arc<dyn Medium> = Arc::new(
             source
@@ -48,11 +51,11 @@ impl Backup {
         );
         let progress = Progress::bytes("copying", None);
         let mut bytes = 0;
-        ottla_store::back_up(&source, &new_folder(&self.target)?, &mut |chunk| {
+        let time = ottla_store::back_up(&source, &new_folder(&self.target)?, &mut |chunk| {
             bytes += chunk;
             progress.advance(chunk);
         })?;
-        Ok(bytes)
+        Ok((bytes, time))
     }
 }
 
@@ -69,7 +72,11 @@ pub(super) fn check_is_empty(folder: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-pub(super) fn verify(folder: &Path) -> Result<(), Failure> {
+/// Records that a copy has everything from before `time`, and verifies it.
+pub(super) fn complete(folder: &Path, time: Millis) -> Result<(), Failure> {
+    let copy: Arc<dyn Medium> = Arc::new(DiskMedium::open(folder)?);
+    ottla_store::record_backup_end(&copy, time)?;
+    drop(copy);
     let target = folder.display();
     let progress = Progress::bytes("verifying", None);
     let report = ottla_salvage::verify(&ottla_salvage::open_counting(folder, progress.counter())?)?;

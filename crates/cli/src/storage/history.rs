@@ -1,7 +1,7 @@
 //! `ottla history`: the times to which a folder or a bucket can be restored, and the destructive changes in between.
 
 use super::source::{Source, point_text};
-use crate::arguments::position::{now_ms, parse_time, time_text};
+use crate::arguments::position::{parse_time, time_text};
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags, counted};
 use crate::output::progress::Progress;
@@ -41,9 +41,9 @@ struct Listing {
 
 impl HistoryCommand {
     pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let now = Millis(now_ms());
+        let (history, now) = self.source.history()?;
         let Listing { window, changes, omitted } =
-            self.list(self.source.history()?, now).map_err(|error| self.source.explain(error, now))?;
+            self.list(history, now).map_err(|error| self.source.explain(error, now))?;
         let from = time_text(window.start().0);
         let to = time_text(window.end().0);
         if self.output.is_json() {

@@ -1,16 +1,19 @@
 //! `ottla restore`: a data folder from a bucket, or from an instant in the history of a folder or a bucket.
 
-use super::backup::{check_is_empty, new_folder, verify};
+use super::backup::{check_is_empty, complete, new_folder};
 use super::source::{Source, parse_point, point_text};
-use crate::arguments::position::now_ms;
+use crate::arguments::position::{now_ms, time_text};
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags, counted};
 use crate::output::progress::Progress;
 use crate::output::terminal::say;
 use bytesize::ByteSize;
-use ottla_broker::host::{PastState, RestorePoint, Timeline, import_data_objects, replay};
+use ottla_broker::host::{PastState, RestorePoint, Timeline, import_data_objects, last_write, replay};
+use ottla_bucket::Client;
 use ottla_core::Shard;
 use ottla_core::config::Settings;
+use ottla_import::{MissingOffsets, RemainsReport, import_remains};
+use ottla_node::Config;
 use ottla_store::Restore;
 use ottla_types::Millis;
 use serde_json::json;
@@ -34,7 +37,8 @@ pub(crate) struct RestoreCommand {
     resume: bool,
     /// Restore the state before this time: -15m, 2026-01-31T12:00Z, @MILLISECONDS, or a value from `ottla history`.
     ///
-    /// The time must be within the broker's ottla.history.ms. Transactions that were open then are aborted in the copy.
+    /// A time without a zone is UTC. The time must be within the broker's ottla.history.ms. Transactions that were open
+    /// then are aborted in the copy.
     #[arg(long, value_name = "TIME", value_parser = parse_point, allow_hyphen_values = true, conflicts_with = "resume")]
     until: Option<RestorePoint>,
     #[command(flatten)]
@@ -42,7 +46,7 @@ pub(crate) struct RestoreCommand {
 }
 
 impl RestoreCommand {
-    pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
+    pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
         if let Some(point) = self.until {
             return self.run_until(point, out);
         }
@@ -53,13 +57,25 @@ impl RestoreCommand {
             ))
             .remedy("For a folder, give --until TIME, or copy its present state with `ottla backup`."));
         }
-        let bytes = self.copy()?;
+        check_is_empty(&self.target)?;
+        let begun = Millis(now_ms());
+        let Some((client, may_be_short)) = self.source.log()? else { return self.salvage(out).await };
+        let (bytes, last_write) =
+            self.copy(&client).map_err(|failure| match may_be_short && client.bucket.has_wal() {
+                true => failure
+                    .also("The WAL is too old for this bucket: --without-wal saves what the bucket has."),
+                false => failure,
+            })?;
         let target = self.target.display().to_string();
         if !self.resume {
-            verify(&self.target)?;
+            complete(&self.target, last_write.filter(|_| may_be_short).unwrap_or(begun))?;
+        }
+        if may_be_short {
+            say(format!("the WAL has lost acknowledged writes, or is not read; {}", extent(last_write)));
         }
         if self.output.is_json() {
-            return Ok(out.json(&json!({ "folder": target, "bytes": bytes }))?);
+            let last_write = last_write.map(|time| time_text(time.0));
+            return Ok(out.json(&json!({ "folder": target, "bytes": bytes, "last_write": last_write }))?);
         }
         let archive =
             if self.resume { format!(" --bucket {} --archive", self.source.place) } else { String::new() };
@@ -69,8 +85,7 @@ impl RestoreCommand {
 
     fn run_until(&self, point: RestorePoint, out: &mut Out) -> Result<(), Failure> {
         check_is_empty(&self.target)?;
-        let now = Millis(now_ms());
-        let mut history = self.source.history()?;
+        let (mut history, now) = self.source.history()?;
         let progress = Progress::bytes("restoring", None);
         history.count_in(progress.counter());
         let position = Timeline { history: &history, now }.position_of(point);
@@ -81,7 +96,7 @@ impl RestoreCommand {
         let bytes = progress.counter().load(Relaxed) - replayed;
         drop(progress);
         drop(history);
-        verify(&self.target)?;
+        complete(&self.target, point.time)?;
 
         let target = self.target.display().to_string();
         let until = point_text(point);
@@ -95,24 +110,62 @@ impl RestoreCommand {
         Ok(out.line(format!("copied {}; start with: ottla serve --data {target}", ByteSize(bytes)))?)
     }
 
-    /// Returns the number of bytes.
-    fn copy(&self) -> Result<u64, Failure> {
-        let client = self.source.client()?;
+    /// Saves the runs and the snapshot of a bucket that has no log.
+    async fn salvage(&self, out: &mut Out) -> Result<(), Failure> {
+        say("an older version has written this bucket, which has no copy of its WAL; its runs are saved");
+        let mut config = Config::default();
+        config.set_folder("TARGET", self.target.clone());
+        let progress = Progress::bytes("copying", None);
+        let RemainsReport { bytes, last_write, missing, unnamed_topics } =
+            import_remains(&self.source.bucket()?, &config, &|bytes| progress.advance(bytes)).await?;
+        drop(progress);
+        complete(&self.target, last_write.unwrap_or_default())?;
+        let target = self.target.display().to_string();
+        if self.output.is_json() {
+            return Ok(out.json(&json!({
+                "folder": target,
+                "bytes": bytes,
+                "last_write": last_write.map(|time| time_text(time.0)),
+                "lost": missing,
+                "unnamed_topics": unnamed_topics,
+            }))?);
+        }
+        for MissingOffsets { topic, partition, from, to } in missing {
+            out.line(format!("lost: {topic}-{partition} offsets {from} to {to}"))?;
+        }
+        for name in unnamed_topics {
+            out.line(format!("the name of a topic is lost; it is called {name}"))?;
+        }
+        out.line(extent(last_write))?;
+        out.line("the offsets of groups may be older, and the last transactions may be incomplete")?;
+        Ok(out.line(format!("copied {}; start with: ottla serve --data {target}", ByteSize(bytes)))?)
+    }
+
+    /// Returns the number of bytes, and the time of the newest record.
+    fn copy(&self, client: &Client) -> Result<(u64, Option<Millis>), Failure> {
         let target = Arc::new(new_folder(&self.target)?);
         let progress = Progress::bytes("copying", None);
         let mut shard = Shard::new(Settings::default());
         let advance = |bytes| progress.advance(bytes);
         let restore =
-            Restore::replay(&client, target.clone(), &advance, &mut |item| replay(&mut shard, &item))?;
-        if restore.has_lost_its_end() {
-            say("the WAL has lost acknowledged writes; the folder gets the state before them");
-        }
+            Restore::replay(client, target.clone(), &advance, &mut |item| replay(&mut shard, &item))?;
         let runs = (!self.resume).then(|| shard.partitions().runs().map(|(run, _)| run).collect());
         let objects = restore.data_objects(&Vec::from_iter(shard.partitions().objects()))?;
         restore.copy(&|from, to| shard.partitions().needs_log(from, to), runs.as_ref())?;
         if shard.partitions().object_bytes() > 0 {
             import_data_objects(target, objects)?;
         }
-        Ok(progress.counter().load(Relaxed))
+        Ok((progress.counter().load(Relaxed), last_write(&shard)))
+    }
+}
+
+/// Says up to when a log that has lost its end reaches.
+pub(super) fn extent(last_write: Option<Millis>) -> String {
+    match last_write {
+        Some(time) => format!(
+            "the newest record that was recovered was written at {}; later ones are lost",
+            time_text(time.0)
+        ),
+        None => "no record was recovered".to_owned(),
     }
 }

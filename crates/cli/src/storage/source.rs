@@ -1,13 +1,15 @@
 //! The folder or bucket that `ottla restore` and `ottla history` read, and the instants of its history as text.
 
 use super::bucket::client;
-use crate::arguments::position::{parse_time, time_text};
+use crate::arguments::position::{now_ms, parse_time, time_text};
 use crate::arguments::wal::WalFlags;
 use crate::failure::Failure;
+use crate::output::terminal::say;
 use ottla_broker::host::{RestorePoint, TimelineError};
 use ottla_bucket::Client;
-use ottla_store::{DiskMedium, HistoryReader, WalAccess};
+use ottla_store::{DiskMedium, HistoryReader, LogSource, WalAccess, has_wal, remaining_log};
 use ottla_types::Millis;
+use ottla_types::record::LogRecord;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -21,6 +23,9 @@ pub(super) struct Source {
     bucket_endpoint: Option<String>,
     #[command(flatten)]
     wal: WalFlags,
+    /// The WAL of the cluster is lost: read the bucket alone, which may lack the last seconds.
+    #[arg(long)]
+    without_wal: bool,
 }
 
 impl Source {
@@ -28,20 +33,59 @@ impl Source {
         ottla_node::Config::check_path(Path::new(&self.place)).is_ok()
     }
 
-    pub(super) fn client(&self) -> Result<Client, Failure> {
-        let endpoint = self.bucket_endpoint.as_deref();
-        self.wal.attach(&client(&self.place, endpoint)?, endpoint, WalAccess::Read)
+    pub(super) fn bucket(&self) -> Result<Client, Failure> {
+        client(&self.place, self.bucket_endpoint.as_deref())
     }
 
-    /// The broker of a folder frees no space until the reader is dropped.
-    pub(super) fn history(&self) -> Result<HistoryReader, Failure> {
+    /// The client for the longest log that remains, and whether that may lack acknowledged writes. None if the bucket
+    /// has no log without its WAL.
+    pub(super) fn log(&self) -> Result<Option<(Client, bool)>, Failure> {
+        let (bucket, endpoint) = (self.bucket()?, self.bucket_endpoint.as_deref());
+        let failed = |error: ottla_store::OpenError| Failure::new(error.to_string()).within(&self.place);
+        if self.without_wal && has_wal(&bucket).map_err(failed)? {
+            return Ok(remaining_log(&bucket, None).map_err(failed)?.map(|log| (log.client, true)));
+        }
+        if self.without_wal {
+            return Ok(Some((bucket, false)));
+        }
+        let Some(wal) = self.wal.connect(endpoint, false)? else {
+            return self.attach(&bucket).map(|client| Some((client, false)));
+        };
+        let attached = self.attach(&bucket)?;
+        let Some(log) = remaining_log(&bucket, Some(&*wal)).map_err(failed)? else {
+            return Ok(Some((attached, true)));
+        };
+        if log.source == LogSource::Bundles {
+            say("the WAL is outdated, so the copy of it in the bucket is read");
+        }
+        Ok(Some((log.client, log.source != LogSource::WholeWal)))
+    }
+
+    fn attach(&self, bucket: &Client) -> Result<Client, Failure> {
+        let attached = self.wal.attach(bucket, self.bucket_endpoint.as_deref(), WalAccess::Read);
+        attached.map_err(|failure| match has_wal(bucket) {
+            Ok(true) => failure.also("To read the bucket alone, add --without-wal."),
+            _ => failure,
+        })
+    }
+
+    /// The history, and the time up to which its last state counts. The broker of a folder frees no space until the
+    /// reader is dropped.
+    pub(super) fn history(&self) -> Result<(HistoryReader, Millis), Failure> {
+        let now = Millis(now_ms());
         if !self.is_folder() {
-            return Ok(HistoryReader::of_bucket(&self.client()?)?);
+            let no_log = || Failure::new(format!("the history of {} is lost with its WAL", self.place));
+            let (client, may_be_short) = self.log()?.ok_or_else(no_log)?;
+            let history = HistoryReader::of_bucket(&client)?;
+            let end = if may_be_short { last_time(&history)? } else { now };
+            return Ok((history, end));
         }
         let folder = DiskMedium::open_for_backup(Path::new(&self.place)).map_err(|error| {
             Failure::from(error).remedy("SOURCE is the data folder of a broker, or s3://BUCKET/PREFIX.")
         })?;
-        Ok(HistoryReader::of_folder(Arc::new(folder))?)
+        let history = HistoryReader::of_folder(Arc::new(folder))?;
+        let end = history.backup_time().unwrap_or(now);
+        Ok((history, end))
     }
 
     /// Why the history has no state at a time, and what to do.
@@ -68,6 +112,18 @@ impl Source {
             TimelineError::Log(error) => error.into(),
         }
     }
+}
+
+/// The last time that a history shows.
+fn last_time(history: &HistoryReader) -> Result<Millis, Failure> {
+    let Some(last) = history.checkpoints().last() else { return Ok(Millis(0)) };
+    let mut time = last.wall;
+    history.scan(last.whole..history.end(), &mut |_, record| {
+        if let LogRecord::TimeMarked(mark) = record {
+            time = mark.at;
+        }
+    })?;
+    Ok(time)
 }
 
 /// Parses `TIME` or `TIME/POSITION`.

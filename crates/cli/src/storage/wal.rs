@@ -1,13 +1,18 @@
-//! `ottla wal`: moves the log of a stopped cluster into a WAL, or out of it.
+//! `ottla wal`: moves the log of a stopped cluster into a WAL or out of it, and recovers from the loss of a WAL.
 
 use super::bucket::client;
+use super::restore::extent;
+use crate::arguments::position::{now_ms, time_text};
 use crate::arguments::wal::{WalFlags, new_wal_id};
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags, counted};
 use crate::output::progress::Progress;
+use ottla_broker::host::end_recovered_log;
+use ottla_store::{BucketOptions, WalRecovery, add_wal, recover_wal, remove_wal};
+use ottla_types::Millis;
 use serde_json::json;
 
-/// Give a stopped cluster a WAL, or take it away.
+/// Give a stopped cluster a WAL, take it away, or recover from its loss.
 ///
 /// A new cluster needs neither: `ottla serve --bucket … --wal …` makes its WAL.
 #[derive(clap::Args)]
@@ -22,6 +27,11 @@ enum Action {
     Add(Stores),
     /// Move it back into the bucket, and drop the tables of the WAL; after an interruption, run it again.
     Remove(Stores),
+    /// Rebuild a WAL that is lost or outdated from its copy in the bucket; after an interruption, run it again.
+    ///
+    /// The last few seconds before the loss may be missing, and transactions that were open are aborted. Without
+    /// --wal, the cluster continues on the bucket alone.
+    Recover(Stores),
 }
 
 #[derive(clap::Args)]
@@ -40,22 +50,71 @@ struct Stores {
 
 impl Wal {
     pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let (Action::Add(stores) | Action::Remove(stores)) = &self.action;
-        let endpoint = stores.bucket_endpoint.as_deref();
-        let bucket = client(&stores.bucket, endpoint)?;
+        match &self.action {
+            Action::Add(stores) => stores.move_slots(true, out),
+            Action::Remove(stores) => stores.move_slots(false, out),
+            Action::Recover(stores) => stores.recover(out),
+        }
+    }
+}
+
+impl Stores {
+    fn failure(&self, error: impl ToString) -> Failure {
+        Failure::new(error.to_string()).within(&self.bucket)
+    }
+
+    fn move_slots(&self, is_into_wal: bool, out: &mut Out) -> Result<(), Failure> {
+        let endpoint = self.bucket_endpoint.as_deref();
+        let bucket = client(&self.bucket, endpoint)?;
         let wal =
-            stores.wal.connect(endpoint, true)?.ok_or_else(|| Failure::usage("name the WAL with --wal"))?;
+            self.wal.connect(endpoint, true)?.ok_or_else(|| Failure::usage("name the WAL with --wal"))?;
         let progress = Progress::bytes("copying", None);
         let advance = |bytes| progress.advance(bytes);
-        let (moved, flags) = match self.action {
-            Action::Add(_) => (ottla_store::add_wal(&bucket, &*wal, new_wal_id()?, &advance), "with this"),
-            Action::Remove(_) => (ottla_store::remove_wal(&bucket, &*wal, &advance), "without"),
+        let (moved, flags) = match is_into_wal {
+            true => (add_wal(&bucket, &*wal, new_wal_id()?, &advance), "with this"),
+            false => (remove_wal(&bucket, &*wal, &advance), "without"),
         };
         drop(progress);
-        let slots = moved.map_err(|error| Failure::new(error.to_string()).within(&stores.bucket))?;
-        if stores.output.is_json() {
-            return Ok(out.json(&json!({ "bucket": stores.bucket, "wal": wal.url(), "slots": slots }))?);
+        let slots = moved.map_err(|error| self.failure(error))?;
+        if self.output.is_json() {
+            return Ok(out.json(&json!({ "bucket": self.bucket, "wal": wal.url(), "slots": slots }))?);
         }
         Ok(out.line(format!("moved {}; start each node {flags} --wal", counted(slots, "slot")))?)
+    }
+
+    fn recover(&self, out: &mut Out) -> Result<(), Failure> {
+        let endpoint = self.bucket_endpoint.as_deref();
+        let bucket = client(&self.bucket, endpoint)?;
+        let wal = self.wal.connect(endpoint, true)?;
+        let progress = Progress::bytes("recovering", None);
+        let advance = |bytes| progress.advance(bytes);
+        let options = BucketOptions::new(bucket.clone(), new_wal_id()?);
+        let recovery =
+            recover_wal(&bucket, wal.as_deref(), &advance, || end_recovered_log(options, Millis(now_ms())));
+        let recovered = match recovery.map_err(|error| self.failure(error))? {
+            WalRecovery::Done(log) => Some(log),
+            WalRecovery::NotNeeded | WalRecovery::NoWal => None,
+        };
+        // This also completes a recovery that was interrupted here.
+        if let Some(wal) = &wal {
+            add_wal(&bucket, &**wal, new_wal_id()?, &advance).map_err(|error| self.failure(error))?;
+        }
+        drop(progress);
+        if self.output.is_json() {
+            return Ok(out.json(&json!({
+                "bucket": self.bucket,
+                "wal": wal.as_ref().map(|wal| wal.url()),
+                "recovered": recovered.is_some(),
+                "last_write": recovered.as_ref().and_then(|log| log.last_write).map(|time| time_text(time.0)),
+                "aborted_transactions": recovered.map(|log| log.aborted).unwrap_or_default(),
+            }))?);
+        }
+        let start = format!("start each node {} --wal", if wal.is_some() { "with this" } else { "without" });
+        let Some(log) = recovered else { return Ok(out.line(format!("the log is whole; {start}"))?) };
+        out.line(extent(log.last_write))?;
+        Ok(out.line(format!(
+            "aborted {}; {start}, and then restart all clients",
+            counted(log.aborted.len(), "open transaction")
+        ))?)
     }
 }

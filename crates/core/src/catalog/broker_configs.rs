@@ -4,7 +4,7 @@
 //! The nodes of a cluster share their data, so a key that is set for one of them is in force on all. It has one value,
 //! and stays set until it is deleted for each broker that it was set for.
 
-use crate::config::listener_of_store_key;
+use crate::config::{Protections, listener_of_store_key};
 use crate::memory::config_bytes;
 use ottla_types::record::BrokerConfigured;
 use std::collections::BTreeMap;
@@ -16,20 +16,30 @@ type Configs = BTreeMap<String, String>;
 /// record again, this key sorts last, and all keys become defaults.
 const BROKER_HEADING: &str = "~broker";
 
+/// A heading whose value has this prefix, and then `KEY=VALUE`, holds a protection that the log remembers. To a version
+/// that does not know them, it begins a layer without keys.
+const PROTECTION_PREFIX: &str = "kept ";
+
 /// The id of the layer that every broker changes: that of a broker without a cluster, whose id may change.
 pub const ANY_BROKER: i32 = -1;
 
-/// Both layers.
+/// Both layers, and the protections of earlier starts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BrokerConfigs {
     default: Configs,
     by_broker: BTreeMap<i32, Configs>,
+    pub(super) protections: Protections,
 }
 
 impl BrokerConfigs {
     /// The default of the cluster.
     pub fn cluster_default(&self) -> &Configs {
         &self.default
+    }
+
+    /// The settings of earlier starts that protect the data.
+    pub fn protections(&self) -> &Protections {
+        &self.protections
     }
 
     /// What is set for any broker.
@@ -56,7 +66,7 @@ impl BrokerConfigs {
     }
 
     pub(super) fn with_cluster_default(&self, default: Configs) -> BrokerConfigs {
-        BrokerConfigs { default, by_broker: self.by_broker.clone() }
+        BrokerConfigs { default, ..self.clone() }
     }
 
     /// The layers after the keys of a broker were replaced.
@@ -71,14 +81,17 @@ impl BrokerConfigs {
         if !configs.is_empty() {
             by_broker.insert(id, configs);
         }
-        BrokerConfigs { default: self.default.clone(), by_broker }
+        BrokerConfigs { by_broker, ..self.clone() }
     }
 
-    pub(crate) fn from_record(record: &BrokerConfigured) -> BrokerConfigs {
+    /// What a record holds.
+    pub fn from_record(record: &BrokerConfigured) -> BrokerConfigs {
         let mut layers = BrokerConfigs::default();
         let mut broker = None;
         for (key, value) in &record.configs {
             if key == BROKER_HEADING {
+                let protection = value.strip_prefix(PROTECTION_PREFIX).and_then(|pair| pair.split_once('='));
+                layers.protections.extend(protection.map(|(key, value)| (key.to_owned(), value.to_owned())));
                 broker = Some(value.parse().unwrap_or(ANY_BROKER));
                 continue;
             }
@@ -98,6 +111,8 @@ impl BrokerConfigs {
             configs.push((BROKER_HEADING.to_owned(), id.to_string()));
             configs.extend(own.clone());
         }
+        let heading = |(key, value)| (BROKER_HEADING.to_owned(), format!("{PROTECTION_PREFIX}{key}={value}"));
+        configs.extend(self.protections.iter().map(heading));
         BrokerConfigured { configs }
     }
 }

@@ -318,6 +318,12 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "the end of the log that is kept in memory for readers",
     ),
     fixed(
+        "ottla.retention.grace.ms",
+        Kind::Long(0, 31_536_000_000),
+        "300000",
+        "how long after a start that shortens retention or the history the previous values remain in force",
+    ),
+    fixed(
         "ottla.rewrite.buffer.bytes",
         Kind::Long(65_536, 1 << 40),
         "33554432",

@@ -32,6 +32,8 @@ pub struct Settings {
     pub delete_topic_enable: bool,
     /// `log.retention.check.interval.ms`.
     pub retention_check_interval: Millis,
+    /// `ottla.retention.grace.ms`.
+    pub retention_grace: Millis,
     /// `log.cleaner.enable`.
     pub cleaner_enable: bool,
     /// `log.cleaner.backoff.ms`.
@@ -233,6 +235,7 @@ impl Settings {
             auto_create_topics: flag("auto.create.topics.enable"),
             delete_topic_enable: flag("delete.topic.enable"),
             retention_check_interval: millis("log.retention.check.interval.ms"),
+            retention_grace: millis("ottla.retention.grace.ms"),
             cleaner_enable: flag("log.cleaner.enable"),
             cleaner_backoff: millis("log.cleaner.backoff.ms"),
             cleaner_buffer: usize::try_from(number("log.cleaner.dedupe.buffer.size")).unwrap_or(usize::MAX),

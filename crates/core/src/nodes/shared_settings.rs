@@ -75,7 +75,8 @@ pub fn shared_settings(
     SharedSettings { version: settings.cluster_settings_version, values: values.into_iter().collect() }
 }
 
-fn is_shared(name: &str) -> bool {
+/// Whether a key must be equal on all nodes, because it does not describe one machine.
+pub fn is_shared(name: &str) -> bool {
     let begins_with = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
     let is_own = name.starts_with("ottla.");
     !name.ends_with(".location")

@@ -4,9 +4,10 @@ use super::retention::Keep;
 use super::table::PartitionTable;
 use super::{Partition, Partitions};
 use crate::catalog::Catalog;
+use crate::config::TopicSettings;
 use crate::effect::Effects;
 use ottla_types::record::{LogStartMoved, ProducersExpired};
-use ottla_types::{Millis, TopicPartition};
+use ottla_types::{Millis, Offset, TopicPartition};
 
 /// How often idle producers are looked for (Kafka's interval).
 const PRODUCERS_EVERY: Millis = Millis(600_000);
@@ -16,6 +17,42 @@ const EVICT_AT_ONCE: usize = 1024;
 
 /// Partitions that one tick searches at most.
 const PARTITIONS_AT_ONCE: usize = 2048;
+
+/// Stands in for `retention.ms` of an imported topic that has only a limit of size: Kafka's default.
+const DEFAULT_RETENTION: Millis = Millis(7 * 24 * 3_600_000);
+
+/// Kafka deletes whole segments, so a copy of it has records that are past their retention and that groups have still
+/// to read. Retention spares those for as long as the source could have kept them.
+pub(crate) struct ImportedRecords<F> {
+    /// The wall time at which the copy last caught up.
+    pub(crate) switch: Millis,
+    /// The lowest position of a group in a partition, from its log start on.
+    pub(crate) first_unread: F,
+}
+
+impl<F: Fn(TopicPartition, Offset) -> Option<Offset>> ImportedRecords<F> {
+    /// The highest offset that may become the log start; none without a limit.
+    fn limit(
+        &self,
+        at: TopicPartition,
+        partition: &Partition,
+        topic: &TopicSettings,
+        wall: Millis,
+    ) -> Option<Offset> {
+        if wall.since(self.switch) > topic.retention.unwrap_or(DEFAULT_RETENTION) {
+            return None;
+        }
+        let unread = (self.first_unread)(at, partition.log_start())?;
+        // Kafka exceeds the limit of size by less than a segment.
+        let bytes =
+            topic.retention_bytes.map(|bytes| bytes.saturating_add_unsigned(topic.compaction.segment_bytes));
+        Some(
+            partition
+                .retained_from(wall, Keep { time: None, bytes })
+                .map_or(unread, |by_size| by_size.max(unread)),
+        )
+    }
+}
 
 /// The regular searches. Volatile: a restart searches at once.
 #[derive(Debug, Default)]
@@ -70,14 +107,24 @@ impl Partitions {
     }
 
     /// `wall` is the wall time at `now`: old records and idle producers are judged by it.
-    pub(crate) fn tick(&mut self, (now, wall): (Millis, Millis), catalog: &Catalog, out: &mut Effects) {
+    pub(crate) fn tick(
+        &mut self,
+        (now, wall): (Millis, Millis),
+        catalog: &Catalog,
+        imported: Option<ImportedRecords<impl Fn(TopicPartition, Offset) -> Option<Offset>>>,
+        out: &mut Effects,
+    ) {
         self.evict_producers(catalog, out);
         let settings = catalog.settings();
         let next = now.after(settings.retention_check_interval);
         self.sweeps.retention.advance(&self.table, now, next, |at, partition| {
             let Some(topic) = catalog.topic(at.topic).filter(|topic| topic.settings.delete) else { return };
             let keep = Keep { time: topic.settings.retention, bytes: topic.settings.retention_bytes };
-            if let Some(log_start) = partition.retained_from(wall, keep) {
+            let Some(due) = partition.retained_from(wall, keep) else { return };
+            let limit =
+                imported.as_ref().and_then(|imported| imported.limit(at, partition, &topic.settings, wall));
+            let log_start = limit.map_or(due, |limit| limit.min(due));
+            if log_start > partition.log_start() {
                 out.append(LogStartMoved { partition: at, log_start });
             }
         });

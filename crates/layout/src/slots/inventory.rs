@@ -41,6 +41,16 @@ pub struct Inventory {
 }
 
 impl Inventory {
+    /// The groups of the log before `end` and the valid seals between them, in order.
+    pub fn with_seals(listing: &[SlotObject], end: Slot) -> Vec<SlotObject> {
+        let seals = listing.iter().filter(|object| object.is_seal() && object.slot.claim < end.claim);
+        let last_seals: BTreeMap<_, _> = seals.map(|seal| (seal.slot.claim, *seal)).collect();
+        let mut slots = Inventory::of(listing, end).log;
+        slots.extend(last_seals.into_values());
+        slots.sort_by_key(|object| object.slot);
+        slots
+    }
+
     /// Sorts the objects before `end`, a slot that a follower had reached before the listing began.
     pub fn of(listing: &[SlotObject], end: Slot) -> Inventory {
         // Void seals replace groups of the log, so the last seal of an epoch that has ended is the valid one.

@@ -58,7 +58,7 @@ impl Slot {
     }
 }
 
-fn parse(name: &str) -> Option<(Claim, u64)> {
+pub(super) fn parse(name: &str) -> Option<(Claim, u64)> {
     let [epoch, nonce, position] = name.split(['.', '/']).collect::<Vec<_>>()[..] else { return None };
     let claim = Claim { epoch: epoch.parse().ok()?, nonce: u64::from_str_radix(nonce, 16).ok()? };
     Some((claim, position.parse().ok().filter(|position| *position < 1 << 63)?))

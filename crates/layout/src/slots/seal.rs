@@ -1,8 +1,11 @@
 //! The object that ends an epoch.
 
-use super::names::{Claim, Slot};
+use super::names::{Claim, Slot, parse};
 use crate::read::u64_at;
 use bytes::Bytes;
+
+/// With a WAL: the folder of the bucket with an empty object for the seal that has begun the current epoch.
+pub const CLAIM_FOLDER: &str = "claim/";
 
 /// Magic and format.
 const PREFIX: &[u8; 7] = b"OTSEAL\0";
@@ -24,6 +27,22 @@ impl Seal {
     /// The first slot of the next epoch.
     pub fn next_slot(self) -> Slot {
         Slot { claim: Claim { epoch: self.slot.claim.epoch + 1, nonce: self.nonce }, ..self.slot }
+    }
+
+    /// The key with which the leader of the next epoch claims the bucket (C-45).
+    pub fn claim_key(self) -> String {
+        format!("{CLAIM_FOLDER}{}.{:020}.{:016x}", self.slot.claim, self.slot.position, self.nonce)
+    }
+
+    /// The inverse of [`Seal::claim_key`]. The key does not say whether the seal is a resignation.
+    pub fn parse_claim_key(key: &str) -> Option<Seal> {
+        let (slot, nonce) = key.strip_prefix(CLAIM_FOLDER)?.rsplit_once('.')?;
+        let (claim, position) = parse(slot)?;
+        Some(Seal {
+            slot: Slot { claim, position },
+            nonce: u64::from_str_radix(nonce, 16).ok()?,
+            is_resignation: false,
+        })
     }
 
     /// Its 48 bytes.

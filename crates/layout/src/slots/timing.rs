@@ -20,6 +20,13 @@ impl Timing {
     /// Heartbeats are free and fast.
     pub const DATABASE: Timing = Timing::of_millis(700, 200);
 
+    /// How often the leader of a WAL writes a bundle to the bucket, which also shows that it lives (C-44).
+    pub const BUNDLE_INTERVAL: Duration = Duration::from_secs(3);
+    /// For this long after it has begun a bundle, no node on a copy of the WAL can have claimed the bucket.
+    pub const BUNDLE_LEASE: Duration = Duration::from_secs(4);
+    /// How long a node that has never seen the leader write to its WAL waits for such a bundle (C-45).
+    pub const BUNDLE_SILENCE: Duration = Duration::from_secs(5);
+
     const fn of_millis(lease: u64, max_heartbeat: u64) -> Timing {
         Timing {
             lease: Duration::from_millis(lease),

@@ -7,6 +7,7 @@ use ottla_bucket::{BucketWal, Client, Probe, WalKind, WalStore};
 use ottla_core::config::Settings;
 use ottla_store::{BucketOptions, OpenError, WalAccess, attach_wal};
 use std::io;
+use std::time::Duration;
 
 const LOG_TARGET: &str = "ottla::storage::bucket";
 
@@ -25,10 +26,12 @@ pub(super) fn connect(
         environment.with_wal.get_or_init(|| client.clone());
     }
     let io = &settings.io;
+    // The bundles of an idle leader keep a node on a copy of the WAL from taking over (C-45).
+    let least_heartbeat = client.bucket.has_wal().then_some(Duration::from_secs(1));
     Ok(BucketOptions {
         client,
         nonce: 0,
-        heartbeat: Some(io.bucket_heartbeat).filter(|span| !span.is_zero()),
+        heartbeat: Some(io.bucket_heartbeat).filter(|span| !span.is_zero()).or(least_heartbeat),
         puts_per_second: io.bucket_puts_per_second,
         is_put_rate_strict: settings.given("ottla.bucket.puts.per.second").is_some(),
         delete_delay: io.bucket_delete_delay,

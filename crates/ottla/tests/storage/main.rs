@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
 mod backlog;
+mod backup_end;
 mod files;
 mod folder_import;
 mod history;
@@ -9,5 +10,6 @@ mod import_kafka;
 mod monitoring;
 mod places;
 mod probe;
+mod protection;
 mod s3;
 mod world;

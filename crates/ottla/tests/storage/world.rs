@@ -120,6 +120,14 @@ impl Serving {
         std::fs::read_to_string(&self.log).unwrap()
     }
 
+    /// Waits until it exits with an error. Returns its log.
+    pub(crate) fn await_failure(mut self) -> String {
+        let child = std::cell::RefCell::new(&mut self.child);
+        wait_until("the broker exits", || child.borrow_mut().try_wait().unwrap().is_some());
+        assert!(!self.child.wait().unwrap().success(), "{}", self.log());
+        self.log()
+    }
+
     /// Returns its log.
     pub(crate) fn stop(mut self) -> String {
         terminate(&self.child);

@@ -25,6 +25,12 @@ impl Log {
         self.core.history.lock().checkpoints().last().cloned()
     }
 
+    /// The time between the oldest and the newest checkpoint. None without a checkpoint.
+    pub fn history_span(&self) -> Option<Millis> {
+        let history = self.core.history.lock();
+        Some(history.checkpoints().last()?.elapsed.since(history.checkpoints().first()?.elapsed))
+    }
+
     /// Gives up the states before this value of [`Checkpoint::elapsed`]. Call it regularly: it also resumes the work
     /// that a backup has postponed.
     pub fn expire_history(&self, elapsed: Millis) {

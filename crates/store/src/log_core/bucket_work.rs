@@ -43,13 +43,22 @@ impl LogCore {
         if self.slot_store().is_some_and(|store| !store.holds_lease()) {
             self.note_reached();
         }
+        if !self.options.threads {
+            self.work_on_bundles();
+        }
         let work = || {
             let due = epoch.due_deletions();
-            // The archive must have the records that released these objects before it loses the objects.
-            self.update_archive()?;
+            let deletes = !due.is_empty() || self.history.lock().next_task().is_some();
+            // The bucket must have the records that released these objects before it loses the objects.
+            if deletes || self.archive().is_some() {
+                self.update_bucket()?;
+            }
+            if deletes {
+                self.check_claim()?;
+            }
             epoch.delete(&due)?;
             epoch.list_earlier_epochs()?;
-            while self.work_on_history()? {}
+            while deletes && self.work_on_history()? {}
             epoch.sweep_data_objects()?;
             Ok(!due.is_empty())
         };
@@ -64,9 +73,16 @@ impl LogCore {
         self.slot_store().iter().for_each(|store| store.epoch.note_reached(self.durable()));
     }
 
-    /// Copies everything that is durable to the archive, if there is one.
-    pub(crate) fn update_archive(&self) -> Result<(), WriteError> {
-        let result = self.archive().map_or(Ok(()), |archive| archive.copy_up_to(self.durable()));
+    /// Copies everything that is durable on the disk or in the WAL to the bucket, if there is one.
+    pub(crate) fn update_bucket(&self) -> Result<(), WriteError> {
+        self.end_if_fatal(match (self.archive(), self.bundler()) {
+            (Some(archive), _) => archive.copy_up_to(self.durable()),
+            (_, Some(bundler)) => bundler.copy_up_to(self.durable(), &self.recent),
+            (None, None) => Ok(()),
+        })
+    }
+
+    pub(super) fn end_if_fatal(&self, result: Result<(), WriteError>) -> Result<(), WriteError> {
         if let Err(WriteError::Fatal(failure)) = &result {
             self.fail(failure.clone());
         }
@@ -75,7 +91,9 @@ impl LogCore {
 
     /// Call this when the log is flushed and its threads have ended.
     pub(crate) fn leave_bucket(&self) {
-        if let Err(error) = self.update_archive() {
+        if self.archive().is_some()
+            && let Err(error) = self.update_bucket()
+        {
             tracing::warn!(%error, "the archive lacks the end of the log until the next start");
         }
         let Some(store) = self.slot_store() else { return };

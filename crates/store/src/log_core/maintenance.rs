@@ -14,7 +14,8 @@ use std::time::Duration;
 
 /// How long to wait before asking again for space, or for permission to free.
 const RETRY: Duration = Duration::from_millis(200);
-/// How often an idle log checks whether the disk still has room for its spare segments, or again for its reserve.
+/// How often an idle log checks whether its folder still exists, and whether the disk still has room for its spare
+/// segments, or again for its reserve.
 const SPACE_CHECK: Duration = Duration::from_secs(1);
 /// How often the space ahead of the writer is checked while a run is being freed.
 const PREPARE_INTERVAL: Duration = Duration::from_millis(10);
@@ -37,7 +38,16 @@ impl LogCore {
     /// response does not wait for it.
     pub(crate) fn maintain_until_stopped(&self) {
         let mut last = Maintenance::Idle;
-        while self.wait_for_maintenance(last) {
+        let may_vanish = self.store.is_gone().is_some();
+        while self.wait_for_maintenance(last, may_vanish) {
+            if self.store.is_gone() == Some(true) {
+                let error = "it was removed, moved or replaced while the broker ran".to_owned();
+                return self.fail(LogFailure {
+                    file: "the data folder".to_owned(),
+                    doing: "checking",
+                    error,
+                });
+            }
             last = match self.maintain() {
                 Ok(outcome) => outcome,
                 Err(failure) => return self.fail(failure),
@@ -46,7 +56,7 @@ impl LogCore {
     }
 
     /// Waits until there may be something to do; returns false if the thread should end.
-    fn wait_for_maintenance(&self, last: Maintenance) -> bool {
+    fn wait_for_maintenance(&self, last: Maintenance, may_vanish: bool) -> bool {
         let mut state = self.lock();
         let is_postponed = last == Maintenance::Postponed && !self.maintenance_is_due(&state);
         if (last == Maintenance::OutOfSpace || is_postponed) && !state.stop {
@@ -54,7 +64,8 @@ impl LogCore {
             return !state.stop;
         }
         while last == Maintenance::Idle && !state.stop && !self.maintenance_is_due(&state) {
-            if self.store.holds_extra_space()
+            if may_vanish
+                || self.store.holds_extra_space()
                 || self.reserves().is_some_and(|reserve| reserve.needs_adjusting())
             {
                 let (state, _) = self.maintenance.wait_timeout(state, SPACE_CHECK);

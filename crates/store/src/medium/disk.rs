@@ -7,7 +7,7 @@ use crate::names::IDENTITY;
 use ottla_layout::BLOCK;
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind, Read};
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -31,6 +31,8 @@ pub struct DiskMedium {
     /// Whether files are opened for reading only.
     read_only: bool,
     lock: Arc<File>,
+    /// The folder of a broker. While it is open, no other folder gets its inode.
+    handle: Option<File>,
 }
 
 impl DiskMedium {
@@ -56,6 +58,7 @@ impl DiskMedium {
             large_direct: false,
             read_only: false,
             lock: Arc::new(lock),
+            handle: File::open(folder).ok(),
         })
     }
 
@@ -78,6 +81,7 @@ impl DiskMedium {
             large_direct: false,
             read_only: true,
             lock: Arc::new(lock),
+            handle: None,
         })
     }
 
@@ -96,6 +100,7 @@ impl DiskMedium {
             large_direct: false,
             read_only: true,
             lock,
+            handle: None,
         })
     }
 
@@ -269,6 +274,15 @@ impl Medium for DiskMedium {
     #[cfg(not(target_os = "linux"))]
     fn copies_on_write(&self) -> bool {
         true
+    }
+
+    fn is_gone(&self) -> Option<bool> {
+        let inode =
+            |metadata: io::Result<std::fs::Metadata>| metadata.ok().map(|found| (found.dev(), found.ino()));
+        let own = inode(self.handle.as_ref()?.metadata());
+        let is_replaced = own.zip(inode(self.folder.metadata())).is_some_and(|(own, found)| own != found);
+        // Another error may pass, and a write reports it if it does not.
+        Some(is_replaced || matches!(self.folder.join(IDENTITY).try_exists(), Ok(false)))
     }
 
     fn describe(&self) -> String {

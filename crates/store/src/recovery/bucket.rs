@@ -9,11 +9,13 @@ use crate::error::OpenError;
 use crate::names::Listing;
 use crate::options::{BucketOptions, Callbacks, Options};
 use crate::reader::LogReader;
-use crate::remote::{BucketBlobs, BucketIdentity, Epoch, NextSlot, Remote, SlotStore, Usage, note_reached};
+use crate::remote::{
+    BucketBlobs, BucketIdentity, Epoch, NextSlot, Remote, SlotStore, Usage, claim_bucket, note_reached,
+};
 use crate::stats::LogStats;
 use ottla_bucket::Object;
 use ottla_layout::Identity;
-use ottla_layout::slots::{Event, Slot, SlotObject, Timing};
+use ottla_layout::slots::{Event, Seal, Slot, SlotObject, Timing};
 use ottla_types::LogPosition;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,6 +42,10 @@ pub struct LogFollower {
     confirmed_end: Option<Slot>,
     may_claim: bool,
     has_session: bool,
+    /// The follower has found the next slot free at least once.
+    has_seen_end: bool,
+    /// It has seen a leader write after that, or has had a session. So its WAL is not an idle copy of the real one.
+    has_seen_leader: bool,
     /// The last slot for which the leader got more time.
     excused: Option<Slot>,
     /// The blobs, which are listed during the last claim.
@@ -93,6 +99,8 @@ impl LogFollower {
             confirmed_end: None,
             may_claim: true,
             has_session: false,
+            has_seen_end: false,
+            has_seen_leader: false,
             excused: None,
             listing: None,
             epoch_start: LogPosition(0),
@@ -101,13 +109,26 @@ impl LogFollower {
     }
 
     /// Reads the next slot and passes its records to `replay`. All of them are durable (C-20). If the slot is free and
-    /// the leader's lease has ended, tries to seal it (C-17). After an error, discard the state that `replay` built.
+    /// the leader's lease has ended, tries to seal it (C-17). After an error, discard the state that `replay` built,
+    /// unless [`LogFollower::outlast`] accepts the error.
     pub fn read_next(&mut self, replay: &mut dyn FnMut(ReplayItem)) -> Result<FollowStep, OpenError> {
         self.step(replay).inspect_err(|error| {
             if let OpenError::Lost(_) = error {
                 note_reached(&self.bucket.client, self.end().0.max(self.scan.reported.unwrap_or(0)));
             }
         })
+    }
+
+    /// Whether the follower continues after this error. While the leader keeps its session, a database that commits
+    /// nothing must not end the replica, which still serves consumers (C-46).
+    pub fn outlast(&mut self, error: &OpenError) -> bool {
+        let continues =
+            matches!(error, OpenError::Bucket(_)) && self.has_session && self.bucket.client.bucket.has_wal();
+        if continues {
+            self.last_slot_read = self.bucket.client.clock.now() + OUTAGE_GRACE;
+            self.excused = None;
+        }
+        continues
     }
 
     fn step(&mut self, replay: &mut dyn FnMut(ReplayItem)) -> Result<FollowStep, OpenError> {
@@ -123,6 +144,7 @@ impl LogFollower {
                 replay(item);
             })?;
             self.excuse_outage(slot, begun);
+            self.has_seen_end |= event == Event::Absent;
             match event {
                 Event::Absent
                     if self.confirmed_end != Some(slot) && self.time_until_claim() <= CONFIRM_AHEAD =>
@@ -166,6 +188,7 @@ impl LogFollower {
     /// Takes the durable end that the leader has reported last. None without a session.
     pub fn set_reported(&mut self, end: Option<LogPosition>) {
         self.has_session = end.is_some();
+        self.has_seen_leader |= self.has_session;
         self.scan.reported = self.scan.reported.max(end.map(|end| end.0));
     }
 
@@ -176,6 +199,7 @@ impl LogFollower {
 
     fn note_slot(&mut self, slot: Slot, event: &Event) {
         self.last_slot_read = self.bucket.client.clock.now();
+        self.has_seen_leader |= self.has_seen_end && matches!(event, Event::Groups(_));
         match (event, &self.replica) {
             (Event::Groups(bytes), Some(replica)) => replica.add_groups(slot, bytes),
             (Event::NewEpoch, _) => {
@@ -221,7 +245,10 @@ impl LogFollower {
         // A crash closes the session. With an open one the leader is more often slow than lost, and a takeover would
         // cost its clients more than the wait.
         let timing = if self.has_session { Timing::BUCKET } else { self.bucket.timing() };
-        (self.last_slot_read + timing.takeover_after).saturating_sub(self.bucket.client.clock.now())
+        // A leader that writes to the original of this WAL shows itself in the bucket meanwhile (C-45).
+        let may_be_copy = self.bucket.client.bucket.has_wal() && !self.has_seen_leader;
+        let silence = if may_be_copy { Timing::BUNDLE_SILENCE } else { timing.takeover_after };
+        (self.last_slot_read + silence).saturating_sub(self.bucket.client.clock.now())
     }
 
     /// Call this when the leader has reported that the log ends here. The follower then lists no slots to read ahead.
@@ -266,14 +293,21 @@ impl LogFollower {
 
     /// After [`FollowStep::Claimed`]: writes the opening group, and returns the log for appending.
     pub fn lead(self, callbacks: Callbacks) -> Result<OpenLog, OpenError> {
-        let LogFollower { bucket, options, identity, scan, listing, .. } = self;
+        let LogFollower { bucket, options, identity, scan, listing, confirmed_end, .. } = self;
+        if bucket.client.bucket.has_wal() {
+            let slot = confirmed_end.ok_or(OpenError::Outdated)?;
+            let seal = Seal { slot, nonce: scan.follower.slot().claim.nonce, is_resignation: false };
+            assert_eq!(seal.next_slot(), scan.follower.slot(), "a follower seals only the confirmed end");
+            claim_bucket(&bucket.client, identity.log_id, seal)?;
+        }
         let epoch = Arc::new(Epoch::new(&bucket, identity, scan.follower.slot()));
         let listed = listing.and_then(|thread| thread.join().ok()?.ok());
         let listed = listed.map_or_else(|| BucketBlobs::listing(&bucket.client), Ok)?;
         let blobs = BucketBlobs::of_listing(&bucket.client, Some(Arc::clone(&epoch)), listed);
         let (listing, stats) = (Listing::of(blobs.list()?), Arc::new(LogStats::new()));
-        let store =
-            Arc::new(SlotStore::new(Arc::clone(&epoch), &bucket, options.threads, Arc::clone(&stats)));
+        let store = Arc::new(
+            SlotStore::new(Arc::clone(&epoch), &bucket, options.threads, Arc::clone(&stats)).leading(),
+        );
         let groups = Arc::new(Arc::clone(&store));
         let storage = storage(identity, &listing, groups, Arc::new(blobs), Some(Remote::Log(store)));
         let (chain, skipped) = (scan.follower.chain(), &scan.snapshots.skipped);

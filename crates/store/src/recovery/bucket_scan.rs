@@ -6,7 +6,7 @@ use super::slot_reader::SlotReader;
 use crate::blob::BlobStore;
 use crate::error::OpenError;
 use crate::names::Listing;
-use crate::remote::{BucketBlobs, BucketIdentity, Usage, execute, list_slots, read_reached};
+use crate::remote::{BucketBlobs, BucketIdentity, Usage, check_claims, execute, list_slots, read_reached};
 use crate::snapshot::{SnapshotSearch, find_newest};
 use ottla_bucket::{Client, LostWrites};
 use ottla_layout::slots::{
@@ -20,7 +20,7 @@ const NEAR_SNAPSHOT_BYTES: u64 = 1 << 20;
 
 pub(crate) struct BucketScan {
     client: Client,
-    usage: Usage,
+    found: BucketIdentity,
     pub(crate) follower: Follower,
     /// The pieces that are not restored yet, and the damaged snapshots.
     pub(crate) snapshots: SnapshotSearch,
@@ -40,7 +40,8 @@ impl BucketScan {
     pub(crate) fn new(client: &Client, found: BucketIdentity) -> Result<BucketScan, OpenError> {
         let scan =
             BucketScan::with_snapshots_up_to(client, found, &BucketBlobs::load(client, None)?, u64::MAX)?;
-        Ok(BucketScan { proven: scan.proven.max(read_reached(client)?), ..scan })
+        check_claims(client, found.identity.log_id)?;
+        Ok(BucketScan { proven: read_reached(client, scan.proven)?, ..scan })
     }
 
     /// Also reads a log whose WAL has lost its end. Returns the position that the log is known to have reached.
@@ -53,7 +54,7 @@ impl BucketScan {
         }
         let blobs = BucketBlobs::load(client, None)?;
         let reached =
-            read_reached(client)?.max(Listing::of(blobs.list()?).snapshots.last().copied().unwrap_or(0));
+            read_reached(client, Listing::of(blobs.list()?).snapshots.last().copied().unwrap_or(0))?;
         let groups = list_slots(client, LOG_FOLDER, "")?.into_iter().rfind(|object| !object.is_seal());
         let end = groups.map_or(0, |last| last.end(found.identity.geometry));
         Ok((
@@ -64,7 +65,7 @@ impl BucketScan {
 
     fn with_snapshots_up_to(
         client: &Client,
-        BucketIdentity { identity, usage }: BucketIdentity,
+        found @ BucketIdentity { identity, .. }: BucketIdentity,
         blobs: &BucketBlobs,
         end: u64,
     ) -> Result<BucketScan, OpenError> {
@@ -83,7 +84,7 @@ impl BucketScan {
         };
         Ok(BucketScan {
             client: client.clone(),
-            usage,
+            found,
             follower: Follower::new(identity, start.and(listed.first().copied())),
             snapshot,
             proven: last_piece.max(positions.last().copied()).unwrap_or(0),
@@ -156,11 +157,14 @@ impl BucketScan {
                 let header = self.client.read(&last.slot.key(), Some(0..GROUP_HEADER as u64))?;
                 // The groups of an archive say what was durable on the disk. Only their number proves something.
                 let is_durable = peek_group(&header).is_ok_and(|header| header.durable > end.position);
-                later.len() >= MAX_IN_FLIGHT || (is_durable && self.usage == Usage::Log)
+                later.len() >= MAX_IN_FLIGHT || (is_durable && self.found.usage == Usage::Log)
             }
         };
         let reached = match self.reported {
-            Some(reported) => reported.max(read_reached(&self.client)?),
+            Some(reported) => {
+                check_claims(&self.client, self.found.identity.log_id)?;
+                read_reached(&self.client, reported.max(end.position))?
+            }
             None => 0,
         };
         // The leader may have written the slot meanwhile, and may even have deleted it again.
@@ -234,7 +238,7 @@ fn list_from_snapshot(
 }
 
 fn missing(client: &Client, key: String, why: &str) -> OpenError {
-    if client.bucket.has_database() {
+    if client.bucket.has_wal() {
         return OpenError::Lost(LostWrites { key });
     }
     OpenError::Missing { file: key, why: why.to_owned() }

@@ -100,6 +100,10 @@ impl Epoch {
         self.is_deposed.load(SeqCst)
     }
 
+    pub(super) fn depose(&self) {
+        self.is_deposed.store(true, SeqCst);
+    }
+
     /// Writes groups to a slot.
     pub(crate) fn write(&self, slot: Slot, bytes: &Bytes) -> Result<(), WriteError> {
         let failure = |error: String| LogFailure { file: slot.key(), doing: "writing", error }.into();
@@ -116,7 +120,7 @@ impl Epoch {
                 return Ok(());
             }
             WriteOutcome::Occupied(found) if Seal::decode(&found, self.identity.log_id, slot).is_some() => {
-                self.is_deposed.store(true, SeqCst);
+                self.depose();
                 "another node has taken over the bucket"
             }
             WriteOutcome::Occupied(_) => {
@@ -126,9 +130,13 @@ impl Epoch {
         Err(failure(error.to_owned()))
     }
 
-    /// With a WAL: notes in the bucket that the log is durable up to a position.
+    /// With a WAL: notes in the bucket that the log is durable up to a position. The log of a deposed leader may not be
+    /// the one that continues.
     pub(crate) fn note_reached(&self, position: u64) {
-        if self.client.bucket.has_wal() && self.noted.fetch_max(position, SeqCst) < position {
+        if self.client.bucket.has_wal()
+            && !self.is_deposed()
+            && self.noted.fetch_max(position, SeqCst) < position
+        {
             note_reached(&self.client, position);
         }
     }

@@ -1,18 +1,20 @@
 //! Notes in the bucket of how far a log with a WAL has been durable. They tell a node that has just started that the
 //! WAL has lost its end (C-41).
 
+use super::bundles::bundled_end;
 use bytes::Bytes;
 use ottla_bucket::Client;
 use ottla_layout::slots::REACHED_FOLDER;
 use std::io;
 
-/// The highest position that was noted, or 0.
-pub(crate) fn read_reached(client: &Client) -> io::Result<u64> {
+/// The highest position that a note or a bundle shows. It is at least `known`, which keeps the listing short.
+pub(crate) fn read_reached(client: &Client, known: u64) -> io::Result<u64> {
     if !client.bucket.has_wal() {
-        return Ok(0);
+        return Ok(known);
     }
     let notes = client.list(REACHED_FOLDER, "")?;
-    Ok(notes.iter().filter_map(|note| note.key.strip_prefix(REACHED_FOLDER)?.parse().ok()).max().unwrap_or(0))
+    let noted = notes.iter().filter_map(|note| note.key.strip_prefix(REACHED_FOLDER)?.parse().ok());
+    bundled_end(client, noted.fold(known, u64::max))
 }
 
 /// Notes a position, and deletes the lower ones. A failure is only logged.

@@ -2,6 +2,7 @@
 //! would give, but padding is not stored.
 
 use super::DataObjects;
+use super::bundler::Bundler;
 use super::epoch::{Epoch, WriteError};
 use super::gathering::{Gathering, WriteWaiter};
 use super::pacing::{Pacing, PacingRule};
@@ -15,7 +16,8 @@ use crate::medium::ReadMode;
 use crate::options::BucketOptions;
 use crate::stats::LogStats;
 use bytes::Bytes;
-use ottla_layout::slots::{Lease, MAX_IN_FLIGHT, Slot};
+use ottla_bucket::WalOutage;
+use ottla_layout::slots::{Lease, MAX_IN_FLIGHT, Slot, SlotObject};
 use ottla_layout::{GROUP_CAP, Geometry, align_up};
 use ottla_sync::Mutex;
 use std::io;
@@ -30,6 +32,8 @@ const MAX_BACKLOG_BYTES: u64 = 128 << 20;
 pub(crate) struct SlotStore {
     pub(crate) epoch: Arc<Epoch>,
     pub(crate) objects: Arc<DataObjects>,
+    /// Only the leader of a WAL has one.
+    pub(crate) bundler: Option<Bundler>,
     heartbeat: Option<Duration>,
     rule: PacingRule,
     /// None in a simulation.
@@ -75,6 +79,7 @@ impl SlotStore {
                 options.cache_bytes,
             )),
             epoch,
+            bundler: None,
             rule,
             threads: has_threads.then(SlotThreads::default),
             heartbeat: options.heartbeat.map(|pause| pause.min(options.timing().max_heartbeat)),
@@ -83,6 +88,17 @@ impl SlotStore {
             begun_slots: AtomicU64::new(0),
             retries_without_limit: has_threads.into(),
         }
+    }
+
+    /// The same store for a node that leads.
+    pub(crate) fn leading(self) -> SlotStore {
+        let bundler = self.epoch.client.bucket.has_wal().then(|| Bundler::new(Arc::clone(&self.epoch)));
+        SlotStore { bundler, ..self }
+    }
+
+    /// For how long the oldest slot has been in flight.
+    pub(crate) fn stall(&self) -> Duration {
+        self.progress.lock().lease.stall(self.now())
     }
 
     /// See [`crate::LogReader::written_slots`].
@@ -151,12 +167,14 @@ impl SlotStore {
         while let Err(error) = self.epoch.write(slot, bytes) {
             match error {
                 WriteError::Unavailable(error) if self.retries_without_limit.load(Relaxed) => {
-                    tracing::warn!(%error, "the bucket does not accept the log; nothing is acknowledged until it does");
+                    let store = WalOutage::store_of(&error);
+                    tracing::warn!(%error, "{store} does not accept the log; nothing is acknowledged until it does");
                 }
                 WriteError::Unavailable(error) => return Err(failure(slot, &error)),
                 WriteError::Fatal(failure) => return Err(failure),
             }
         }
+        self.bundler.iter().for_each(|bundler| bundler.add(SlotObject { slot, size: bytes.len() as u64 }));
         Ok(())
     }
 
@@ -245,6 +263,7 @@ impl GroupStore for Arc<SlotStore> {
 
     fn free(&self, segment: u64) -> Result<(), LogFailure> {
         self.epoch.free_segment(segment);
+        self.bundler.iter().for_each(|bundler| bundler.delete_where(|other| other == segment));
         Ok(())
     }
 

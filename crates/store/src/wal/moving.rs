@@ -4,11 +4,14 @@
 use super::{Binding, ask_wal, create_or_read, fence_bucket};
 use crate::error::OpenError;
 use crate::recovery::BucketScan;
-use crate::remote::{BucketIdentity, MAX_KEYS_PER_DELETE, Usage, list_slots};
+use crate::remote::{
+    BucketIdentity, MAX_KEYS_PER_DELETE, Usage, bundle_stopped_log, bundled_end, list_slots,
+};
 use ottla_bucket::{Client, WalStore};
-use ottla_layout::slots::{Fence, LOG_FOLDER, Slot, SlotObject, Timing, WAL_KEY};
+use ottla_layout::slots::{BUNDLE_FOLDER, Fence, LOG_FOLDER, Slot, SlotObject, Timing, WAL_KEY};
 
-const IS_RUNNING: OpenError = OpenError::Refused("a node of the cluster is running: stop all nodes first");
+pub(super) const IS_RUNNING: OpenError =
+    OpenError::Refused("a node of the cluster is running: stop all nodes first");
 
 /// Returns the number of slots that were copied. `progress` receives the bytes of each.
 ///
@@ -21,14 +24,18 @@ pub fn add_wal(
     progress: &(dyn Fn(u64) + Sync),
 ) -> Result<usize, OpenError> {
     let mut copied = 0;
-    if let Some(binding) = Binding::read(bucket)? {
+    if let Some(binding) = repaired_binding(bucket)? {
         binding.check(bucket, wal, true)?;
         if fenced_slot(&binding.client(bucket, wal))?.is_some() {
             return Err(OpenError::Refused("`ottla wal remove` is not finished: run it again"));
         }
     } else {
-        let fence = fence_bucket(bucket, wal, end_of_stopped(bucket)?, new_id)?.ok_or(IS_RUNNING)?;
+        let end = end_of_stopped(bucket)?;
+        let fence = fence_bucket(bucket, wal, end, new_id)?.ok_or(IS_RUNNING)?;
         copied = copy_slots(bucket, &Binding::of_fence(bucket, wal, fence)?.client(bucket, wal), progress)?;
+        // The bucket must stay a whole log without its slots (C-44). Bundles of an earlier WAL would have gaps.
+        delete_folder(bucket, BUNDLE_FOLDER)?;
+        bundle_stopped_log(bucket, identity_of_cluster(bucket)?.identity.geometry, end)?;
         Binding::create(bucket, wal, fence)?;
     }
     delete_slots(bucket, has_groups)?;
@@ -55,12 +62,27 @@ pub fn remove_wal(
     delete_slots(bucket, is_fence)?;
     let copied = copy_slots(&both, bucket, progress)?;
     bucket.retry(|bucket| bucket.delete(&[WAL_KEY.to_owned()]))?;
+    delete_folder(bucket, BUNDLE_FOLDER)?;
     delete_slots(&both, has_groups)?;
     ask_wal(bucket, wal, || wal.remove(binding.fence.wal_id))?;
     Ok(copied)
 }
 
-fn is_fence(object: &SlotObject) -> bool {
+/// The object `wal`. If somebody has deleted it, it is written again: bundles beyond the bucket's fence show that the
+/// log has continued in a WAL, so they are no leftovers.
+pub(super) fn repaired_binding(bucket: &Client) -> Result<Option<Binding>, OpenError> {
+    if let Some(binding) = Binding::read(bucket)? {
+        return Ok(Some(binding));
+    }
+    let Some(slot) = fenced_slot(bucket)? else { return Ok(None) };
+    if bundled_end(bucket, 0)? <= slot.position {
+        return Ok(None);
+    }
+    let bytes = [&bucket.read(&slot.key(), None)?[..], b"URL".as_slice()].concat();
+    Binding::decode(&create_or_read(bucket, WAL_KEY, &bytes.into())?).map(Some)
+}
+
+pub(super) fn is_fence(object: &SlotObject) -> bool {
     object.size == Fence::LEN as u64
 }
 
@@ -77,19 +99,30 @@ fn end_of_stopped(client: &Client) -> Result<Slot, OpenError> {
     if let Some(slot) = fenced_slot(client)? {
         return Ok(slot);
     }
-    let found = BucketIdentity::read(client)?.filter(|found| found.usage == Usage::Log);
-    let found = found
-        .ok_or(OpenError::Refused("there is no cluster in the bucket: check its name and the prefix"))?;
-    let mut scan = BucketScan::new(client, found)?;
+    let mut scan = BucketScan::new(client, identity_of_cluster(client)?)?;
     scan.replay_to_end(&mut drop)?;
     let end = scan.follower.slot();
-    // It also gives a replica the time to succeed a leader that has just stopped.
-    client.clock.sleep(Timing::BUCKET.takeover_after);
+    // It also gives a replica the time to succeed a leader that has just stopped, and the leader of another
+    // copy of the WAL the time to show itself.
+    client.clock.sleep(if client.bucket.has_wal() {
+        Timing::BUNDLE_SILENCE
+    } else {
+        Timing::BUCKET.takeover_after
+    });
     scan.replay_to_end(&mut drop)?;
     if scan.follower.slot() == end { Ok(end) } else { Err(IS_RUNNING) }
 }
 
-fn copy_slots(from: &Client, to: &Client, progress: &(dyn Fn(u64) + Sync)) -> Result<usize, OpenError> {
+pub(super) fn identity_of_cluster(client: &Client) -> Result<BucketIdentity, OpenError> {
+    let found = BucketIdentity::read(client)?.filter(|found| found.usage == Usage::Log);
+    found.ok_or(OpenError::Refused("there is no cluster in the bucket: check its name and the prefix"))
+}
+
+pub(super) fn copy_slots(
+    from: &Client,
+    to: &Client,
+    progress: &(dyn Fn(u64) + Sync),
+) -> Result<usize, OpenError> {
     let mut objects = list_slots(from, LOG_FOLDER, "")?;
     objects.retain(|object| !is_fence(object));
     to.in_parallel(&objects, |object| {
@@ -105,8 +138,15 @@ fn copy_slots(from: &Client, to: &Client, progress: &(dyn Fn(u64) + Sync)) -> Re
     Ok(objects.len())
 }
 
-fn delete_slots(client: &Client, is_wanted: fn(&SlotObject) -> bool) -> Result<(), OpenError> {
+pub(super) fn delete_slots(client: &Client, is_wanted: fn(&SlotObject) -> bool) -> Result<(), OpenError> {
     let objects = list_slots(client, LOG_FOLDER, "")?;
-    let keys: Vec<String> = objects.into_iter().filter(is_wanted).map(|object| object.slot.key()).collect();
+    delete_keys(client, objects.into_iter().filter(is_wanted).map(|object| object.slot.key()).collect())
+}
+
+pub(super) fn delete_folder(client: &Client, folder: &str) -> Result<(), OpenError> {
+    delete_keys(client, client.list(folder, "")?.into_iter().map(|object| object.key).collect())
+}
+
+fn delete_keys(client: &Client, keys: Vec<String>) -> Result<(), OpenError> {
     Ok(keys.chunks(MAX_KEYS_PER_DELETE).try_for_each(|keys| client.retry(|bucket| bucket.delete(keys)))?)
 }

@@ -12,3 +12,4 @@ mod run_faults;
 mod runs;
 mod threads;
 mod wal;
+mod wal_loss;

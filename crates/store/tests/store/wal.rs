@@ -13,21 +13,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-const LOST: &str = "has lost acknowledged writes";
+pub(crate) const LOST: &str = "has lost acknowledged writes";
 
-fn unique() -> u64 {
+pub(crate) fn unique() -> u64 {
     static NEXT: AtomicU64 = AtomicU64::new(1);
     NEXT.fetch_add(1, Relaxed)
 }
 
-fn open(client: Client) -> Result<(Log, Vec<LogRecord>), OpenError> {
+pub(crate) fn open(client: Client) -> Result<(Log, Vec<LogRecord>), OpenError> {
     let location = Location::Bucket(BucketOptions::new(client, unique()));
     let (opened, replay) = open_on(location, quiet(), Callbacks::none())?;
     Ok((opened.log, replay.records()))
 }
 
 #[cfg(test)]
-fn write(log: &mut Log, records: &[LogRecord]) {
+pub(crate) fn write(log: &mut Log, records: &[LogRecord]) {
     for record in records {
         log.append(record).unwrap();
         log.flush().unwrap();
@@ -35,16 +35,27 @@ fn write(log: &mut Log, records: &[LogRecord]) {
 }
 
 #[cfg(test)]
-fn assert_refused<T>(result: Result<T, impl ToString>, text: &str) {
+pub(crate) fn assert_refused<T>(result: Result<T, impl ToString>, text: &str) {
     let error = result.err().unwrap().to_string();
     assert!(error.contains(text), "{error}");
 }
 
 /// The client of a new process.
-fn process(bucket: &MemoryBucket, database: &MemoryDatabase) -> Client {
+pub(crate) fn process(bucket: &MemoryBucket, database: &MemoryDatabase) -> Client {
     let split =
         SplitBucket { bucket: Arc::new(bucket.clone()), wal: database.connect(bucket), folder: "log/" };
     Client { bucket: Arc::new(split), ..bucket.client() }
+}
+
+/// A follower that has seen the leader write, and is at the end of its log.
+#[cfg(test)]
+fn follower_of(leader: &mut Log, client: Client) -> LogFollower {
+    let mut follower = LogFollower::open(BucketOptions::new(client, unique()), quiet()).unwrap();
+    for _ in 0..2 {
+        write(leader, &[small(0)]);
+        while follower.read_next(&mut drop).unwrap() == FollowStep::Advanced {}
+    }
+    follower
 }
 
 fn wal_of(fast: &MemoryBucket) -> BucketWal {
@@ -184,8 +195,11 @@ fn c_17_c_42_a_leader_outlasts_a_failover_and_is_succeeded_within_a_second() {
     let (mut log, _) = open(process(&bucket, &database)).unwrap();
     database.fail_over(0);
     write(&mut log, &[small(1)]);
+    let mut follower = follower_of(&mut log, process(&bucket, &database));
     let before = bucket.now();
-    assert_eq!(open(process(&bucket, &database)).unwrap().1, [small(1)]);
+    while follower.read_next(&mut drop).unwrap() != FollowStep::Claimed {
+        bucket.sleep(Duration::from_millis(10));
+    }
     assert_eq!(bucket.now() - before, Duration::from_millis(770));
     assert!(log.reply_position() > log.durable());
 }
@@ -248,10 +262,8 @@ fn c_17_a_leader_with_an_open_session_may_be_silent_for_longer() {
     {
         let bucket = MemoryBucket::new(1);
         let database = MemoryDatabase::new(1);
-        let (log, _) = open(process(&bucket, &database)).unwrap();
-        let options = BucketOptions::new(process(&bucket, &database), unique());
-        let mut follower = LogFollower::open(options, quiet()).unwrap();
-        while follower.read_next(&mut drop).unwrap() == FollowStep::Advanced {}
+        let (mut log, _) = open(process(&bucket, &database)).unwrap();
+        let mut follower = follower_of(&mut log, process(&bucket, &database));
         follower.set_reported(has_session.then(|| log.durable()));
         bucket.sleep(Duration::from_millis(silent_millis));
         assert_eq!(follower.read_next(&mut drop).unwrap(), expected, "{silent_millis} ms");

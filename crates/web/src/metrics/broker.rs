@@ -165,6 +165,14 @@ pub(super) fn log(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     read_cache(app, encoder)?;
     let lag = reader.archive_lag().map(|bytes| (Labels::new(), bytes));
     encoder.gauges("ottla_archive_lag_bytes", "Acknowledged bytes of the log that the archive lacks", lag)?;
+    let lag = reader.wal_lag().map(|bytes| (Labels::new(), bytes));
+    encoder.gauges(
+        "ottla_wal_bucket_lag_bytes",
+        "Acknowledged bytes of the log that only the WAL has",
+        lag,
+    )?;
+    let stall = reader.wal_stall().map(|time| (Labels::new(), time.as_secs_f64()));
+    encoder.gauges("ottla_wal_stall_seconds", "How long the oldest write has waited for the WAL", stall)?;
     let free = app.disk_free().map(|free| (Labels::new(), free));
     encoder.gauges("ottla_disk_free_bytes", "Bytes that can still be written where the data is", free)
 }

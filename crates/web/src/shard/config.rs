@@ -111,10 +111,8 @@ fn source(catalog: &Catalog, name: &str) -> &'static str {
         |unit| name.strip_suffix(".ms").and_then(|stem| given.given(&format!("{stem}.{unit}")));
     if catalog.broker_configs().in_force().contains_key(name) {
         "dynamic"
-    } else if given
-        .given(name)
-        .or_else(|| ["minutes", "hours"].into_iter().find_map(in_coarser_unit))
-        .is_some()
+    } else if catalog.held_protections().contains_key(name)
+        || given.given(name).or_else(|| ["minutes", "hours"].into_iter().find_map(in_coarser_unit)).is_some()
     {
         STARTUP
     } else {

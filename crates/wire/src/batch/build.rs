@@ -107,6 +107,11 @@ impl BatchBuilder {
         put_headers(out, record.headers.iter().copied());
     }
 
+    /// Leaves this many offsets without a record before the next one, as compaction does.
+    pub fn skip_offsets(&mut self, count: u32) {
+        self.header.last_offset_delta = self.header.last_offset_delta.saturating_add_unsigned(count);
+    }
+
     /// The number of records so far.
     pub fn len(&self) -> usize {
         self.header.record_count as usize

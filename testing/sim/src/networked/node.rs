@@ -67,6 +67,21 @@ pub(super) struct Node {
     pub(super) random: Random,
 }
 
+/// The client of a process, which reaches the bucket and the WAL through `connection`.
+pub(super) fn process_client(
+    connection: &MemoryBucket,
+    database: Option<&MemoryDatabase>,
+    time: &Arc<BucketTime>,
+) -> Client {
+    let clock = Arc::new(ProcessClock::new(Arc::clone(time), connection.clone()));
+    let mut client = Client { clock, ..connection.client() };
+    if let Some(database) = database {
+        let wal = database.connect(connection);
+        client.bucket = Arc::new(SplitBucket { bucket: client.bucket, wal, folder: "log/" });
+    }
+    client
+}
+
 impl Node {
     /// Runs until it is dropped.
     pub(super) async fn run(mut self) {
@@ -92,15 +107,7 @@ impl Node {
 
     async fn run_process(&mut self) -> Exit {
         self.bucket = self.bucket.connect(|_| {});
-        let clock = Arc::new(ProcessClock::new(Arc::clone(&self.time), self.bucket.clone()));
-        let mut client = Client { clock, ..self.bucket.client() };
-        if let Some(database) = &self.database {
-            client.bucket = Arc::new(SplitBucket {
-                bucket: client.bucket,
-                wal: database.connect(&self.bucket),
-                folder: "log/",
-            });
-        }
+        let client = process_client(&self.bucket, self.database.as_ref(), &self.time);
         let options = BucketOptions {
             cache_bytes: self.random.pick(&[0, 1 << 20]),
             delete_delay: ms(self.random.pick(&[1000, 60_000])),
@@ -128,7 +135,7 @@ impl Node {
     /// A node that cannot start or follow is a finding, unless the bucket has failed or the node was too slow.
     fn note_failure(&self, error: &OpenError) -> Exit {
         self.say(format_args!("{error}"));
-        if let OpenError::Lost(_) = error {
+        if let OpenError::Lost(_) | OpenError::OtherHistory { .. } = error {
             count(&self.world.figures.refusals_of_wal);
         } else if !matches!(error, OpenError::Outdated | OpenError::Bucket(_) | OpenError::Medium { .. }) {
             self.world.find(format!("the log does not open: {error}"));

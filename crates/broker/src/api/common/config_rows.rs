@@ -160,7 +160,7 @@ impl Layers {
         let catalog = shard.catalog();
         Layers {
             now: catalog.settings().clone(),
-            given: catalog.given_settings().clone(),
+            given: catalog.static_settings(),
             of_brokers: catalog.broker_configs().of_brokers(),
             cluster_default: catalog.broker_configs().cluster_default().clone(),
         }

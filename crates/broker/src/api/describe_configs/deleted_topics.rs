@@ -24,13 +24,16 @@ const PARTITION_BYTES: usize = 32;
 
 pub(super) async fn answer(ctx: &Context, session: &Session) -> Result<DescribeConfigsResponse, HostError> {
     let mut result = DescribeConfigsResult { resource_type: DELETED_TOPICS, ..Default::default() };
-    let window = ctx.host.read_catalog(|shard, _| shard.undelete_window()).await?;
+    let (window, setting) = ctx
+        .host
+        .read_catalog(|shard, _| (shard.undelete_window(), shard.catalog().settings().history))
+        .await?;
     // The shard of a replica does not know that it belongs to a cluster.
     let is_below_level = ctx.is_replica() && ctx.host.settings().level() < HISTORY_LEVEL;
     if let Some(window) = window.filter(|_| !is_below_level) {
         result.configs = rows(ctx, session, window).await?;
     } else {
-        let why = match ctx.given_settings.history {
+        let why = match setting {
             None => "ottla.history.ms is not set".to_owned(),
             Some(_) => format!("the cluster needs level {HISTORY_LEVEL}; see `ottla cluster level`"),
         };

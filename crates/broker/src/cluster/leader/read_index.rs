@@ -22,7 +22,7 @@ impl Leader {
             let (known, wait) = requests::fetch_arguments(&request.decode()?);
             if wait.is_zero() {
                 // It returns only within the lease, so no other leader has acknowledged anything (C-16).
-                host.settled().await.map_err(io::Error::other)?;
+                host.confirm_leadership().await.map_err(io::Error::other)?;
             } else {
                 let watch =
                     host.peek(|_, _, watchers| watchers.watch_log()).await.map_err(io::Error::other)?;

@@ -1,121 +1,147 @@
-//! Reads a URL of libpq: `postgres://USER@HOST:PORT,HOST:PORT/DATABASE?NAME=VALUE`.
+//! The servers that a connection string names, and how to log in to them.
 
-use super::error::{invalid, with_causes};
+use super::error::invalid;
+use super::parameters::{Settings, Variables};
 use super::password::Password;
-use super::tls::{Tls, TlsSettings};
-use crate::wal::WalKind;
-use percent_encoding::percent_decode_str;
-use std::collections::BTreeMap;
+use super::server::Server;
+use super::tls::Tls;
+use super::transport::SocketOptions;
+use crate::wal::connection_string::url_body;
 use std::io;
+use std::time::Duration;
 use tokio_postgres::Config;
-use tokio_postgres::config::Host;
+use tokio_postgres::config::{ChannelBinding, SslMode, SslNegotiation};
 
 const DEFAULT_PORT: u16 = 5432;
+const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The servers of a database, and how to log in.
 pub(super) struct Address {
-    /// Without the parameters.
+    /// For messages: without parameters.
     pub(super) url: String,
     pub(super) servers: Vec<Server>,
     pub(super) password: Password,
     pub(super) tls: Tls,
-}
-
-pub(super) struct Server {
-    pub(super) host: String,
-    pub(super) port: u16,
-    /// It has no password.
-    pub(super) config: Config,
-}
-
-impl std::fmt::Display for Server {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}:{}", self.host, self.port)
-    }
+    pub(super) socket: SocketOptions,
+    pub(super) connect_timeout: Duration,
 }
 
 impl Address {
-    pub(super) fn parse(url: &str, variable: &dyn Fn(&str) -> Option<String>) -> io::Result<Address> {
-        WalKind::of(url).map_err(invalid)?;
-        let (url, query) = url.split_once('?').unwrap_or((url, ""));
-        let pairs = query.split('&').filter(|pair| !pair.is_empty());
-        let mut parameters: BTreeMap<_, _> =
-            pairs.map(|pair| pair.split_once('=').unwrap_or((pair, ""))).collect();
-        let mut take = |name: &str, variable_name: &str| {
-            let given = parameters
-                .remove(name)
-                .map(|value| percent_decode_str(value).decode_utf8_lossy().into_owned());
-            given.or_else(|| variable(variable_name))
+    pub(super) fn parse(text: &str, variable: Variables<'_>) -> io::Result<Address> {
+        let settings = Settings::resolve(text, variable)?;
+        let tls = Tls::new(&settings)?;
+        let config = login(&settings, tls.mode)?;
+        let servers = servers(&settings, &config)?;
+        let url = match url_body(text) {
+            Some(_) => text.split('?').next().unwrap_or(text).to_owned(),
+            None => url_of(&servers, &config),
         };
-        let tls = Tls::new(&TlsSettings {
-            mode: take("sslmode", "PGSSLMODE"),
-            roots: take("sslrootcert", "PGSSLROOTCERT"),
-            certificate: take("sslcert", "PGSSLCERT"),
-            key: take("sslkey", "PGSSLKEY"),
-            home: variable("HOME"),
-        })?;
-        let password =
-            Password::choose(variable("PGPASSWORD"), take("passfile", "PGPASSFILE"), variable("HOME"));
-        let wanted = take("target_session_attrs", "PGTARGETSESSIONATTRS");
-        if !matches!(wanted.as_deref(), None | Some("any" | "read-write" | "primary")) {
-            return Err(invalid(
-                "only the primary is used: remove target_session_attrs, or set it to read-write",
-            ));
-        }
-        let query =
-            Vec::from_iter(parameters.iter().map(|(name, value)| format!("{name}={value}"))).join("&");
-        let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-        let (authority, database) = rest.split_once('/').unwrap_or((rest, ""));
-        let (user, hosts) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
-        let server =
-            |host| Server::parse(&format!("postgres://{user}{host}/{database}?{query}"), &tls, variable);
-        let servers = hosts.split(',').map(server).collect::<io::Result<_>>()?;
-        Ok(Address { url: url.to_owned(), servers, password, tls })
+        let connect_timeout = settings.duration("connect_timeout", Duration::from_secs(1))?;
+        Ok(Address {
+            url,
+            servers,
+            password: Password::choose(&settings),
+            tls,
+            socket: SocketOptions::new(&settings)?,
+            connect_timeout: connect_timeout.unwrap_or(DEFAULT_CONNECT_TIMEOUT),
+        })
     }
 }
 
-impl Server {
-    fn parse(url: &str, tls: &Tls, variable: &dyn Fn(&str) -> Option<String>) -> io::Result<Server> {
-        let mut config: Config = url.parse().map_err(|error| invalid(with_causes(&error)))?;
-        let host = match config.get_hosts() {
-            [Host::Tcp(name)] if !name.contains(',') => name.clone(),
-            [Host::Unix(folder)] => folder.display().to_string(),
-            _ => return Err(invalid("name the servers as in postgres://USER@HOST:PORT,HOST:PORT/DATABASE")),
-        };
-        let user = config.get_user().map(str::to_owned).or_else(|| variable("PGUSER"));
-        let user =
-            user.ok_or_else(|| invalid("name the user as in postgres://USER@HOST/DATABASE, or set PGUSER"))?;
-        let database = config.get_dbname().map(str::to_owned).or_else(|| variable("PGDATABASE"));
-        config.dbname(database.as_ref().unwrap_or(&user)).user(&user).ssl_mode(tls.mode);
-        if config.get_application_name().is_none() {
-            config.application_name("ottla");
-        }
-        Ok(Server { host, port: config.get_ports().first().copied().unwrap_or(DEFAULT_PORT), config })
+fn login(settings: &Settings, mode: SslMode) -> io::Result<Config> {
+    let user = settings.get("user");
+    let user =
+        user.ok_or_else(|| invalid("name the user as in postgres://USER@HOST/DATABASE, or set PGUSER"))?;
+    let application = settings.get("application_name").or(settings.get("fallback_application_name"));
+    let mut config = Config::new();
+    config.user(user).dbname(settings.get("dbname").unwrap_or(user)).ssl_mode(mode);
+    config.application_name(application.unwrap_or("ottla"));
+    config.channel_binding(match settings.get("channel_binding") {
+        Some("disable") => ChannelBinding::Disable,
+        Some("require") => ChannelBinding::Require,
+        _ => ChannelBinding::Prefer,
+    });
+    if settings.get("sslnegotiation") == Some("direct") {
+        config.ssl_negotiation(SslNegotiation::Direct);
     }
+    if let Some(options) = settings.get("options") {
+        config.options(options);
+    }
+    Ok(config)
+}
+
+fn servers(settings: &Settings, config: &Config) -> io::Result<Vec<Server>> {
+    let (hosts, ips, ports) = (settings.list("host"), settings.list("hostaddr"), settings.list("port"));
+    let count = hosts.len().max(ips.len()).max(1);
+    if [&hosts, &ips].iter().any(|list| !list.is_empty() && list.len() != count) {
+        return Err(invalid("host and hostaddr must have the same number of items"));
+    }
+    if ports.len() > 1 && ports.len() != count {
+        return Err(invalid("give one port, or one for each host"));
+    }
+    let server = |index: usize| {
+        let item = |list: &[&str], index: usize| {
+            list.get(index).filter(|item| !item.is_empty()).map(|item| item.to_string())
+        };
+        let ip = item(&ips, index);
+        let host = item(&hosts, index).or_else(|| ip.clone()).ok_or_else(|| {
+            invalid("name the servers as in postgres://USER@HOST:PORT,HOST:PORT/DATABASE, or set PGHOST")
+        })?;
+        let ip =
+            ip.map(|ip| ip.parse().map_err(|_| invalid("hostaddr must be an IP address"))).transpose()?;
+        let port = item(&ports, if ports.len() == 1 { 0 } else { index });
+        let port = port.map_or(Some(DEFAULT_PORT), |port| port.parse().ok().filter(|port| *port > 0));
+        let port = port.ok_or_else(|| invalid("a port must be a number from 1 to 65535"))?;
+        let mut server = Server { host, ip, port, config: config.clone() };
+        // As in libpq, because no server offers TLS there.
+        if server.is_unix_socket() {
+            server.config.ssl_mode(SslMode::Disable);
+        }
+        Ok(server)
+    };
+    (0..count).map(server).collect()
+}
+
+fn url_of(servers: &[Server], config: &Config) -> String {
+    let server = |Server { host, port, .. }: &Server| match host.contains(':') {
+        true => format!("[{host}]:{port}"),
+        false => format!("{}:{port}", host.replace('/', "%2F")),
+    };
+    format!(
+        "postgres://{}@{}/{}",
+        config.get_user().unwrap_or_default().replace('@', "%40"),
+        Vec::from_iter(servers.iter().map(server)).join(","),
+        config.get_dbname().unwrap_or_default()
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn servers(url: &str) -> Result<Vec<String>, String> {
-        let variable = |name: &str| (name == "PGUSER").then(|| "me".to_owned());
-        let address = Address::parse(url, &variable).map_err(|error| error.to_string())?;
-        let text = |server: &Server| {
+    fn parse(text: &str, variables: &[(&str, &str)]) -> Result<Address, String> {
+        let variable = |name: &str| {
+            let mut all = variables.iter().chain(&[("PGUSER", "me")]);
+            all.find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
+        };
+        Address::parse(text, &variable).map_err(|error| error.to_string())
+    }
+
+    fn servers(text: &str, variables: &[(&str, &str)]) -> Vec<String> {
+        let text_of = |server: &Server| {
             format!("{} {server} {}", server.config.get_user().unwrap(), server.config.get_dbname().unwrap())
         };
-        Ok(address.servers.iter().map(text).collect())
+        parse(text, variables).unwrap().servers.iter().map(text_of).collect()
     }
 
     #[test]
     fn the_urls_of_libpq_are_read() {
         let pair = "postgresql://a%40b@one,[::1]:6432/shop?target_session_attrs=read-write&connect_timeout=3";
-        assert_eq!(servers(pair).unwrap(), ["a@b one:5432 shop", "a@b ::1:6432 shop"]);
-        assert_eq!(servers("postgres://db").unwrap(), ["me db:5432 me"]);
-        assert_eq!(
-            servers("postgres:///shop?host=/run/postgresql").unwrap(),
-            ["me /run/postgresql:5432 shop"]
-        );
+        assert_eq!(servers(pair, &[]), ["a@b one:5432 shop", "a@b ::1:6432 shop"]);
+        assert_eq!(servers("postgres://db", &[]), ["me db:5432 me"]);
+        assert_eq!(servers("postgres:///shop?host=/run/postgresql", &[]), ["me /run/postgresql:5432 shop"]);
+        assert_eq!(servers("host=a,b dbname=shop", &[("PGPORT", "7")]), ["me a:7 shop", "me b:7 shop"]);
+        assert_eq!(parse("hostaddr=::1 user=a@b", &[]).unwrap().url, "postgres://a%40b@[::1]:5432/a@b");
     }
 
     #[test]
@@ -127,10 +153,22 @@ mod tests {
             ("postgres://db/shop?sslmode=on", "sslmode"),
             ("postgres://db/shop?sslmode=verify-ca", "sslrootcert"),
             ("postgres://db/shop?sslmode=require&sslrootcert=/nowhere.pem", "/nowhere.pem"),
-            ("postgres://db/shop?target_session_attrs=standby", "only the primary"),
+            ("postgres://db/shop?target_session_attrs=standby", "target_session_attrs"),
+            ("host=a,b port=1,2,3", "one for each host"),
+            ("host=a service=missing", "PGSERVICEFILE"),
         ] {
-            let error = servers(url).unwrap_err();
+            let error = parse(url, &[]).err().unwrap();
             assert!(error.contains(text), "{url}: {error}");
         }
+    }
+
+    #[test]
+    fn idle_connections_are_probed_before_a_gateway_forgets_them() {
+        let idle =
+            |text| parse(text, &[]).unwrap().socket.keepalive.map(|keepalive| keepalive.idle.as_secs());
+        assert_eq!(
+            ["host=a", "host=a keepalives_idle=5", "host=a keepalives=0"].map(idle),
+            [Some(30), Some(5), None]
+        );
     }
 }

@@ -1,8 +1,10 @@
 //! One connection. The thread that sends a request also reads its response, so no other thread has to wake up.
 
-use super::address::{Address, Server};
+use super::address::Address;
 use super::error::explain;
+use super::server::Server;
 use super::tls::{Stream, Tls};
+use super::transport::{Activity, Peer, Transport};
 use crate::wal::database::Commit;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
@@ -10,23 +12,32 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
-use tokio::time::timeout;
+use tokio::time::{timeout, timeout_at};
 use tokio_postgres::error::{Severity, SqlState};
 use tokio_postgres::types::{ToSql, Type};
-use tokio_postgres::{AsyncMessage, Client, Error, Row, Socket};
+use tokio_postgres::{AsyncMessage, Client, Error, Row};
 
-/// Unless the URL has `connect_timeout`.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a request may make no progress. A response that keeps arriving may take any time.
+const STALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// A write gets more time for its bytes, which may wait in buffers and must also reach the standby.
+const SLOWEST_BYTES_PER_SECOND: f64 = 1e6;
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
 
 pub(super) struct Connection {
     client: Client,
-    socket: tokio_postgres::Connection<Socket, Stream>,
-    tls: Tls,
+    socket: tokio_postgres::Connection<Transport, Stream>,
+    watchdog: Watchdog,
     executor: Executor,
+}
+
+/// What is needed to notice a stalled request, and to cancel it.
+struct Watchdog {
+    activity: Activity,
+    peer: Peer,
+    host: String,
+    tls: Tls,
 }
 
 impl Connection {
@@ -37,13 +48,22 @@ impl Connection {
         if let Some(password) = address.password.find(login)? {
             config.password(password);
         }
-        let limit = config.get_connect_timeout().copied().unwrap_or(CONNECT_TIMEOUT);
+        let limit = address.connect_timeout;
         let executor = Executor(Some(tokio::runtime::Builder::new_current_thread().enable_all().build()?));
-        let (client, socket) = executor.run(async {
-            let connected = timeout(limit, config.connect(address.tls.clone())).await;
-            connected.map_err(|_| timed_out(format!("no connection within {limit:?}")))?.map_err(explain)
+        let connect = async {
+            let (transport, peer) = Transport::connect(server, address.socket)
+                .await
+                .map_err(|error| io::Error::other(format!("PostgreSQL: cannot connect: {error}")))?;
+            let activity = transport.activity.clone();
+            let watchdog = Watchdog { activity, peer, host: server.host.clone(), tls: address.tls.clone() };
+            let (client, socket) =
+                config.connect_raw(transport, address.tls.handshake(&server.host)).await.map_err(explain)?;
+            Ok((client, socket, watchdog))
+        };
+        let (client, socket, watchdog) = executor.run(async {
+            timeout(limit, connect).await.map_err(|_| timed_out(format!("no connection within {limit:?}")))?
         })?;
-        let mut connection = Connection { client, socket, tls: address.tls.clone(), executor };
+        let mut connection = Connection { client, socket, watchdog, executor };
         // Takes the warnings of the login, which are about no commit.
         connection.script("")?;
         Ok(connection)
@@ -54,6 +74,16 @@ impl Connection {
         &mut self,
         sql: &str,
         parameters: &[Parameter<'_>],
+    ) -> io::Result<Option<Commit<Vec<Row>>>> {
+        self.write(sql, parameters, 0)
+    }
+
+    /// As [`Connection::query`], for a statement that stores this many bytes.
+    pub(super) fn write(
+        &mut self,
+        sql: &str,
+        parameters: &[Parameter<'_>],
+        bytes: usize,
     ) -> io::Result<Option<Commit<Vec<Row>>>> {
         let request = async {
             match self.client.query_typed(sql, parameters).await {
@@ -69,20 +99,21 @@ impl Connection {
             }
         };
         let exchange = exchange(&mut self.socket, request);
-        let Commit { value, warning } = self.executor.run(in_time(exchange, &self.client, &self.tls))?;
+        let Commit { value, warning } =
+            self.executor.run(self.watchdog.watch(exchange, &self.client, bytes))?;
         Ok(value.map(|value| Commit { value, warning }))
     }
 
     /// Runs statements without parameters. After an error, the connection may be inside a transaction.
     pub(super) fn script(&mut self, sql: &str) -> io::Result<Commit<()>> {
         let exchange = exchange(&mut self.socket, self.client.batch_execute(sql));
-        self.executor.run(in_time(exchange, &self.client, &self.tls))
+        self.executor.run(self.watchdog.watch(exchange, &self.client, 0))
     }
 }
 
 /// Serves the socket until the request has its response. A warning precedes the response that it belongs to.
 async fn exchange<T>(
-    socket: &mut tokio_postgres::Connection<Socket, Stream>,
+    socket: &mut tokio_postgres::Connection<Transport, Stream>,
     request: impl Future<Output = Result<T, Error>>,
 ) -> io::Result<Commit<T>> {
     let mut request = pin!(request);
@@ -107,26 +138,36 @@ async fn exchange<T>(
     Ok(Commit { value: value.await?, warning })
 }
 
-/// A server that waits for its standby does not notice a closed connection. Without the cancellation, repeated
-/// requests would use up its connections.
-async fn in_time<T>(
-    exchange: impl Future<Output = io::Result<T>>,
-    client: &Client,
-    tls: &Tls,
-) -> io::Result<T> {
-    let mut exchange = pin!(exchange);
-    if let Ok(result) = timeout(REQUEST_TIMEOUT, &mut exchange).await {
-        return result;
+impl Watchdog {
+    /// A server that waits for its standby does not notice a closed connection. Without the cancellation, repeated
+    /// requests would use up its connections.
+    async fn watch<T>(
+        &self,
+        exchange: impl Future<Output = io::Result<T>>,
+        client: &Client,
+        written_bytes: usize,
+    ) -> io::Result<T> {
+        let limit = STALL_TIMEOUT + Duration::from_secs_f64(written_bytes as f64 / SLOWEST_BYTES_PER_SECOND);
+        let mut exchange = pin!(exchange);
+        self.activity.note();
+        while self.activity.last().elapsed() < limit {
+            if let Ok(result) = timeout_at(self.activity.last() + limit, &mut exchange).await {
+                return result;
+            }
+        }
+        // A pooler passes the cancellation on only while this connection is open.
+        let cancellation = async {
+            let transport = Transport::for_cancellation(&self.peer).await?;
+            client
+                .cancel_token()
+                .cancel_query_raw(transport, self.tls.handshake(&self.host))
+                .await
+                .map_err(explain)?;
+            exchange.await
+        };
+        drop(timeout(CANCEL_TIMEOUT, cancellation).await);
+        Err(timed_out(format!("PostgreSQL has not answered within {limit:.0?}; it may wait for its standby")))
     }
-    // A pooler passes the cancellation on only while this connection is open.
-    let cancellation = async {
-        client.cancel_token().cancel_query(tls.clone()).await.map_err(explain)?;
-        exchange.await
-    };
-    drop(timeout(CANCEL_TIMEOUT, cancellation).await);
-    Err(timed_out(format!(
-        "PostgreSQL has not answered within {REQUEST_TIMEOUT:?}; it may wait for its standby"
-    )))
 }
 
 fn timed_out(text: String) -> io::Error {

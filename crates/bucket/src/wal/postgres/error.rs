@@ -10,7 +10,7 @@ pub(super) fn invalid(why: impl ToString) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, why.to_string())
 }
 
-pub(super) fn with_causes(error: &Error) -> String {
+fn with_causes(error: &Error) -> String {
     let causes = std::iter::successors(error.source(), |cause| (*cause).source());
     causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }
@@ -35,6 +35,9 @@ pub(super) fn explain(error: Error) -> io::Error {
             (ErrorKind::InvalidInput, "; create it, or correct the URL")
         }
         (None, _) if text.contains("password missing") => (ErrorKind::PermissionDenied, PASSWORD),
+        (None, _) if text.contains("channel binding") => {
+            (ErrorKind::InvalidInput, "; channel_binding=require needs TLS and a login with SCRAM")
+        }
         (None, Some(None | Some(ErrorKind::InvalidData))) if text.contains("TLS") => {
             (ErrorKind::InvalidInput, "; check sslmode and sslrootcert")
         }

@@ -1,10 +1,9 @@
 //! The password: from `PGPASSWORD`, or from a password file of libpq.
 
 use super::error::invalid;
-use std::io::{self, Read};
-use std::path::{Path, PathBuf};
-
-const MAX_FILE_BYTES: u64 = 1 << 20;
+use super::parameters::{Settings, read_text};
+use std::io;
+use std::path::PathBuf;
 
 pub(super) enum Password {
     Given(String),
@@ -14,29 +13,24 @@ pub(super) enum Password {
 }
 
 impl Password {
-    pub(super) fn choose(given: Option<String>, file: Option<String>, home: Option<String>) -> Password {
-        let in_home = || Some(Path::new(&home?).join(".pgpass")).filter(|path| path.is_file());
-        let file = file.map(PathBuf::from).or_else(in_home).map(Password::File);
-        given.map(Password::Given).or(file).unwrap_or(Password::None)
+    pub(super) fn choose(settings: &Settings) -> Password {
+        let in_home = || Some(settings.home.as_ref()?.join(".pgpass")).filter(|path| path.is_file());
+        let file = settings.get("passfile").map(PathBuf::from).or_else(in_home).map(Password::File);
+        let given = settings.get("password").map(|password| Password::Given(password.to_owned()));
+        given.or(file).unwrap_or(Password::None)
     }
 
     /// `login` has the host, the port, the database and the user.
     pub(super) fn find(&self, login: [&str; 4]) -> io::Result<Option<String>> {
         match self {
             Password::Given(password) => Ok(Some(password.clone())),
-            Password::File(path) => match read(path) {
+            Password::File(path) => match read_text(path) {
                 Ok(text) => Ok(find_in(&text, login)),
                 Err(error) => Err(invalid(format!("the password file {}: {error}", path.display()))),
             },
             Password::None => Ok(None),
         }
     }
-}
-
-fn read(path: &Path) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    std::fs::File::open(path)?.take(MAX_FILE_BYTES).read_to_end(&mut bytes)?;
-    ottla_text::decode("its content", &bytes).map_err(io::Error::other)
 }
 
 /// The first line `HOST:PORT:DATABASE:USER:PASSWORD` that matches counts. `*` matches every value.

@@ -1,11 +1,11 @@
 //! Finds the primary among the servers of the URL, and refuses one that can lose a commit (C-42).
 
 use super::connection::Connection;
-use super::error::invalid;
-use super::pool::Pool;
+use super::error::{explain, invalid};
+use super::pool::{Lane, Pool};
+use super::server::Server;
 use super::sql::Namespace;
 use super::status::{Status, ask};
-use crate::wal::database::ServerId;
 use std::cmp::Reverse;
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, mpsc};
@@ -14,9 +14,16 @@ use std::time::Duration;
 /// After one primary has answered, how long the other servers have to show a newer timeline.
 const RIVAL_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// Makes the pool use the primary.
-pub(super) fn find(pool: &Arc<Pool>, namespace: Namespace) -> io::Result<ServerId> {
-    let (status, connection) = ask_all(pool, namespace)?;
+/// A primary that has answered.
+struct Answer {
+    status: Status,
+    connection: Connection,
+    is_new_connection: bool,
+}
+
+/// Makes the pool use the primary. `known_schema` is where this process has found the main table before.
+pub(super) fn find(pool: &Arc<Pool>, id: u64, known_schema: Option<&str>) -> io::Result<Status> {
+    let Answer { status, connection, is_new_connection } = ask_all(pool, id, known_schema)?;
     let server = &pool.address.servers[status.index];
     if !status.has_fsync {
         return Err(invalid(format!(
@@ -28,30 +35,72 @@ pub(super) fn find(pool: &Arc<Pool>, namespace: Namespace) -> io::Result<ServerI
             "the table {table} is unlogged, so a crash or a failover would empty it: run ALTER TABLE {table} SET LOGGED"
         )));
     }
-    let Status { synchronous_names, standbys, .. } = &status;
-    match (pool.set_primary(&status, connection), synchronous_names.is_empty()) {
-        (false, _) => {}
-        (true, false) => {
-            tracing::info!(%server, standbys, ?synchronous_names, "found the primary of the WAL")
-        }
-        (true, true) => tracing::warn!(
+    if pool.set_primary(&status, connection, is_new_connection) {
+        report(server, &status);
+    }
+    if status.has_main_table {
+        pool.with(Lane::Others, |connection| mend(connection, &status, &Namespace::new(id, &status.schema)))?;
+    }
+    Ok(status)
+}
+
+fn report(server: &Server, status: &Status) {
+    let Status { synchronous_names, standbys, .. } = status;
+    if synchronous_names.is_empty() {
+        tracing::warn!(
             %server,
             standbys,
             "the primary of the WAL waits for no standby: unless its storage is replicated, as in most managed \
              services, a failover can lose acknowledged records; set synchronous_standby_names"
-        ),
+        );
+    } else {
+        tracing::info!(%server, standbys, ?synchronous_names, "found the primary of the WAL");
     }
-    Ok(status.id)
+    if let Some(roles) = &status.other_roles {
+        tracing::warn!(
+            ?roles,
+            "other roles have rights on the tables of the WAL, which hold records and credentials; remove them with \
+             REVOKE and ALTER DEFAULT PRIVILEGES"
+        );
+    }
+}
+
+/// Repairs what a change of `search_path` has done under a version that names no schema.
+fn mend(connection: &mut Connection, status: &Status, namespace: &Namespace) -> io::Result<()> {
+    if status.has_blind_guard {
+        connection.script(&namespace.define_guard())?.replicated()?;
+    }
+    for row in connection.query(&namespace.stray_tables(), &[])?.map(|rows| rows.value).unwrap_or_default() {
+        let (schema, table): (&str, &str) =
+            (row.try_get(0).map_err(explain)?, row.try_get(1).map_err(explain)?);
+        if let Some(span) = namespace.span_of_table(table) {
+            connection.script(&namespace.adopt(status.id, schema, span))?.replicated()?;
+            tracing::warn!(table, from = ?schema, to = ?status.schema, "a table of the WAL was in another schema, and was moved");
+        }
+    }
+    Ok(())
+}
+
+/// A server may refuse new connections while the open ones work: it has reached a limit, or the password has changed.
+fn ask_one(pool: &Pool, index: usize, id: u64, known_schema: Option<&str>) -> io::Result<Answer> {
+    let (mut connection, is_new_connection) =
+        match Connection::open(&pool.address, &pool.address.servers[index]) {
+            Ok(connection) => (connection, true),
+            // After a timeout, an open connection would only time out too.
+            Err(error) if error.kind() == ErrorKind::TimedOut => return Err(error),
+            Err(error) => (pool.take_idle(index).ok_or(error)?, false),
+        };
+    Ok(Answer { status: ask(&mut connection, index, id, known_schema)?, connection, is_new_connection })
 }
 
 /// A demoted primary may still accept writes, so the newest timeline decides.
-fn ask_all(pool: &Arc<Pool>, namespace: Namespace) -> io::Result<(Status, Connection)> {
+fn ask_all(pool: &Arc<Pool>, id: u64, known_schema: Option<&str>) -> io::Result<Answer> {
     let (sender, answers) = mpsc::channel();
     for index in 0..pool.address.servers.len() {
         let pool = Arc::clone(pool);
-        let sender = sender.clone();
+        let (sender, schema) = (sender.clone(), known_schema.map(str::to_owned));
         let thread = std::thread::Builder::new().name("ottla-primary".to_owned());
-        thread.spawn(move || drop(sender.send((index, ask(&pool.address, index, namespace)))))?;
+        thread.spawn(move || drop(sender.send((index, ask_one(&pool, index, id, schema.as_deref())))))?;
     }
     drop(sender);
     let mut primaries = Vec::new();
@@ -70,7 +119,8 @@ fn ask_all(pool: &Arc<Pool>, namespace: Namespace) -> io::Result<(Status, Connec
             }
         }
     }
-    let newest =
-        primaries.into_iter().max_by_key(|(status, _)| (status.timeline.clone(), Reverse(status.index)));
+    let newest = primaries
+        .into_iter()
+        .max_by_key(|Answer { status, .. }| (status.timeline.clone(), Reverse(status.index)));
     newest.ok_or_else(|| io::Error::new(kind, format!("no primary can be used: {}", failures.join("; "))))
 }

@@ -4,14 +4,14 @@ use super::connection::Parameter;
 use super::error::explain;
 use super::pool::{Lane, Pool};
 use super::primary;
-use super::sql::{HIGHEST_DELETED, Namespace, span_of};
+use super::sql::{HIGHEST_DELETED, Namespace, main_table, span_of};
 use crate::bucket::{Creation, Object, ObjectRead};
 use crate::wal::database::{Barrier, Commit, Database, ServerId};
 use bytes::Bytes;
 use ottla_sync::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
@@ -21,14 +21,25 @@ const MAX_VALUE: u64 = 1 << 30;
 #[derive(Debug)]
 pub(super) struct Rows {
     pool: Arc<Pool>,
-    namespace: Namespace,
+    id: u64,
+    /// Known once a primary has shown the schema of the main table.
+    namespace: OnceLock<Namespace>,
     /// The highest span whose table this process has made sure of.
     newest_span: Mutex<Option<u64>>,
 }
 
 impl Rows {
-    pub(super) fn new(pool: Arc<Pool>, namespace: Namespace) -> Rows {
-        Rows { pool, namespace, newest_span: Mutex::default() }
+    pub(super) fn new(pool: Arc<Pool>, id: u64) -> Rows {
+        Rows { pool, id, namespace: OnceLock::new(), newest_span: Mutex::default() }
+    }
+
+    /// Whether a primary has shown the main table.
+    pub(super) fn exist(&self) -> bool {
+        self.namespace.get().is_some()
+    }
+
+    fn namespace(&self) -> io::Result<&Namespace> {
+        self.namespace.get().ok_or_else(|| self.gone())
     }
 
     /// A row of the main table as text. None if there is no such table or row.
@@ -45,20 +56,23 @@ impl Rows {
     }
 
     fn gone(&self) -> io::Error {
-        io::Error::other(format!("{} no longer has the table {} or its function", self.url(), self.namespace))
+        io::Error::other(format!(
+            "{} no longer has the table {} or its function; if the database is lost, run `ottla wal recover`",
+            self.url(),
+            main_table(self.id)
+        ))
     }
 
     fn spans(&self, server: ServerId) -> io::Result<BTreeSet<u64>> {
-        let tables = self.query(&self.namespace.tables(server), &[])?.ok_or_else(|| self.gone())?;
-        let prefix = format!("{}_", self.namespace);
-        let span = |row: &Row| row.try_get::<_, &str>(0).ok()?.strip_prefix(&prefix)?.parse().ok();
+        let tables = self.query(&self.namespace()?.tables(server), &[])?.ok_or_else(|| self.gone())?;
+        let span = |row: &Row| self.namespace.get()?.span_of_table(row.try_get(0).ok()?);
         Ok(tables.iter().filter_map(span).collect())
     }
 
     /// A warning does not matter: the commit of the next row covers this one.
     fn create_span(&self, server: ServerId, span: u64) -> io::Result<()> {
         self.pool
-            .with(Lane::Writes, |connection| connection.script(&self.namespace.create_span(server, span)))
+            .with(Lane::Writes, |connection| connection.script(&self.namespace()?.create_span(server, span)))
             .map(drop)
     }
 
@@ -75,7 +89,7 @@ impl Rows {
             ranges.map(|range| (range.start as i32, (range.end - range.start) as i32)).unzip();
         let parameters: [Parameter<'_>; 3] =
             [(&keys, Type::TEXT_ARRAY), (&offsets, Type::INT4_ARRAY), (&lengths, Type::INT4_ARRAY)];
-        let rows = self.query(&self.namespace.select(server, span, barrier), &parameters)?;
+        let rows = self.query(&self.namespace()?.select(server, span, barrier), &parameters)?;
         let value = |row: Row| Ok(row.try_get::<_, Option<Vec<u8>>>(0).map_err(explain)?.map(Bytes::from));
         rows.map(|rows| rows.into_iter().map(value).collect()).transpose()
     }
@@ -92,7 +106,11 @@ impl Database for Rows {
     }
 
     fn find_primary(&self) -> io::Result<ServerId> {
-        primary::find(&self.pool, self.namespace)
+        let status = primary::find(&self.pool, self.id, self.namespace.get().map(Namespace::schema))?;
+        if status.has_main_table {
+            self.namespace.get_or_init(|| Namespace::new(self.id, &status.schema));
+        }
+        Ok(status.id)
     }
 
     fn insert(&self, server: ServerId, key: &str, bytes: &Bytes) -> io::Result<Commit<Creation>> {
@@ -104,9 +122,10 @@ impl Database for Rows {
                 *newest = Some(span);
             }
         }
-        let sql = self.namespace.insert(server, span);
+        let sql = self.namespace()?.insert(server, span);
         let parameters: [Parameter<'_>; 2] = [(&key, Type::TEXT), (&&bytes[..], Type::BYTEA)];
-        let insert = || self.pool.with(Lane::Writes, |connection| connection.query(&sql, &parameters));
+        let insert =
+            || self.pool.with(Lane::Writes, |connection| connection.write(&sql, &parameters, bytes.len()));
         let Commit { value, warning } = match insert()? {
             Some(commit) => commit,
             None => self.create_span(server, span).and_then(|()| insert())?.ok_or_else(|| self.gone())?,
@@ -132,8 +151,9 @@ impl Database for Rows {
 
     /// The main table comes last: it has the seals of tables that were dropped meanwhile, and its barrier covers all.
     fn list(&self, server: ServerId, after: &str) -> io::Result<Commit<Vec<Object>>> {
+        let namespace = self.namespace()?;
         let list =
-            |span, barrier| self.query(&self.namespace.list(server, span, barrier), &[(&after, Type::TEXT)]);
+            |span, barrier| self.query(&namespace.list(server, span, barrier), &[(&after, Type::TEXT)]);
         let mut sizes = BTreeMap::<String, i32>::new();
         for span in self.spans(server)?.into_iter().map(Some).chain([None]) {
             let rows = match span {
@@ -151,15 +171,15 @@ impl Database for Rows {
 
     fn delete(&self, server: ServerId, keys: &[String]) -> io::Result<Commit<()>> {
         let Some(highest) = keys.iter().max() else { return Ok(replicated(())) };
-        self.query(&self.namespace.raise_highest_deleted(server), &[(&highest.as_bytes(), Type::BYTEA)])?;
+        self.query(&self.namespace()?.raise_highest_deleted(server), &[(&highest.as_bytes(), Type::BYTEA)])?;
         let spans: BTreeSet<u64> = keys.iter().map(|key| span_of(key)).collect();
         for span in spans.iter().copied().map(Some).chain([None]) {
-            self.query(&self.namespace.delete(server, span), &[(&keys, Type::TEXT_ARRAY)])?;
+            self.query(&self.namespace()?.delete(server, span), &[(&keys, Type::TEXT_ARRAY)])?;
         }
         // Earlier tables may have been in use at their turn.
         for span in self.spans(server)?.iter().take_while(|span| Some(*span) <= spans.last()) {
             self.pool.with(Lane::Others, |connection| {
-                connection.script(&self.namespace.drop_span(server, *span))
+                connection.script(&self.namespace()?.drop_span(server, *span))
             })?;
         }
         Ok(replicated(()))

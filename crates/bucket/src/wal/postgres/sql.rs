@@ -1,4 +1,5 @@
-//! The tables of a namespace, and the statements on them. Only numbers are ever formatted into a statement.
+//! The tables of a namespace, and the statements on them. Apart from numbers, only the name of the schema is
+//! formatted into a statement, and it is escaped. Every name has its schema, so `search_path` may change.
 //!
 //! An old snapshot of any session keeps deleted rows, but no dropped table. So each *span* of log positions has a
 //! table, which is dropped when only seals remain (C-43). The *main table* keeps those seals. While a span has a table,
@@ -25,93 +26,199 @@ pub(super) fn span_of(key: &str) -> u64 {
     key.rsplit('/').next().and_then(|position| position.parse().ok()).unwrap_or(0) / SPAN_POSITIONS
 }
 
-/// Is shown as the name of its main table.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Namespace(pub(super) u64);
+/// Gives the schema of the main table, if there is one, and the schema in which new tables are made.
+pub(super) fn find_schema(id: u64) -> String {
+    format!(
+        "SELECT (SELECT nspname::text FROM pg_class AS main JOIN pg_namespace ON pg_namespace.oid = relnamespace
+                WHERE relname = '{}' AND (pg_table_is_visible(main.oid) OR pg_has_role(relowner, 'USAGE'))
+                ORDER BY pg_table_is_visible(main.oid) DESC LIMIT 1),
+            current_schema()::text",
+        main_table(id)
+    )
+}
+
+pub(super) fn main_table(id: u64) -> String {
+    format!("ottla_wal_{id:016x}")
+}
+
+fn hex(text: &str) -> String {
+    text.bytes().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// A name without quotes or dollar signs inside, so that it is also safe in the body of a function.
+fn identifier(name: &str) -> String {
+    let escape = |character: char| match character.is_ascii_punctuation() && character != '_' {
+        true => format!("\\{:04x}", u32::from(character)),
+        false => character.to_string(),
+    };
+    format!("U&\"{}\"", String::from_iter(name.chars().map(escape)))
+}
+
+/// Is shown as the qualified name of its main table, which begins all its other names.
+#[derive(Clone, Debug)]
+pub(super) struct Namespace {
+    id: u64,
+    schema: String,
+    qualified: String,
+}
 
 impl fmt::Display for Namespace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ottla_wal_{:016x}", self.0)
+        f.write_str(&self.qualified)
     }
 }
 
 impl Namespace {
+    pub(super) fn new(id: u64, schema: &str) -> Namespace {
+        Namespace {
+            id,
+            schema: schema.to_owned(),
+            qualified: format!("{}.{}", identifier(schema), main_table(id)),
+        }
+    }
+
+    pub(super) fn schema(&self) -> &str {
+        &self.schema
+    }
+
+    /// The name of the main table without its schema.
+    fn name(&self) -> String {
+        main_table(self.id)
+    }
+
+    /// The span of a table with this name.
+    pub(super) fn span_of_table(&self, name: &str) -> Option<u64> {
+        name.strip_prefix(&self.name())?.strip_prefix('_')?.parse().ok()
+    }
+
     /// The table of a span, or else the main table.
-    fn table(self, span: Option<u64>) -> String {
+    fn table(&self, span: Option<u64>) -> String {
         span.map_or_else(|| self.to_string(), |span| format!("{self}_{span}"))
     }
 
-    fn all_tables(self) -> String {
-        format!("pg_class WHERE relname ~ '^{self}(_[0-9]+)?$' AND pg_table_is_visible(oid)")
+    fn schema_id(&self) -> String {
+        format!(
+            "(SELECT oid FROM pg_namespace WHERE nspname = convert_from(decode('{}', 'hex'), 'UTF8'))",
+            hex(&self.schema)
+        )
+    }
+
+    fn all_tables(&self) -> String {
+        format!(
+            "pg_class WHERE relname ~ '^{}(_[0-9]+)?$' AND relnamespace = {}",
+            self.name(),
+            self.schema_id()
+        )
     }
 
     /// The call that is part of every transaction.
-    fn guard(self, server: ServerId, barrier: Barrier) -> String {
+    fn guard(&self, server: ServerId, barrier: Barrier) -> String {
         format!("{self}_guard({}, {})", server.0, barrier == Barrier::With)
     }
 
-    /// The barrier locks a row: that is logged and replicated like a write, and leaves no dead row.
-    pub(super) fn create(self, server: ServerId, owner: &str) -> String {
-        let owner: String = owner.bytes().map(|byte| format!("{byte:02x}")).collect();
-        let guard = self.guard(server, Barrier::With);
+    pub(super) fn create(&self, server: ServerId, owner: &str) -> String {
+        let (owner, guard) = (hex(owner), self.guard(server, Barrier::With));
         format!(
             "{BEGIN};
             CREATE TABLE IF NOT EXISTS {self} (key text COLLATE \"C\" PRIMARY KEY, value bytea NOT NULL);
             ALTER TABLE {self} ALTER value SET STORAGE EXTERNAL;
             INSERT INTO {self} VALUES ('{OWNER}', decode('{owner}', 'hex')), ('{HIGHEST_DELETED}', '')
                 ON CONFLICT DO NOTHING;
-            CREATE OR REPLACE FUNCTION {self}_guard(server bigint, barrier boolean) RETURNS boolean AS $$ BEGIN
+            {};
+            SELECT {guard};
+            COMMIT",
+            self.define_guard()
+        )
+    }
+
+    /// The barrier locks a row: that is logged and replicated like a write, and leaves no dead row.
+    pub(super) fn define_guard(&self) -> String {
+        format!(
+            "CREATE OR REPLACE FUNCTION {self}_guard(server bigint, barrier boolean) RETURNS boolean AS $$ BEGIN
                 IF {SERVER_ID} <> server OR current_setting('fsync') <> 'on' THEN
                     RAISE 'the server has changed';
                 END IF;
                 IF barrier THEN
                     PERFORM FROM {self} WHERE key = '{OWNER}' FOR KEY SHARE;
-                    IF NOT FOUND THEN RAISE 'the table {self} was emptied'; END IF;
+                    IF NOT FOUND THEN RAISE 'the table {} was emptied'; END IF;
                 END IF;
                 RETURN set_config('synchronous_commit', 'on', true) || set_config('client_min_messages', 'warning', true)
                     IS NOT NULL;
-            END $$ LANGUAGE plpgsql;
-            SELECT {guard};
-            COMMIT"
+            END $$ LANGUAGE plpgsql",
+            self.name()
         )
     }
 
-    pub(super) fn remove(self) -> String {
+    pub(super) fn remove(&self) -> String {
         format!(
             "DROP FUNCTION IF EXISTS {self}_guard;
             DO $$ DECLARE one text; BEGIN
-                FOR one IN SELECT relname FROM {} LOOP EXECUTE format('DROP TABLE %I', one); END LOOP;
+                FOR one IN SELECT oid::regclass FROM {} LOOP EXECUTE 'DROP TABLE ' || one; END LOOP;
             END $$",
             self.all_tables()
         )
     }
 
-    pub(super) fn status(self) -> String {
+    pub(super) fn status(&self) -> String {
         format!(
             "SELECT {SERVER_ID} AS id,
                 current_setting('transaction_read_only') = 'on' AS is_read_only,
                 current_setting('fsync') = 'on' AS has_fsync,
-                (SELECT min(relname::text) FROM {} AND relpersistence <> 'p') AS unlogged_table,
+                (SELECT min(oid::regclass::text) FROM {tables} AND relpersistence <> 'p') AS unlogged_table,
+                (SELECT string_agg(DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END, ', ')
+                    FROM (SELECT relowner, (aclexplode(relacl)).grantee FROM {tables}) AS grants
+                    WHERE grantee <> relowner) AS other_roles,
+                EXISTS (SELECT FROM pg_proc WHERE proname = '{name}_guard' AND pronamespace = {schema}
+                    AND NOT pg_function_is_visible(oid) AND strpos(prosrc, '.{name}') = 0) AS has_blind_guard,
                 current_setting('synchronous_standby_names') AS synchronous_names,
                 (SELECT count(*) FROM pg_stat_replication WHERE application_name <> 'pg_basebackup') AS standbys",
-            self.all_tables()
+            tables = self.all_tables(),
+            name = self.name(),
+            schema = self.schema_id()
+        )
+    }
+
+    /// Gives the schema and the name of each table of a span that is not beside a main table. A version that names no
+    /// schema makes such tables after a change of `search_path`.
+    pub(super) fn stray_tables(&self) -> String {
+        format!(
+            "SELECT nspname::text, relname::text FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
+            WHERE relname ~ '^{name}_[0-9]+$' AND pg_has_role(relowner, 'USAGE')
+                AND relnamespace NOT IN (SELECT relnamespace FROM pg_class WHERE relname = '{name}')",
+            name = self.name()
+        )
+    }
+
+    /// Moves the rows of a stray table to where they belong.
+    pub(super) fn adopt(&self, server: ServerId, schema: &str, span: u64) -> String {
+        let stray = Namespace::new(self.id, schema).table(Some(span));
+        format!(
+            "{}; LOCK TABLE {stray};
+            INSERT INTO {self}_{span} SELECT * FROM {stray} ON CONFLICT DO NOTHING;
+            DROP TABLE {stray};
+            COMMIT",
+            self.begin_span(server, span)
         )
     }
 
     /// Gives the name of each table, and a row without one.
-    pub(super) fn tables(self, server: ServerId) -> String {
+    pub(super) fn tables(&self, server: ServerId) -> String {
         let guard = self.guard(server, Barrier::Without);
         format!("SELECT relname::text FROM {} UNION ALL SELECT '' WHERE {guard}", self.all_tables())
     }
 
     /// Begins a transaction that makes or drops the table of a span, one at a time.
-    fn lock_span(self, server: ServerId, span: u64) -> String {
+    fn lock_span(&self, server: ServerId, span: u64) -> String {
         let guard = self.guard(server, Barrier::Without);
-        format!("{BEGIN}; SELECT {guard}, pg_advisory_xact_lock({})", (self.0 >> 1) ^ span)
+        format!("{BEGIN}; SELECT {guard}, pg_advisory_xact_lock({})", (self.id >> 1) ^ span)
+    }
+
+    pub(super) fn create_span(&self, server: ServerId, span: u64) -> String {
+        format!("{}; COMMIT", self.begin_span(server, span))
     }
 
     /// The seals come back, so that they fence a leader that was paused for however long (C-13).
-    pub(super) fn create_span(self, server: ServerId, span: u64) -> String {
+    fn begin_span(&self, server: ServerId, span: u64) -> String {
         let first = span * SPAN_POSITIONS;
         let last = first + (SPAN_POSITIONS - 1);
         format!(
@@ -119,14 +226,13 @@ impl Namespace {
             CREATE TABLE IF NOT EXISTS {self}_{span} (LIKE {self} INCLUDING ALL)
                 WITH (autovacuum_enabled = off, toast_tuple_target = 8160);
             INSERT INTO {self}_{span} SELECT * FROM {self} WHERE right(key, 20) BETWEEN '{first:020}' AND '{last:020}'
-                ON CONFLICT DO NOTHING;
-            COMMIT",
+                ON CONFLICT DO NOTHING",
             self.lock_span(server, span)
         )
     }
 
     /// Leaves a table that has groups, or that a session such as pg_dump uses.
-    pub(super) fn drop_span(self, server: ServerId, span: u64) -> String {
+    pub(super) fn drop_span(&self, server: ServerId, span: u64) -> String {
         let keep_groups = format!(
             "IF EXISTS (SELECT FROM {self}_{span} WHERE length(value) > {SEAL_BYTES}) THEN RETURN; END IF"
         );
@@ -146,13 +252,13 @@ impl Namespace {
     }
 
     /// Takes the key and the value. Gives a row if the key was free.
-    pub(super) fn insert(self, server: ServerId, span: u64) -> String {
+    pub(super) fn insert(&self, server: ServerId, span: u64) -> String {
         let guard = self.guard(server, Barrier::Without);
         format!("INSERT INTO {self}_{span} SELECT $1, $2 WHERE {guard} ON CONFLICT DO NOTHING RETURNING 1")
     }
 
     /// Takes arrays of keys, offsets and lengths. Gives a row for each key, in their order.
-    pub(super) fn select(self, server: ServerId, span: Option<u64>, barrier: Barrier) -> String {
+    pub(super) fn select(&self, server: ServerId, span: Option<u64>, barrier: Barrier) -> String {
         format!(
             "SELECT (SELECT substring(value FROM skipped + 1 FOR size) FROM {} WHERE key = wanted COLLATE \"C\")
             FROM unnest($1, $2, $3) WITH ORDINALITY AS reads (wanted, skipped, size, number)
@@ -163,7 +269,7 @@ impl Namespace {
     }
 
     /// Takes a key. Gives the later keys with the sizes of their values.
-    pub(super) fn list(self, server: ServerId, span: Option<u64>, barrier: Barrier) -> String {
+    pub(super) fn list(&self, server: ServerId, span: Option<u64>, barrier: Barrier) -> String {
         format!(
             "SELECT key, length(value) FROM {} WHERE key > $1 UNION ALL SELECT '', 0 WHERE NOT {}",
             self.table(span),
@@ -172,13 +278,13 @@ impl Namespace {
     }
 
     /// Takes a key.
-    pub(super) fn raise_highest_deleted(self, server: ServerId) -> String {
+    pub(super) fn raise_highest_deleted(&self, server: ServerId) -> String {
         let guard = self.guard(server, Barrier::Without);
         format!("UPDATE {self} SET value = greatest(value, $1) WHERE key = '{HIGHEST_DELETED}' AND {guard}")
     }
 
     /// Takes an array of keys.
-    pub(super) fn delete(self, server: ServerId, span: Option<u64>) -> String {
+    pub(super) fn delete(&self, server: ServerId, span: Option<u64>) -> String {
         let guard = self.guard(server, Barrier::With);
         format!("DELETE FROM {} WHERE key = ANY($1) AND (SELECT {guard})", self.table(span))
     }

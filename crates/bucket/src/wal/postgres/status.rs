@@ -1,6 +1,5 @@
 //! Asks one server whether it is a primary, and how safe its commits are.
 
-use super::address::Address;
 use super::connection::Connection;
 use super::error::{explain, invalid};
 use super::sql::{self, Namespace};
@@ -17,30 +16,50 @@ pub(super) struct Status {
     pub(super) timeline: String,
     pub(super) has_fsync: bool,
     pub(super) unlogged_table: Option<String>,
+    /// The roles other than the owner that have rights on the tables.
+    pub(super) other_roles: Option<String>,
+    /// The guard function names the main table without a schema, and `search_path` does not lead there.
+    pub(super) has_blind_guard: bool,
+    /// The schema of the main table, or else the one in which it would be made.
+    pub(super) schema: String,
+    pub(super) has_main_table: bool,
     /// `synchronous_standby_names`.
     pub(super) synchronous_names: String,
     /// The connected standbys of any kind.
     pub(super) standbys: i64,
 }
 
-/// Fails for a standby.
-pub(super) fn ask(address: &Address, index: usize, namespace: Namespace) -> io::Result<(Status, Connection)> {
-    let mut connection = Connection::open(address, &address.servers[index])?;
-    let row = connection.query(&namespace.status(), &[])?.and_then(|mut rows| rows.value.pop());
-    let row = row.ok_or_else(|| invalid("this server lacks functions of PostgreSQL"))?;
+/// Fails for a standby. `known_schema` is where this process has found the main table before.
+pub(super) fn ask(
+    connection: &mut Connection,
+    index: usize,
+    id: u64,
+    known_schema: Option<&str>,
+) -> io::Result<Status> {
+    let mut query = |sql: &str| {
+        let row = connection.query(sql, &[])?.and_then(|mut rows| rows.value.pop());
+        row.ok_or_else(|| invalid("this server lacks functions of PostgreSQL"))
+    };
+    let schemas = query(&sql::find_schema(id))?;
+    let found = known_schema.or(schemas.try_get(0).map_err(explain)?);
+    let schema = found.or(schemas.try_get(1).map_err(explain)?).unwrap_or("public");
+    let row = query(&Namespace::new(id, schema).status())?;
     if row.try_get("is_read_only").map_err(explain)? {
         return Err(io::Error::other("it is a standby, or read-only"));
     }
     // Some managed services have no files of PostgreSQL's own log, and refuse this.
     let timeline = connection.query(sql::TIMELINE, &[]).ok().flatten();
-    let status = Status {
+    Ok(Status {
         index,
         id: ServerId(row.try_get("id").map_err(explain)?),
         timeline: timeline.and_then(|rows| rows.value.first()?.try_get(0).ok()).unwrap_or_default(),
         has_fsync: row.try_get("has_fsync").map_err(explain)?,
         unlogged_table: row.try_get("unlogged_table").map_err(explain)?,
+        other_roles: row.try_get("other_roles").map_err(explain)?,
+        has_blind_guard: row.try_get("has_blind_guard").map_err(explain)?,
+        schema: schema.to_owned(),
+        has_main_table: found.is_some(),
         synchronous_names: row.try_get("synchronous_names").map_err(explain)?,
         standbys: row.try_get("standbys").map_err(explain)?,
-    };
-    Ok((status, connection))
+    })
 }

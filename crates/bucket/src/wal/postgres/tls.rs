@@ -1,31 +1,31 @@
 //! TLS to the server, by libpq's `sslmode`.
 
 use super::error::invalid;
+use super::parameters::Settings;
+use super::transport::Transport;
 use futures_util::future::BoxFuture;
 use ottla_tls::{Identity, Passwords, ServerVerifier, Store, Trust};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use sha2::{Digest, Sha256, Sha384, Sha512};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio_postgres::Socket;
 use tokio_postgres::config::SslMode;
-use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
+use tokio_postgres::tls::{ChannelBinding, TlsConnect, TlsStream};
 use tokio_rustls::TlsConnector;
 use x509_parser::oid_registry as oid;
 
-/// `sslmode`, `sslrootcert`, `sslcert`, `sslkey`, and the home folder.
-pub(super) struct TlsSettings {
-    pub(super) mode: Option<String>,
-    pub(super) roots: Option<String>,
-    pub(super) certificate: Option<String>,
-    pub(super) key: Option<String>,
-    pub(super) home: Option<String>,
-}
+/// The advice of `ottla_tls` names the settings of Kafka's clients. These are the ones of libpq.
+const ADVICE: [(&str, &str); 4] = [
+    ("set ssl.endpoint.identification.algorithm to the empty value", "use sslmode=verify-ca"),
+    ("--tls-ca or ssl.truststore.location", "sslrootcert"),
+    ("the truststore", "sslrootcert"),
+    ("the keystore", "the server's ssl_cert_file"),
+];
 
 #[derive(Clone)]
 pub(super) struct Tls {
@@ -34,75 +34,100 @@ pub(super) struct Tls {
 }
 
 impl Tls {
-    pub(super) fn new(settings: &TlsSettings) -> io::Result<Tls> {
-        let (mode, verifier) = settings.verification()?;
+    pub(super) fn new(settings: &Settings) -> io::Result<Tls> {
+        let (mode, verifier) = verification(settings)?;
+        if let Some(list) =
+            default_file(settings, "root.crl").filter(|_| !matches!(verifier, ServerVerifier::Unverified))
+        {
+            let list = list.display();
+            return Err(invalid(format!(
+                "{list} is not supported: remove it; certificates are not checked for revocation"
+            )));
+        }
+        let versions = [
+            (&rustls::version::TLS12, settings.get("ssl_min_protocol_version") != Some("TLSv1.3")),
+            (&rustls::version::TLS13, settings.get("ssl_max_protocol_version") != Some("TLSv1.2")),
+        ];
+        let versions = Vec::from_iter(
+            versions.into_iter().filter_map(|(version, is_allowed)| is_allowed.then_some(version)),
+        );
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let builder =
-            builder.map_err(invalid)?.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
-        let mut config = match settings.identity()? {
+        let builder = ClientConfig::builder_with_provider(provider)
+            .with_protocol_versions(&versions)
+            .map_err(|_| invalid("ssl_min_protocol_version is above ssl_max_protocol_version"))?;
+        let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+        let mut config = match identity(settings)? {
             Some(identity) => builder.with_client_cert_resolver(identity.resolver()),
             None => builder.with_no_client_auth(),
         };
         config.alpn_protocols = vec![b"postgresql".to_vec()];
+        config.enable_sni = settings.get("sslsni") != Some("0");
         Ok(Tls { mode, connector: Arc::new(config).into() })
     }
+
+    pub(super) fn handshake(&self, host: &str) -> Handshake {
+        Handshake { connector: self.connector.clone(), host: host.to_owned() }
+    }
 }
 
-impl TlsSettings {
-    fn verification(&self) -> io::Result<(SslMode, ServerVerifier)> {
-        let uses_system = self.roots.as_deref() == Some("system");
-        let chain_if_known =
-            || io::Result::Ok(self.trust()?.map_or(ServerVerifier::Unverified, ServerVerifier::Chain));
-        let trust = || {
-            self.trust()?.ok_or_else(|| invalid("this sslmode needs sslrootcert=FILE with the certificate of the CA, or sslrootcert=system"))
-        };
-        Ok(match self.mode.as_deref() {
-            None | Some("verify-full") if uses_system => {
-                (SslMode::Require, ServerVerifier::ChainAndHost(Trust::of_system().map_err(invalid)?))
-            }
-            _ if uses_system => return Err(invalid("sslrootcert=system needs sslmode=verify-full")),
-            Some("disable") => (SslMode::Disable, ServerVerifier::Unverified),
-            None | Some("allow" | "prefer") => (SslMode::Prefer, chain_if_known()?),
-            Some("require") => (SslMode::Require, chain_if_known()?),
-            Some("verify-ca") => (SslMode::Require, ServerVerifier::Chain(trust()?)),
-            Some("verify-full") => (SslMode::Require, ServerVerifier::ChainAndHost(trust()?)),
-            Some(_) => {
-                return Err(invalid(
-                    "sslmode must be disable, allow, prefer, require, verify-ca or verify-full",
-                ));
-            }
+fn verification(settings: &Settings) -> io::Result<(SslMode, ServerVerifier)> {
+    let uses_system = settings.get("sslrootcert") == Some("system");
+    let chain_if_known =
+        || io::Result::Ok(trust(settings)?.map_or(ServerVerifier::Unverified, ServerVerifier::Chain));
+    let required_trust = || {
+        trust(settings)?.ok_or_else(|| {
+            invalid(
+                "this sslmode needs sslrootcert=FILE with the certificate of the CA, or sslrootcert=system",
+            )
         })
-    }
-
-    /// The file that a parameter names, or else libpq's default if that exists.
-    fn read(&self, given: Option<&String>, default: &str) -> io::Result<Option<Store>> {
-        let in_home = self.home.as_ref().map(|home| Path::new(home).join(".postgresql").join(default));
-        let path = given.map(PathBuf::from).or(in_home.filter(|path| path.is_file()));
-        path.map(|path| Store::read(&path).map_err(invalid)).transpose()
-    }
-
-    fn trust(&self) -> io::Result<Option<Trust>> {
-        let store = self.read(self.roots.as_ref(), "root.crt")?;
-        store.map(|store| Trust::of_store(&store, "").map_err(invalid)).transpose()
-    }
-
-    fn identity(&self) -> io::Result<Option<Identity>> {
-        let Some(chain) = self.read(self.certificate.as_ref(), "postgresql.crt")? else { return Ok(None) };
-        let key =
-            self.read(self.key.as_ref(), "postgresql.key")?.ok_or_else(|| invalid("sslcert needs sslkey"))?;
-        Identity::of_parts(&chain, &key, Passwords { store: "", key: "" }).map(Some).map_err(invalid)
-    }
+    };
+    // `requiressl` is the former name. Where the two disagree, the stricter one counts.
+    let mode = match (settings.get("sslmode"), settings.get("requiressl")) {
+        (None | Some("disable" | "allow" | "prefer"), Some("1")) if !uses_system => Some("require"),
+        (mode, _) => mode,
+    };
+    Ok(match mode {
+        None | Some("verify-full") if uses_system => {
+            (SslMode::Require, ServerVerifier::ChainAndHost(Trust::of_system().map_err(invalid)?))
+        }
+        _ if uses_system => return Err(invalid("sslrootcert=system needs sslmode=verify-full")),
+        Some("disable") => (SslMode::Disable, ServerVerifier::Unverified),
+        None | Some("allow" | "prefer") => (SslMode::Prefer, chain_if_known()?),
+        Some("require") => (SslMode::Require, chain_if_known()?),
+        Some("verify-ca") => (SslMode::Require, ServerVerifier::Chain(required_trust()?)),
+        Some(_) => (SslMode::Require, ServerVerifier::ChainAndHost(required_trust()?)),
+    })
 }
 
-impl MakeTlsConnect<Socket> for Tls {
-    type Stream = Stream;
-    type TlsConnect = Handshake;
-    type Error = io::Error;
+fn default_file(settings: &Settings, name: &str) -> Option<PathBuf> {
+    Some(settings.home.as_ref()?.join(".postgresql").join(name)).filter(|path| path.is_file())
+}
 
-    fn make_tls_connect(&mut self, host: &str) -> io::Result<Handshake> {
-        Ok(Handshake { connector: self.connector.clone(), host: host.to_owned() })
+/// The file that a parameter names, or else libpq's default if that exists.
+fn read(settings: &Settings, keyword: &str, default: &str) -> io::Result<Option<Store>> {
+    let path = settings.get(keyword).map(PathBuf::from).or_else(|| default_file(settings, default));
+    path.map(|path| Store::read(&path).map_err(invalid)).transpose()
+}
+
+fn trust(settings: &Settings) -> io::Result<Option<Trust>> {
+    let store = read(settings, "sslrootcert", "root.crt")?;
+    store.map(|store| Trust::of_store(&store, "").map_err(invalid)).transpose()
+}
+
+fn identity(settings: &Settings) -> io::Result<Option<Identity>> {
+    if settings.get("sslcertmode") == Some("disable") {
+        return Ok(None);
     }
+    let Some(chain) = read(settings, "sslcert", "postgresql.crt")? else { return Ok(None) };
+    let key = read(settings, "sslkey", "postgresql.key")?.ok_or_else(|| invalid("sslcert needs sslkey"))?;
+    Identity::of_parts(&chain, &key, Passwords { store: "", key: "" }).map(Some).map_err(invalid)
+}
+
+fn explain(error: &io::Error) -> io::Error {
+    let text = ADVICE
+        .iter()
+        .fold(ottla_tls::explain(error), |text, (of_kafka, of_libpq)| text.replace(of_kafka, of_libpq));
+    io::Error::new(error.kind(), text)
 }
 
 pub(super) struct Handshake {
@@ -110,21 +135,21 @@ pub(super) struct Handshake {
     host: String,
 }
 
-impl TlsConnect<Socket> for Handshake {
+impl TlsConnect<Transport> for Handshake {
     type Stream = Stream;
     type Error = io::Error;
     type Future = BoxFuture<'static, io::Result<Stream>>;
 
-    fn connect(self, socket: Socket) -> Self::Future {
+    fn connect(self, socket: Transport) -> Self::Future {
         Box::pin(async move {
             let name = ServerName::try_from(self.host).map_err(invalid)?;
             let stream = self.connector.connect(name, socket).await;
-            stream.map(Stream).map_err(|error| io::Error::new(error.kind(), ottla_tls::explain(&error)))
+            stream.map(Stream).map_err(|error| explain(&error))
         })
     }
 }
 
-pub(super) struct Stream(tokio_rustls::client::TlsStream<Socket>);
+pub(super) struct Stream(tokio_rustls::client::TlsStream<Transport>);
 
 impl TlsStream for Stream {
     fn channel_binding(&self) -> ChannelBinding {
@@ -167,6 +192,11 @@ impl AsyncWrite for Stream {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let (transport, _) = self.0.get_mut();
+        // A server takes the alert `close_notify` for the end of the connection.
+        if transport.awaits_close {
+            return Pin::new(transport).poll_shutdown(cx);
+        }
         Pin::new(&mut self.0).poll_shutdown(cx)
     }
 }

@@ -1,26 +1,12 @@
-//! The schemas of the source: where they are, and the records that bring them into the copy.
-//!
-//! ```text
-//!   topic ──┐
-//!           ├──▶ contents, as the source wrote them ──print again──▶ state ──difference to the copy──▶ records
-//!   rest ───┘
-//! ```
+//! Where `ottla import kafka` finds the schemas of the source.
 
-mod contents;
-mod rest;
-mod topic;
-
-use super::Importer;
 use crate::connection::ClusterAccess;
 use crate::failure::Failure;
-use crate::registry::client::RegistryClient;
+use crate::registry::client::{RegistryClient, RegistryError, Request};
 use crate::registry::locator::{Need, RegistryFlags};
-use ottla_client::Client;
-use ottla_core::registry::Schemas;
-use ottla_wire::ErrorCode;
-
-const DEFAULT_TOPIC: &str = "_schemas";
-const RECORDS_PER_APPEND: usize = 64;
+use ottla_import::{RegistryApi, RegistryFailure, RegistryRequest, SchemaOrigin};
+use serde_json::Value;
+use std::pin::Pin;
 
 /// The flags that say where the schemas are.
 #[derive(clap::Args)]
@@ -35,25 +21,6 @@ pub(super) struct SchemaFlags {
     registry: RegistryFlags,
 }
 
-/// Where the source keeps its schemas.
-pub(super) enum SchemaOrigin {
-    /// The schemas of the copy stay as they are.
-    Ignored,
-    /// It need not exist.
-    DefaultTopic,
-    Topic(String),
-    Registry(RegistryClient),
-}
-
-/// The registry of the source at one time.
-#[derive(Default)]
-struct SourceSchemas {
-    /// None if no registry was read.
-    state: Option<Schemas>,
-    /// What the copy lacks, or has in another way.
-    warnings: Vec<String>,
-}
-
 impl SchemaFlags {
     pub(super) async fn origin(&self, cluster: &ClusterAccess) -> Result<SchemaOrigin, Failure> {
         if self.no_schemas {
@@ -64,57 +31,28 @@ impl SchemaFlags {
         }
         let locator = self.registry.locator(cluster)?;
         match locator.is_named()? {
-            true => Ok(SchemaOrigin::Registry(locator.connect(Need::Required).await?)),
+            true => Ok(SchemaOrigin::Registry(Box::new(locator.connect(Need::Required).await?))),
             false => Ok(SchemaOrigin::DefaultTopic),
         }
     }
 }
 
-impl SchemaOrigin {
-    async fn read(&self, client: &Client) -> Result<SourceSchemas, Failure> {
-        let contents = match self {
-            SchemaOrigin::Ignored => return Ok(SourceSchemas::default()),
-            SchemaOrigin::DefaultTopic => match topic::read(client, DEFAULT_TOPIC).await {
-                Err(failure) if failure.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
-                    return Ok(SourceSchemas::default());
-                }
-                Err(failure) if failure.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => {
-                    let warning = format!(
-                        "no schemas are copied, because the user may not read topic {DEFAULT_TOPIC:?}"
-                    );
-                    return Ok(SourceSchemas { state: None, warnings: vec![warning] });
-                }
-                contents => contents?,
-            },
-            SchemaOrigin::Topic(name) => topic::read(client, name).await?,
-            SchemaOrigin::Registry(registry) => rest::read(registry).await?,
-        };
-        let (state, warnings) = contents.into_state();
-        Ok(SourceSchemas { state: Some(state), warnings })
+impl RegistryApi for RegistryClient {
+    fn get(
+        &self,
+        request: RegistryRequest,
+    ) -> Pin<Box<dyn Future<Output = Result<Value, RegistryFailure>> + '_>> {
+        let path = Request::get(&Vec::from_iter(request.path.iter().map(String::as_str)));
+        let request = request.query.iter().fold(path, |request, (name, value)| request.query(name, value));
+        Box::pin(async move { self.call(request).await.map_err(classify) })
     }
 }
 
-impl Importer {
-    /// Makes the registry of the copy equal to that of the source.
-    pub(super) async fn copy_schemas(&mut self) -> Result<(), Failure> {
-        let SourceSchemas { state, warnings } = self.schemas.read(&self.source.client).await?;
-        self.report.schema_warnings = warnings;
-        let Some(goal) = state else {
-            let has_schemas = self.target.read(|shard| shard.registry().counts().schemas > 0).await?;
-            if has_schemas && !matches!(self.schemas, SchemaOrigin::Ignored) {
-                return Err(Failure::new(
-                    "the copy has schemas, and this run cannot read those of the source",
-                )
-                .remedy(
-                    "Repeat --registry or --schemas-topic, or keep them as they are with --no-schemas.",
-                ));
-            }
-            return Ok(());
-        };
-        let records = self.target.read(move |shard| shard.registry().records_towards(&goal)).await?;
-        for records in records.chunks(RECORDS_PER_APPEND) {
-            self.target.append(records.to_vec()).await?;
-        }
-        Ok(())
-    }
+fn classify(error: RegistryError) -> RegistryFailure {
+    let kind = match error.code() {
+        _ if error.is_not_found() || error.is_unknown_route() => RegistryFailure::NotFound,
+        Some(_) => RegistryFailure::Refusal,
+        None => RegistryFailure::Other,
+    };
+    kind(Failure::from(error).into())
 }

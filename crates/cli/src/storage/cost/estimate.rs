@@ -2,6 +2,7 @@
 //! evenly over the nodes. docs/guide/cluster.md compares this with measurements.
 
 use super::Requests;
+use ottla_layout::slots::Timing;
 
 const MIB: f64 = (1 << 20) as f64;
 /// `ottla.cluster.inline.bytes.per.second`.
@@ -19,7 +20,7 @@ const INLINE_IN_FLIGHT_BYTES: f64 = 8.0 * MIB;
 /// A WAL takes batches of up to this size at any rate.
 const LARGE_BATCH_BYTES: f64 = 32.0 * 1024.0;
 const GROUP_BYTES: f64 = 4.0 * MIB;
-/// The size of a full data object, and of a part of a run's upload.
+/// The size of a full data object or bundle, and of a part of a run's upload.
 const OBJECT_BYTES: f64 = 8.0 * MIB;
 /// Half of `ottla.tail.max.bytes`.
 const JOB_BYTES: f64 = 256.0 * MIB;
@@ -86,11 +87,15 @@ impl Load {
         // A group with data needs a request.
         let with_data = if has_wal { 0.0 } else { most.min(bytes_per_second / request_bytes) };
         let groups = if has_wal { 0.0 } else { with_data + heartbeats(with_data) };
+        let full_bundles = (bytes_per_second - uploaders * uploaded) / OBJECT_BYTES;
+        let bundles =
+            if has_wal { full_bundles.max(1.0 / Timing::BUNDLE_INTERVAL.as_secs_f64()) } else { 0.0 };
         let jobs = bytes_per_second / JOB_BYTES;
         let runs_per_job = replicas.clamp(1.0, JOB_BYTES / BUFFER_BYTES);
         let rows = [
             ("log", "put", groups),
             ("log, read by replicas", "get", groups * replicas),
+            ("copy of the WAL", "put", bundles),
             ("data objects", "put", objects),
             // In one zone, the consumers of a partition use the node of its producers, which has the object in memory.
             ("data objects, read in other zones", "get", objects * (nodes - nodes / zones.min(nodes))),
@@ -150,8 +155,9 @@ mod tests {
     }
 
     #[test]
-    fn with_a_wal_slots_cost_nothing_and_every_node_uploads_large_batches() {
-        assert!(Load { has_wal: true, ..load(0.0, 3.0) }.requests().is_empty());
+    fn with_a_wal_slots_cost_only_their_bundles_and_every_node_uploads_large_batches() {
+        let idle = Load { has_wal: true, ..load(0.0, 3.0) };
+        assert_eq!((idle.requests().len(), rate("copy of the WAL", &idle)), (1, 1.0 / 3.0));
         for (request_bytes, objects) in [(16_384.0, 0.0), (1e6, 12.0)] {
             let load = Load { has_wal: true, request_bytes, ..load(50.0, 3.0) };
             assert_eq!(

@@ -11,13 +11,19 @@ use crate::groups::share::{
 use crate::groups::turn::Turn;
 use crate::groups::{Groups, member_epoch};
 use ottla_types::record::ShareGroupUpdated;
-use ottla_types::{Millis, Offset};
+use ottla_types::{Millis, Offset, TopicPartition};
 
 impl Groups {
     /// The share group with this id.
     pub fn share(&self, group_id: &str) -> Option<&ShareGroup> {
         let Group::Share(group) = self.groups.get(group_id)? else { return None };
         Some(group)
+    }
+
+    /// The share groups that read a partition, each with its start offset.
+    pub(crate) fn share_starts_in(&self, at: TopicPartition) -> impl Iterator<Item = (&str, Offset)> {
+        let start = move |id| Some((id, self.share(id)?.partitions().get(&at)?.start()));
+        self.share_topics.groups_of(at.topic).filter_map(start)
     }
 
     /// All share groups, by id.

@@ -1,0 +1,187 @@
+//! `--finish`: proves that the source is at rest and that the copy equals it, and makes the copy servable.
+//!
+//! Groups and transactions are read between two looks at the ends of all partitions. If no end has moved, they belong
+//! to the same moment as the records. `--force` does not waive that: it could tear a transaction.
+
+use super::groups::OffsetRead;
+use super::report::some_of;
+use super::transactions::{self, SourceTransaction};
+use super::verify::Verification;
+use super::{Importer, topics};
+use crate::failure::{Cause, ImportFailure};
+use ottla_client::{Isolation, Start};
+use ottla_core::Shard;
+use ottla_core::import::open_transactions;
+use ottla_types::ProducerId;
+use ottla_types::record::ImportStage;
+use std::collections::BTreeMap;
+
+/// A transaction without a marker in a partition of the copy.
+struct OpenPartition {
+    producer_id: ProducerId,
+    topic: String,
+    partition: i32,
+    first_offset: i64,
+}
+
+impl Importer {
+    pub(super) async fn finish(&mut self, depth: Verification, force: bool) -> Result<(), ImportFailure> {
+        if let (Some(first), false) = (self.state.late_topics.first(), force) {
+            let late = some_of(&self.state.late_topics);
+            return Err(ImportFailure::new(format!(
+                "the copy may keep deleted keys or aborted records of {late}"
+            ))
+            .remedy(format!("Copy each again, as with --recopy {first}, or accept that with --force.")));
+        }
+        self.check_essentials(force)?;
+        self.verify(depth).await?;
+        let client = &self.source.client;
+        let listed = client.retrying("the transactional ids", || transactions::list(client)).await;
+        let transactions = self.report.optional("the transactional ids", listed)?.unwrap_or_default();
+        let open_partitions = self.target.read(open_partitions).await?;
+        let open = self.name_open(&transactions, &open_partitions)?;
+        let read = if force || !open.is_empty() { OffsetRead::All } else { OffsetRead::Stable };
+        let active = self.copy_groups(read).await?;
+        let undecidable = self.find_lost_marker(&open_partitions).await?;
+        self.copy_schemas().await?;
+        let written = self.written_topics(|source, copy| Some(source) != copy).await?;
+        self.check_essentials(force)?;
+
+        let mut obstacles = Vec::new();
+        for (what, names, counts) in [
+            ("topics that are being written", &written, true),
+            ("open transactions", &open, !force),
+            ("active groups", &active, !force),
+        ] {
+            if counts && !names.is_empty() {
+                obstacles.push(format!("{what}: {}", some_of(names)));
+            }
+        }
+        if let Some(topic) = undecidable.filter(|_| written.is_empty()) {
+            let what = format!(
+                "the source has compacted the end of a transaction in topic {topic:?} away before it was copied"
+            );
+            return Err(ImportFailure::new(what).remedy(format!("Run again with --recopy {topic}.")));
+        }
+        if !obstacles.is_empty() {
+            return Err(ImportFailure::new(format!("the source has {}", obstacles.join("; "))).remedy(
+                "Stop its clients and run --finish again. If only groups and transactions remain, --force ignores the \
+                 groups and aborts the transactions in the copy.",
+            ));
+        }
+        let now = self.target.wall().await?;
+        self.target.append(transactions.iter().map(|one| one.to_record(now)).collect()).await?;
+        self.report.aborted = open;
+        self.report.active_groups = active;
+        self.close().await
+    }
+
+    fn check_essentials(&self, force: bool) -> Result<(), ImportFailure> {
+        if force || self.report.missing.is_empty() {
+            return Ok(());
+        }
+        let missing = Vec::from_iter(self.report.missing.iter().map(|(what, why)| format!("{what} ({why})")));
+        Err(ImportFailure::new(format!("the copy lacks {}", some_of(&missing))).remedy(
+            "Give the importing user the rights that the guide to migrating lists, or finish without these parts with --force.",
+        ))
+    }
+
+    /// The last step, which needs nothing of the source.
+    async fn close(&mut self) -> Result<(), ImportFailure> {
+        if self.state.stage != ImportStage::Finished {
+            self.target.finish().await?;
+            self.state.stage = ImportStage::Finished;
+        }
+        Ok(())
+    }
+
+    /// Completes an interrupted `--finish`, and compares the copy with the source. It copies nothing, because a broker
+    /// may have given the same offsets to other records.
+    pub(super) async fn finish_again(&mut self, depth: Verification) -> Result<(), ImportFailure> {
+        const REMEDY: &str = "A client has continued to use the source. Stop it, and then mirror its records, or import \
+                              again into a new folder or prefix.";
+        self.close().await?;
+        let written = self.written_topics(|source, copy| Some(source) > copy).await?;
+        if !written.is_empty() {
+            let what = format!(
+                "since the import was finished, the source has got records that the copy lacks, in {}",
+                some_of(&written)
+            );
+            return Err(ImportFailure::new(what).remedy(REMEDY));
+        }
+        self.verify(depth).await.map_err(|failure| match *failure.cause {
+            Cause::Other(_) => failure.remedy(REMEDY),
+            _ => failure,
+        })?;
+        self.report.advanced_groups = self.advanced_groups().await?;
+        Ok(())
+    }
+
+    /// The open transactions that concern the chosen topics.
+    fn name_open(
+        &self,
+        transactions: &[SourceTransaction],
+        open: &[OpenPartition],
+    ) -> Result<Vec<String>, ImportFailure> {
+        let unnamed = |one: &OpenPartition| {
+            format!("producer {} in {}-{}", one.producer_id.0, one.topic, one.partition)
+        };
+        let mut names: BTreeMap<_, _> = open.iter().map(|one| (one.producer_id, unnamed(one))).collect();
+        for transaction in transactions.iter().filter(|transaction| transaction.is_open()) {
+            if self.source.pattern().is_some() && !names.contains_key(&transaction.producer_id) {
+                continue;
+            }
+            if transaction.is_committing() {
+                return Err(ImportFailure::new(format!(
+                    "the source is committing transaction {:?}",
+                    transaction.id
+                ))
+                .remedy("Stop its clients and run --finish again."));
+            }
+            names.insert(transaction.producer_id, transaction.id.clone());
+        }
+        Ok(names.into_values().collect())
+    }
+
+    /// A topic with a transaction that is open in the copy and decided in the source.
+    async fn find_lost_marker(&self, open: &[OpenPartition]) -> Result<Option<String>, ImportFailure> {
+        for one in open {
+            let client = &self.source.client;
+            let stable = client
+                .start_offsets(&one.topic, &[one.partition], Start::Latest, Isolation::ReadCommitted)
+                .await?;
+            if stable.values().any(|stable| *stable > one.first_offset) {
+                return Ok(Some(one.topic.clone()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The topics with a partition whose end in the source `differs` from that in the copy, which may lack it.
+    async fn written_topics(
+        &self,
+        differs: fn(i64, Option<i64>) -> bool,
+    ) -> Result<Vec<String>, ImportFailure> {
+        let copies = self.target.read(topics::of_copy).await?;
+        let mut topics = self.source.topics().await?;
+        topics.retain(|source| {
+            let end = |index: i32| Some(copies.get(&source.topic.name)?.end(index)?.0);
+            source.offsets.iter().any(|(index, offsets)| differs(offsets.end, end(*index)))
+        });
+        Ok(topics.iter().map(|source| source.topic.name.clone()).collect())
+    }
+}
+
+fn open_partitions(shard: &Shard) -> Vec<OpenPartition> {
+    let mut open = Vec::new();
+    for (at, partition) in shard.partitions().iter() {
+        let Some(topic) = shard.catalog().topic(at.topic) else { continue };
+        open.extend(open_transactions(partition).map(|producer| OpenPartition {
+            producer_id: producer.producer_id,
+            topic: topic.name.clone(),
+            partition: at.partition,
+            first_offset: producer.transaction_start.unwrap_or_default().max(partition.log_start()).0,
+        }));
+    }
+    open
+}

@@ -1,0 +1,210 @@
+//! Copies the positions of groups. Members do not move: they join again.
+
+use super::Importer;
+use super::group_listing::{self, SourceGroup};
+use super::source::check;
+use super::topics::{self, CopyTopic};
+use crate::failure::ImportFailure;
+use crate::target::commits;
+use ottla_client::{Client, ClientError, CommittedOffset as SourceOffset, GroupOffset, Node};
+use ottla_core::Shard;
+use ottla_core::groups::share::SetStartOffsets;
+use ottla_core::offsets::OffsetLookup;
+use ottla_types::record::GroupDeleted;
+use ottla_types::{Offset, TopicPartition};
+use ottla_wire::messages::DescribeShareGroupOffsetsRequest;
+use ottla_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as ShareQuery;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Which offsets are read and written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OffsetRead {
+    /// The committed ones, as far as the copy has others.
+    Changes,
+    /// All committed ones, so that their retention counts from this moment.
+    All,
+    /// The same, once no transaction holds any.
+    Stable,
+}
+
+#[derive(PartialEq, Eq)]
+struct Positions {
+    is_share: bool,
+    /// Each with its metadata.
+    offsets: BTreeMap<TopicPartition, (Offset, String)>,
+}
+
+/// What the source has revealed of its groups.
+#[derive(Default)]
+struct SourceGroups {
+    positions: BTreeMap<String, Positions>,
+    /// Those with members that would be cut off from their topics.
+    active: Vec<String>,
+    /// Those whose offsets it has refused.
+    refused: BTreeSet<String>,
+    /// A group that is not listed does not exist.
+    is_complete: bool,
+}
+
+type ListedOffsets = Vec<(SourceGroup, Result<Vec<SourceOffset>, ClientError>)>;
+
+impl Importer {
+    /// Returns the groups with members that would be cut off from their topics.
+    pub(super) async fn copy_groups(&mut self, read: OffsetRead) -> Result<Vec<String>, ImportFailure> {
+        let SourceGroups { mut positions, active, refused, is_complete } = self.read_groups(read).await?;
+        let mut records = Vec::new();
+        for (group_id, current) in self.target.read(groups_of_copy).await? {
+            // A group that this run cannot see keeps what an earlier run has copied.
+            let is_hidden =
+                !positions.contains_key(&group_id) && (!is_complete || refused.contains(&group_id));
+            if is_hidden || (read == OffsetRead::Changes && positions.get(&group_id) == Some(&current)) {
+                positions.remove(&group_id);
+            } else {
+                records.push(GroupDeleted { group_id }.into());
+            }
+        }
+        let now = self.target.wall().await?;
+        let (shares, consumers): (Vec<_>, Vec<_>) =
+            positions.into_iter().partition(|(_, group)| group.is_share);
+        records.extend(consumers.into_iter().flat_map(|(id, group)| commits(&id, group.offsets, now)));
+        self.target.append(records).await?;
+        for (id, positions) in shares {
+            let starts = positions.offsets.into_iter().map(|(at, (offset, _))| (at, offset)).collect();
+            let set =
+                self.target.submit(SetStartOffsets { group_id: id.clone(), starts, is_reset: true }).await?;
+            set.map_err(|error| ImportFailure::new(format!("share group {id:?} cannot be copied: {error}")))?;
+        }
+        Ok(active)
+    }
+
+    /// The groups that have read further in the source than in the copy.
+    pub(super) async fn advanced_groups(&mut self) -> Result<Vec<String>, ImportFailure> {
+        let mut groups = self.read_groups(OffsetRead::All).await?.positions;
+        let copies = BTreeMap::from_iter(self.target.read(groups_of_copy).await?);
+        groups.retain(|id, source| {
+            let in_copy = |at| Some(copies.get(id)?.offsets.get(at)?.0);
+            source.offsets.iter().any(|(at, (offset, _))| in_copy(at) < Some(*offset))
+        });
+        Ok(groups.into_keys().collect())
+    }
+
+    async fn read_groups(&mut self, read: OffsetRead) -> Result<SourceGroups, ImportFailure> {
+        let client = &self.source.client;
+        let topics = self.target.read(topics::of_copy).await?;
+        let listed =
+            client.retrying("the groups of the source", || list_offsets(client, &topics, read)).await;
+        let Some(listed) = self.report.essential("the groups".to_owned(), listed)? else {
+            return Ok(SourceGroups::default());
+        };
+        let sees_all =
+            client.retrying("the rights of the user", || group_listing::sees_all_groups(client)).await;
+        let is_complete = self.report.essential("groups that may be hidden".to_owned(), sees_all)?;
+        if is_complete == Some(false) {
+            let why = "the user may describe neither the cluster nor all groups";
+            self.report.miss("groups that may be hidden".to_owned(), why);
+        }
+        let of_copy = |SourceOffset { offset, metadata }| {
+            let topic = topics.get(&offset.topic).filter(|topic| topic.end(offset.partition).is_some())?;
+            Some((
+                TopicPartition { topic: topic.id, partition: offset.partition },
+                (Offset(offset.offset), metadata),
+            ))
+        };
+        let mut groups = SourceGroups { is_complete: is_complete == Some(true), ..SourceGroups::default() };
+        for (SourceGroup { id, is_share, has_members }, offsets) in listed {
+            let offsets = self.report.essential(format!("group {id:?}"), offsets)?;
+            groups.refused.extend(offsets.is_none().then(|| id.clone()));
+            let offsets: BTreeMap<_, _> = offsets.into_iter().flatten().filter_map(of_copy).collect();
+            if has_members && (self.source.pattern().is_none() || !offsets.is_empty()) {
+                groups.active.push(id.clone());
+            }
+            if !offsets.is_empty() {
+                groups.positions.insert(id, Positions { is_share, offsets });
+            }
+        }
+        groups.active.sort();
+        Ok(groups)
+    }
+}
+
+/// Fails if the error of any group may pass.
+async fn list_offsets(
+    client: &Client,
+    topics: &BTreeMap<String, CopyTopic>,
+    read: OffsetRead,
+) -> Result<ListedOffsets, ClientError> {
+    let mut listed = ListedOffsets::new();
+    for (broker, groups) in group_listing::list(client).await? {
+        let consumers = Vec::from_iter(groups.iter().filter(|group| !group.is_share));
+        let ids = Vec::from_iter(consumers.iter().map(|group| group.id.clone()));
+        let mut offsets = client.committed_offsets_of_groups(broker, &ids, false).await?;
+        if read == OffsetRead::Stable {
+            // Only these are waited for: the transactions of other groups may never pause.
+            let is_copied = |id: &String| {
+                let found = offsets.get(id).into_iter().flatten().flatten();
+                found.into_iter().any(|one| topics.contains_key(&one.offset.topic))
+            };
+            let idle = consumers.iter().filter(|group| !group.has_members && is_copied(&group.id));
+            let idle = Vec::from_iter(idle.map(|group| group.id.clone()));
+            offsets.extend(client.committed_offsets_of_groups(broker, &idle, true).await?);
+        }
+        for group in groups {
+            let found = match group.is_share {
+                true => share_offsets(client, broker, &group.id, topics).await,
+                false => offsets.remove(&group.id).unwrap_or(Ok(Vec::new())),
+            };
+            match found {
+                Err(error) if error.is_retriable() => return Err(error),
+                found => listed.push((group, found)),
+            }
+        }
+    }
+    Ok(listed)
+}
+
+fn groups_of_copy(shard: &Shard) -> Vec<(String, Positions)> {
+    let positions = |id: &str| match shard.groups().share(id) {
+        Some(group) => {
+            let starts =
+                group.partitions().iter().map(|(at, partition)| (*at, (partition.start(), String::new())));
+            Positions { is_share: true, offsets: starts.collect() }
+        }
+        None => {
+            let offsets = shard.offsets().fetch_all(id, false).filter_map(|(at, found)| match found {
+                OffsetLookup::Offset(committed) => Some((at, (committed.offset, committed.metadata.clone()))),
+                OffsetLookup::None | OffsetLookup::Unstable => None,
+            });
+            Positions { is_share: false, offsets: offsets.collect() }
+        }
+    };
+    shard.groups().ids().map(|id| (id.to_owned(), positions(id))).collect()
+}
+
+async fn share_offsets(
+    client: &Client,
+    coordinator: Node,
+    id: &str,
+    copies: &BTreeMap<String, CopyTopic>,
+) -> Result<Vec<SourceOffset>, ClientError> {
+    let check = |code| check(code, "DescribeShareGroupOffsets", || format!("group {id:?}"));
+    let groups = vec![ShareQuery { group_id: id.into(), topics: None, ..Default::default() }];
+    let request = DescribeShareGroupOffsetsRequest { groups, ..Default::default() };
+    let group = client.call(coordinator, request).await?.groups.pop().unwrap_or_default();
+    check(group.error_code)?;
+    let mut offsets = Vec::new();
+    for topic in &group.topics {
+        for row in &topic.partitions {
+            check(row.error_code)?;
+            let topic = topic.topic_name.to_string();
+            // Kafka's start offset may lie before records that are acknowledged. Without lag, all of the copy are.
+            let end = copies
+                .get(&topic)
+                .and_then(|copy| copy.end(row.partition_index))
+                .filter(|_| row.lag == 0 && row.start_offset >= 0);
+            let start = end.map_or(row.start_offset, |end| end.0.max(row.start_offset));
+            let offset = GroupOffset { topic, partition: row.partition_index, offset: start };
+            offsets.push(SourceOffset { offset, metadata: String::new() });
+        }
+    }
+    Ok(offsets)
+}

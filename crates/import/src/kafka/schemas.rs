@@ -1,0 +1,92 @@
+//! The schemas of the source: where they are, and the records that bring them into the copy.
+//!
+//! ```text
+//!   topic ──┐
+//!           ├──▶ contents, as the source wrote them ──print again──▶ state ──difference to the copy──▶ records
+//!   rest ───┘
+//! ```
+
+mod contents;
+mod rest;
+mod topic;
+
+pub use rest::{RegistryApi, RegistryFailure, RegistryRequest};
+
+use super::Importer;
+use crate::failure::ImportFailure;
+use ottla_client::Client;
+use ottla_core::registry::Schemas;
+use ottla_wire::ErrorCode;
+
+const DEFAULT_TOPIC: &str = "_schemas";
+const RECORDS_PER_APPEND: usize = 64;
+
+/// Where the source keeps its schemas.
+pub enum SchemaOrigin {
+    /// The schemas of the copy stay as they are.
+    Ignored,
+    /// The topic `_schemas`, which need not exist.
+    DefaultTopic,
+    /// This topic.
+    Topic(String),
+    /// A registry with this REST API.
+    Registry(Box<dyn RegistryApi>),
+}
+
+/// The registry of the source at one time.
+#[derive(Default)]
+struct SourceSchemas {
+    /// None if no registry was read.
+    state: Option<Schemas>,
+    /// What the copy lacks, or has in another way.
+    warnings: Vec<String>,
+}
+
+impl SchemaOrigin {
+    async fn read(&self, client: &Client) -> Result<SourceSchemas, ImportFailure> {
+        let contents = match self {
+            SchemaOrigin::Ignored => return Ok(SourceSchemas::default()),
+            SchemaOrigin::DefaultTopic => match topic::read(client, DEFAULT_TOPIC).await {
+                Err(failure) if failure.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+                    return Ok(SourceSchemas::default());
+                }
+                Err(failure) if failure.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => {
+                    let warning = format!(
+                        "no schemas are copied, because the user may not read topic {DEFAULT_TOPIC:?}"
+                    );
+                    return Ok(SourceSchemas { state: None, warnings: vec![warning] });
+                }
+                contents => contents?,
+            },
+            SchemaOrigin::Topic(name) => topic::read(client, name).await?,
+            SchemaOrigin::Registry(registry) => rest::read(&**registry).await?,
+        };
+        let (state, warnings) = contents.into_state();
+        Ok(SourceSchemas { state: Some(state), warnings })
+    }
+}
+
+impl Importer {
+    /// Makes the registry of the copy equal to that of the source.
+    pub(super) async fn copy_schemas(&mut self) -> Result<(), ImportFailure> {
+        let SourceSchemas { state, warnings } = self.schemas.read(&self.source.client).await?;
+        self.report.schema_warnings = warnings;
+        let Some(goal) = state else {
+            let has_schemas = self.target.read(|shard| shard.registry().counts().schemas > 0).await?;
+            if has_schemas && !matches!(self.schemas, SchemaOrigin::Ignored) {
+                return Err(ImportFailure::new(
+                    "the copy has schemas, and this run cannot read those of the source",
+                )
+                .remedy(
+                    "Repeat --registry or --schemas-topic, or keep them as they are with --no-schemas.",
+                ));
+            }
+            return Ok(());
+        };
+        let records = self.target.read(move |shard| shard.registry().records_towards(&goal)).await?;
+        for records in records.chunks(RECORDS_PER_APPEND) {
+            self.target.append(records.to_vec()).await?;
+        }
+        Ok(())
+    }
+}
