@@ -1,8 +1,14 @@
 //! `ottla import kafka` with Ottla as the source. `cargo xtask import` has Apache Kafka as the source.
 
+mod old_sources;
+mod refusals;
+mod relay;
+mod switch;
+
 use crate::world::{Serving, World, finish, terminate, wait_until};
 use ottla_client::{Client, Node, Producer, ProducerOptions, Record};
 use ottla_wire::messages::EndTxnRequest;
+use relay::Relay;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
 use std::time::Duration;
@@ -21,6 +27,15 @@ impl Move {
         Move { world, source, place }
     }
 
+    /// Clients reach the source only through the relay.
+    fn relayed(source_flags: &str) -> (Move, Relay) {
+        let relay = Relay::new();
+        let flags = format!("{source_flags} --set advertised.listeners=PLAINTEXT://{}", relay.address());
+        let mut step = Move::new(&flags, "--data copy");
+        relay.forward_to(std::mem::replace(&mut step.source.address, relay.address()));
+        (step, relay)
+    }
+
     fn on(&self, broker: &Serving, line: &str, input: &str) -> String {
         self.world.out(&format!("{line} -b {}", broker.address), input)
     }
@@ -35,6 +50,11 @@ impl Move {
 
     fn import(&self, flags: &str) -> Value {
         serde_json::from_str(&self.world.out(&self.line(flags), "")).unwrap()
+    }
+
+    /// The report for people.
+    fn text(&self, flags: &str) -> String {
+        self.world.out(&self.line(flags).replace(" --json", ""), "")
     }
 
     #[track_caller]

@@ -1,0 +1,120 @@
+//! What happens at the switch and after it: changed behaviour, retention, and a repeated `--finish`.
+
+use super::Move;
+use crate::world::{World, wait_until};
+use ottla_wire::messages::DescribeConfigsRequest;
+use serde_json::json;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+const HOUR: Duration = Duration::from_secs(3600);
+
+/// A line for `produce --input json`.
+fn record_at(time: SystemTime, value: &str) -> String {
+    let timestamp = time.duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
+    format!("{}\n", json!({"value": value, "timestamp": timestamp}))
+}
+
+#[test]
+fn a_second_finish_compares_the_copy_with_the_source() {
+    let step = Move::new("--memory", "--data copy");
+    step.on_source("produce t", "0\n1\n");
+    step.on_source("consume t --count 1 --group readers", "");
+    step.import("--finish");
+    let report = step.import("--finish --verify all");
+    assert_eq!((&report["verified"], &report["advanced_groups"]), (&json!("all"), &json!([])));
+    step.on_source("consume t -e --group readers", "");
+    assert_eq!(step.import("--finish")["advanced_groups"], json!(["readers"]));
+    step.on_source("produce t", "forgotten\n");
+    for flags in ["--finish", "--finish --force --verify all"] {
+        step.refuses(flags, "the source has got records that the copy lacks, in t.");
+    }
+    // The ends are equal again, and the records are not.
+    let copy = step.world.serve(step.place);
+    step.on(&copy, "produce t", "new\n");
+    copy.stop();
+    step.refuses("--finish", "it has another batch at offset 2. A client has continued to use the source.");
+    assert_eq!(step.on(&step.world.serve(step.place), "consume t -e", ""), "0\n1\nnew\n");
+}
+
+#[test]
+fn a_second_finish_accepts_a_copy_that_has_been_served() {
+    let step = Move::new("--memory", "--data copy");
+    step.on_source("produce t", "0\n1\n");
+    let copy = step.finish();
+    step.on(&copy, "produce t", "2\n");
+    step.on(&copy, "topic delete-records t --before 1", "");
+    step.on(&copy, "produce new", "0\n");
+    copy.stop();
+    assert_eq!(step.import("--finish --verify all")["verified"], "all");
+    let copy = step.world.serve(step.place);
+    assert_eq!(
+        ["t", "new"].map(|topic| step.on(&copy, &format!("consume {topic} -e"), "")),
+        ["1\n2\n", "0\n"]
+    );
+}
+
+#[test]
+fn retention_spares_the_imported_records_that_a_group_has_yet_to_read() {
+    // As with Kafka, the source still has records that are past their retention.
+    let step = Move::new("--memory --set log.retention.check.interval.ms=86400000", "--data copy");
+    for topic in ["t", "without-group"] {
+        for (days, value) in [(8, "read"), (8, "unread"), (3, "young")] {
+            let record = record_at(SystemTime::now() - days * 24 * HOUR, value);
+            step.on_source(&format!("produce {topic} --input json"), &record.repeat(2));
+        }
+    }
+    step.on_source("consume t --count 3 --group slow", "");
+    let text = step.text("--dry-run");
+    assert!(text.contains("which remain for another retention.ms, in: t, without-group\n"), "{text}");
+    assert_eq!(step.import("--finish")["expired_topics"], json!(["t", "without-group"]));
+    let flags = "--data copy --set log.retention.check.interval.ms=50 --set ottla.retention.grace.ms=0";
+    let copy = step.world.serve(flags);
+    let values = |copy, topic: &str| step.on(copy, &format!("consume {topic} -e"), "");
+    wait_until("retention has run", || values(&copy, "without-group") == "young\nyoung\n");
+    assert_eq!(values(&copy, "t"), "unread\nyoung\nyoung\n");
+    assert_eq!(step.on(&copy, "consume t -e --group slow", ""), "unread\nyoung\nyoung\n");
+    wait_until("what the group has read is deleted", || values(&copy, "t") == "young\nyoung\n");
+}
+
+#[test]
+fn settings_of_the_brokers_are_carried_over_or_named() {
+    let (step, relay) =
+        Move::relayed("--memory --set offsets.retention.minutes=129600 --set num.partitions=4");
+    // Before Kafka 3.6 one key limits timestamps, and by default it accepts all.
+    relay.edit(|_: &DescribeConfigsRequest, response| {
+        for configs in response.results.iter_mut().map(|result| &mut result.configs) {
+            configs.retain(|entry| !entry.name.ends_with("timestamp.after.max.ms"));
+            for entry in configs {
+                entry.name = entry.name.replace("timestamp.before", "timestamp.difference").as_str().into();
+            }
+        }
+    });
+    step.on_source("produce t", "0\n");
+    let unlimited = format!("message.timestamp.after.max.ms={}", i64::MAX);
+    let text = step.text("--dry-run");
+    for line in [
+        format!("set on the topics, because the source's brokers have other defaults: {unlimited}"),
+        "stored with the copy, and kept by a broker that does not set them: offsets.retention.minutes=129600"
+            .to_owned(),
+        format!(
+            "will change unless `ottla serve` gets these values of the source's brokers: log.{unlimited}, num.partitions=4"
+        ),
+    ] {
+        assert!(text.lines().any(|printed| printed == line), "{line}\n{text}");
+    }
+    let copy = step.finish();
+    step.on(&copy, "produce t --input json", &record_at(SystemTime::now() + 2 * HOUR, "ahead"));
+    let minutes = step.on(&copy, "cluster config offsets.retention.minutes", "");
+    assert!(minutes.contains("129600"), "{minutes}");
+}
+
+#[test]
+fn stray_keys_of_server_properties_are_all_named_in_plain_text() {
+    let world = World::new();
+    std::fs::write(world.path("server.properties"), "first.stray=1\nsecond.stray=2\n").unwrap();
+    for (command, status) in [("config", 1), ("serve --memory", 2)] {
+        let message = world.err(&format!("{command} --config server.properties"), status);
+        assert!(message.contains("'first.stray'") && message.contains("'second.stray'"), "{message}");
+        assert!(!message.contains(r"\n"), "{message}");
+    }
+}
