@@ -116,14 +116,18 @@ pub async fn import_kafka(
             () = stop => {}
             failure = importer.follow() => return Err(failure),
         },
-        Mode::CatchUp | Mode::Finish { .. } => {
+        Mode::CatchUp => {
             importer.copy_metadata().await?;
             importer.catch_up().await?;
             importer.note_expired_records().await?;
-            match mode {
-                Mode::Finish { force } => importer.finish(depth, force).await?,
-                _ => importer.verify(depth).await?,
-            }
+            importer.verify(depth).await?;
+        }
+        Mode::Finish { force } => {
+            // The groups are read once, after the records.
+            importer.copy_definitions().await?;
+            importer.catch_up().await?;
+            importer.note_expired_records().await?;
+            importer.finish(depth, force).await?;
         }
     }
     importer.into_report().await
@@ -176,6 +180,12 @@ impl Importer {
 
     /// Copies everything other than records and transactional ids.
     async fn copy_metadata(&mut self) -> Result<(), ImportFailure> {
+        self.copy_definitions().await?;
+        self.copy_groups(groups::OffsetRead::Changes).await.map(drop)
+    }
+
+    /// Copies topics without their records, configurations, rights and schemas.
+    async fn copy_definitions(&mut self) -> Result<(), ImportFailure> {
         self.report.left_out.clear();
         self.report.missing.clear();
         self.source.check_cluster().await?;
@@ -183,8 +193,7 @@ impl Importer {
         self.copy_topics().await?;
         self.copy_topic_configs().await?;
         self.copy_access().await?;
-        self.copy_schemas().await?;
-        self.copy_groups(groups::OffsetRead::Changes).await.map(drop)
+        self.copy_schemas().await
     }
 
     /// Returns only a failure that waiting does not mend.

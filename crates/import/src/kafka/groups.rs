@@ -135,19 +135,7 @@ async fn list_offsets(
 ) -> Result<ListedOffsets, ClientError> {
     let mut listed = ListedOffsets::new();
     for (broker, groups) in group_listing::list(client).await? {
-        let consumers = Vec::from_iter(groups.iter().filter(|group| !group.is_share));
-        let ids = Vec::from_iter(consumers.iter().map(|group| group.id.clone()));
-        let mut offsets = client.committed_offsets_of_groups(broker, &ids, false).await?;
-        if read == OffsetRead::Stable {
-            // Only these are waited for: the transactions of other groups may never pause.
-            let is_copied = |id: &String| {
-                let found = offsets.get(id).into_iter().flatten().flatten();
-                found.into_iter().any(|one| topics.contains_key(&one.offset.topic))
-            };
-            let idle = consumers.iter().filter(|group| !group.has_members && is_copied(&group.id));
-            let idle = Vec::from_iter(idle.map(|group| group.id.clone()));
-            offsets.extend(client.committed_offsets_of_groups(broker, &idle, true).await?);
-        }
+        let mut offsets = consumer_offsets(client, broker, &groups, topics, read).await?;
         for group in groups {
             let found = match group.is_share {
                 true => share_offsets(client, broker, &group.id, topics).await,
@@ -160,6 +148,30 @@ async fn list_offsets(
         }
     }
     Ok(listed)
+}
+
+/// Asks once for most groups, because a broker before Kafka 3.0 needs a request for each.
+async fn consumer_offsets(
+    client: &Client,
+    coordinator: Node,
+    groups: &[SourceGroup],
+    topics: &BTreeMap<String, CopyTopic>,
+    read: OffsetRead,
+) -> Result<BTreeMap<String, Result<Vec<SourceOffset>, ClientError>>, ClientError> {
+    let consumers = || groups.iter().filter(|group| !group.is_share);
+    let idle = consumers().filter(|group| read == OffsetRead::Stable && !group.has_members);
+    let idle = Vec::from_iter(idle.map(|group| group.id.clone()));
+    let mut offsets = client.committed_offsets_of_groups(coordinator, &idle, true).await?;
+    let others = consumers().filter(|group| offsets.get(&group.id).is_none_or(Result::is_err));
+    let others = Vec::from_iter(others.map(|group| group.id.clone()));
+    for (id, found) in client.committed_offsets_of_groups(coordinator, &others, false).await? {
+        // Only an idle group of a copied topic is waited for: the transactions of other groups may never pause.
+        let is_copied = found.iter().flatten().any(|one| topics.contains_key(&one.offset.topic));
+        if !(is_copied && offsets.contains_key(&id)) {
+            offsets.insert(id, found);
+        }
+    }
+    Ok(offsets)
 }
 
 fn groups_of_copy(shard: &Shard) -> Vec<(String, Positions)> {

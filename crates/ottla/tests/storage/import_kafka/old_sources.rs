@@ -5,9 +5,11 @@ use super::relay::Relay;
 use crate::world::{terminate, wait_until};
 use bytes::Bytes;
 use ottla_client::{Client, GroupOffset, Membership};
-use ottla_wire::messages::FetchRequest;
-use ottla_wire::{ApiKey, Records, batch};
+use ottla_wire::messages::{FetchRequest, OffsetFetchRequest};
+use ottla_wire::{ApiKey, ErrorCode, Records, batch};
 use serde_json::json;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 fn crc32(bytes: &[u8]) -> u32 {
     let shift = |crc: u32, _| (crc >> 1) ^ if crc & 1 == 1 { 0xedb8_8320 } else { 0 };
@@ -98,6 +100,17 @@ fn the_groups_of_kafka_2_4_are_copied_and_an_active_one_is_named() {
     assert_eq!(step.on(&step.finish(), "consume t -e --group readers", ""), "unread\n");
 }
 
+#[test]
+fn finish_waits_for_offsets_in_a_transaction_only_if_the_group_reads_a_copied_topic() {
+    let (step, relay) = Move::relayed("--memory");
+    step.on_source("produce t", "0\n");
+    step.on_source("produce other", "0\n");
+    step.on_source("consume other -e --group readers", "");
+    relay.refuse(ErrorCode::UNSTABLE_OFFSET_COMMIT, |request: &OffsetFetchRequest| request.require_stable);
+    step.refuses("--finish --timeout 1", "UNSTABLE_OFFSET_COMMIT");
+    assert_eq!(step.import("--finish --topics t --recopy other")["finished"], true);
+}
+
 /// At 20 ms each, this many round trips leave more than half of 5 s for the rest.
 const MAX_ROUND_TRIPS: usize = 120;
 
@@ -122,7 +135,13 @@ async fn finishing_500_groups_takes_few_round_trips() {
             relay.pose_as_kafka_2_4();
             relay.gather(ApiKey::OFFSET_FETCH, 100);
         }
+        let reads = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&reads);
+        relay.edit(move |request: &OffsetFetchRequest, _| {
+            counter.fetch_add(request.groups.len().max(1), Ordering::Relaxed);
+        });
         assert_eq!(step.import("--finish")["contents"]["groups"], 500);
+        assert_eq!(reads.load(Ordering::Relaxed), 500, "each group is read once");
         let round_trips = relay.reset();
         assert!((1..=MAX_ROUND_TRIPS).contains(&round_trips), "{place}: {round_trips} round trips");
         let copy = step.world.serve(place);
