@@ -190,7 +190,9 @@ impl History {
     }
 
     pub(crate) fn expire_all(&mut self) {
+        self.is_on = false;
         self.expired.extend(self.checkpoints.iter().map(|checkpoint| checkpoint.position));
+        self.find_due();
     }
 
     pub(crate) fn next_task(&self) -> Option<HistoryTask> {

@@ -99,7 +99,7 @@ fn a_restored_instant_has_the_state_and_the_batches_of_that_time() {
 }
 
 #[test]
-fn c_40_c_41_c_42_a_cluster_is_exact_through_failovers_of_its_wal_and_stops_after_a_loss() {
+fn c_40_c_41_c_42_c_45_a_cluster_is_exact_through_failovers_of_its_wal_and_stops_after_a_loss() {
     let totals = totals(ottla_sim::WAL_SEEDS, 3);
     for name in [
         "commits",

@@ -45,9 +45,10 @@ impl HistoryTimer {
         let stage = match shard.catalog().settings().history {
             _ if is_offline || log.is_in_memory() => Stage::Idle,
             Some(window) => begin(now, window, shard, log),
-            None if log.end_history() => Stage::Idle,
+            None if !log.keeps_history() && log.end_history() => Stage::Idle,
             None => {
                 tracing::warn!("ottla.history.ms is 0, so the history of earlier starts is deleted");
+                log.end_history();
                 Stage::Ending
             }
         };
@@ -114,7 +115,7 @@ impl HistoryTimer {
         }
         match self.stage {
             Stage::Idle | Stage::BelowLevel { .. } => {}
-            Stage::Ending if log.end_history() => self.stage = Stage::Idle,
+            Stage::Ending if log.end_history() && !housekeeping.is_checkpoint_under_way() => self.stage = Stage::Idle,
             Stage::Ending => self.next_look = now.after(*LOOK_INTERVAL.start()),
             Stage::Running { window, origin } => {
                 let interval = checkpoint_interval(window);

@@ -140,10 +140,13 @@ impl Housekeeping {
 
     /// Makes a checkpoint begin as soon as possible. False if one is under way.
     pub(super) fn request_checkpoint(&mut self) -> bool {
-        let is_new =
-            !self.wants_checkpoint && !self.taking.as_ref().is_some_and(SnapshotInProgress::is_checkpoint);
+        let is_new = !self.is_checkpoint_under_way();
         self.wants_checkpoint |= is_new;
         is_new
+    }
+
+    pub(super) fn is_checkpoint_under_way(&self) -> bool {
+        self.wants_checkpoint || self.taking.as_ref().is_some_and(SnapshotInProgress::is_checkpoint)
     }
 
     /// Sets the time of a checkpoint whose last piece is taken in this turn.

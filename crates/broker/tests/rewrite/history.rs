@@ -201,12 +201,20 @@ fn a_command_without_the_settings_keeps_the_history_and_marks_its_changes() {
 }
 
 #[test]
-fn a_start_without_the_setting_deletes_the_history_and_the_next_one_begins_anew() {
+fn only_an_explicit_zero_deletes_the_history_and_the_next_one_begins_anew() {
     let mut world = filled();
     let before = make_mistake(&mut world);
     let window = world.more.remove(KEY).unwrap();
     world.restart(true);
     world.run(60);
+    assert_eq!(restored_batches(&world, before), 45);
+
+    world.more.insert(KEY.to_owned(), "0".to_owned());
+    world.more.insert("ottla.retention.grace.ms".to_owned(), "30000".to_owned());
+    world.restart(true);
+    world.run(20);
+    assert_eq!(restored_batches(&world, before), 45);
+    world.run(70);
     assert!(matches!(restore(&world, before), Err(TimelineError::NoHistory)));
     assert_eq!(values_in_files(&world, GONE), [0; 0]);
     assert_eq!((world.files("history-").len(), world.files("snapshot-").len()), (0, 2));

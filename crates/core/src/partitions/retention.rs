@@ -37,6 +37,11 @@ impl Partition {
         start
     }
 
+    /// The time from which the retention of the first part or batch counts.
+    pub(crate) fn oldest_time(&self) -> Option<Millis> {
+        self.pieces().next().map(|piece| piece.time)
+    }
+
     fn pieces(&self) -> impl Iterator<Item = Piece> {
         self.index.sources(Offset(0), self.next_offset).map(|source| match source {
             Source::Part { part, .. } => Piece::part(&part),

@@ -5,7 +5,6 @@ use super::Shard;
 use crate::config::{Protections, is_protection};
 use crate::groups::Groups;
 use crate::offsets::Offsets;
-use crate::partitions::Isolation;
 use ottla_types::{Millis, Offset, TopicPartition};
 
 impl Shard {
@@ -29,11 +28,9 @@ impl Shard {
     pub fn topic_past_default_retention(&self, time: Millis) -> Option<&str> {
         self.partitions().iter().find_map(|(at, partition)| {
             let topic = self.catalog.topic(at.topic).filter(|topic| topic.settings.delete)?;
-            let has_own_retention = topic.configs.iter().any(|(key, _)| key == "retention.ms");
+            let has_own_retention = topic.configs.contains_key("retention.ms");
             let retention = topic.settings.retention.filter(|_| !has_own_retention)?;
-            let first = partition.sources_from(partition.log_start(), Isolation::Uncommitted).next()?;
-            let written = first.max_timestamp();
-            (written.0 >= 0 && time.since(written) > retention).then_some(topic.name.as_str())
+            (time.since(partition.oldest_time()?) > retention).then_some(topic.name.as_str())
         })
     }
 

@@ -126,7 +126,7 @@ fn a_name_that_was_taken_again_needs_another_name_or_an_id() {
     assert_eq!(brokers.run("consume later --exit-at-end"), "admin\n");
 
     brokers.run("topic delete orders");
-    brokers.restart(&["ottla.history.ms=1"]);
+    brokers.restart(&["ottla.history.ms=1", "ottla.retention.grace.ms=0"]);
     wait_for("the end of the window", || brokers.json("topic undelete --list") == json!([]));
     brokers.assert_fails("admin", "topic undelete orders", "no deleted topic");
     assert_eq!(

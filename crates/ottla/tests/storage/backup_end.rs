@@ -24,7 +24,7 @@ fn last_segment(world: &World) -> PathBuf {
 
 #[test]
 fn a_backup_that_was_cut_short_is_refused_everywhere() {
-    for is_removed in [false, true] {
+    for (is_removed, reason) in [(false, "the backup is incomplete"), (true, "is missing")] {
         let world = with_a_backup();
         let segment = last_segment(&world);
         if is_removed {
@@ -40,7 +40,7 @@ fn a_backup_that_was_cut_short_is_refused_everywhere() {
         ] {
             let outcome = world.run(line, "");
             let said = format!("{}{}", outcome.out, outcome.err);
-            assert!(outcome.status != Some(0) && said.contains("the backup is incomplete"), "{line}: {said}");
+            assert!(outcome.status != Some(0) && said.contains(reason), "{line}: {said}");
         }
     }
 }

@@ -18,6 +18,14 @@ fn produce_old(world: &World, broker: &Serving, topic: &str) {
     ask(world, broker, &format!("produce {topic} --input json"), &record);
 }
 
+/// A consumer fails if the records are deleted under it, so a failure counts as not yet.
+fn await_deletion(world: &World, broker: &Serving, topic: &str) {
+    wait_until("retention has deleted the record", || {
+        let outcome = world.run(&format!("consume {topic} --exit-at-end -b {}", broker.address), "");
+        outcome.status == Some(0) && outcome.out.is_empty()
+    });
+}
+
 fn records_of(world: &World, broker: &Serving, topic: &str) -> String {
     ask(world, broker, &format!("consume {topic} --exit-at-end"), "")
 }
@@ -26,7 +34,7 @@ fn records_of(world: &World, broker: &Serving, topic: &str) -> String {
 fn await_retention(world: &World, broker: &Serving) {
     ask(world, broker, "topic create canary --config retention.ms=1000", "");
     produce_old(world, broker, "canary");
-    wait_until("retention has run", || records_of(world, broker, "canary").is_empty());
+    await_deletion(world, broker, "canary");
     ask(world, broker, "topic delete canary", "");
 }
 
@@ -99,7 +107,7 @@ fn a_shorter_value_applies_after_the_grace_period_and_the_deletion_is_logged() {
     broker.stop();
     let flags = format!("--data data {OFTEN} --set log.retention.hours=1 --set ottla.retention.grace.ms=500");
     let broker = world.serve(&flags);
-    wait_until("the record is deleted", || records_of(&world, &broker, "orders").is_empty());
+    await_deletion(&world, &broker, "orders");
     let log = broker.stop();
     let has_line = |words: &[&str]| log.lines().any(|line| words.iter().all(|word| line.contains(word)));
     assert!(has_line(&["INFO", "retention deleted records", "orders", "3600000"]), "{log}");
@@ -141,5 +149,5 @@ fn records_far_past_the_default_retention_get_the_grace_period() {
     let log = assert_keeps_the_record(&world, "--data data");
     assert!(log.lines().any(|line| line.contains("WARN") && line.contains("orders")), "{log}");
     let broker = world.serve(&format!("--data data {OFTEN} --set ottla.retention.grace.ms=500"));
-    wait_until("the record is deleted", || records_of(&world, &broker, "orders").is_empty());
+    await_deletion(&world, &broker, "orders");
 }

@@ -40,7 +40,7 @@ impl LogCore {
     pub(crate) fn work_on_bucket(&self) -> bool {
         let Some(epoch) = self.remote.as_ref().map(Remote::epoch) else { return false };
         // The WAL may be failing over, and this node may not live to check the new primary.
-        if self.slot_store().is_some_and(|store| !store.holds_lease()) {
+        if self.slot_store().is_some_and(|store| !store.holds_lease()) && self.check_claim().is_ok() {
             self.note_reached();
         }
         if !self.options.threads {

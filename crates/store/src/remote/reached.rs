@@ -21,9 +21,14 @@ pub(crate) fn read_reached(client: &Client, known: u64) -> io::Result<u64> {
 pub(crate) fn note_reached(client: &Client, position: u64) {
     let key = format!("{REACHED_FOLDER}{position:020}");
     let noted = client.retry(|bucket| {
+        let notes = || bucket.list(REACHED_FOLDER, "");
+        // A node on an old copy of the WAL leaves no trace.
+        if notes()?.iter().any(|note| note.key >= key) {
+            return Ok(());
+        }
         bucket.create(&key, &Bytes::new())?;
-        let notes = bucket.list(REACHED_FOLDER, "")?.into_iter().map(|note| note.key);
-        let (lower, others): (Vec<_>, Vec<_>) = notes.partition(|other| *other < key);
+        let (lower, others): (Vec<_>, Vec<_>) =
+            notes()?.into_iter().map(|note| note.key).partition(|other| *other < key);
         if others.is_empty() {
             return Err(io::Error::other("the store refuses to create a free key"));
         }

@@ -18,10 +18,10 @@ pub(super) async fn check(
     copy: &MemoryDatabase,
     nonce: u64,
 ) {
-    let connection = bucket.connect(|_| {});
-    let options = BucketOptions::new(process_client(&connection, Some(copy), time), nonce);
     let now = || Millis(1_700_000_000_000 + world.now() as i64);
-    let until_refused = async {
+    let run_process = async || {
+        let connection = bucket.connect(|_| {});
+        let options = BucketOptions::new(process_client(&connection, Some(copy), time), nonce);
         let mut role = drive_on_bucket(options, world.plan.host(), &now)?;
         while let DrivenNode::Replica(replica) = role {
             sleep(ms(100)).await;
@@ -29,6 +29,15 @@ pub(super) async fn check(
         }
         connection.disconnect_after(0);
         Ok(())
+    };
+    let until_refused = async {
+        loop {
+            // As in the binary, a node starts again from a snapshot that was written meanwhile.
+            match run_process().await {
+                Err(OpenError::Outdated) => sleep(ms(100)).await,
+                outcome => return outcome,
+            }
+        }
     };
     match timeout(ms(30_000), until_refused).await {
         Ok(Err(OpenError::Lost(_) | OpenError::OtherHistory { .. })) => {
