@@ -15,6 +15,7 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
  */
 public final class Backlog {
     private static final long FRESH_MILLIS = 2000;
+    private static final long SILENCE_NANOS = Duration.ofSeconds(60).toNanos();
 
     private Backlog() { }
 
@@ -30,8 +31,10 @@ public final class Backlog {
             consumer.seekToBeginning(partitions);
             long records = 0;
             long bytes = 0;
+            long lastRecord = begun;
             BitSet caughtUp = new BitSet();
             while (wanted > 0 ? records < wanted : caughtUp.cardinality() < next.length) {
+                long before = records;
                 for (ConsumerRecord<byte[], byte[]> record : consumer.poll(Duration.ofSeconds(1))) {
                     if (record.offset() != next[record.partition()]++) {
                         throw new IllegalStateException("a record is out of order: " + record);
@@ -41,6 +44,11 @@ public final class Backlog {
                     if (wanted == 0 && System.currentTimeMillis() - record.timestamp() < FRESH_MILLIS) {
                         caughtUp.set(record.partition());
                     }
+                }
+                if (records > before) {
+                    lastRecord = System.nanoTime();
+                } else if (System.nanoTime() - lastRecord > SILENCE_NANOS) {
+                    throw new IllegalStateException("no record has arrived for a minute: the load may have failed");
                 }
             }
             double seconds = (System.nanoTime() - begun) / 1e9;
