@@ -65,7 +65,7 @@ pub use following::{ClusterHost, ReplicaHost, start_on_bucket};
 pub use import::{imported_record, marker_of};
 pub use machine::HostOptions;
 pub use past_state::PastState;
-pub use recovered::{RecoveredLog, end_recovered_log, last_write};
+pub use recovered::{LastWrite, RecoveredLog, end_recovered_log};
 pub use replica::replay;
 pub use restore::import_data_objects;
 pub use segment_export::export_segments;

@@ -8,7 +8,7 @@ mod parts;
 
 use crate::failure::ImportFailure;
 use crate::target::{Target, commits};
-use ottla_broker::host::{imported_record, last_write};
+use ottla_broker::host::{LastWrite, imported_record};
 use ottla_bucket::Client;
 use ottla_core::Shard;
 use ottla_core::config::Settings;
@@ -34,7 +34,7 @@ const APPEND_BYTES: usize = 4 << 20;
 pub struct RemainsReport {
     /// The bytes of the batches.
     pub bytes: u64,
-    /// The wall time at which the newest of them was written.
+    /// Their newest timestamp.
     pub last_write: Option<Millis>,
     /// The offsets that the snapshot or later runs show to be lost. Those after the last run are unknown.
     pub missing: Vec<MissingOffsets>,
@@ -100,7 +100,7 @@ pub async fn import_remains(
         ends.insert(at, salvage.copy_partition(at, &name, parts.remove(&at).unwrap_or_default()).await?);
     }
     salvage.copy_offsets(&ends).await?;
-    salvage.report.last_write = salvage.target.read(last_write).await?;
+    salvage.report.last_write = salvage.target.read(|shard| LastWrite::default().time(shard)).await?;
     salvage.target.finish().await?;
     Ok(salvage.report)
 }

@@ -9,8 +9,8 @@ use ottla_core::config::Settings;
 use ottla_core::nodes::DATA_OBJECTS_LEVEL;
 use ottla_core::partitions::Partition;
 use ottla_core::{Effects, Shard};
-use ottla_store::{BucketOptions, Callbacks, Location, Log, OpenError, Options};
-use ottla_types::record::{ObjectsReserved, TransactionForgotten};
+use ottla_store::{BucketOptions, Callbacks, Location, Log, OpenError, Options, ReplayItem};
+use ottla_types::record::{LogRecord, ObjectsReserved, PartitionRecord, TransactionForgotten};
 use ottla_types::{Millis, ObjectAddress};
 use std::io;
 
@@ -20,7 +20,7 @@ const SKIPPED_OBJECTS: u64 = 1 << 30;
 /// What a recovered log has.
 #[derive(Debug)]
 pub struct RecoveredLog {
-    /// See [`last_write`].
+    /// See [`LastWrite`].
     pub last_write: Option<Millis>,
     /// The transactional ids whose transactions were open at its end.
     pub aborted: Vec<String>,
@@ -32,12 +32,14 @@ pub struct RecoveredLog {
 /// The bucket fails, or the log is damaged.
 pub fn end_recovered_log(bucket: BucketOptions, now: Millis) -> Result<RecoveredLog, OpenError> {
     let mut shard = Shard::new(Settings::default());
+    let mut last_write = LastWrite::default();
     let options = Options { threads: false, is_offline: true, ..Options::disk() };
     let mut log = Log::open(Location::Bucket(bucket), options, Callbacks::none(), &mut |item| {
-        replay(&mut shard, &item)
+        last_write.note(&item);
+        replay(&mut shard, &item);
     })?
     .log;
-    let last_write = last_write(&shard);
+    let last_write = last_write.time(&shard);
     let aborted = abort_transactions(&mut shard, &mut log, now)?;
     let mut effects = Effects::default();
     // A higher epoch would not fence a producer that has raised its own in the lost part.
@@ -55,16 +57,36 @@ pub fn end_recovered_log(bucket: BucketOptions, now: Millis) -> Result<Recovered
     Ok(RecoveredLog { last_write, aborted })
 }
 
-/// The wall time at which the newest record was written. None if no partition has a record.
-pub fn last_write(shard: &Shard) -> Option<Millis> {
-    let of_partition = |partition: &Partition| {
-        let in_tail = partition.tail().map(|batch| batch.appended).max();
-        in_tail.max(partition.parts().iter().map(|part| part.appended).max())
-    };
-    shard
-        .partitions()
-        .iter()
-        .filter_map(|(_, partition)| of_partition(partition))
-        .max()
-        .filter(|time| time.0 > 0)
+/// Finds the time at which the newest record of a log was written.
+#[derive(Debug, Default)]
+pub struct LastWrite {
+    appended: Option<Millis>,
+}
+
+impl LastWrite {
+    /// Takes each item of the replay.
+    pub fn note(&mut self, item: &ReplayItem) {
+        use PartitionRecord::{BatchAppended, BatchReferenced};
+        match item {
+            ReplayItem::Entry(_, LogRecord::Partitions(BatchAppended(batch))) => {
+                self.appended = Some(batch.at)
+            }
+            ReplayItem::Entry(_, LogRecord::Partitions(BatchReferenced(one))) => {
+                self.appended = Some(one.batch.at)
+            }
+            _ => {}
+        }
+    }
+
+    /// The broker's wall time at the last batch. A snapshot does not keep that time, so without a later batch this is
+    /// the newest timestamp. None if no partition has a record.
+    pub fn time(&self, shard: &Shard) -> Option<Millis> {
+        let newest_timestamp = |partition: &Partition| {
+            let in_tail = partition.tail().map(|batch| batch.max_timestamp.max(batch.appended)).max();
+            in_tail.max(partition.parts().iter().map(|part| part.max_timestamp.max(part.appended)).max())
+        };
+        let in_state =
+            || shard.partitions().iter().filter_map(|(_, partition)| newest_timestamp(partition)).max();
+        self.appended.filter(|time| time.0 > 0).or_else(in_state).filter(|time| time.0 > 0)
+    }
 }

@@ -8,7 +8,7 @@ use crate::output::out::{Out, OutputFlags, counted};
 use crate::output::progress::Progress;
 use crate::output::terminal::say;
 use bytesize::ByteSize;
-use ottla_broker::host::{PastState, RestorePoint, Timeline, import_data_objects, last_write, replay};
+use ottla_broker::host::{LastWrite, PastState, RestorePoint, Timeline, import_data_objects, replay};
 use ottla_bucket::Client;
 use ottla_core::Shard;
 use ottla_core::config::Settings;
@@ -147,15 +147,18 @@ impl RestoreCommand {
         let progress = Progress::bytes("copying", None);
         let mut shard = Shard::new(Settings::default());
         let advance = |bytes| progress.advance(bytes);
-        let restore =
-            Restore::replay(client, target.clone(), &advance, &mut |item| replay(&mut shard, &item))?;
+        let mut last_write = LastWrite::default();
+        let restore = Restore::replay(client, target.clone(), &advance, &mut |item| {
+            last_write.note(&item);
+            replay(&mut shard, &item);
+        })?;
         let runs = (!self.resume).then(|| shard.partitions().runs().map(|(run, _)| run).collect());
         let objects = restore.data_objects(&Vec::from_iter(shard.partitions().objects()))?;
         restore.copy(&|from, to| shard.partitions().needs_log(from, to), runs.as_ref())?;
         if shard.partitions().object_bytes() > 0 {
             import_data_objects(target, objects)?;
         }
-        Ok((progress.counter().load(Relaxed), last_write(&shard)))
+        Ok((progress.counter().load(Relaxed), last_write.time(&shard)))
     }
 }
 
