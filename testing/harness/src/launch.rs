@@ -77,6 +77,8 @@ pub struct Node {
     pub program: Program,
     /// The folder by default.
     pub storage: Storage,
+    /// The value of `--bucket`, if the storage is one.
+    pub(crate) bucket: String,
     /// The value of `--wal`.
     pub(crate) wal: Option<String>,
     /// Further arguments of `ottla serve`.
@@ -110,6 +112,7 @@ impl Node {
             start_limit: Duration::from_secs(if matches!(program, Program::Kafka) { 240 } else { 30 }),
             program,
             storage: Storage::Folder,
+            bucket: ottla::BUCKET.to_owned(),
             wal: None,
             flags: Vec::new(),
             settings: Vec::new(),

@@ -27,7 +27,7 @@ pub(super) fn command(binary: &Path, node: &Node) -> Command {
     match node.storage {
         Storage::Folder => command.arg("--data").arg(node.data()),
         Storage::Memory => command.arg("--memory"),
-        Storage::Bucket(port) => use_bucket(&mut command, port),
+        Storage::Bucket(port) => use_store(command.args(["--bucket", &node.bucket]), port),
     };
     command.args(node.wal.iter().map(|url| format!("--wal={url}"))).env_remove("PGPASSWORD");
     // Each setting is given only if it is needed, because clients see which ones differ from the defaults.
@@ -51,9 +51,18 @@ pub(crate) fn use_bucket(command: &mut Command, port: u16) -> &mut Command {
     use_store(command.args(["--bucket", BUCKET]), port)
 }
 
-/// The credentials are those of e2e/bucket/store.
 pub(crate) fn use_store(command: &mut Command, port: u16) -> &mut Command {
-    command.args(["--bucket-endpoint", &format!("http://127.0.0.1:{port}")]);
+    use_credentials(command.args(["--bucket-endpoint", &format!("http://127.0.0.1:{port}")]))
+}
+
+/// As [`use_store`], for a shell that runs commands of Ottla.
+pub(crate) fn use_store_by_variables(command: &mut Command, port: u16) -> &mut Command {
+    let endpoint = format!("http://127.0.0.1:{port}");
+    use_credentials(command.env("OTTLA_BUCKET_ENDPOINT", &endpoint).env("AWS_ENDPOINT_URL_S3", &endpoint))
+}
+
+/// The credentials are those of e2e/bucket/store.
+fn use_credentials(command: &mut Command) -> &mut Command {
     command.env_remove("OTTLA_DATA").env_remove("OTTLA_WAL").envs([
         ("AWS_ACCESS_KEY_ID", "ottla"),
         ("AWS_SECRET_ACCESS_KEY", "ottla-secret"),

@@ -123,6 +123,11 @@ impl Pair {
     /// The role `ottla` logs in to the primary only with a certificate of this authority.
     pub(crate) fn require_certificate(&self, authority: &Path) -> Result<(), String> {
         let rules = "hostssl all ottla all cert\nhost all,replication postgres all scram-sha-256\n";
+        self.set_login_rules(rules, authority)
+    }
+
+    /// Replaces pg_hba.conf of the primary. The authority signs the certificates of clients.
+    pub(crate) fn set_login_rules(&self, rules: &str, authority: &Path) -> Result<(), String> {
         files::write(&self.primary.data.join("pg_hba.conf"), rules)?;
         self.primary.set("ssl_ca_file", &self.home.write("authority.pem", &files::read(authority)?)?)
     }

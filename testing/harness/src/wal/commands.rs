@@ -15,7 +15,7 @@ fn run(deployment: &Deployment, words: &[&str]) -> Result<String, String> {
     process::output(&mut with_wal(deployment, words), LIMIT)
 }
 
-fn expect_error(mut command: Command, reason: &str) -> Result<(), String> {
+pub(super) fn expect_error(mut command: Command, reason: &str) -> Result<(), String> {
     let output = process::capture(&mut command, LIMIT)?;
     if output.status.is_none_or(|status| status.success()) {
         return Err(format!("{:?} has not failed: {}", command.get_args(), output.stdout));

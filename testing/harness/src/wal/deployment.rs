@@ -111,6 +111,46 @@ impl Deployment {
         self.finish_writes(self.begin_writes())
     }
 
+    /// Sends this many records to the first node, each a little after the one before and on a connection of its own.
+    pub(super) fn write_burst(&mut self, count: usize, padding: &str) -> Result<(), String> {
+        let node = self.cluster.nodes[0].address();
+        let write = |_| {
+            std::thread::sleep(Duration::from_millis(5));
+            let value = format!("{:032x}{padding}", fastrand::u128(..));
+            std::thread::spawn(move || requests::produce(node, value))
+        };
+        for write in Vec::from_iter((0..count).map(write)) {
+            self.acknowledged.push(write.join().map_err(|_| "a producer has panicked")??);
+        }
+        Ok(())
+    }
+
+    /// The folder in which the store keeps the objects of the cluster.
+    pub(super) fn bucket_folder(&self) -> PathBuf {
+        self.folder.join("store/events/test")
+    }
+
+    /// The keys of those objects.
+    pub(super) fn objects(&self) -> Result<BTreeSet<String>, String> {
+        let mut find = Command::new("find");
+        find.arg(self.bucket_folder()).args(["-ignore_readdir_race", "-type", "f", "-printf", r"%P\n"]);
+        Ok(process::output(&mut find, LIMIT)?.lines().map(str::to_owned).collect())
+    }
+
+    /// Waits until the bucket has all that is acknowledged. The first new bundle may have been on its way already.
+    pub(super) fn await_bundles(&self) -> Result<(), String> {
+        let newest = || Ok::<_, String>(self.objects()?.into_iter().rfind(|key| key.starts_with("bundle/")));
+        for _ in 0..2 {
+            let before = newest()?;
+            process::wait_until(LIMIT, "a new bundle", || Ok(newest()? > before))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn delete_object(&self, key: &str) -> Result<(), String> {
+        std::fs::remove_file(self.bucket_folder().join(key)).map_err(|error| format!("{key}: {error}"))
+    }
+
     /// Fails unless a consumer reads each acknowledged record at its offset, and no other value.
     pub(super) fn verify(&self, node: SocketAddr) -> Result<(), String> {
         let text = self.client_of(node, &["consume", TOPIC, "--exit-at-end", r"--format=%o %s\n"])?;

@@ -2,9 +2,10 @@
 
 use super::commands::restore;
 use super::deployment::{Deployment, expect_failure, expect_refusal};
+use super::guide;
 use super::tables::TABLES;
 
-const LOSS: &str = "has lost acknowledged writes";
+pub(super) const LOSS: &str = "has lost acknowledged writes";
 
 pub(super) fn stopped_standby(deployment: &mut Deployment) -> Result<(), String> {
     deployment.start()?;
@@ -34,15 +35,26 @@ pub(super) fn unreplicated_rows(deployment: &mut Deployment) -> Result<(), Strin
 
 pub(super) fn asynchronous_failover(deployment: &mut Deployment) -> Result<(), String> {
     deployment.start()?;
+    deployment.await_bundles()?;
+    let early_objects = deployment.objects()?;
+    deployment.write_and_verify()?;
     let replicated = deployment.acknowledged.len();
     deployment.pair.primary.set("synchronous_standby_names", "")?;
     deployment.pair.standby.kill();
     deployment.write_and_verify()?;
+    deployment.await_bundles()?;
     deployment.pair.fail_over()?;
     deployment.cluster.nodes.iter_mut().try_for_each(|node| expect_failure(node, LOSS))?;
+    restore(deployment, "all", &[])?;
+    // If the bucket had been unavailable, the new primary would have more of the log than the bundles.
+    for key in deployment.objects()?.difference(&early_objects).filter(|key| key.starts_with("bundle/")) {
+        deployment.delete_object(key)?;
+    }
     deployment.acknowledged.truncate(replicated);
     restore(deployment, "rest", &[])?;
-    expect_refusal(&mut deployment.cluster.nodes[0], LOSS)
+    expect_refusal(&mut deployment.cluster.nodes[0], LOSS)?;
+    guide::follow(deployment, guide::OUTDATED_DATABASE)?;
+    deployment.start()
 }
 
 pub(super) fn unsafe_server(deployment: &mut Deployment) -> Result<(), String> {

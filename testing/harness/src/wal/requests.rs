@@ -5,10 +5,11 @@ use ottla_client::BlockingConnection;
 use ottla_wire::Request;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;
+use ottla_wire::messages::create_topics_request::CreatableTopic;
 use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use ottla_wire::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest};
+use ottla_wire::messages::{CreateTopicsRequest, FetchRequest, ListOffsetsRequest, ProduceRequest};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -19,6 +20,18 @@ pub(super) const LIMIT: Duration = Duration::from_secs(60);
 
 fn call<R: Request>(node: SocketAddr, request: &R, version: i16, limit: Duration) -> Option<R::Response> {
     BlockingConnection::open(node, "xtask", limit).ok()?.call(request, version).ok()
+}
+
+pub(super) fn create_topic(node: SocketAddr) -> Result<(), String> {
+    let topic = CreatableTopic {
+        name: TOPIC.into(),
+        num_partitions: 1,
+        replication_factor: -1,
+        ..Default::default()
+    };
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, ..Default::default() };
+    let code = call(node, &request, 5, LIMIT).and_then(|response| Some(response.topics.first()?.error_code));
+    if code == Some(0) { Ok(()) } else { Err(format!("{node} has not created the topic: {code:?}")) }
 }
 
 /// A record that a node has acknowledged.

@@ -1,6 +1,6 @@
 //! The password of the database, and TLS.
 
-use super::deployment::{Deployment, expect_no_password, expect_refusal};
+use super::deployment::{Deployment, expect_no_password, expect_refusal, expect_text};
 use super::requests::LIMIT;
 use crate::certificates::Authority;
 use crate::launch::postgres::{self, PASSWORD};
@@ -54,6 +54,23 @@ fn refuse_password_in_url(deployment: &mut Deployment) -> Result<(), String> {
     Ok(())
 }
 
+/// Default privileges give another role access to the tables, without any command that names them.
+pub(super) fn grants(deployment: &mut Deployment) -> Result<(), String> {
+    let warning = |deployment: &Deployment| {
+        let output = deployment.cluster.nodes[0].output();
+        output.lines().find(|line| line.contains("other roles have rights")).map(str::to_owned)
+    };
+    let privileges = "ALTER DEFAULT PRIVILEGES FOR ROLE ottla GRANT SELECT ON TABLES TO reporter";
+    deployment.pair.primary.sql(&format!("CREATE ROLE reporter; {privileges}"))?;
+    deployment.cluster.nodes.truncate(1);
+    deployment.start()?;
+    expect_text(&warning(deployment).unwrap_or_default(), "reporter")?;
+    deployment.stop()?;
+    deployment.pair.primary.sql("DROP OWNED BY reporter")?;
+    deployment.start()?;
+    warning(deployment).map_or(Ok(()), |line| Err(format!("no role has rights, but: {line}")))
+}
+
 #[derive(Clone, Copy, Debug)]
 enum Outcome {
     Plaintext,
@@ -95,7 +112,7 @@ pub(super) fn sslmode(deployment: &mut Deployment) -> Result<(), String> {
 }
 
 /// libpq takes no password and no key from a file that other users can read.
-fn make_private(file: &Path) -> Result<(), String> {
+pub(super) fn make_private(file: &Path) -> Result<(), String> {
     std::fs::set_permissions(file, PermissionsExt::from_mode(0o600)).map_err(|error| error.to_string())
 }
 

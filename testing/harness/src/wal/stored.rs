@@ -1,25 +1,71 @@
 //! Every version opens the stored clusters in `testing/harness/fixtures/wal`. `FIXTURE=NAME` adds one instead.
 
 use super::deployment::Deployment;
+use super::guide;
 use super::requests::{LIMIT, Record};
 use crate::{files, process};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+fn fixtures() -> PathBuf {
+    process::root().join("testing/harness/fixtures/wal")
+}
+
 pub(super) fn open_fixtures(deployment: &mut Deployment) -> Result<(), String> {
-    let fixtures = process::root().join("testing/harness/fixtures/wal");
+    let fixtures = fixtures();
     if let Some(name) = std::env::var_os("FIXTURE") {
         return write(deployment, &fixtures.join(name));
     }
     for entry in fixtures.read_dir().map_err(|error| format!("{}: {error}", fixtures.display()))? {
-        let fixture = entry.map_err(|error| error.to_string())?.path();
-        deployment.pair.primary.sql(&files::read(&fixture.join("tables.sql"))?)?;
-        copy_folder(&fixture.join("bucket"), &bucket_folder(deployment))?;
-        let records = files::read(&fixture.join("records.txt"))?;
-        let records: Option<Vec<Record>> = records.lines().map(parse_record).collect();
-        deployment.acknowledged = records.ok_or("records.txt has a line that is not OFFSET VALUE")?;
+        let name = entry.map_err(|error| error.to_string())?.file_name().to_string_lossy().into_owned();
+        // The cluster was stopped cleanly, so its bundles alone have all records.
+        if fixtures.join(&name).join("bucket/bundle").exists() {
+            load_bucket(deployment, &name)?;
+            guide::follow(deployment, guide::LOST_DATABASE)?;
+            deployment.start()?;
+            deployment.stop()?;
+        }
+        load(deployment, &name)?;
         deployment.start()?;
         deployment.stop()?;
+    }
+    Ok(())
+}
+
+/// Fills both stores from a fixture.
+pub(super) fn load(deployment: &mut Deployment, name: &str) -> Result<(), String> {
+    let mut psql = deployment.pair.primary.client("psql")?;
+    psql.args(["-Xq1", "--set=ON_ERROR_STOP=1", "-f"]).arg(fixtures().join(name).join("tables.sql"));
+    process::output(&mut psql, LIMIT)?;
+    load_bucket(deployment, name)
+}
+
+/// Replaces the bucket and the acknowledged records by those of a fixture.
+pub(super) fn load_bucket(deployment: &mut Deployment, name: &str) -> Result<(), String> {
+    let fixture = fixtures().join(name);
+    copy_folder(&fixture.join("bucket"), &deployment.bucket_folder())?;
+    let records = files::read(&fixture.join("records.txt"))?;
+    let records: Option<Vec<Record>> = records.lines().map(parse_record).collect();
+    deployment.acknowledged = records.ok_or("records.txt has a line that is not OFFSET VALUE")?;
+    Ok(())
+}
+
+/// Makes the nodes write runs and snapshots early, and delete what those replace.
+pub(super) fn use_small_limits(deployment: &mut Deployment) {
+    for node in &mut deployment.cluster.nodes {
+        node.set([("ottla.snapshot.bytes", 1 << 20), ("ottla.bucket.delete.delay.ms", 0)]);
+        node.set([("ottla.tail.max.batches", 64)]);
+    }
+}
+
+/// Writes until the bucket has a snapshot, and a run that is newer than that.
+pub(super) fn write_runs_and_snapshots(deployment: &mut Deployment) -> Result<(), String> {
+    for folder in ["snap/", "run/"] {
+        let before = deployment.objects()?;
+        process::wait_until(3 * LIMIT, &format!("an object in {folder}"), || {
+            deployment.write_burst(8, "")?;
+            Ok(deployment.objects()?.difference(&before).any(|key| key.starts_with(folder)))
+        })?;
     }
     Ok(())
 }
@@ -30,8 +76,10 @@ fn parse_record(line: &str) -> Option<Record> {
 }
 
 fn write(deployment: &mut Deployment, fixture: &Path) -> Result<(), String> {
+    use_small_limits(deployment);
     deployment.start()?;
     deployment.restart_leader()?;
+    write_runs_and_snapshots(deployment)?;
     deployment.write_and_verify()?;
     deployment.stop()?;
     let dump =
@@ -42,11 +90,7 @@ fn write(deployment: &mut Deployment, fixture: &Path) -> Result<(), String> {
     let records =
         deployment.acknowledged.iter().map(|record| format!("{} {}\n", record.offset, record.value));
     files::write(&fixture.join("records.txt"), String::from_iter(records))?;
-    copy_folder(&bucket_folder(deployment), &fixture.join("bucket"))
-}
-
-fn bucket_folder(deployment: &Deployment) -> PathBuf {
-    deployment.folder.join("store/events/test")
+    copy_folder(&deployment.bucket_folder(), &fixture.join("bucket"))
 }
 
 fn copy_folder(from: &Path, to: &Path) -> Result<(), String> {

@@ -1,7 +1,7 @@
 //! The tables of a cluster: their size, and to which bucket they belong.
 
-use super::deployment::{Deployment, expect_refusal};
-use super::requests;
+use super::deployment::{Deployment, expect_refusal, expect_text};
+use super::{requests, stored};
 use crate::launch::cluster::Cluster;
 use crate::launch::{Node, Program};
 use crate::process::{self, Guard};
@@ -99,4 +99,34 @@ pub(super) fn two_clusters(deployment: &mut Deployment) -> Result<(), String> {
         std::mem::swap(&mut deployment.acknowledged, &mut other_records);
     }
     deployment.write_and_verify()
+}
+
+/// The default `search_path` begins with the schema that has the name of the user. The cluster is one whose function
+/// names no schema.
+pub(super) fn new_schema(deployment: &mut Deployment) -> Result<(), String> {
+    let expect_one_schema = |deployment: &Deployment| {
+        let schemas = format!("SELECT DISTINCT relnamespace::regnamespace FROM {TABLES}");
+        let schemas = deployment.pair.primary.sql(&schemas)?;
+        if schemas == "public" { Ok(()) } else { Err(format!("the tables are in the schemas {schemas:?}")) }
+    };
+    stored::load(deployment, "format-0")?;
+    deployment.start()?;
+    deployment.pair.primary.sql("CREATE SCHEMA AUTHORIZATION ottla")?;
+    deployment.restart_leader()?;
+    deployment.write_and_verify()?;
+    expect_one_schema(deployment)?;
+    deployment.stop()?;
+
+    // A version that names no schema has put the later rows into a second table.
+    let primary = &deployment.pair.primary;
+    let table = primary.sql(&format!("SELECT max(relname::text) FROM {TABLES}"))?;
+    primary.sql(&format!(
+        "SET ROLE ottla; CREATE TABLE ottla.{table} (LIKE public.{table} INCLUDING ALL);
+        WITH later AS (DELETE FROM public.{table} WHERE key > 'log/0000000003' RETURNING *)
+        INSERT INTO ottla.{table} SELECT * FROM later"
+    ))?;
+    primary.sql("ALTER ROLE ottla SET search_path = ottla")?;
+    deployment.start()?;
+    expect_text(&deployment.cluster.nodes[0].output(), "was in another schema")?;
+    expect_one_schema(deployment)
 }

@@ -70,7 +70,7 @@ pub struct Server {
     /// The port of the server that it follows while it is a standby.
     pub(super) peer_port: u16,
     pub(super) data: PathBuf,
-    log: PathBuf,
+    pub(crate) log: PathBuf,
     superuser_password: String,
     guard: Option<Guard>,
 }
@@ -137,7 +137,8 @@ impl Server {
         text.parse().map_err(|_| format!("`{query}` returns {text:?}"))
     }
 
-    pub(super) fn sql_in(&self, database: &str, statements: &str) -> Result<String, String> {
+    /// Like [`Server::sql`], in another database.
+    pub(crate) fn sql_in(&self, database: &str, statements: &str) -> Result<String, String> {
         let mut command = self.client("psql")?;
         command.env("PGOPTIONS", "-c synchronous_commit=local").args(["-XAtq", "-c", statements, database]);
         Ok(process::output(&mut command, LIMIT)?.trim().to_owned())

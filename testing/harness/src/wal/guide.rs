@@ -1,0 +1,33 @@
+//! Executes the commands of docs/guide/recovery.md as they are printed.
+
+use super::deployment::Deployment;
+use super::requests::LIMIT;
+use crate::launch::ottla::{BUCKET, use_store_by_variables};
+use crate::launch::postgres::PASSWORD;
+use crate::{files, process};
+use std::process::Command;
+
+pub(super) const LOST_DATABASE: &str = "The database is lost";
+pub(super) const OUTDATED_DATABASE: &str = "The database is outdated";
+pub(super) const CLONE: &str = "A node has started on a clone";
+pub(super) const OLDER_BUCKET: &str = "An older version has written the bucket";
+pub(super) const LOST_FOLDER: &str = "The folder is lost";
+
+const SECTIONS: [&str; 5] = [LOST_DATABASE, OUTDATED_DATABASE, CLONE, OLDER_BUCKET, LOST_FOLDER];
+
+/// Runs the commands of a section in the folder of the case, and returns their output.
+pub(super) fn follow(deployment: &Deployment, heading: &str) -> Result<String, String> {
+    let guide = files::read(&process::root().join("docs/guide/recovery.md"))?;
+    let sections = Vec::from_iter(guide.split("\n## ").skip(1).filter_map(|text| text.split_once('\n')));
+    if !sections.iter().map(|(title, _)| *title).eq(SECTIONS) {
+        return Err(format!("recovery.md must have the sections that the cases execute: {SECTIONS:?}"));
+    }
+    let text = sections.iter().find(|(title, _)| *title == heading).map_or("", |(_, text)| text);
+    let script = String::from_iter(text.split("```").filter_map(|block| block.strip_prefix("sh\n")));
+    let binary = std::path::absolute(&deployment.binary).map_err(|error| error.to_string())?;
+    let mut shell = Command::new("sh");
+    shell.args(["-ec", &format!("ottla() {{ \"$0\" \"$@\"; }}\n{script}")]).arg(binary);
+    use_store_by_variables(&mut shell, deployment.cluster.store_port());
+    shell.env("BUCKET", BUCKET).env("WAL", deployment.pair.url()).env("PGPASSWORD", PASSWORD);
+    process::output(shell.current_dir(&deployment.folder), 3 * LIMIT)
+}

@@ -1,0 +1,90 @@
+//! An exactly-once pipeline of a stock client (e2e/exactly-once.md), and a transaction that stays open.
+
+use super::deployment::Deployment;
+use super::requests::LIMIT;
+use crate::e2e::clients;
+use crate::program::Running;
+use crate::{files, process};
+use std::ops::Range;
+use std::process::Command;
+
+const INPUT: &str = "input";
+const OUTPUT: &str = "output";
+const GROUP: &str = "pipeline";
+const UNCOMMITTED: &str = "never committed";
+
+pub(super) fn prepare(deployment: &Deployment) -> Result<(), String> {
+    clients::prepare("franz-go")?;
+    deployment.client(&["topic", "create", INPUT, OUTPUT, "--partitions=3"]).map(drop)
+}
+
+fn program(deployment: &Deployment, verb: &str) -> Command {
+    let mut command = Command::new(process::root().join("target/e2e/franz-go/eos"));
+    command.args([verb, &deployment.cluster.nodes[0].address().to_string()]);
+    command
+}
+
+/// It moves up to 20 records and their offsets in each transaction, and aborts one in ten.
+pub(super) fn start_worker(deployment: &Deployment, seed: u32) -> Result<Running, String> {
+    let mut command = program(deployment, "work");
+    command.args([INPUT, OUTPUT, GROUP, "0", "static", &seed.to_string()]);
+    Running::start(command, &deployment.folder, &format!("worker-{seed}"), |_| {})
+}
+
+pub(super) fn send(deployment: &Deployment, numbers: Range<usize>) -> Result<(), String> {
+    let file = deployment.folder.join("input.txt");
+    files::write(&file, String::from_iter(numbers.map(|number| format!("{number}:v{number}\n"))))?;
+    deployment.client(&["produce", INPUT, "-K:", "--file", &file.display().to_string()]).map(drop)
+}
+
+pub(super) fn count_output(deployment: &Deployment) -> Result<usize, String> {
+    Ok(deployment.client(&["consume", OUTPUT, "--exit-at-end"])?.lines().count())
+}
+
+/// Returns when the transaction has a record in the input. The worker cannot read beyond it in that partition.
+pub(super) fn open_transaction(deployment: &Deployment) -> Result<Running, String> {
+    let mut command = Command::new(&deployment.binary);
+    command.args(["produce", INPUT, "--transactional-id=unfinished", "--transaction-timeout=15m", "-b"]);
+    command.arg(deployment.cluster.nodes[0].address().to_string());
+    let mut producer = Running::start(command, &deployment.folder, "unfinished", |_| {})?;
+    producer.say(UNCOMMITTED)?;
+    process::wait_until(LIMIT, "a record of the open transaction", || {
+        let words = ["consume", INPUT, "--exit-at-end", "--isolation=read_uncommitted"];
+        Ok(deployment.client(&words)?.contains(UNCOMMITTED))
+    })?;
+    Ok(producer)
+}
+
+/// The committed input as lines `PARTITION OFFSET VALUE`, sorted.
+pub(super) fn input(deployment: &Deployment) -> Result<Vec<String>, String> {
+    let text = deployment.client(&["consume", INPUT, "--exit-at-end", r"--format=%p %o %s\n"])?;
+    if text.contains(UNCOMMITTED) {
+        return Err("the open transaction was committed".to_owned());
+    }
+    Ok(sorted(text.lines()))
+}
+
+/// Waits until the worker has moved as many records as the input has. The output must then have each of them once.
+pub(super) fn expect_exactly_once(deployment: &Deployment, mut worker: Running) -> Result<(), String> {
+    let input = input(deployment)?;
+    process::wait_until(3 * LIMIT, "the output", || Ok(count_output(deployment)? >= input.len()))?;
+    worker.finish(LIMIT)?;
+    let text = deployment.client(&["consume", OUTPUT, "--exit-at-end"])?;
+    // The last word names the attempt.
+    let output = sorted(text.lines().map(|line| line.rsplit_once(' ').map_or(line, |(source, _)| source)));
+    if output == input {
+        return Ok(());
+    }
+    let first = input.iter().zip(&output).find(|(input, output)| input != output);
+    Err(format!(
+        "{} input records have {} outputs; the first difference is {first:?}",
+        input.len(),
+        output.len()
+    ))
+}
+
+fn sorted<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<String> {
+    let mut lines = Vec::from_iter(lines.map(str::to_owned));
+    lines.sort();
+    lines
+}
