@@ -64,8 +64,8 @@ class Target:
     def serve(self, compacts=False):
         """Compaction is off by default, because it would change what is compared. Retention runs at once."""
         prompt = {"log.retention.check.interval.ms": 200, "log.cleaner.backoff.ms": 200, "ottla.retention.grace.ms": 0}
-        # A cluster accepts changed settings only with a higher version.
-        cleaner = {"ottla.cluster.settings.version": 1} if compacts else {"log.cleaner.enable": "false"}
+        # The copy remembers that the cleaner was off. A cluster accepts changed settings only with a higher version.
+        cleaner = {"log.cleaner.enable": "true", "ottla.cluster.settings.version": 1} if compacts else {"log.cleaner.enable": "false"}
         broker = self._start_broker(prompt | cleaner)
         self.run.wait_for("Ottla serves", lambda: "Ottla serves" in broker.process.output())
         return broker
