@@ -72,7 +72,7 @@ def make_secrets():
     return {
         "ottla-tls": tls | {"tls-combined.pem": tls["tls.key"] + tls["tls.crt"]},
         "ottla-users": {"admin": PASSWORD, "alice": "another password\n"},
-        "ottla-wal": {"password": PASSWORD},
+        "ottla-wal": {"pgpass": "*:*:*:ottla:" + PASSWORD.replace("\\", "\\\\")},
         "ottla-plain": {"users.txt": f"carol = sha256:{salt}:{hashlib.sha256((salt + PASSWORD).encode()).hexdigest()}\n"},
         "ottla-bucket": {"AWS_ACCESS_KEY_ID": "ottla", "AWS_SECRET_ACCESS_KEY": "ottla-secret"},
     }
@@ -249,12 +249,27 @@ def check_cloud_credentials():
         assert all(f"name: {name}" in text for name in variables) and "AWS_" not in text, text
 
 
+def check_optional_parts():
+    cluster = "mode=cluster,bucket.url=s3://events"
+    azure = "mode=cluster,bucket.url=az://events,bucket.account=shop,serviceAccountName=ottla"
+    for flags, words, is_expected in [
+        (["--set", f"{cluster},wal.url=postgres://db/ottla,wal.passwordSecret=s"], "name: PGPASSWORD", True),
+        (["--set", azure], "azure.workload.identity/use", True),
+        (["--set", f"{azure},bucket.credentialsSecret=s"], "azure.workload.identity/use", False),
+        (["--set", cluster, "--kube-version", "1.27.0"], "unhealthyPodEvictionPolicy: AlwaysAllow", True),
+        (["--set", cluster, "--kube-version", "1.26.0"], "unhealthyPodEvictionPolicy", False),
+    ]:
+        text = subprocess.check_output(["helm", "template", CHART, *flags], text=True)
+        assert (words in text) == is_expected, f"{flags}: {words}"
+
+
 def main(names):
     assert {file.stem for file in HERE.glob("variants/*")} == CLIENTS.keys()
     for values, message in REFUSED.items():
         done = subprocess.run(["helm", "template", CHART, "--set", values], capture_output=True, text=True)
         assert done.returncode != 0 and message in done.stderr, f"{values}: {done.stderr}"
     check_cloud_credentials()
+    check_optional_parts()
     secrets = make_secrets()
     subprocess.Popen([HERE.parent / "bucket/store", "versitygw", "9000", SCRATCH / "store"], stdout=subprocess.DEVNULL)
     wait_until(store_listens, "the store listens")

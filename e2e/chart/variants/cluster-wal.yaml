@@ -9,6 +9,7 @@ bucket:
 wal:
   url: postgres://ottla@localhost:5432/postgres?sslmode=verify-full
   passwordSecret: ottla-wal
+  passfileKey: pgpass
   caSecret: ottla-tls
 tls:
   enabled: true
