@@ -201,7 +201,10 @@ impl Salvage<'_> {
         let (sender, mut batches) = mpsc::channel::<PartBatch>(64);
         let remains = Arc::clone(&self.remains);
         // If the receiver is gone, the import has failed already.
-        let mut send = move |batch| Ok(drop(sender.blocking_send(batch)));
+        let mut send = move |batch| {
+            drop(sender.blocking_send(batch));
+            Ok(())
+        };
         let reader = tokio::task::spawn_blocking(move || remains.read(&part, &mut send));
         loop {
             let mut command = ImportRecords { ends: vec![(at, *end)], records: Vec::new() };

@@ -12,13 +12,10 @@ use std::io::{self, ErrorKind};
 const MAX_BYTES: u64 = 256 << 20;
 
 pub(crate) fn write(medium: &dyn Medium, listing: &Listing, position: u64, time: Millis) -> io::Result<()> {
-    let kinds: [(_, fn(u64) -> String); 4] = [
-        (&listing.segments, segment_name),
-        (&listing.snapshots, snapshot_name),
-        (&listing.manifests, manifest_name),
-        (&listing.runs, run_name),
-    ];
-    let names = kinds.into_iter().flat_map(|(numbers, name)| numbers.iter().copied().map(name));
+    let names = (listing.segments.iter().copied().map(segment_name))
+        .chain(listing.snapshots.iter().copied().map(snapshot_name))
+        .chain(listing.manifests.iter().copied().map(manifest_name))
+        .chain(listing.runs.iter().copied().map(run_name));
     let files =
         names.map(|name| medium.open(&name)?.size().map(|size| (name, size))).collect::<io::Result<_>>()?;
     let file = medium.create(&temporary(BACKUP_END))?;
