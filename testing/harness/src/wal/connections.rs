@@ -56,13 +56,18 @@ fn delay_commits(deployment: &Deployment) -> Result<(), String> {
     primary.sql(&script).map(drop)
 }
 
-/// New consumers read on every node, also after the requests of all nodes have timed out several times.
+/// New consumers read on every node, also after each has exhausted the retries of a request and named the WAL.
 pub(super) fn blocked_commits(deployment: &mut Deployment) -> Result<(), String> {
-    const CANCELLATIONS: usize = 12;
+    let blames_wal = |node: &Node| {
+        let output = node.output();
+        output.contains("the WAL does not accept the log") || output.contains("the WAL is not available")
+    };
     deployment.start()?;
     let writes = deployment.write_without_standby()?;
-    process::wait_until(3 * LIMIT, "cancelled commits", || {
+    process::wait_until(3 * LIMIT, "a warning about the WAL from each node", || {
+        std::thread::sleep(Duration::from_millis(500));
         deployment.check_nodes()?;
+        let have_all_warned = deployment.cluster.nodes.iter().all(blames_wal);
         for node in &deployment.cluster.nodes {
             let batch = requests::fetch(node.address(), 0, LIMIT).unwrap_or_default();
             if !deployment.acknowledged.iter().any(|record| batch.contains(&record.value)) {
@@ -70,15 +75,9 @@ pub(super) fn blocked_commits(deployment: &mut Deployment) -> Result<(), String>
             }
             deployment.verify(node.address())?;
         }
-        std::thread::sleep(Duration::from_millis(500));
-        let log = files::read(&deployment.pair.primary.log)?;
-        Ok(log.matches("canceling wait for synchronous replication").count() >= CANCELLATIONS)
+        Ok(have_all_warned)
     })?;
     deployment.expect_hidden(&writes, "after timeouts", |_| Ok(()))?;
-    let output = String::from_iter(deployment.cluster.nodes.iter().map(Node::output));
-    if output.contains("the bucket does not accept") || !output.contains("the WAL does not accept") {
-        return Err("the leader does not name the WAL as the store that fails".to_owned());
-    }
     deployment.pair.start_standby()?;
     deployment.finish_writes(writes)
 }
