@@ -129,6 +129,11 @@ impl Failure {
     }
 }
 
+/// The text of an error that has a line for each problem. A failure is one line, and shows a line break as `\n`.
+pub(crate) fn in_one_line(problems: impl fmt::Display) -> String {
+    Vec::from_iter(problems.to_string().lines().map(|line| line.trim().trim_end_matches('.'))).join("; ")
+}
+
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.what())?;

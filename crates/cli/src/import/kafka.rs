@@ -6,7 +6,7 @@ mod schemas;
 use crate::arguments::wal::WalFlags;
 use crate::connection::security::SecurityFlags;
 use crate::connection::{ClusterAccess, DEFAULT_TIMEOUT_SECONDS, bootstrap};
-use crate::failure::Failure;
+use crate::failure::{Failure, in_one_line};
 use crate::output::out::{Out, OutputFlags};
 use crate::output::progress::Progress;
 use crate::output::terminal::say;
@@ -133,7 +133,7 @@ impl ImportKafka {
 
     /// The configuration of the copy.
     fn config(&self) -> Result<Config, Failure> {
-        let wrong = |error: BadConfig| Failure::usage(error.to_string());
+        let wrong = |error: BadConfig| Failure::usage(in_one_line(error));
         let mut config = Config::default();
         for setting in &self.settings {
             let (name, value) = setting

@@ -3,7 +3,7 @@
 
 use super::flags::ServeArgs;
 use super::merge;
-use crate::failure::Failure;
+use crate::failure::{Failure, in_one_line};
 use crate::output::out::Out;
 use crate::output::terminal::say;
 use clap::{Args, ValueEnum};
@@ -61,7 +61,7 @@ struct KeyRow {
 
 impl ShowConfig {
     pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let refused = |error: ottla_node::BadConfig| Failure::new(error.to_string());
+        let refused = |error: ottla_node::BadConfig| Failure::new(in_one_line(error));
         let (config, unknown) = merge::config(&self.serve).map_err(refused)?;
         if !unknown.is_empty() {
             say(format!("unknown environment variables are ignored: {}", unknown.join(", ")));
@@ -69,7 +69,7 @@ impl ShowConfig {
         if let Some(warning) = merge::ignored_listen(&self.serve, &config) {
             say(warning);
         }
-        config.check_listeners().map_err(|error| Failure::new(error.to_string()))?;
+        config.check_listeners().map_err(|error| Failure::new(in_one_line(error)))?;
         let all = self.rows(&config, &config.settings().map_err(refused)?);
         let mut rows: Vec<&KeyRow> = all.iter().filter(|row| row.name.contains(&self.name)).collect();
         if rows.is_empty()
