@@ -115,7 +115,9 @@ impl HistoryTimer {
         }
         match self.stage {
             Stage::Idle | Stage::BelowLevel { .. } => {}
-            Stage::Ending if log.end_history() && !housekeeping.is_checkpoint_under_way() => self.stage = Stage::Idle,
+            Stage::Ending if log.end_history() && !housekeeping.is_checkpoint_under_way() => {
+                self.stage = Stage::Idle
+            }
             Stage::Ending => self.next_look = now.after(*LOOK_INTERVAL.start()),
             Stage::Running { window, origin } => {
                 let interval = checkpoint_interval(window);

@@ -68,7 +68,7 @@ pub fn remove_wal(
     Ok(copied)
 }
 
-/// The object `wal`. If somebody has deleted it, it is written again: bundles beyond the bucket's fence show that the
+/// The object `wal`. If it was deleted by hand, it is written again: bundles beyond the bucket's fence show that the
 /// log has continued in a WAL, so they are no leftovers.
 pub(super) fn repaired_binding(bucket: &Client) -> Result<Option<Binding>, OpenError> {
     if let Some(binding) = Binding::read(bucket)? {
