@@ -200,6 +200,7 @@ mod tests {
         "ottla restore",
         "ottla bucket probe",
         "ottla wal add",
+        "ottla wal recover",
         "ottla wal remove",
         "ottla cost",
         "ottla completions",
