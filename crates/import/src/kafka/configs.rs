@@ -143,7 +143,7 @@ impl Importer {
         Ok(topics)
     }
 
-    /// A topic whose configuration the source does not reveal keeps that of an earlier run, or else all its records.
+    /// If the source hides the configuration of a topic, the copy keeps the one it has, or else all its records.
     async fn unknown_configs(&self, names: Vec<String>) -> Result<BTreeMap<String, Configs>, ImportFailure> {
         let of_topic = |shard: &Shard, name: &str| match shard.catalog().topic_named(name) {
             Some(topic) => topic.configs.clone(),

@@ -54,7 +54,7 @@ impl Importer {
         let SourceGroups { mut positions, active, refused, is_complete } = self.read_groups(read).await?;
         let mut records = Vec::new();
         for (group_id, current) in self.target.read(groups_of_copy).await? {
-            // A group that this run cannot see keeps what an earlier run has copied.
+            // A group that this run cannot see keeps what an earlier import has copied.
             let is_hidden =
                 !positions.contains_key(&group_id) && (!is_complete || refused.contains(&group_id));
             if is_hidden || (read == OffsetRead::Changes && positions.get(&group_id) == Some(&current)) {

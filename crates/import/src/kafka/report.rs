@@ -54,7 +54,7 @@ pub struct Report {
     pub aborted: Vec<String>,
     /// The groups that had members when the copy was finished.
     pub active_groups: Vec<String>,
-    /// The groups that have read on in the source since then.
+    /// The groups that have continued to read from the source since then.
     pub advanced_groups: Vec<String>,
     /// The topics of the source, in a dry run.
     preview: Option<Vec<TopicRow>>,
@@ -169,7 +169,7 @@ impl Report {
             ("transactions aborted in the copy", self.aborted.clone()),
             ("groups that were active, and may repeat records", self.active_groups.clone()),
             (
-                "warning: groups that have read on in the source, and repeat records on the copy",
+                "warning: groups that have continued to read from the source, and repeat records on the copy",
                 self.advanced_groups.clone(),
             ),
         ] {

@@ -23,7 +23,7 @@ pub(super) fn collect(runs: &Runs, snapshot: &Shard) -> Result<PartsByPartition,
     }
     for run in existing.difference(&known) {
         let is_later = known.last().is_none_or(|last| run > last);
-        // In an earlier run, a topic that the snapshot lacks is one that was deleted.
+        // If a run file is older than the snapshot, a topic that the snapshot lacks was deleted.
         let rows = runs
             .parts(*run)?
             .into_iter()
