@@ -106,6 +106,11 @@ impl Offsets {
         self.by_topic.groups_of(at.topic).filter_map(committed)
     }
 
+    /// The number of groups that have offsets of a topic.
+    pub(crate) fn group_count_of(&self, topic: TopicId) -> usize {
+        self.by_topic.groups_of(topic).count()
+    }
+
     /// A value that changes whenever the committed offsets of a group do.
     pub fn version(&self, group_id: &str) -> (usize, u64) {
         let committed = self.groups.get(group_id).into_iter().flat_map(|group| group.committed().values());

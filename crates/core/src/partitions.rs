@@ -40,7 +40,7 @@ pub use rewrite::{
 };
 pub(crate) use runs::PartKey;
 pub use runs::RunUse;
-pub(crate) use sweep::ImportedRecords;
+pub(crate) use sweep::{ImportedRecords, Readers};
 pub use view::{Isolation, OutOfRange, ReadPlan};
 
 use crate::catalog::Catalog;

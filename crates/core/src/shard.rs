@@ -346,7 +346,8 @@ impl Shard {
                 positions.map(|(_, offset)| offset).filter(|offset| *offset >= log_start).min()
             },
         });
-        self.partitions.tick((now, wall), &self.catalog, imported, out);
+        let count = |topic| self.offsets.group_count_of(topic) + self.groups.share_group_count_of(topic);
+        self.partitions.tick((now, wall), &self.catalog, partitions::Readers { count, imported }, out);
         self.groups.tick((now, wall), &self.catalog, out);
         self.offsets.tick((now, wall), (&self.catalog, &self.groups), out);
         self.expire_hidden_topic(now, out);

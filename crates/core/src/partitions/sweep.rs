@@ -7,7 +7,7 @@ use crate::catalog::Catalog;
 use crate::config::TopicSettings;
 use crate::effect::Effects;
 use ottla_types::record::{LogStartMoved, ProducersExpired};
-use ottla_types::{Millis, Offset, TopicPartition};
+use ottla_types::{Millis, Offset, TopicId, TopicPartition};
 
 /// How often idle producers are looked for (Kafka's interval).
 const PRODUCERS_EVERY: Millis = Millis(600_000);
@@ -18,8 +18,19 @@ const EVICT_AT_ONCE: usize = 1024;
 /// Partitions that one tick searches at most.
 const PARTITIONS_AT_ONCE: usize = 2048;
 
+/// A tick ends its search once this many positions of groups have to be looked up for it.
+const POSITIONS_AT_ONCE: usize = 16_384;
+
 /// Stands in for `retention.ms` of an imported topic that has only a limit of size: Kafka's default.
 const DEFAULT_RETENTION: Millis = Millis(7 * 24 * 3_600_000);
+
+/// What retention needs to know about groups.
+pub(crate) struct Readers<C, F> {
+    /// The number of groups that read a topic. Before a log start moves, the position of each is looked up: to spare
+    /// imported records, and by the host, which warns about records that are deleted unread.
+    pub(crate) count: C,
+    pub(crate) imported: Option<ImportedRecords<F>>,
+}
 
 /// Kafka deletes whole segments, so a copy of it has records that are past their retention and that groups have still
 /// to read. Retention spares those for as long as the source could have kept them.
@@ -70,21 +81,26 @@ struct Sweep {
 }
 
 impl Sweep {
-    /// Visits the next partitions if it is due. After the last one it is due again at `next`.
+    /// Visits the next partitions if it is due. After the last one it is due again at `next`. `visit` returns the
+    /// number of positions that are looked up for a partition.
     fn advance(
         &mut self,
         table: &PartitionTable,
         now: Millis,
         next: Millis,
-        mut visit: impl FnMut(TopicPartition, &Partition),
+        mut visit: impl FnMut(TopicPartition, &Partition) -> usize,
     ) {
         if self.due > now {
             return;
         }
         let mut partitions = table.after(self.after);
+        let mut positions = 0;
         for (at, partition) in partitions.by_ref().take(PARTITIONS_AT_ONCE) {
-            visit(at, partition);
+            positions += visit(at, partition);
             self.after = Some(at);
+            if positions >= POSITIONS_AT_ONCE {
+                break;
+            }
         }
         if partitions.next().is_none() {
             *self = Sweep { due: next, after: None };
@@ -111,28 +127,33 @@ impl Partitions {
         &mut self,
         (now, wall): (Millis, Millis),
         catalog: &Catalog,
-        imported: Option<ImportedRecords<impl Fn(TopicPartition, Offset) -> Option<Offset>>>,
+        Readers { count, imported }: Readers<
+            impl Fn(TopicId) -> usize,
+            impl Fn(TopicPartition, Offset) -> Option<Offset>,
+        >,
         out: &mut Effects,
     ) {
         self.evict_producers(catalog, out);
         let settings = catalog.settings();
         let next = now.after(settings.retention_check_interval);
         self.sweeps.retention.advance(&self.table, now, next, |at, partition| {
-            let Some(topic) = catalog.topic(at.topic).filter(|topic| topic.settings.delete) else { return };
+            let Some(topic) = catalog.topic(at.topic).filter(|topic| topic.settings.delete) else { return 0 };
             let keep = Keep { time: topic.settings.retention, bytes: topic.settings.retention_bytes };
-            let Some(due) = partition.retained_from(wall, keep) else { return };
+            let Some(due) = partition.retained_from(wall, keep) else { return 0 };
             let limit =
                 imported.as_ref().and_then(|imported| imported.limit(at, partition, &topic.settings, wall));
             let log_start = limit.map_or(due, |limit| limit.min(due));
             if log_start > partition.log_start() {
                 out.append(LogStartMoved { partition: at, log_start });
             }
+            count(at.topic)
         });
         self.sweeps.producers.advance(&self.table, now, now.after(PRODUCERS_EVERY), |partition, state| {
             let producers = state.idle_producers(wall, settings.producer_id_expiration);
             if !producers.is_empty() {
                 out.append(ProducersExpired { partition, producers });
             }
+            0
         });
     }
 

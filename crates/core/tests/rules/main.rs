@@ -16,6 +16,7 @@ mod planning;
 mod reading;
 mod recovery;
 mod refusing;
+mod retaining;
 mod rewriting;
 #[path = "../support/mod.rs"]
 mod support;

@@ -11,7 +11,7 @@ use crate::groups::share::{
 use crate::groups::turn::Turn;
 use crate::groups::{Groups, member_epoch};
 use ottla_types::record::ShareGroupUpdated;
-use ottla_types::{Millis, Offset, TopicPartition};
+use ottla_types::{Millis, Offset, TopicId, TopicPartition};
 
 impl Groups {
     /// The share group with this id.
@@ -24,6 +24,11 @@ impl Groups {
     pub(crate) fn share_starts_in(&self, at: TopicPartition) -> impl Iterator<Item = (&str, Offset)> {
         let start = move |id| Some((id, self.share(id)?.partitions().get(&at)?.start()));
         self.share_topics.groups_of(at.topic).filter_map(start)
+    }
+
+    /// The number of share groups that read a topic.
+    pub(crate) fn share_group_count_of(&self, topic: TopicId) -> usize {
+        self.share_topics.groups_of(topic).count()
     }
 
     /// All share groups, by id.
