@@ -1,5 +1,6 @@
 """The librdkafka side of `cargo xtask eos`: the programs `fill`, `work` and `read` of e2e/exactly-once.md."""
 
+import json
 import random
 import sys
 import time
@@ -46,6 +47,17 @@ def fill(bootstrap, topic, partitions):
         pass
 
 
+def explain_waiting(statistics: str) -> None:
+    """Logs what a consumer without partitions is waiting for. Such a consumer reports no error of its own."""
+    found = json.loads(statistics)
+    if found["cgrp"]["assignment_size"] > 0:
+        return
+    note(f"no partitions: {found['cgrp']}")
+    for name, broker in found["brokers"].items():
+        sent = {api: count for api, count in broker["req"].items() if count}
+        note(f"  {name}: {broker['state']}, {broker['outbuf_cnt']} queued, {broker['waitresp_cnt']} unanswered, sent {sent}")
+
+
 class Worker:
     """Consume, transform, produce: each batch and the offsets behind it in one transaction."""
 
@@ -66,6 +78,8 @@ class Worker:
             "fetch.wait.max.ms": 50,
             # By default a lost connection can keep a new member out of its group: e2e/client-faults/lost_metadata.py.
             "metadata.recovery.strategy": "none",
+            "statistics.interval.ms": 15000,
+            "stats_cb": explain_waiting,
         }
         if static == "static":
             settings["group.instance.id"] = f"{group}-{slot}"
