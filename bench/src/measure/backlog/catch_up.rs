@@ -14,7 +14,9 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-const BYTES_PER_SECOND: u32 = 20_000_000;
+/// The variable that replaces the rate of the load, for a machine that the load alone would saturate.
+const RATE: &str = "OTTLA_BENCH_CATCH_UP_MB_PER_SECOND";
+const DEFAULT_MB_PER_SECOND: u64 = 20;
 const PARTITIONS: u32 = 50;
 
 /// The fields are in the order in which they end.
@@ -47,7 +49,7 @@ impl Traffic {
 
         let mut java = programs::java(&kafka::fetch()?);
         java.arg(process::root().join("e2e/bench/data/Traffic.java"));
-        java.args([&bootstrap, TOPIC, &BYTES_PER_SECOND.to_string()]);
+        java.args([&bootstrap, TOPIC, &bytes_per_second()?.to_string()]);
         let mut clients = Worker::start(&mut java)?;
         // The pause begins with the first acknowledgement. If none comes, the producer times out and ends the program.
         while clients.ask("report", "done ", LIMIT)?.split_whitespace().any(|word| word == "requests=0") {
@@ -80,6 +82,12 @@ impl Traffic {
         sample.add("peak", peak);
         Ok(sample)
     }
+}
+
+fn bytes_per_second() -> Result<u64, String> {
+    let given = std::env::var(RATE).ok().map(|text| text.parse()).transpose();
+    let megabytes = given.map_err(|_| format!("{RATE} must be a whole number"))?;
+    Ok(megabytes.unwrap_or(DEFAULT_MB_PER_SECOND) * 1_000_000)
 }
 
 /// Those since the previous call.
