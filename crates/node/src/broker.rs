@@ -159,8 +159,8 @@ impl Broker {
         self.node.server.as_ref().is_some_and(|server| server.context().is_replica())
     }
 
-    /// Cuts all connections, and starts the node in its next role. A leader discards its state (C-15). While the
-    /// bucket is away, this waits, and HTTP reports that the node is not ready.
+    /// Cuts all Kafka connections, and starts the node in its next role. A leader discards its state (C-15). While
+    /// the bucket is away, this waits, and HTTP reports that the node is not ready.
     ///
     /// # Errors
     /// As for [`Broker::start`].

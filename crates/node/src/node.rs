@@ -136,6 +136,10 @@ impl Node {
 
     /// Ends the node, and returns the host of the leader if it has taken over.
     pub(crate) fn into_successor(mut self) -> Option<NodeHost> {
+        #[cfg(feature = "http")]
+        if let Some(web) = self.web.take() {
+            self.block_on(web.drain(ottla_web::DRAIN_LIMIT));
+        }
         self.kill();
         Some(NodeHost::Cluster(ClusterHost::Leader(self.successor.take()?), self.key.take()?))
     }

@@ -16,6 +16,7 @@ mod authentication;
 mod chart;
 mod cookie;
 mod decoder;
+mod draining;
 mod error;
 mod escape;
 mod format;
@@ -45,6 +46,7 @@ mod subject;
 mod user;
 
 pub use app::App;
+pub use draining::DRAIN_LIMIT;
 pub use peer::Peer;
 pub use reference::{RenderError, Site};
 pub use route_table::Route;

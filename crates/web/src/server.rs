@@ -1,5 +1,6 @@
 //! Accepts HTTP connections, within limits. A port serves both HTTP and HTTPS: the first byte tells them apart.
 
+use crate::draining::Draining;
 use crate::history::INTERVAL;
 use crate::routes::monitoring_routes;
 use crate::{App, Peer, registry, routes};
@@ -15,10 +16,11 @@ use rustix::process::{Resource, getrlimit};
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -41,6 +43,7 @@ const TLS_HANDSHAKE: u8 = 22;
 pub struct Web {
     app: Arc<App>,
     tasks: JoinSet<()>,
+    draining: Draining,
 }
 
 impl Web {
@@ -51,26 +54,37 @@ impl Web {
     pub fn start(console: Option<TcpListener>, metrics: Option<TcpListener>, app: App) -> io::Result<Web> {
         let app = Arc::new(app.with_metrics_address(metrics.is_some()));
         let tls = app.authenticator.tls.clone();
-        let mut tasks = JoinSet::new();
+        let (mut tasks, draining) = (JoinSet::new(), Draining::default());
         if let Some(listener) = metrics {
             let address = listener.local_addr()?;
             let app = Arc::clone(&app);
-            tasks.spawn(accept_all(listener, tls.clone(), move || monitoring_routes(&app, address)));
+            tasks.spawn(accept_all(listener, tls.clone(), draining.clone(), move || {
+                monitoring_routes(&app, address)
+            }));
         }
         if let Some(listener) = console {
             app.warn_of_exposure();
-            tasks.spawn(sample_regularly(Arc::clone(&app)));
+            tasks.spawn(sample_regularly(Arc::clone(&app), draining.clone()));
             let app = Arc::clone(&app);
-            tasks.spawn(accept_all(listener, tls, move || routes(Arc::clone(&app))));
+            tasks.spawn(accept_all(listener, tls, draining.clone(), move || routes(Arc::clone(&app))));
         }
-        Ok(Web { app, tasks })
+        Ok(Web { app, tasks, draining })
     }
 
     /// Also serves the schema registry, alone, on this listener.
     pub fn serve_registry(&mut self, listener: TcpListener) {
         let app = Arc::clone(&self.app);
         let tls = app.authenticator.tls.clone();
-        self.tasks.spawn(accept_all(listener, tls, move || registry::routes_at_own_address(&app)));
+        self.tasks.spawn(accept_all(listener, tls, self.draining.clone(), move || {
+            registry::routes_at_own_address(&app)
+        }));
+    }
+
+    /// Stops accepting, and closes each connection after its response. Those that remain after `limit` are cut.
+    pub async fn drain(self, limit: Duration) {
+        self.draining.begin();
+        let mut tasks = self.tasks;
+        let _ = timeout(limit, async { while tasks.join_next().await.is_some() {} }).await;
     }
 }
 
@@ -94,37 +108,46 @@ impl Slots {
     }
 }
 
-async fn sample_regularly(app: Arc<App>) {
-    loop {
-        let begun = Instant::now();
-        app.sample().await;
-        // With very many groups, a sample takes long, so samples are taken less often.
-        sleep((20 * begun.elapsed()).clamp(INTERVAL, 12 * INTERVAL)).await;
+async fn sample_regularly(app: Arc<App>, draining: Draining) {
+    let sample = async {
+        loop {
+            let begun = Instant::now();
+            app.sample().await;
+            // With very many groups, a sample takes long, so samples are taken less often.
+            sleep((20 * begun.elapsed()).clamp(INTERVAL, 12 * INTERVAL)).await;
+        }
+    };
+    tokio::select! {
+        () = sample => {}
+        () = draining.has_begun() => {}
     }
 }
 
+/// Returns when draining has begun and all connections have ended.
 pub(crate) async fn accept_all(
     listener: TcpListener,
     tls: Option<Arc<ConsoleTls>>,
+    draining: Draining,
     routes: impl Fn() -> Router,
 ) {
     let slots = Slots::new();
     let mut connections = JoinSet::new();
     let mut router = None;
     loop {
-        // The semaphore is never closed.
-        let Ok(slot) = Arc::clone(&slots.free).acquire_owned().await else { return };
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
+        let accept = async { (Arc::clone(&slots.free).acquire_owned().await, listener.accept().await) };
+        let (slot, accepted) = tokio::select! {
+            accepted = accept => accepted,
             Some(_) = connections.join_next() => continue,
+            () = draining.has_begun() => break,
         };
         match accepted {
             Ok((stream, address)) => {
                 let router = router.get_or_insert_with(&routes).clone();
-                let tls = tls.clone();
-                let slots = slots.clone();
+                let (tls, slots, draining) = (tls.clone(), slots.clone(), draining.clone());
                 connections.spawn(async move {
-                    if let Err(error) = serve(stream, address, tls.as_deref(), router, slots).await {
+                    if let Err(error) =
+                        serve((stream, address), tls.as_deref(), router, slots, draining).await
+                    {
                         tracing::debug!(%error, "an HTTP connection ended");
                     }
                     drop(slot);
@@ -136,14 +159,15 @@ pub(crate) async fn accept_all(
             }
         }
     }
+    while connections.join_next().await.is_some() {}
 }
 
 async fn serve(
-    stream: TcpStream,
-    address: SocketAddr,
+    (stream, address): (TcpStream, SocketAddr),
     tls: Option<&ConsoleTls>,
     router: Router,
     slots: Slots,
+    draining: Draining,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let (stream, peer): (PeerStream, Peer) = match tls {
@@ -154,12 +178,18 @@ async fn serve(
         _ => (Box::new(stream), Peer::plain(address)),
     };
     let router = TowerToHyperService::new(router);
+    let requested = Notify::new();
+    let (requested, draining) = (&requested, &draining);
     let service = service_fn(move |mut request: Request<Incoming>| {
+        requested.notify_one();
         request.extensions_mut().insert(peer.clone());
         let called = router.call(request);
         let slots = slots.clone();
         async move {
-            let mut response = called.await?;
+            let mut response = tokio::select! {
+                response = called => response?,
+                refusal = draining.refusal() => refusal,
+            };
             if slots.are_scarce() {
                 response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
             }
@@ -171,6 +201,17 @@ async fn serve(
         .max_buf_size(MAX_BUFFER_BYTES)
         .header_read_timeout(HEAD_TIMEOUT)
         .serve_connection(TokioIo::new(stream), service);
+    let mut connection = pin!(connection);
+    // A shutdown would close a new connection whose first request is on its way, and clients do not retry that.
+    let may_shut_down = async {
+        draining.has_begun().await;
+        requested.notified().await;
+    };
+    tokio::select! {
+        biased;
+        ended = &mut connection => return ended.map_err(io::Error::other),
+        () = may_shut_down => connection.as_mut().graceful_shutdown(),
+    }
     connection.await.map_err(io::Error::other)
 }
 

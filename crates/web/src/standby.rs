@@ -1,6 +1,7 @@
 //! HTTP of a node that has no state to serve from: it replays the log, waits for the bucket, or joins its cluster.
 //! It is alive but not ready, and its metrics are those of the process.
 
+use crate::draining::{DRAIN_LIMIT, Draining};
 use crate::error::HttpError;
 use crate::{health, metrics, registry, server};
 use axum::Router;
@@ -12,7 +13,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
-use tokio::time::sleep;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
 const WHY: &str = "the node replays the log, waits for the bucket, or joins its cluster; its log says which";
 
@@ -40,15 +42,20 @@ impl Standby {
         let (stop, stopped) = oneshot::channel();
         let serve = move || -> io::Result<()> {
             tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+                let (mut tasks, draining) = (JoinSet::new(), Draining::default());
                 for (listener, routes) in listeners {
-                    let listener = TcpListener::from_std(listener)?;
-                    tokio::spawn(async move {
-                        sleep(delay).await;
-                        server::accept_all(listener, None, routes).await;
+                    let (listener, draining) = (TcpListener::from_std(listener)?, draining.clone());
+                    tasks.spawn(async move {
+                        tokio::select! {
+                            () = sleep(delay) => server::accept_all(listener, None, draining.clone(), routes).await,
+                            () = draining.has_begun() => {}
+                        }
                     });
                 }
-                // The sender is only dropped. The tasks end with the runtime.
+                // The sender is only dropped.
                 let _ = stopped.await;
+                draining.begin();
+                let _ = timeout(DRAIN_LIMIT, tasks.join_all()).await;
                 Ok(())
             })
         };

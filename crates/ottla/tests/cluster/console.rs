@@ -69,3 +69,25 @@ async fn the_console_of_a_replica_follows_the_acls_of_the_cluster() {
     eventually(async || get(address, "/topics/t/0").await.starts_with("HTTP/1.0 200")).await;
     assert!(get(address, "/actions/publish?topic=t").await.contains("this node is a replica"));
 }
+
+#[tokio::test]
+async fn a_draining_console_answers_a_request_that_is_on_its_way_and_closes_idle_connections() {
+    let cluster = Cluster::new(&[]);
+    let node = cluster.node().await;
+    let (web, address) = start_console(&node).await;
+    let head = format!("GET /health HTTP/1.1\r\nHost: {address}\r\n");
+    let mut begun = TcpStream::connect(address).await.unwrap();
+    begun.write_all(head.as_bytes()).await.unwrap();
+    // Connections are accepted in order, so this response proves that both are.
+    let mut idle = TcpStream::connect(address).await.unwrap();
+    idle.write_all(format!("{head}\r\n").as_bytes()).await.unwrap();
+    idle.read_u8().await.unwrap();
+
+    let drained = tokio::spawn(web.drain(std::time::Duration::from_secs(600)));
+    idle.read_to_end(&mut Vec::new()).await.unwrap();
+    begun.write_all(b"\r\n").await.unwrap();
+    let mut response = String::new();
+    begun.read_to_string(&mut response).await.unwrap();
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    drained.await.unwrap();
+}
