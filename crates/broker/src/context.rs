@@ -8,6 +8,7 @@ mod request;
 mod status;
 mod topic_ids;
 
+pub use nodes::Placement;
 pub(crate) use nodes::Role;
 pub(crate) use registry::ParseOutcome;
 pub use status::Memory;

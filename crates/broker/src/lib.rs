@@ -25,7 +25,7 @@ mod work;
 pub use api::{LocalRequestError, answer_locally, served_versions};
 pub use cluster::{Membership, NodeOptions, shared_settings};
 pub use context::faults::{Fault, FaultAction, Faults};
-pub use context::{Context, ContextOptions, Memory};
+pub use context::{Context, ContextOptions, Memory, Placement};
 pub use direct::{
     Channel, ConsoleLogin, ConsoleLogins, ConsoleSettings, ConsoleTls, Credentials, DirectError, LocalUser,
     Record, SubjectRight, registry,
@@ -43,6 +43,7 @@ pub use observe::trace::{
 };
 pub use ottla_store::{HistogramView, Prefetch};
 pub use peers::network::{ClusterKey, PeerDialer, PeerListener, PeerStream};
+pub use peers::routing::{TopicLayout, TopicPlacement};
 pub use quota::Throttling;
 pub use security::authorizer::Resource;
 pub use security::crypto::{DuplexStream, TlsError};

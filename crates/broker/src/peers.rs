@@ -2,10 +2,12 @@
 //!
 //! The sessions between the nodes are in [`crate::cluster`].
 
+pub(crate) mod client_library;
 pub(crate) mod forwarding;
 pub(crate) mod network;
 pub(crate) mod requests;
 pub(crate) mod routing;
+mod spreading;
 pub(crate) mod upload_policy;
 pub(crate) mod uploads;
 pub(crate) mod window;

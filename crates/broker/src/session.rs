@@ -98,6 +98,9 @@ impl Session {
     pub(crate) fn forwarded(listener: Arc<Listener>, client: Arc<ForwardedClient>) -> Session {
         let mut session = Session::new(listener, client.address);
         session.caller.principal = client.principal.clone();
+        if let Some([name, version]) = &client.software {
+            session.set_software(name, version);
+        }
         session.origin = Some(client);
         session
     }
@@ -158,6 +161,7 @@ impl Session {
                 principal: self.caller.principal.clone(),
                 has_token_login: self.has_token_login(),
                 mechanism: self.mechanism(),
+                software: self.software().cloned(),
             };
             Upstream::start(Arc::clone(route), client, budget.clone())
         });
@@ -236,6 +240,11 @@ impl Session {
     pub(crate) fn set_software(&self, name: &str, version: &str) {
         self.software
             .get_or_init(|| [name, version].map(|text| text.chars().take(MAX_SOFTWARE_CHARS).collect()));
+    }
+
+    /// The name and the version of the client library, if it has sent them.
+    pub(crate) fn software(&self) -> Option<&[String; 2]> {
+        self.software.get()
     }
 
     /// The client as telemetry describes it.

@@ -14,6 +14,7 @@ mod command;
 mod hidden;
 mod judge;
 mod protections;
+mod replication;
 
 pub use broker_configs::{ANY_BROKER, BrokerConfigs};
 pub use command::{
@@ -24,6 +25,7 @@ pub use command::{
 };
 pub use hidden::HiddenTopic;
 pub use judge::check_name;
+pub use replication::Assignments;
 
 use crate::config::{GroupConfig, Protections, Settings, TOPIC_KEYS, TopicSettings};
 use crate::memory::config_bytes;
@@ -35,6 +37,7 @@ use ottla_types::record::{
     TopicDeleted,
 };
 use ottla_types::{Millis, TopicId, TopicPartition};
+use replication::{split_topic_pairs, topic_pairs};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
@@ -49,6 +52,8 @@ pub struct Topic {
     pub partitions: i32,
     /// The replication factor that a client has declared. It decides only how many nodes are listed as replicas.
     pub replicas: i16,
+    /// The brokers that clients have chosen for its partitions.
+    pub assignments: Assignments,
     /// Configuration given for this topic, by Kafka's names.
     pub configs: BTreeMap<String, String>,
     /// The effective configuration, with the broker's defaults.
@@ -67,29 +72,10 @@ impl Topic {
             id: self.id,
             name: self.name.clone(),
             partitions: self.partitions,
-            configs: topic_pairs(&self.configs, self.replicas),
+            configs: topic_pairs(&self.configs, self.replicas, &self.assignments),
             at: self.created,
         }
     }
-}
-
-/// In the configuration of a record, the pair with this key has a replication factor above 1. It sorts last. A version
-/// that does not know the key keeps it, and shows it to no client.
-const REPLICAS_KEY: &str = "~replicas";
-
-/// The configuration and the replication factor of a topic, as records have them.
-fn topic_pairs(configs: &BTreeMap<String, String>, replicas: i16) -> Vec<(String, String)> {
-    let mut pairs = pairs(configs);
-    pairs.extend((replicas > 1).then(|| (REPLICAS_KEY.to_owned(), replicas.to_string())));
-    pairs
-}
-
-/// The reverse of [`topic_pairs`].
-fn split_topic_pairs(pairs: &[(String, String)]) -> (BTreeMap<String, String>, i16) {
-    let mut configs: BTreeMap<_, _> = pairs.iter().cloned().collect();
-    let replicas = configs.remove(REPLICAS_KEY).and_then(|count| count.parse().ok());
-    // An emptied map would keep its memory.
-    (if configs.is_empty() { BTreeMap::new() } else { configs }, replicas.unwrap_or(1))
 }
 
 /// The memory of a topic without its name, configuration and partitions, in bytes.
@@ -312,14 +298,15 @@ impl Catalog {
 
     /// Makes a topic, and counts its memory.
     fn new_topic(&mut self, created: &TopicCreated) -> Topic {
-        let (configs, replicas) = split_topic_pairs(&created.configs);
+        let (configs, replicas, assignments) = split_topic_pairs(&created.configs);
         let settings = TopicSettings::resolve(&self.settings, &configs);
-        self.bytes += topic_bytes(&created.name, created.partitions, &configs);
+        self.bytes += topic_bytes(&created.name, created.partitions, &configs) + assignments.bytes();
         Topic {
             id: created.id,
             name: created.name.clone(),
             partitions: created.partitions,
             replicas,
+            assignments,
             configs,
             settings,
             created: created.at,
@@ -347,7 +334,8 @@ impl Catalog {
 
     fn apply_deleted(&mut self, deleted: &TopicDeleted) {
         if let Some(topic) = self.hidden.remove(deleted.id).or_else(|| self.remove(deleted.id)) {
-            self.bytes -= topic_bytes(&topic.name, topic.partitions, &topic.configs);
+            self.bytes -=
+                topic_bytes(&topic.name, topic.partitions, &topic.configs) + topic.assignments.bytes();
         }
     }
 
@@ -361,9 +349,9 @@ impl Catalog {
 
     fn apply_topic_configs(&mut self, configured: &TopicConfigured) {
         if let Some(topic) = self.topics.get_mut(&configured.id) {
-            self.bytes -= config_bytes(&topic.configs);
-            (topic.configs, topic.replicas) = split_topic_pairs(&configured.configs);
-            self.bytes += config_bytes(&topic.configs);
+            self.bytes -= config_bytes(&topic.configs) + topic.assignments.bytes();
+            (topic.configs, topic.replicas, topic.assignments) = split_topic_pairs(&configured.configs);
+            self.bytes += config_bytes(&topic.configs) + topic.assignments.bytes();
             topic.settings = TopicSettings::resolve(&self.settings, &topic.configs);
         }
     }

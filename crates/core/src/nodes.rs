@@ -190,6 +190,11 @@ impl Nodes {
         NeededObjects { referenced, open, next: self.next_object }
     }
 
+    /// The nodes that have ever joined, by id.
+    pub fn all(&self) -> impl Iterator<Item = &Node> {
+        self.table.values()
+    }
+
     /// The nodes that serve clients, by id.
     pub fn live(&self) -> impl Iterator<Item = &Node> {
         self.table.values().filter(|node| node.is_live)

@@ -10,6 +10,7 @@ use std::fmt;
 use std::hash::{BuildHasher, Hash, RandomState};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use tokio::sync::{Semaphore, watch};
 
@@ -21,6 +22,8 @@ pub struct App {
     pub(crate) broker: Arc<Context>,
     /// A message once the log has failed.
     pub(crate) failure: watch::Receiver<Option<String>>,
+    /// The result of the last readiness check for the metrics.
+    pub(crate) was_ready: AtomicBool,
     pub(crate) started: Instant,
     pub(crate) address: SocketAddr,
     /// Host names that a request may use besides IP addresses and localhost; lower case.
@@ -62,6 +65,7 @@ impl App {
             search_slots: Arc::new(Semaphore::new(SEARCH_THREADS)),
             broker,
             failure,
+            was_ready: AtomicBool::new(true),
             started: Instant::now(),
             address,
             names,

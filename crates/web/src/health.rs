@@ -10,6 +10,7 @@ use axum::response::Response;
 use ottla_broker::probe_request_path;
 use serde::Serialize;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -18,6 +19,9 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The longest time that a request may wait for memory. Clients that hold memory and stall are cut after a second.
 const MEMORY_TIMEOUT: Duration = Duration::from_millis(2500);
+
+/// The longest time that a scrape waits for [`readiness`]. Metrics are needed most while the log is stuck.
+const SCRAPE_WAIT: Duration = Duration::from_millis(250);
 
 #[derive(Serialize)]
 struct Status {
@@ -35,6 +39,17 @@ pub(crate) async fn ready(State(app): State<Arc<App>>) -> Response {
         Ok(()) => json(&Status { status: "ready" }),
         Err(why) => HttpError::new(StatusCode::SERVICE_UNAVAILABLE, why).as_json(),
     }
+}
+
+/// Whether `/ready` is 200. A slow check continues in the background, and the previous result stands in for it.
+pub(crate) async fn is_ready_for_scrape(app: &Arc<App>) -> bool {
+    let checked = Arc::clone(app);
+    let check = tokio::spawn(async move {
+        let is_ready = readiness(&checked).await.is_ok();
+        checked.was_ready.store(is_ready, Ordering::Relaxed);
+    });
+    let _ = timeout(SCRAPE_WAIT, check).await;
+    app.was_ready.load(Ordering::Relaxed)
 }
 
 /// Takes the path of a request, and waits until all records of the log are durable; an error says where that fails.

@@ -14,6 +14,7 @@ mod serial;
 mod topics_and_groups;
 
 use crate::App;
+use crate::health::is_ready_for_scrape;
 use crate::respond::{internal_error, with_type};
 use crate::shard::figures::{ShardFigures, figures};
 use axum::extract::State;
@@ -38,10 +39,12 @@ const SHARD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The figures of this moment.
 pub(crate) async fn metrics(State(app): State<Arc<App>>, headers: HeaderMap) -> Response {
-    let shard = timeout(SHARD_TIMEOUT, figures(&app.broker)).await.ok().and_then(Result::ok);
+    let (shard, is_ready) =
+        tokio::join!(timeout(SHARD_TIMEOUT, figures(&app.broker)), is_ready_for_scrape(&app));
+    let shard = shard.ok().and_then(Result::ok);
     let wants_gzip = accepts_gzip(&headers);
     // Many partitions take long to write, and the threads of the runtime also serve Kafka clients.
-    let body = spawn_blocking(move || encode(Scrape { app, shard }, wants_gzip)).await;
+    let body = spawn_blocking(move || encode(Scrape { app, shard, is_ready }, wants_gzip)).await;
     let encoding = wants_gzip.then_some([(header::CONTENT_ENCODING, "gzip")]);
     match body.map_err(io::Error::other).flatten() {
         Ok(body) => with_type(prometheus_text::CONTENT_TYPE, (encoding, body)),
@@ -65,8 +68,17 @@ impl Collector for StandbyScrape {
         let mut encoder = MetricsEncoder(encoder);
         encoder.gauge("ottla_is_leader", "1 if this node writes the log, 0 on a replica", 0_u32)?;
         encoder.gauge("kafka_brokers", "Brokers in the cluster", 0_u32)?;
+        write_readiness(false, &mut encoder)?;
         process::write(&mut encoder)
     }
+}
+
+fn write_readiness(is_ready: bool, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
+    encoder.gauge(
+        "ottla_ready",
+        "1 if /ready answers 200: the node accepts and serves records",
+        u32::from(is_ready),
+    )
 }
 
 fn accepts_gzip(headers: &HeaderMap) -> bool {
@@ -93,12 +105,14 @@ struct Scrape {
     app: Arc<App>,
     /// None if the shard does not respond in time.
     shard: Option<ShardFigures>,
+    is_ready: bool,
 }
 
 impl Collector for Scrape {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut encoder = MetricsEncoder(encoder);
         broker::process(&self.app, &mut encoder)?;
+        write_readiness(self.is_ready, &mut encoder)?;
         broker::requests(self.app.broker.metrics(), &mut encoder)?;
         broker::connections(&self.app, &mut encoder)?;
         broker::log(&self.app, &mut encoder)?;
@@ -111,11 +125,12 @@ impl Collector for Scrape {
         clients::write(self.app.broker.telemetry(), &mut encoder)?;
         process::write(&mut encoder)?;
         let Some(shard) = &self.shard else { return Ok(()) };
+        topics_and_groups::write_node(shard, self.app.broker.metrics(), &mut encoder)?;
+        if self.app.broker.omits_cluster_metrics() {
+            return Ok(());
+        }
         registry::write(shard.registry, &mut encoder)?;
-        let leader = self.app.broker.nodes().into_iter().find(|node| node.internal.is_some());
-        let leader_id = leader.map_or(self.app.broker.node_id(), |node| node.id);
-        topics_and_groups::replicas(shard, leader_id, &mut encoder)?;
-        topics_and_groups::write(shard, self.app.broker.metrics(), &mut encoder)
+        topics_and_groups::write_cluster(shard, &self.app.broker.placement(), &mut encoder)
     }
 }
 

@@ -1,9 +1,9 @@
-//! AlterPartitionReassignments 0-1: every broker has every partition already, so nothing moves (KIP-455). The number of
-//! replicas becomes the replication factor of the topic.
+//! AlterPartitionReassignments 0-1: every broker has every partition already, so no data moves (KIP-455). Metadata
+//! shows the new replicas at once, and their number becomes the replication factor of the topic.
 
 use super::AnswerError;
 use super::common::authorization::Verdict;
-use super::common::declared_replicas::declare_replicas;
+use super::common::declared_replicas::{DeclaredReplicas, declare_replicas};
 use super::common::partition_lookup;
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
@@ -53,12 +53,14 @@ pub(crate) async fn answer(
         .iter()
         .flat_map(|topic| topic.partitions.iter().map(|asked| (topic.name.clone(), asked.partition_index)));
     let mut found = partition_lookup::find(ctx, named.collect()).await?.into_iter();
-    let mut factors = BTreeMap::new();
+    let mut declared = BTreeMap::<_, DeclaredReplicas>::new();
     let responses = request.topics.iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|asked| {
             let (code, why) = judge(ctx, asked, found.next().flatten().is_some());
-            if code == ErrorCode::NONE && request.allow_replication_factor_change {
-                factors.extend(asked.replicas.as_ref().map(|replicas| (&topic.name, replicas.len())));
+            if let Some(replicas) = asked.replicas.as_ref().filter(|_| code == ErrorCode::NONE) {
+                let of_topic = declared.entry(&topic.name).or_default();
+                of_topic.assignments.push((asked.partition_index, replicas.to_vec()));
+                of_topic.sets_factor = request.allow_replication_factor_change;
             }
             row(asked, code, &why)
         });
@@ -69,7 +71,7 @@ pub(crate) async fn answer(
         }
     });
     let responses = responses.collect();
-    declare_replicas(ctx, factors.into_iter().collect()).await?;
+    declare_replicas(ctx, declared.into_iter().collect()).await?;
     Ok(AlterPartitionReassignmentsResponse {
         error_message: None,
         responses,

@@ -2,6 +2,7 @@
 //! Left out: the time limit.
 
 use super::common::authorization::{TOPIC_DENIED, Verdict, repeated, take_denied};
+use super::common::declared_replicas::{DeclaredReplicas, declare_replicas};
 use super::common::topic_error;
 use super::{AnswerError, named_once, take_over_quota};
 use crate::context::Context;
@@ -15,6 +16,7 @@ use ottla_wire::messages::create_partitions_request::CreatePartitionsTopic;
 use ottla_wire::messages::create_partitions_response::CreatePartitionsTopicResult;
 use ottla_wire::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
 use ottla_wire::{ErrorCode, Text};
+use std::collections::BTreeMap;
 
 /// From this version on a topic is refused when the client's quota is used up (KIP-599).
 const STRICT_FROM: i16 = 3;
@@ -50,10 +52,12 @@ pub(crate) async fn answer(
     let mut results: Vec<_> = twice.into_iter().map(|name| row(name, Err(duplicate()))).collect();
     let mut names = Vec::with_capacity(asked.len());
     let mut topics = Vec::with_capacity(asked.len());
+    let mut assigned = BTreeMap::new();
     for topic in asked {
         match check_assignments(ctx, &topic).await? {
             Ok(()) => {
                 topics.push((String::from(&topic.name), topic.count));
+                assigned.insert(topic.name.clone(), declared_replicas(&topic));
                 names.push(topic.name);
             }
             Err(error) => results.push(row(topic.name, Err(error))),
@@ -67,12 +71,21 @@ pub(crate) async fn answer(
     }
     let validate_only = request.validate_only;
     let judged = ctx.host.submit(session.attributed(CreatePartitions { topics, validate_only })).await?;
+    let mut declared = Vec::new();
     for (name, _) in names.iter().zip(&judged).filter(|(_, result)| result.is_ok() && !validate_only) {
         audit::change(session.caller(), "partition count raised", name);
+        declared.extend(assigned.remove(name).map(|replicas| (name, replicas)));
     }
+    declare_replicas(ctx, declared).await?;
     results.extend(names.into_iter().zip(judged).map(|(name, result)| row(name, result.map(drop))));
     let throttle_time_ms = mutations.throttle_millis();
     Ok(CreatePartitionsResponse { results, throttle_time_ms, ..Default::default() })
+}
+
+/// The assignments of a topic that has passed [`check_assignments`]. They are those of its last partitions.
+fn declared_replicas(topic: &CreatePartitionsTopic) -> DeclaredReplicas {
+    let lists = topic.assignments.iter().flatten().rev().map(|one| one.broker_ids.to_vec());
+    DeclaredReplicas { assignments: (0..topic.count).rev().zip(lists).collect(), sets_factor: false }
 }
 
 /// How many partitions each topic would get; none for a topic that is unknown or does not grow.
@@ -88,7 +101,7 @@ async fn added_partitions(ctx: &Context, topics: Vec<(String, i32)>) -> Result<V
     look.await
 }
 
-/// Checks the brokers that the client chose for the new partitions: a list for each partition, with the only broker.
+/// Checks the brokers that the client chose for the new partitions: a list of live brokers for each.
 async fn check_assignments(
     ctx: &Context,
     topic: &CreatePartitionsTopic,

@@ -5,7 +5,7 @@ mod undelete;
 
 use super::common::authorization::{TOPIC_DENIED, Verdict, denied_text, repeated, take_denied};
 use super::common::config_rows::{Layers, Row};
-use super::common::declared_replicas::declare_replicas;
+use super::common::declared_replicas::{DeclaredReplicas, declare_replicas};
 use super::common::packed_rows::RowPacker;
 use super::common::subject::{Reason, Topic};
 use super::common::topic_error;
@@ -83,8 +83,8 @@ pub(crate) async fn answer(
     let validate_only = request.validate_only;
     let results = ctx.host.submit(CreateTopics { topics, validate_only }).await?;
     let assigned = asked.iter().zip(&results).filter(|(_, result)| result.is_ok() && !validate_only);
-    let assigned = assigned.filter_map(|(topic, _)| Some((&topic.name, assigned_replicas(topic)?)));
-    declare_replicas(ctx, assigned.filter(|(_, count)| *count > 1).collect()).await?;
+    declare_replicas(ctx, assigned.map(|(topic, _)| (&topic.name, declared_replicas(topic))).collect())
+        .await?;
     let brokers = ctx.brokers(session);
     // Versions before 5 have no field for the configuration.
     let layers = if version >= 5 { Some(ctx.host.read(|shard, _| Layers::of(shard)).await?) } else { None };
@@ -148,6 +148,11 @@ fn new_topic(ctx: &Context, topic: &CreatableTopic) -> Result<NewTopic, AnswerEr
         assignments: assigned.map(|one| (one.partition_index, brokers(one.broker_ids.to_vec()))).collect(),
         configs: configs.map(|one| (String::from(&one.name), one.value.as_ref().map(String::from))).collect(),
     })
+}
+
+fn declared_replicas(topic: &CreatableTopic) -> DeclaredReplicas {
+    let assignments = topic.assignments.iter().map(|one| (one.partition_index, one.broker_ids.to_vec()));
+    DeclaredReplicas { assignments: assignments.collect(), sets_factor: true }
 }
 
 /// The replication factor of a manual assignment.

@@ -1,14 +1,17 @@
 //! DescribeLogDirs 1-5: the data folder, and the bytes of each partition's records in it.
+//! A node lists the partitions of which Metadata calls it a replica, so that sums over all nodes are those of Kafka.
 //! Left out: cordoned folders. In memory there is no volume, and its bytes are -1.
 
 use super::common::authorization::{CLUSTER_DENIED, Verdict};
 use super::common::partition_lists;
 use crate::context::Context;
 use crate::host::HostError;
+use crate::peers::routing::{Brokers, TopicLayout};
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::pieces::{Piece, by_keys};
 use ottla_core::Shard;
+use ottla_core::catalog::Topic;
 use ottla_types::acl::Operation;
 use ottla_types::{Millis, TopicPartition};
 use ottla_wire::Text;
@@ -20,6 +23,7 @@ use ottla_wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 /// The bytes of the records of a partition.
 struct PartitionSize {
     topic: Text,
+    layout: TopicLayout,
     partition: i32,
     bytes: u64,
 }
@@ -38,12 +42,12 @@ pub(crate) fn authorize(
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: DescribeLogDirsRequest,
     _version: i16,
 ) -> Result<DescribeLogDirsResponse, HostError> {
     let rows = ctx.rows();
-    let sizes = match request.topics {
+    let sizes: Vec<PartitionSize> = match request.topics {
         None => rows.scan(all_sizes).await?,
         Some(topics) => {
             let mut topics =
@@ -55,12 +59,16 @@ pub(crate) async fn answer(
             sizes.into_iter().flatten().collect()
         }
     };
+    let brokers = ctx.brokers(session);
     let (total_bytes, usable_bytes) = volume(&ctx.data_folder);
     let folder = DescribeLogDirsResult {
         total_bytes,
         usable_bytes,
         log_dir: ctx.data_folder.as_str().into(),
-        topics: sizes.chunk_by(|a, b| a.topic == b.topic).map(topic).collect(),
+        topics: sizes
+            .chunk_by(|a, b| a.topic == b.topic)
+            .filter_map(|sizes| topic(sizes, &brokers, ctx.node_id))
+            .collect(),
         ..Default::default()
     };
     Ok(DescribeLogDirsResponse { results: vec![folder], ..Default::default() })
@@ -73,14 +81,20 @@ fn volume(folder: &str) -> (i64, i64) {
     (bytes(volume.f_blocks), bytes(volume.f_bavail))
 }
 
-fn size(shard: &Shard, topic: Text, at: TopicPartition) -> PartitionSize {
-    let bytes = shard.partitions().get(at).map_or(0, |partition| partition.bytes());
-    PartitionSize { topic, partition: at.partition, bytes }
+fn size(shard: &Shard, name: Text, topic: &Topic, partition: i32) -> PartitionSize {
+    let stored = shard.partitions().get(TopicPartition { topic: topic.id, partition });
+    PartitionSize {
+        topic: name,
+        layout: topic.into(),
+        partition,
+        bytes: stored.map_or(0, |stored| stored.bytes()),
+    }
 }
 
 /// None if the partition does not exist.
-fn named_size(shard: &Shard, (topic, partition): &(Text, i32)) -> Option<PartitionSize> {
-    Some(size(shard, topic.clone(), shard.catalog().partition_named(topic, *partition)?))
+fn named_size(shard: &Shard, (name, partition): &(Text, i32)) -> Option<PartitionSize> {
+    let at = shard.catalog().partition_named(name, *partition)?;
+    Some(size(shard, name.clone(), shard.catalog().topic(at.topic)?, *partition))
 }
 
 /// The sizes of all partitions, by topic name and partition.
@@ -95,7 +109,7 @@ fn all_sizes(
         let first = if topic.name == first_topic { first_partition } else { 0 };
         let next = piece.fill(first..topic.partitions, |piece, partition| {
             let heap_bytes = if partition == first { name.len() } else { 0 };
-            piece.push(size(shard, name.clone(), TopicPartition { topic: topic.id, partition }), heap_bytes);
+            piece.push(size(shard, name.clone(), topic, partition), heap_bytes);
         });
         if let Some(partition) = next {
             return Some((topic.name.clone(), partition));
@@ -104,16 +118,21 @@ fn all_sizes(
     None
 }
 
-/// The row of the partitions of one topic, of which there is at least one.
-fn topic(sizes: &[PartitionSize]) -> DescribeLogDirsTopic {
+/// The row of those partitions of one topic that have a replica on the node; none if there are none.
+fn topic(sizes: &[PartitionSize], brokers: &Brokers, node_id: i32) -> Option<DescribeLogDirsTopic> {
+    // The topic may have grown while the sizes were read.
+    let last = sizes.last()?;
+    let placement = brokers.place(&last.layout);
+    let is_own = |size: &&PartitionSize| placement.replicas(size.partition).iter().any(|id| id == node_id);
     let partition = |size: &PartitionSize| DescribeLogDirsPartition {
         partition_index: size.partition,
         partition_size: i64::try_from(size.bytes).unwrap_or(i64::MAX),
         ..Default::default()
     };
-    DescribeLogDirsTopic {
-        name: sizes[0].topic.clone(),
-        partitions: sizes.iter().map(partition).collect(),
+    let partitions: Vec<_> = sizes.iter().filter(is_own).map(partition).collect();
+    (!partitions.is_empty()).then(|| DescribeLogDirsTopic {
+        name: last.topic.clone(),
+        partitions,
         ..Default::default()
-    }
+    })
 }

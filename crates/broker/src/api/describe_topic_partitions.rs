@@ -4,14 +4,13 @@ use super::AnswerError;
 use super::common::authorization::{Verdict, take_denied};
 use super::common::topic_error;
 use crate::context::{Context, to_uuid};
-use crate::peers::routing::Brokers;
+use crate::peers::routing::{Brokers, TopicLayout, TopicPlacement};
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::catalog::LEADER_EPOCH;
-use ottla_core::catalog::{Topic, TopicError};
-use ottla_types::TopicId;
+use ottla_core::catalog::TopicError;
 use ottla_types::acl::Operation;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::describe_topic_partitions_request::{DescribeTopicPartitionsRequest, TopicRequest};
@@ -27,21 +26,8 @@ const MAX_PARTITIONS: i32 = 2000;
 
 /// A topic of the response.
 enum Entry {
-    Topic { name: String, id: TopicId, partitions: Range<i32>, replicas: i16 },
+    Topic { name: String, layout: TopicLayout, partitions: Range<i32> },
     Missing(TopicError, String),
-}
-
-/// What a page needs of a topic that exists.
-struct TopicFacts {
-    id: TopicId,
-    partitions: i32,
-    replicas: i16,
-}
-
-impl TopicFacts {
-    fn of(topic: &Topic) -> TopicFacts {
-        TopicFacts { id: topic.id, partitions: topic.partitions, replicas: topic.replicas }
-    }
 }
 
 /// The topics that fit into the response, and where the next page starts.
@@ -93,10 +79,10 @@ pub(crate) async fn answer(
     let (first, skip) = from.unwrap_or_default();
     let rows = ctx.rows();
     let mut topics = if names.is_empty() {
-        rows.topics(|topic| (topic.name.clone(), Some(TopicFacts::of(topic)))).await?
+        rows.topics(|topic| (topic.name.clone(), Some(TopicLayout::from(topic)))).await?
     } else {
         let find = |shard: &Shard, name: &String| {
-            (name.clone(), shard.catalog().topic_named(name).map(TopicFacts::of))
+            (name.clone(), shard.catalog().topic_named(name).map(TopicLayout::from))
         };
         rows.scan(by_keys(Vec::from_iter(names), find, |(name, _)| name.len())).await?
     };
@@ -117,7 +103,7 @@ pub(crate) async fn answer(
 
 /// A page of these topics, which are in the order of their names. It skips the first partitions of the topic `first`.
 fn page(
-    topics: impl Iterator<Item = (String, Option<TopicFacts>)>,
+    topics: impl Iterator<Item = (String, Option<TopicLayout>)>,
     (first, skip): (&str, i32),
     mut left: i32,
 ) -> Page {
@@ -134,12 +120,7 @@ fn page(
         let end = topic.partitions.min(start.saturating_add(left));
         left -= end - start;
         let more = end < topic.partitions;
-        entries.push(Entry::Topic {
-            name: name.clone(),
-            id: topic.id,
-            partitions: start..end,
-            replicas: topic.replicas,
-        });
+        entries.push(Entry::Topic { name: name.clone(), layout: topic, partitions: start..end });
         if more {
             return Page { entries, next: Some((name, end)) };
         }
@@ -154,11 +135,11 @@ fn topic(
     entry: Entry,
 ) -> DescribeTopicPartitionsResponseTopic {
     let none = || Some([].into_iter().collect());
-    let partition = |partition_index, leader_id, declared| {
-        let replicas = brokers.replicas(leader_id, declared);
+    let partition = |partition_index, placement: &TopicPlacement<'_>| {
+        let replicas = placement.replicas(partition_index);
         DescribeTopicPartitionsResponsePartition {
             partition_index,
-            leader_id,
+            leader_id: placement.leader(partition_index),
             leader_epoch: LEADER_EPOCH,
             replica_nodes: replicas.clone(),
             isr_nodes: replicas,
@@ -175,11 +156,11 @@ fn topic(
         ..Default::default()
     };
     match entry {
-        Entry::Topic { name, id, partitions, replicas } => {
+        Entry::Topic { name, layout, partitions } => {
             topic.name = Some(name.into());
-            topic.topic_id = to_uuid(id);
-            topic.partitions =
-                partitions.map(|index| partition(index, brokers.leader_of(id, index), replicas)).collect();
+            topic.topic_id = to_uuid(layout.id);
+            let placement = brokers.place(&layout);
+            topic.partitions = partitions.map(|index| partition(index, &placement)).collect();
         }
         Entry::Missing(error, name) => {
             topic.name = Some(name.into());

@@ -6,9 +6,12 @@ use super::AnswerError;
 use super::common::authorization::{TopicChecks, Verdict, take_denied};
 use super::common::topic_error;
 use super::describe_cluster::visible_operations;
-use crate::context::{Context, random_topic_id, to_topic_id, to_uuid};
+use crate::context::{Context, Role, random_topic_id, to_topic_id, to_uuid};
 use crate::host::HostError;
-use crate::peers::routing::{BrokerEndpoint, Brokers, FORMER_LEADER_TIME, FORMER_LEADER_TIME_WITHOUT_TOPICS};
+use crate::peers::client_library::{needs_former_leaders, needs_no_leader_epochs};
+use crate::peers::routing::{
+    BrokerEndpoint, Brokers, FORMER_LEADER_TIME, FORMER_LEADER_TIME_WITHOUT_TOPICS, TopicLayout,
+};
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::pieces::by_keys;
@@ -36,19 +39,12 @@ enum TopicSelection {
 /// What a response shows of a topic.
 struct TopicView {
     name: String,
-    id: TopicId,
-    partitions: i32,
-    replicas: i16,
+    layout: TopicLayout,
 }
 
 impl From<&Topic> for TopicView {
     fn from(topic: &Topic) -> TopicView {
-        TopicView {
-            name: topic.name.clone(),
-            id: topic.id,
-            partitions: topic.partitions,
-            replicas: topic.replicas,
-        }
+        TopicView { name: topic.name.clone(), layout: topic.into() }
     }
 }
 
@@ -96,6 +92,10 @@ pub(crate) async fn answer(
             by_name(ctx, session, &brokers, names, request.allow_auto_topic_creation).await?
         }
     };
+    let can_move = !matches!(ctx.role, Role::Single);
+    if can_move && session.software().is_some_and(|[name, version]| needs_no_leader_epochs(name, version)) {
+        topics.iter_mut().flat_map(|topic| &mut topic.partitions).for_each(|one| one.leader_epoch = -1);
+    }
     if request.include_topic_authorized_operations {
         for topic in &mut topics {
             let is_denied = topic.error_code == ErrorCode::TOPIC_AUTHORIZATION_FAILED.0;
@@ -120,7 +120,8 @@ pub(crate) async fn answer(
     Ok(response)
 }
 
-/// The live brokers, and the absent ones that the client may remember as its coordinator.
+/// The live brokers. A client that would hang without them also gets the absent ones that it may remember as its
+/// coordinator.
 fn named_brokers(
     ctx: &Context,
     session: &Session,
@@ -129,7 +130,10 @@ fn named_brokers(
 ) -> Vec<MetadataResponseBroker> {
     let names_topics = request.topics.as_ref().is_some_and(|topics| !topics.is_empty());
     let time = if names_topics { FORMER_LEADER_TIME } else { FORMER_LEADER_TIME_WITHOUT_TOPICS };
-    let absent = brokers.absent(&ctx.host.settings().former_leaders.within(time), session.listener_name());
+    let needs_absent = session.software().is_some_and(|[name, version]| needs_former_leaders(name, version));
+    let former_leaders =
+        if needs_absent { ctx.host.settings().former_leaders.within(time) } else { Vec::new() };
+    let absent = brokers.absent(&former_leaders, session.listener_name());
     // Some clients send their next request to the first broker.
     brokers.all.iter().cloned().chain(absent).map(broker).collect()
 }
@@ -292,9 +296,9 @@ fn broker(BrokerEndpoint { id, host, port, rack }: BrokerEndpoint) -> MetadataRe
 
 /// Charges the rows of these topics before they are built.
 async fn charge(ctx: &Context, brokers: &Brokers, topics: impl Iterator<Item = &TopicView>) {
-    let partitions = |topic: &TopicView| usize::try_from(topic.partitions).unwrap_or(0);
+    let partitions = |topic: &TopicView| usize::try_from(topic.layout.partitions).unwrap_or(0);
     let bytes = |topic: &TopicView| {
-        let followers = size_of::<[i32; 2]>() * (brokers.replica_count(topic.replicas) - 1);
+        let followers = size_of::<[i32; 2]>() * (brokers.replica_count(topic.layout.replicas) - 1);
         size_of::<MetadataResponseTopic>()
             + partitions(topic) * (size_of::<MetadataResponsePartition>() + followers)
     };
@@ -303,12 +307,12 @@ async fn charge(ctx: &Context, brokers: &Brokers, topics: impl Iterator<Item = &
 }
 
 fn present(brokers: &Brokers, topic: TopicView) -> MetadataResponseTopic {
+    let placement = brokers.place(&topic.layout);
     let partition = |partition_index| {
-        let leader_id = brokers.leader_of(topic.id, partition_index);
-        let replicas = brokers.replicas(leader_id, topic.replicas);
+        let replicas = placement.replicas(partition_index);
         MetadataResponsePartition {
             partition_index,
-            leader_id,
+            leader_id: placement.leader(partition_index),
             leader_epoch: LEADER_EPOCH,
             replica_nodes: replicas.clone(),
             isr_nodes: replicas,
@@ -318,8 +322,8 @@ fn present(brokers: &Brokers, topic: TopicView) -> MetadataResponseTopic {
     MetadataResponseTopic {
         is_internal: is_internal(&topic.name),
         name: Some(topic.name.into()),
-        topic_id: to_uuid(topic.id),
-        partitions: (0..topic.partitions).map(partition).collect(),
+        topic_id: to_uuid(topic.layout.id),
+        partitions: (0..topic.layout.partitions).map(partition).collect(),
         ..Default::default()
     }
 }

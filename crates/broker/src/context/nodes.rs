@@ -2,7 +2,7 @@
 
 use super::Context;
 use crate::peers::forwarding::LeaderRoute;
-use crate::peers::routing::{BrokerEndpoint, Brokers};
+use crate::peers::routing::{BrokerEndpoint, Brokers, TopicLayout, TopicPlacement};
 use crate::peers::uploads::Uploads;
 use crate::security::listeners::AdvertisedAddress;
 use crate::session::Session;
@@ -19,6 +19,17 @@ pub(crate) enum Role {
     Leader(Option<Arc<Uploads>>),
     /// The node follows the log of a cluster.
     Replica(Arc<LeaderRoute>),
+}
+
+/// Where partitions are, as Metadata shows it to a client that names no zone.
+#[derive(Debug)]
+pub struct Placement(Brokers);
+
+impl Placement {
+    /// Places the partitions of a topic.
+    pub fn of<'a>(&'a self, topic: &'a TopicLayout) -> TopicPlacement<'a> {
+        self.0.place(topic)
+    }
 }
 
 impl Context {
@@ -56,11 +67,27 @@ impl Context {
     /// The brokers that the client of a session sees.
     pub(crate) fn brokers(&self, session: &Session) -> Brokers {
         if let Role::Single = self.role {
-            let AdvertisedAddress { host, port } = session.advertised();
-            let host = host.as_str().into();
-            let rack = self.given_settings.rack().map(Text::from);
-            return Brokers::single(BrokerEndpoint { id: self.node_id, host, port: *port, rack });
+            return self.single_broker(session.advertised());
         }
-        Brokers::of(&self.host.settings().nodes().borrow(), session.listener_name(), &session.client_id)
+        Brokers::of(&self.host.settings().all_nodes(), session.listener_name(), &session.client_id)
+    }
+
+    /// The placement of partitions at the first listener.
+    pub fn placement(&self) -> Placement {
+        Placement(match self.listeners.first().filter(|_| !matches!(self.role, Role::Single)) {
+            Some(listener) => Brokers::of(&self.host.settings().all_nodes(), listener.name(), ""),
+            None => self.single_broker(self.advertised()),
+        })
+    }
+
+    /// Whether this node leaves the metrics of topics, groups and transactions to the leader.
+    pub fn omits_cluster_metrics(&self) -> bool {
+        let is_leader_only = self.given_settings.value("ottla.metrics.leader.only");
+        self.is_replica() && is_leader_only.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+    }
+
+    fn single_broker(&self, AdvertisedAddress { host, port }: &AdvertisedAddress) -> Brokers {
+        let rack = self.given_settings.rack().map(Text::from);
+        Brokers::single(BrokerEndpoint { id: self.node_id, host: host.as_str().into(), port: *port, rack })
     }
 }

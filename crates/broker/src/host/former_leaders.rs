@@ -1,5 +1,5 @@
 //! The nodes that have led recently. Clients may still remember one of them as a coordinator, so Metadata continues
-//! to name it after it has left ([`crate::peers::routing`]).
+//! to name it to some of them after it has left ([`crate::peers::client_library`]).
 //!
 //! The log has no time of a takeover. So each node notes the changes that it sees, and keeps them when it takes over.
 

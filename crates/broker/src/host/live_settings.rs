@@ -15,8 +15,10 @@ use batch_rules::BatchRules;
 use ottla_core::Shard;
 use ottla_core::catalog::{OFFSETS_TOPIC, TopicRef};
 use ottla_core::config::{ThreadPlan, is_of_absent_part};
+use ottla_sync::Mutex;
 use ottla_types::Millis;
 use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, Node};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI16, AtomicI64, Ordering};
 use tokio::sync::{Notify, watch};
 use warnings::Warnings;
@@ -35,6 +37,8 @@ pub(crate) struct LiveSettings {
     quotas: ClientQuotas,
     telemetry: Telemetry,
     nodes: watch::Sender<Vec<Node>>,
+    /// The same, with the nodes that are absent.
+    all_nodes: Mutex<Arc<[Node]>>,
     pub(crate) former_leaders: FormerLeaders,
     level: AtomicI16,
     /// Notified when records of a share group are due for its dead-letter queue.
@@ -57,6 +61,7 @@ impl LiveSettings {
             access: LiveAccess::of_shard(shard),
             telemetry: Telemetry::new(shard.catalog()),
             nodes: watch::Sender::new(shard.nodes().live().cloned().collect()),
+            all_nodes: Mutex::new(shard.nodes().all().cloned().collect()),
             former_leaders: FormerLeaders::default(),
             level: shard.nodes().level().into(),
             quotas: ClientQuotas::new(shard.quotas(), shard.catalog().settings()),
@@ -82,6 +87,7 @@ impl LiveSettings {
         if let LogRecord::Nodes(_) = record {
             self.level.store(shard.nodes().level(), Ordering::Relaxed);
             self.former_leaders.note_change(&self.nodes.borrow(), shard.nodes());
+            *self.all_nodes.lock() = shard.nodes().all().cloned().collect();
             self.nodes.send_replace(shard.nodes().live().cloned().collect());
         }
         if let LogRecord::Groups(GroupRecord::DeliveriesUpdated(updated)) = record
@@ -140,6 +146,11 @@ impl LiveSettings {
     /// The live nodes that the log names, by id.
     pub(crate) fn nodes(&self) -> watch::Receiver<Vec<Node>> {
         self.nodes.subscribe()
+    }
+
+    /// The nodes that have ever joined the cluster, by id.
+    pub(crate) fn all_nodes(&self) -> Arc<[Node]> {
+        Arc::clone(&self.all_nodes.lock())
     }
 
     /// The level of the cluster (C-37).

@@ -177,6 +177,8 @@ pub struct ApiMetrics {
     pub bytes_out: Counter,
     /// Requests whose connection was closed instead of a response.
     pub broken: Counter,
+    /// Requests that this replica has passed to the leader, which counts them too.
+    pub forwarded: Counter,
     errors: Mutex<BTreeMap<i16, u64>>,
 }
 
@@ -329,6 +331,7 @@ impl ApiMetrics {
             bytes_in: Counter::default(),
             bytes_out: Counter::default(),
             broken: Counter::default(),
+            forwarded: Counter::default(),
             errors: Mutex::default(),
         }
     }

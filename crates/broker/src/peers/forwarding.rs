@@ -42,6 +42,8 @@ pub(crate) const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 const MAX_COPIED_BYTES: usize = 16 << 10;
 /// A larger response is read only when the response budget has room. Smaller ones are charged like local responses.
 const MAX_UNCHARGED_BYTES: u32 = 4 << 10;
+/// The tagged field of the Envelope with the client library. A leader that does not know it skips it.
+const SOFTWARE_TAG: u32 = 10_000;
 
 /// How a replica reaches the leader.
 #[derive(Debug)]
@@ -68,6 +70,8 @@ pub(crate) struct ForwardedClient {
     pub(crate) has_token_login: bool,
     /// None without SASL, and from a replica of a version that does not send it.
     pub(crate) mechanism: Option<SaslMechanism>,
+    /// The name and the version of the client library, neither of which has a space.
+    pub(crate) software: Option<[String; 2]>,
 }
 
 impl ForwardedClient {
@@ -81,12 +85,15 @@ impl ForwardedClient {
             token_authenticated: self.has_token_login,
             ..Default::default()
         };
-        let envelope = EnvelopeRequest {
+        let mut envelope = EnvelopeRequest {
             request_principal: Some(principal.to_bytes(0).map_err(io::Error::other)?),
             request_data: self.mechanism.map_or("", SaslMechanism::name).into(),
             client_host_address: self.address.to_string().into(),
             ..Default::default()
         };
+        if let Some(software) = &self.software {
+            envelope.unknown_tags.push(SOFTWARE_TAG, software.join(" ").into());
+        }
         let origin = Text::from(format!("{}:{}", self.node_id, self.listener));
         requests::call(stream, Some(&origin), &envelope, 0).await.map(drop)
     }
@@ -94,6 +101,11 @@ impl ForwardedClient {
     /// Reads the Envelope on the leader.
     pub(crate) fn decode(request: &mut PeerRequest) -> io::Result<ForwardedClient> {
         let envelope: EnvelopeRequest = request.decode()?;
+        let software =
+            envelope.unknown_tags.iter().find(|(tag, _)| *tag == SOFTWARE_TAG).and_then(|(_, text)| {
+                let (name, version) = std::str::from_utf8(&text[..]).ok()?.split_once(' ')?;
+                Some([name, version].map(str::to_owned))
+            });
         let parse = || {
             let (node_id, listener) = request.header.client_id.as_ref()?.split_once(':')?;
             let principal =
@@ -105,6 +117,7 @@ impl ForwardedClient {
                 principal: format!("{}:{}", principal.r#type, principal.name).into(),
                 has_token_login: principal.token_authenticated,
                 mechanism: SaslMechanism::ALL.into_iter().find(|one| one.name() == envelope.request_data),
+                software,
             })
         };
         parse().ok_or_else(|| io::Error::other("the Envelope does not describe a client"))

@@ -1,14 +1,16 @@
 //! The brokers that a client sees, and which of them it uses for a partition.
 //!
 //! Every node can serve every partition, so the choice only spreads the load, and nothing is copied when it changes.
-//! The partitions of a topic go to the nodes in turn, beginning with one that the topic's id selects. A client that
-//! names its zone is sent to the nodes of that zone.
+//! A partition goes to the node that a client has assigned it to, and the others are [spread](super::spreading). A
+//! client that names its zone is sent to the nodes of that zone.
 //!
-//! A leader that has left remains among the brokers for a while, without partitions. librdkafka stops connecting to a
-//! broker that Metadata omits, but continues to wait for it as the coordinator of `send_offsets_to_transaction`.
+//! For [some clients](super::client_library), a leader that has left remains among the brokers for a while, without
+//! partitions.
 
+use super::spreading::{self, Member};
+use ottla_core::catalog::{Assignments, Topic};
+use ottla_types::TopicId;
 use ottla_types::record::Node;
-use ottla_types::{SplitMix64, TopicId};
 use ottla_wire::{Numbers, Text};
 use std::time::Duration;
 
@@ -18,6 +20,28 @@ pub(crate) const FORMER_LEADER_TIME: Duration = Duration::from_secs(15 * 60);
 /// The same for requests that name no topic. Admin clients send those, and then a request to every broker, which fails
 /// for an absent one. Apache Kafka names a broker that has crashed for about as long.
 pub(crate) const FORMER_LEADER_TIME_WITHOUT_TOPICS: Duration = Duration::from_secs(10);
+
+/// The most absent nodes that keep their partitions for a return. It bounds the work where nodes never return.
+const MAX_ABSENT_MEMBERS: usize = 8;
+
+/// What the placement of a topic's partitions depends on.
+#[derive(Clone, Debug)]
+pub struct TopicLayout {
+    /// The id of the topic.
+    pub id: TopicId,
+    /// The number of its partitions.
+    pub partitions: i32,
+    /// The declared replication factor.
+    pub(crate) replicas: i16,
+    assignments: Assignments,
+}
+
+impl From<&Topic> for TopicLayout {
+    fn from(topic: &Topic) -> TopicLayout {
+        let Topic { id, partitions, replicas, .. } = *topic;
+        TopicLayout { id, partitions, replicas, assignments: topic.assignments.clone() }
+    }
+}
 
 /// A broker at the listener of one client.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,22 +69,35 @@ pub(crate) struct Brokers {
     /// The leader of the log, which is the controller and the coordinator of all groups and transactions; -1 if the
     /// log names none.
     pub(crate) controller_id: i32,
-    /// The ids that partitions are spread over.
-    candidates: Vec<i32>,
+    /// The nodes that partitions are spread over, by id.
+    members: Vec<Member>,
 }
 
 impl Brokers {
     pub(crate) fn single(broker: BrokerEndpoint) -> Brokers {
-        Brokers { controller_id: broker.id, candidates: vec![broker.id], all: vec![broker] }
+        Brokers {
+            controller_id: broker.id,
+            members: vec![Member { id: broker.id, is_live: true }],
+            all: vec![broker],
+        }
     }
 
+    /// `nodes` are all that have ever joined, by id.
     pub(crate) fn of(nodes: &[Node], listener: &str, client_id: &str) -> Brokers {
-        let all: Vec<BrokerEndpoint> =
-            nodes.iter().filter_map(|node| BrokerEndpoint::of(node, listener)).collect();
+        let live = || nodes.iter().filter(|node| node.is_live);
+        let all: Vec<BrokerEndpoint> = live().filter_map(|node| BrokerEndpoint::of(node, listener)).collect();
         let zone = zone_of(client_id).filter(|zone| all.iter().any(|one| one.rack.as_deref() == Some(zone)));
-        let candidates = all.iter().filter(|one| zone.is_none() || one.rack.as_deref() == zone);
-        let controller_id = nodes.iter().find(|node| node.internal.is_some()).map_or(-1, |leader| leader.id);
-        Brokers { candidates: candidates.map(|one| one.id).collect(), all, controller_id }
+        let in_zone = nodes.iter().filter(|node| zone.is_none() || node.zone.as_deref() == zone);
+        let mut members: Vec<_> = in_zone
+            .map(|node| Member { id: node.id, is_live: all.iter().any(|one| one.id == node.id) })
+            .collect();
+        let newest_forgotten =
+            members.iter().rev().filter(|member| !member.is_live).nth(MAX_ABSENT_MEMBERS).copied();
+        members.retain(|member| {
+            member.is_live || newest_forgotten.is_none_or(|forgotten| member.id > forgotten.id)
+        });
+        let controller_id = live().find(|node| node.internal.is_some()).map_or(-1, |leader| leader.id);
+        Brokers { all, controller_id, members }
     }
 
     /// The brokers of those `nodes` that are not live.
@@ -73,30 +110,49 @@ impl Brokers {
         self.all.iter().find(|broker| broker.id == self.controller_id)
     }
 
-    /// The broker that the client sends the requests for a partition to; -1 if there is none.
-    pub(crate) fn leader_of(&self, topic: TopicId, partition: i32) -> i32 {
-        // Nodes of different versions must agree on this hash.
-        let first = topic
-            .0
-            .as_chunks()
-            .0
-            .iter()
-            .fold(0, |key, word| SplitMix64::mix(key ^ u64::from_le_bytes(*word)))
-            >> 1;
-        let turn = (first + u64::from(partition.unsigned_abs())).checked_rem(self.candidates.len() as u64);
-        turn.map_or(-1, |turn| self.candidates[turn as usize])
+    /// Places all partitions of a topic, which takes time in proportion to their number.
+    pub(crate) fn place<'a>(&'a self, topic: &'a TopicLayout) -> TopicPlacement<'a> {
+        let leaders = spreading::leaders(&self.members, topic.id, topic.partitions.unsigned_abs());
+        TopicPlacement { brokers: self, topic, leaders }
     }
 
     /// How many replicas a topic with this replication factor shows.
     pub(crate) fn replica_count(&self, declared: i16) -> usize {
         usize::try_from(declared).unwrap_or(1).min(self.all.len()).max(1)
     }
+}
 
-    /// The leader of a partition, and the live brokers that follow it by id. Clients send nothing to the others.
-    pub(crate) fn replicas(&self, leader: i32, declared: i16) -> Numbers<i32> {
-        let ids = self.all.iter().map(|broker| broker.id);
-        let others = ids.clone().filter(|id| *id > leader).chain(ids.filter(|id| *id < leader));
-        [leader].into_iter().chain(others).take(self.replica_count(declared)).collect()
+/// Where the partitions of one topic are.
+#[derive(Debug)]
+pub struct TopicPlacement<'a> {
+    brokers: &'a Brokers,
+    topic: &'a TopicLayout,
+    /// By partition, without regard to assignments.
+    leaders: Vec<i32>,
+}
+
+impl TopicPlacement<'_> {
+    /// The broker that the client sends the requests for a partition to; -1 if there is none.
+    pub fn leader(&self, partition: i32) -> i32 {
+        let is_usable =
+            |id: &&i32| self.brokers.members.iter().any(|member| member.is_live && member.id == **id);
+        let spread = || self.leaders.get(usize::try_from(partition).ok()?);
+        self.topic.assignments.of(partition).iter().find(is_usable).or_else(spread).copied().unwrap_or(-1)
+    }
+
+    /// As many live brokers as were assigned or declared: the assigned ones if the leader is among them, and then those
+    /// that follow the leader by id. Clients send nothing to the others.
+    pub fn replicas(&self, partition: i32) -> Numbers<i32> {
+        let leader = self.leader(partition);
+        let live = self.brokers.all.iter().map(|broker| broker.id);
+        let assigned = self.topic.assignments.of(partition);
+        let (chosen, count) = match assigned.contains(&leader) {
+            true => (assigned, assigned.len()),
+            false => (&[leader][..], self.brokers.replica_count(self.topic.replicas)),
+        };
+        let first = chosen.iter().copied().filter(|id| *id == leader || live.clone().any(|live| live == *id));
+        let following = live.clone().filter(|id| *id > leader).chain(live.clone().filter(|id| *id < leader));
+        first.chain(following.filter(|id| !chosen.contains(id))).take(count).collect()
     }
 }
 
@@ -124,9 +180,17 @@ mod tests {
         }
     }
 
+    fn layout(topic: u8, partitions: i32) -> TopicLayout {
+        TopicLayout { id: TopicId([topic; 16]), partitions, replicas: 1, assignments: Assignments::default() }
+    }
+
+    fn leaders_of(brokers: &Brokers, topic: &TopicLayout) -> Vec<i32> {
+        let placement = brokers.place(topic);
+        (0..topic.partitions).map(|partition| placement.leader(partition)).collect()
+    }
+
     fn leaders(nodes: &[Node], client_id: &str) -> Vec<i32> {
-        let brokers = Brokers::of(nodes, "SSL", client_id);
-        (0..3000).map(|partition| brokers.leader_of(TopicId([7; 16]), partition)).collect()
+        leaders_of(&Brokers::of(nodes, "SSL", client_id), &layout(7, 3000))
     }
 
     #[test]
@@ -139,12 +203,11 @@ mod tests {
                 (nodes.iter().map(share).min().unwrap(), nodes.iter().map(share).max().unwrap())
             };
             for (topic, partitions) in (0..=255).zip((1..=12).cycle()) {
-                let leader = |partition| brokers.leader_of(TopicId([topic; 16]), partition);
-                let (least, most) = shares((0..partitions).map(leader).collect());
+                let (least, most) = shares(leaders_of(&brokers, &layout(topic, partitions)));
                 assert!(most - least <= 1, "{partitions} partitions on {count} nodes: {least} to {most}");
             }
             let (least, most) =
-                shares((0..=255).map(|topic| brokers.leader_of(TopicId([topic; 16]), 0)).collect());
+                shares((0..=255).map(|topic| leaders_of(&brokers, &layout(topic, 1))[0]).collect());
             assert!(most < 2 * least, "256 topics on {count} nodes: {least} to {most}");
         }
     }
@@ -160,10 +223,28 @@ mod tests {
     }
 
     #[test]
+    fn an_assignment_holds_as_far_as_its_brokers_are_live_and_in_the_zone() {
+        let topic =
+            TopicLayout { assignments: Assignments::default().with([(0, vec![3, 1])]), ..layout(7, 1) };
+        for (absent, client_id, expected) in [
+            (&[][..], "", (3, vec![3, 1])),
+            (&[], "zone=a", (1, vec![3, 1])),
+            (&[3], "", (1, vec![1, 2])),
+            (&[1, 3], "", (2, vec![2])),
+        ] {
+            let nodes = [(1, "a"), (2, "a"), (3, "b")]
+                .map(|(id, zone)| Node { is_live: !absent.contains(&id), ..node(id, zone) });
+            let brokers = Brokers::of(&nodes, "SSL", client_id);
+            let placement = brokers.place(&topic);
+            assert_eq!((placement.leader(0), placement.replicas(0).to_vec()), expected);
+        }
+    }
+
+    #[test]
     fn a_client_sees_only_the_addresses_of_its_listener() {
         let nodes = [node(1, "a"), node(2, "a")];
         assert_eq!(Brokers::of(&nodes, "SSL", "").controller().map(|one| &*one.host), Some("node2"));
         let other = Brokers::of(&nodes, "PLAINTEXT", "");
-        assert_eq!((other.controller(), other.leader_of(TopicId([7; 16]), 0)), (None, -1));
+        assert_eq!((other.controller(), leaders_of(&other, &layout(7, 1))[0]), (None, -1));
     }
 }

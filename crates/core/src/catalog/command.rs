@@ -84,8 +84,15 @@ pub struct CreatePartitions {
 pub enum ConfigTarget {
     /// A topic's.
     Topic(String),
-    /// The replication factor of a topic, which becomes this number. The change has no keys.
-    Replicas(String, i16),
+    /// The replicas of a topic. The change has no keys.
+    Replicas {
+        /// Its name.
+        topic: String,
+        /// Its new replication factor, if that changes.
+        factor: Option<i16>,
+        /// Partitions with the ids of their brokers. The other partitions keep theirs.
+        assignments: Vec<(i32, Vec<i32>)>,
+    },
     /// The default of all brokers.
     ClusterDefault,
     /// That of the broker with this id, or of [`super::ANY_BROKER`].

@@ -1,10 +1,10 @@
 //! The catalog's judgements: what may be created, changed and deleted.
 
 use super::{
-    AlterConfigs, AlterConfigsReply, BrokerConfigs, Catalog, CatalogCommand, ConfigChange, ConfigOp,
-    ConfigTarget, CreatePartitions, CreatePartitionsReply, CreateTopics, CreateTopicsReply, DeleteTopics,
-    DeleteTopicsReply, NewTopic, OFFSETS_TOPIC, TopicError, TopicRef, TopicResult, UndeleteTopic,
-    UndeleteTopicReply, is_internal, metric_name, named_config_bytes, pairs, partitions_bytes,
+    AlterConfigs, AlterConfigsReply, Assignments, BrokerConfigs, Catalog, CatalogCommand, ConfigChange,
+    ConfigOp, ConfigTarget, CreatePartitions, CreatePartitionsReply, CreateTopics, CreateTopicsReply,
+    DeleteTopics, DeleteTopicsReply, NewTopic, OFFSETS_TOPIC, TopicError, TopicRef, TopicResult,
+    UndeleteTopic, UndeleteTopicReply, is_internal, metric_name, named_config_bytes, pairs, partitions_bytes,
     split_topic_pairs, topic_bytes, topic_pairs,
 };
 use crate::config::{self, ConfigError, TopicSettings};
@@ -97,7 +97,7 @@ impl Catalog {
                 _ => self.judge_new(now, topic),
             };
             let judged = judged.and_then(|created| {
-                let (configs, _) = split_topic_pairs(&created.configs);
+                let (configs, ..) = split_topic_pairs(&created.configs);
                 let bytes = topic_bytes(&created.name, created.partitions, &configs);
                 partitions.admit(created.partitions, bytes, out).map(|()| created)
             });
@@ -129,7 +129,7 @@ impl Catalog {
             id: topic.id,
             name: topic.name.clone(),
             partitions,
-            configs: topic_pairs(&configs, self.replication_factor(topic)),
+            configs: topic_pairs(&configs, self.replication_factor(topic), &Assignments::default()),
             at: now,
         })
     }
@@ -305,14 +305,19 @@ impl Catalog {
                 admit(Growth::Existing, config_bytes(&topic.configs), config_bytes(&configs))?;
                 Ok(LogRecord::Catalog(CatalogRecord::TopicConfigured(TopicConfigured {
                     id: topic.id,
-                    configs: topic_pairs(&configs, topic.replicas),
+                    configs: topic_pairs(&configs, topic.replicas, &topic.assignments),
                 })))
             }
-            ConfigTarget::Replicas(name, replicas) => {
+            ConfigTarget::Replicas { topic: name, factor, assignments } => {
                 let topic = self.topic_named(name).ok_or_else(|| TopicError::UnknownName(name.clone()))?;
-                let configured =
-                    TopicConfigured { id: topic.id, configs: topic_pairs(&topic.configs, *replicas) };
-                Ok(LogRecord::Catalog(CatalogRecord::TopicConfigured(configured)))
+                let known = assignments.iter().filter(|(partition, _)| topic.has(*partition));
+                let assignments = topic.assignments.with(known.cloned());
+                admit(Growth::Existing, topic.assignments.bytes(), assignments.bytes())?;
+                let configs = topic_pairs(&topic.configs, factor.unwrap_or(topic.replicas), &assignments);
+                Ok(LogRecord::Catalog(CatalogRecord::TopicConfigured(TopicConfigured {
+                    id: topic.id,
+                    configs,
+                })))
             }
             ConfigTarget::ClusterDefault | ConfigTarget::Broker(_) => {
                 let after = self.broker_configs_after(change)?;

@@ -297,6 +297,13 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
          Below 1 GiB the buffers shrink",
     ),
     fixed(
+        "ottla.metrics.leader.only",
+        Kind::Boolean,
+        "false",
+        "a replica leaves the metrics of topics, groups and transactions to the leader, so that sums over all nodes \
+         are correct",
+    ),
+    fixed(
         "ottla.producers.max",
         POSITIVE,
         "100000",

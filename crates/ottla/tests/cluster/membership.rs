@@ -2,8 +2,13 @@
 
 use crate::requests::{TOPIC, create, end_offset, produce, produced};
 use crate::world::{Cluster, MOMENT};
+use ottla_wire::messages::create_topics_request::CreatableTopic;
+use ottla_wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use ottla_wire::messages::metadata_request::MetadataRequestTopic;
-use ottla_wire::messages::{DescribeClusterRequest, FindCoordinatorRequest, MetadataRequest, ProduceRequest};
+use ottla_wire::messages::{
+    ApiVersionsRequest, CreateTopicsRequest, DescribeClusterRequest, DescribeLogDirsRequest,
+    FindCoordinatorRequest, MetadataRequest, ProduceRequest,
+};
 use tokio::time::timeout;
 
 #[tokio::test]
@@ -52,7 +57,7 @@ async fn c_15_c_25_a_takeover_repeats_no_forwarded_request_and_keeps_idle_connec
 }
 
 #[tokio::test]
-async fn a_leader_that_has_left_stays_a_broker_without_partitions_also_after_a_second_takeover() {
+async fn only_librdkafka_sees_a_leader_that_has_left_also_through_a_replica_and_after_a_second_takeover() {
     let cluster = Cluster::new(&[]);
     let (first, mut second, mut third) = (cluster.node().await, cluster.node().await, cluster.node().await);
     create(&mut first.connect().await).await;
@@ -64,13 +69,37 @@ async fn a_leader_that_has_left_stays_a_broker_without_partitions_also_after_a_s
     drop(second);
     cluster.promote(&mut third).await;
 
-    // Admin clients name no topic, and soon see only live brokers.
+    let replica = cluster.node().await;
+    for node in [&third, &replica] {
+        for (name, version, expected) in [
+            ("librdkafka", "2.16.0", &[3, 4, 1, 2][..]),
+            ("librdkafka", "2.6.1", &[3, 4]),
+            ("sarama", "v1.62.0", &[3, 4]),
+        ] {
+            let mut peer = node.connect().await;
+            let software = ApiVersionsRequest {
+                client_software_name: name.into(),
+                client_software_version: version.into(),
+                ..Default::default()
+            };
+            peer.call(&software, 3).await;
+            let topic = MetadataRequestTopic { name: Some(TOPIC.into()), ..Default::default() };
+            let metadata =
+                peer.call(&MetadataRequest { topics: Some(vec![topic]), ..Default::default() }, 12).await;
+            let ids: Vec<_> = metadata.brokers.iter().map(|broker| broker.node_id).collect();
+            assert_eq!((&ids[..], metadata.controller_id), (expected, 3), "{name} {version}");
+            assert!([3, 4].contains(&metadata.topics[0].partitions[0].leader_id));
+            // That version ignores a new leader with the same epoch.
+            assert_eq!(
+                metadata.topics[0].partitions[0].leader_epoch,
+                if version == "2.6.1" { -1 } else { 0 }
+            );
+        }
+    }
+
+    drop(replica);
     assert_eq!(third.wait_for_brokers(&[3]).await, 3);
     let mut peer = third.connect().await;
-    let topic = MetadataRequestTopic { name: Some(TOPIC.into()), ..Default::default() };
-    let metadata = peer.call(&MetadataRequest { topics: Some(vec![topic]), ..Default::default() }, 12).await;
-    assert_eq!(metadata.brokers.iter().map(|broker| broker.node_id).collect::<Vec<_>>(), [3, 1, 2]);
-    assert_eq!((metadata.controller_id, metadata.topics[0].partitions[0].leader_id), (3, 3));
     for (include_fenced_brokers, expected) in
         [(false, &[(3, false)][..]), (true, &[(3, false), (1, true), (2, true)])]
     {
@@ -78,5 +107,34 @@ async fn a_leader_that_has_left_stays_a_broker_without_partitions_also_after_a_s
             peer.call(&DescribeClusterRequest { include_fenced_brokers, ..Default::default() }, 2).await;
         let brokers: Vec<_> = described.brokers.iter().map(|one| (one.broker_id, one.is_fenced)).collect();
         assert_eq!(brokers, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_node_lists_the_size_of_a_partition_only_if_metadata_names_it_as_a_replica() {
+    let cluster = Cluster::new(&[]);
+    let nodes = [cluster.node().await, cluster.node().await, cluster.node().await];
+    let topic =
+        CreatableTopic { name: TOPIC.into(), num_partitions: 6, replication_factor: 2, ..Default::default() };
+    let mut peer = nodes[0].connect().await;
+    peer.call(&CreateTopicsRequest { topics: vec![topic], ..Default::default() }, 7).await;
+    let metadata = peer.call(&MetadataRequest { topics: None, ..Default::default() }, 12).await;
+
+    let named =
+        DescribableLogDirTopic { topic: TOPIC.into(), partitions: (0..6).collect(), ..Default::default() };
+    for (node, id) in nodes.iter().zip(1..) {
+        let own = metadata.topics[0]
+            .partitions
+            .iter()
+            .filter(|one| one.replica_nodes.iter().any(|replica| replica == id));
+        let expected: Vec<i32> = own.map(|one| one.partition_index).collect();
+        assert_eq!(expected.len(), 4);
+        for topics in [None, Some(vec![named.clone()])] {
+            let folders =
+                node.connect().await.call(&DescribeLogDirsRequest { topics, ..Default::default() }, 4).await;
+            let listed: Vec<i32> =
+                folders.results[0].topics[0].partitions.iter().map(|one| one.partition_index).collect();
+            assert_eq!(listed, expected);
+        }
     }
 }

@@ -1,12 +1,13 @@
-//! The replication factor that a topic declares.
+//! The replication factor and the assignments that a topic declares.
 
 use crate::requests::{TOPIC, create, produce, produced};
 use crate::world::{Cluster, Peer};
 use ottla_wire::messages::alter_configs_request::AlterConfigsResource;
 use ottla_wire::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
+use ottla_wire::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use ottla_wire::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use ottla_wire::messages::{
-    AlterConfigsRequest, AlterPartitionReassignmentsRequest, CreateTopicsRequest,
+    AlterConfigsRequest, AlterPartitionReassignmentsRequest, CreatePartitionsRequest, CreateTopicsRequest,
     DescribeTopicPartitionsRequest, MetadataRequest,
 };
 
@@ -68,4 +69,54 @@ async fn a_topic_lists_as_many_live_nodes_as_it_has_declared() {
     drop(third);
     leader.wait_for_brokers(&[1, 2]).await;
     assert_eq!(replicas(&mut leader.connect().await).await, [1, 2, 2, 2, 2]);
+}
+
+#[tokio::test]
+async fn accepted_assignments_read_back_also_after_a_change_of_configuration_and_a_takeover() {
+    let cluster = Cluster::new(&[]);
+    let (first, mut second, third) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    let mut peer = third.connect().await;
+    let ids = |ids: &[i32]| ids.iter().copied().collect();
+    let assignments = [(0, [3, 1]), (1, [3, 2])].map(|(partition_index, brokers)| {
+        CreatableReplicaAssignment { partition_index, broker_ids: ids(&brokers), ..Default::default() }
+    });
+    let topic = CreatableTopic {
+        name: TOPIC.into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments: assignments.into(),
+        ..Default::default()
+    };
+    peer.call(&CreateTopicsRequest { topics: vec![topic], ..Default::default() }, 7).await;
+    let added = [[2, 1], [1, 3]]
+        .map(|brokers| CreatePartitionsAssignment { broker_ids: ids(&brokers), ..Default::default() });
+    let topic = CreatePartitionsTopic {
+        name: TOPIC.into(),
+        count: 4,
+        assignments: Some(added.into()),
+        ..Default::default()
+    };
+    peer.call(&CreatePartitionsRequest { topics: vec![topic], ..Default::default() }, 3).await;
+    let partitions = vec![ReassignablePartition {
+        partition_index: 1,
+        replicas: Some(ids(&[1, 2])),
+        ..Default::default()
+    }];
+    let topics = vec![ReassignableTopic { name: TOPIC.into(), partitions, ..Default::default() }];
+    peer.call(&AlterPartitionReassignmentsRequest { topics, ..Default::default() }, 0).await;
+    let resource =
+        AlterConfigsResource { resource_type: 2, resource_name: TOPIC.into(), ..Default::default() };
+    peer.call(&AlterConfigsRequest { resources: vec![resource], ..Default::default() }, 2).await;
+
+    let mut placement = async || -> Vec<(i32, Vec<i32>)> {
+        let metadata = peer.call(&MetadataRequest { topics: None, ..Default::default() }, 12).await;
+        metadata.topics[0].partitions.iter().map(|one| (one.leader_id, one.replica_nodes.to_vec())).collect()
+    };
+    assert_eq!(placement().await, [(3, vec![3, 1]), (1, vec![1, 2]), (2, vec![2, 1]), (1, vec![1, 3])]);
+    third.gate.close();
+    drop(first);
+    cluster.promote(&mut second).await;
+    third.gate.open();
+    second.wait_for_brokers(&[2, 3]).await;
+    assert_eq!(placement().await, [(3, vec![3, 2]), (2, vec![2, 3]), (2, vec![2, 3]), (3, vec![3, 2])]);
 }

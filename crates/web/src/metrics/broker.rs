@@ -39,6 +39,11 @@ pub(super) fn requests(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> f
     let by_api =
         |figure: fn(&ApiMetrics) -> u64| used.iter().map(move |(key, api)| (name(*key), figure(api)));
     encoder.counters("ottla_requests", "Requests that were answered", by_api(|api| api.latency().count()))?;
+    encoder.counters(
+        "ottla_requests_forwarded",
+        "Requests that this replica has passed to the leader, which counts them too",
+        by_api(|api| api.forwarded.get()),
+    )?;
     let errors = used.iter().flat_map(|(key, api)| {
         let row = move |(code, count): (ottla_wire::ErrorCode, u64)| {
             let mut labels = name(*key);

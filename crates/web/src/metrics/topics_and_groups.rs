@@ -3,21 +3,34 @@
 use super::{Labels, MetricsEncoder};
 use crate::shard::figures::{GROUP_STATES, OffsetFigures, PartitionFigures, ShardFigures};
 use crate::shard::lag::TopicLag;
-use ottla_broker::{Metrics, TopicMetrics};
+use ottla_broker::{Metrics, Placement, TopicMetrics};
 use ottla_types::TopicId;
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 
-pub(super) fn write(
+/// The figures that each node has for itself.
+pub(super) fn write_node(
     figures: &ShardFigures,
     metrics: &Metrics,
     encoder: &mut MetricsEncoder<'_>,
 ) -> fmt::Result {
-    write_topics(figures, metrics, encoder)?;
+    write_traffic(figures, metrics, encoder)?;
+    write_memory(figures, encoder)
+}
+
+/// The figures that are the same on all nodes of a cluster.
+pub(super) fn write_cluster(
+    figures: &ShardFigures,
+    placement: &Placement,
+    encoder: &mut MetricsEncoder<'_>,
+) -> fmt::Result {
+    let partitions =
+        figures.topics.iter().map(|topic| (vec![("topic", (&topic.name).into())], topic.layout.partitions));
+    encoder.gauges("kafka_topic_partitions", "Partitions of a topic", partitions)?;
     write_partitions(figures, encoder)?;
+    write_replicas(figures, placement, encoder)?;
     write_groups(figures, encoder)?;
-    write_memory(figures, encoder)?;
     encoder.gauge("ottla_transactions_open", "Transactions that are open", figures.open_transactions)?;
     encoder.gauge(
         "ottla_oldest_transaction_age_seconds",
@@ -50,14 +63,13 @@ fn write_memory(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt
     encoder.gauge("ottla_process_memory_limit_bytes", "ottla.memory.limit.bytes", figures.memory_limit_bytes)
 }
 
-fn write_topics(figures: &ShardFigures, metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
+fn write_traffic(figures: &ShardFigures, metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let traffic: HashMap<TopicId, Arc<TopicMetrics>> = metrics.topics().into_iter().collect();
     let counts = |figure: fn(&TopicMetrics) -> u64| -> Vec<(Labels<'_>, u64)> {
-        let rows = figures.topics.iter().filter_map(|(id, name, _)| Some((name, traffic.get(id)?)));
+        let rows =
+            figures.topics.iter().filter_map(|topic| Some((&topic.name, traffic.get(&topic.layout.id)?)));
         rows.map(|(name, topic)| (vec![("topic", name.into())], figure(topic))).collect()
     };
-    let partitions = figures.topics.iter().map(|(_, name, count)| (vec![("topic", name.into())], *count));
-    encoder.gauges("kafka_topic_partitions", "Partitions of a topic", partitions)?;
     let name = "ottla_topic_produced_bytes";
     encoder.counters(
         name,
@@ -108,7 +120,7 @@ fn write_partitions(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) ->
 }
 
 fn labels<'a>(figures: &'a ShardFigures, one: &PartitionFigures) -> Labels<'a> {
-    let topic = figures.topics.get(one.topic).map_or("", |(_, name, _)| name);
+    let topic = figures.topics.get(one.topic).map_or("", |topic| &topic.name);
     vec![("topic", topic.into()), ("partition", one.partition.to_string().into())]
 }
 
@@ -164,20 +176,22 @@ fn write_sums(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt::
     encoder.gauges("ottla_consumergroup_uncommitted_lag", help, sums(|one| one.uncommitted))
 }
 
-/// The exporter's series about replicas. Common alert rules need them. `node_id` is the node that writes the log.
-pub(super) fn replicas(
+/// The exporter's series about replicas, with the values of Metadata. Common alert rules need them.
+fn write_replicas(
     figures: &ShardFigures,
-    node_id: i32,
+    placement: &Placement,
     encoder: &mut MetricsEncoder<'_>,
 ) -> fmt::Result {
-    let families = [
-        ("kafka_topic_partition_leader", "The node that leads a partition", node_id),
-        ("kafka_topic_partition_leader_is_preferred", "1 if the preferred node leads a partition", 1),
-        ("kafka_topic_partition_replicas", "Replicas of a partition", 1),
-        ("kafka_topic_partition_in_sync_replica", "Replicas of a partition that are in sync", 1),
-        ("kafka_topic_partition_under_replicated_partition", "1 if a replica is not in sync", 0),
-    ];
-    families.into_iter().try_for_each(|(name, help, value)| {
-        encoder.gauges(name, help, figures.partitions.iter().map(|one| (labels(figures, one), value)))
-    })
+    let shown = figures.partitions.last().map_or(0, |last| last.topic + 1);
+    let topics: Vec<_> = figures.topics[..shown].iter().map(|topic| placement.of(&topic.layout)).collect();
+    let leader = |one: &PartitionFigures| topics[one.topic].leader(one.partition).into();
+    let replicas = |one: &PartitionFigures| topics[one.topic].replicas(one.partition).len() as i64;
+    let mut write = |name: &str, help: &str, value: &dyn Fn(&PartitionFigures) -> i64| {
+        encoder.gauges(name, help, figures.partitions.iter().map(|one| (labels(figures, one), value(one))))
+    };
+    write("kafka_topic_partition_leader", "The node that leads a partition", &leader)?;
+    write("kafka_topic_partition_leader_is_preferred", "1 if the preferred node leads a partition", &|_| 1)?;
+    write("kafka_topic_partition_replicas", "Replicas of a partition", &replicas)?;
+    write("kafka_topic_partition_in_sync_replica", "Replicas of a partition that are in sync", &replicas)?;
+    write("kafka_topic_partition_under_replicated_partition", "1 if a replica is not in sync", &|_| 0)
 }

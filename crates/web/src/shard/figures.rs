@@ -4,12 +4,12 @@ use super::lag::{self, TopicLag};
 use super::lag_age::OldestUnread;
 use super::lag_largest::Largest;
 use super::topics::partitions;
-use ottla_broker::Context;
 use ottla_broker::host::HostError;
+use ottla_broker::{Context, TopicLayout};
 use ottla_core::groups::GroupState;
 use ottla_core::registry::RegistryCounts;
 use ottla_core::{Shard, StateBytes};
-use ottla_types::{Millis, TopicId};
+use ottla_types::Millis;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,8 +35,7 @@ pub(crate) const GROUP_STATES: [GroupState; 6] = [
 /// What the shard holds.
 #[derive(Debug, Default)]
 pub(crate) struct ShardFigures {
-    /// Id, name and number of partitions.
-    pub(crate) topics: Vec<(TopicId, String, i32)>,
+    pub(crate) topics: Vec<TopicFigures>,
     pub(crate) partitions: Vec<PartitionFigures>,
     pub(crate) groups: Vec<GroupFigures>,
     pub(crate) offsets: Vec<OffsetFigures>,
@@ -59,6 +58,12 @@ pub(crate) struct ShardFigures {
     pub(crate) delegation_tokens: usize,
     /// Topics, partitions, groups and offsets beyond [`MAX_SERIES`].
     pub(crate) left_out: usize,
+}
+
+#[derive(Debug)]
+pub(crate) struct TopicFigures {
+    pub(crate) name: String,
+    pub(crate) layout: TopicLayout,
 }
 
 #[derive(Debug)]
@@ -95,7 +100,9 @@ pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostError>
     // Figures are needed most while the disk is slow, so they do not wait for it.
     let host = broker.host();
     let mut figures = host.peek(|shard, now, _| ShardFigures::totals(shard, now)).await?;
-    for add in [ShardFigures::add_topics, ShardFigures::add_groups] {
+    let parts = [ShardFigures::add_topics, ShardFigures::add_groups];
+    // The node's own traffic needs the names of topics, but no groups.
+    for add in parts.into_iter().take(if broker.omits_cluster_metrics() { 1 } else { 2 }) {
         let mut cursor = Some(String::new());
         while let Some(first) = cursor {
             (cursor, figures) =
@@ -147,7 +154,7 @@ impl ShardFigures {
             seen += 1 + topic.partitions as usize;
             let index = self.topics.len();
             if index < MAX_SERIES {
-                self.topics.push((topic.id, topic.name.clone(), topic.partitions));
+                self.topics.push(TopicFigures { name: topic.name.clone(), layout: topic.into() });
             } else {
                 self.left_out += 1;
             }

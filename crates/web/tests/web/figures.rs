@@ -90,6 +90,7 @@ async fn errors_are_counted_by_api_and_code() {
 async fn a_broker_whose_log_failed_is_alive_but_not_ready() {
     let world = World::new().await;
     assert_eq!(world.get("/ready").await.status, StatusCode::OK);
+    assert_eq!(series(&world.get("/metrics").await.text)["ottla_ready"], 1.0);
     world.failure.send(Some("syncing log-00000000: no such device".to_owned())).unwrap();
     assert_eq!(world.get("/health").await.status, StatusCode::OK);
     let ready = world.get("/ready").await;
@@ -98,6 +99,8 @@ async fn a_broker_whose_log_failed_is_alive_but_not_ready() {
     assert!(world.page("/").await.contains("Not ready:"));
     let answer = world.get("/metrics").await;
     assert_eq!(series(&answer.text)["ottla_log_failed"], 1.0);
+    // A scrape does not wait for a slow check.
+    while series(&world.get("/metrics").await.text)["ottla_ready"] != 0.0 {}
 }
 
 #[tokio::test]

@@ -6,7 +6,8 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Words of PromQL, and the names that Prometheus adds.
-const BUILT_IN: &str = "and by histogram_quantile increase instance job max min min_over_time offset on predict_linear rate sum time up";
+const BUILT_IN: &str = "and by histogram_quantile increase instance job max max_over_time min min_over_time namespace offset on \
+    predict_linear rate sum time up";
 
 /// Metrics with their labels.
 type Families<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;

@@ -32,6 +32,9 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) 
         return Box::pin(with_wait_timer(async move {
             let reply = count_as_wait(forwarded).await;
             drop(route);
+            if let Some(metrics) = call.ctx.metrics().api(call.row.key) {
+                metrics.forwarded.add(1);
+            }
             finish(&call, reply).await
         }));
     }
