@@ -1,4 +1,7 @@
 # Prometheus alert rules for Ottla. The thresholds are starting points.
+#
+# The nodes of a cluster must share the labels `job` and, if there is one, `namespace`. Every node knows the groups and
+# transactions of the whole cluster, so the rules about them use the leader's series alone.
 groups:
   - name: ottla
     rules:
@@ -8,6 +11,45 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Prometheus cannot reach the broker."
+      - alert: OttlaUnavailable
+        expr: max by (job, namespace) (ottla_ready * ottla_is_leader) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No node can acknowledge writes. Check the bucket, the WAL or the disk; /ready gives the reason."
+      # A node is also not ready while it replays the log after a start.
+      - alert: OttlaNodeNotReady
+        expr: ottla_ready == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "This node serves no clients. /ready gives the reason."
+      # With service discovery, a node that is gone has no `up` series. Silence this for a day after scaling down.
+      - alert: OttlaNodeMissing
+        expr: max by (job, namespace) (kafka_brokers) < max by (job, namespace) (max_over_time(kafka_brokers[1d]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster has fewer nodes than it had within the last day."
+      - alert: OttlaWalStalled
+        expr: ottla_wal_stall_seconds > 30
+        for: 0m
+        labels: { severity: critical }
+        annotations:
+          summary: "Writes have waited over 30 seconds for the WAL. Check the database and its synchronous standby."
+      # A lag that exceeds the growth of the log in some period includes data from before that period.
+      - alert: OttlaWalNotCopied
+        expr: ottla_wal_bucket_lag_bytes > ottla_log_durable_bytes - ottla_log_durable_bytes offset 1m
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Data that is over a minute old is only in the WAL, and no node can take over. Check the bucket."
+      - alert: OttlaArchiveBehind
+        expr: ottla_archive_lag_bytes > ottla_log_durable_bytes - ottla_log_durable_bytes offset 2m
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The archive lacks data that is over two minutes old, which would be lost with the disk."
       - alert: OttlaLogFailed
         expr: ottla_log_failed == 1
         for: 0m
@@ -27,26 +69,26 @@ groups:
         annotations:
           summary: "At this rate the disk is full within six hours."
       - alert: OttlaTransactionStuck
-        expr: ottla_oldest_transaction_age_seconds > 300
+        expr: ottla_oldest_transaction_age_seconds > 300 and on (instance) ottla_is_leader == 1
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "A transaction has been open for over five minutes. /transactions shows what it holds back."
       - alert: OttlaConsumerGroupBehind
-        expr: max by (instance, consumergroup, topic) (ottla_consumergroup_lag_seconds) > 600
+        expr: max by (instance, consumergroup, topic) (ottla_consumergroup_lag_seconds) > 600 and on (instance) ottla_is_leader == 1
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.consumergroup }} is over ten minutes behind in {{ $labels.topic }}."
       # It also fires for a librdkafka consumer that starts at the end of a partition which then stays silent.
       - alert: OttlaConsumerGroupNeverCommitted
-        expr: ottla_consumergroup_uncommitted_lag > 0
+        expr: ottla_consumergroup_uncommitted_lag > 0 and on (instance) ottla_is_leader == 1
         for: 30m
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.consumergroup }} has committed nothing in a partition of {{ $labels.topic }} that has records."
       - alert: OttlaShareGroupBehind
-        expr: max by (instance, sharegroup, topic) (ottla_sharegroup_lag_seconds) > 600
+        expr: max by (instance, sharegroup, topic) (ottla_sharegroup_lag_seconds) > 600 and on (instance) ottla_is_leader == 1
         for: 10m
         labels: { severity: warning }
         annotations:
