@@ -149,6 +149,15 @@ impl Node {
         Ok(number)
     }
 
+    /// Moves the plaintext listener to another port, from the next start on.
+    pub(crate) fn change_port(&mut self) -> Result<(), String> {
+        let old = self.address().to_string();
+        self.port = self.reserve_port()?;
+        let new = self.address().to_string();
+        self.settings.iter_mut().for_each(|(_, value)| *value = value.replace(&old, &new));
+        Ok(())
+    }
+
     /// The plaintext listener.
     pub fn address(&self) -> SocketAddr {
         process::local(self.port)

@@ -8,11 +8,13 @@ mod compaction;
 mod conformance;
 pub mod e2e;
 mod eos;
+mod failover;
 mod faults;
 pub mod files;
 mod import;
 pub mod launch;
 mod logins;
+mod monitoring;
 mod pages;
 mod planted;
 pub mod process;
@@ -56,6 +58,10 @@ pub enum Driver {
     Pages,
     /// Prove exactly-once under `kill -9` of the broker and of the workers.
     Eos(eos::Options),
+    /// Measure how long stock clients pause when nodes fail, and compare long pauses with Apache Kafka.
+    Failover(failover::Options),
+    /// Cause lasting failures under Prometheus, and check the shipped alerts and dashboard.
+    Monitoring(monitoring::Options),
     /// Let PostgreSQL fail, and configure it wrongly, under a cluster with `--wal`.
     Wal(wal::Options),
     /// Show whether librdkafka's abort without a flush tears the next transaction, on Apache Kafka and on Ottla.
@@ -89,6 +95,8 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Import(options) => import::run(&options),
         Driver::Pages => pages::run(),
         Driver::Eos(options) => eos::run(&options),
+        Driver::Failover(options) => failover::run(&options),
+        Driver::Monitoring(options) => monitoring::run(&options),
         Driver::Wal(options) => wal::run(&options),
         Driver::Torn(options) => torn::run(&options),
         Driver::Tls(options) => tls::run(&options),

@@ -1,0 +1,70 @@
+//! `cargo xtask monitoring`: runs Prometheus with the files of integrations/grafana, unchanged, against brokers that
+//! fail. The rules wait for minutes, so all cases run at the same time.
+
+mod alerts;
+mod dashboard;
+mod deployment;
+mod prometheus;
+
+use crate::launch::{Program, ottla};
+use std::time::Instant;
+
+/// A check, which gets the program and its own name.
+type Case = fn(&Program, &str) -> Result<String, String>;
+
+static CASES: [(&str, Case); 11] = [
+    ("dashboard", dashboard::agrees_on_one_node_and_three),
+    ("rolling-restart", alerts::rolling_restart),
+    ("healthy-archive", alerts::healthy_archive),
+    ("bucket-away", alerts::bucket_away),
+    ("no-leader", alerts::no_leader),
+    ("missing-node", alerts::missing_node),
+    ("standby-down", alerts::standby_down),
+    ("bucket-away-with-wal", alerts::bucket_away_with_wal),
+    ("archive-away", alerts::archive_away),
+    ("stalled-maintenance", alerts::stalled_maintenance),
+    ("full-disk", alerts::full_disk),
+];
+
+/// What to run.
+#[derive(clap::Args)]
+pub struct Options {
+    /// The cases [default: all]
+    #[arg(value_parser = CASES.map(|(name, _)| name))]
+    cases: Vec<String>,
+}
+
+pub(crate) fn run(options: &Options) -> Result<(), String> {
+    let program = Program::Ottla(ottla::build()?);
+    prometheus::install()?;
+    let chosen = CASES
+        .iter()
+        .filter(|(name, _)| options.cases.is_empty() || options.cases.iter().any(|one| one == name));
+    let failed: Vec<&str> = std::thread::scope(|scope| {
+        let start = |(name, case): &'static (&str, Case)| {
+            let program = &program;
+            (*name, scope.spawn(move || passes(name, *case, program)))
+        };
+        let threads: Vec<_> = chosen.map(start).collect();
+        threads
+            .into_iter()
+            .filter_map(|(name, thread)| (!thread.join().unwrap_or(false)).then_some(name))
+            .collect()
+    });
+    if failed.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("{} failed; see target/monitoring", failed.join(", ")))
+    }
+}
+
+fn passes(name: &str, case: Case, program: &Program) -> bool {
+    let begun = Instant::now();
+    let outcome = case(program, name);
+    let seconds = begun.elapsed().as_secs();
+    match &outcome {
+        Ok(summary) => println!("{name}: ok after {seconds} s: {summary}"),
+        Err(why) => println!("{name}: FAILED after {seconds} s: {why}"),
+    }
+    outcome.is_ok()
+}

@@ -1,0 +1,137 @@
+//! Causes each lasting failure of the guides, and waits for its alerts.
+
+use super::deployment::{Deployment, LIMIT, poll};
+use super::prometheus::Prometheus;
+use crate::launch::Program;
+use crate::{files, process};
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
+use std::time::{Duration, Instant};
+
+/// Longer than the time that any rule about availability waits.
+const WATCH_TIME: Duration = Duration::from_secs(7 * 60);
+
+/// Writes records until these alerts have fired. The writes may fail.
+fn expect(deployment: &Deployment, prometheus: &Prometheus, expected: &[&str]) -> Result<String, String> {
+    let outcome = poll(WATCH_TIME, &format!("the alerts {expected:?}"), || {
+        let _ = deployment.produce("record\n", &["--timeout=2"]);
+        let fired = prometheus.fired()?;
+        Ok(expected.iter().all(|name| fired.contains(*name)))
+    });
+    let summary = format!("fired: {:?}", prometheus.fired()?);
+    outcome.map_err(|why| format!("{why}; {summary}")).map(|()| summary)
+}
+
+/// Writes records until `end`, and fails if any alert has fired.
+fn expect_none(deployment: &Deployment, prometheus: &Prometheus, end: Instant) -> Result<String, String> {
+    poll(2 * WATCH_TIME, "the end of the watch", || {
+        deployment.produce("record\n", &[]).map(|()| Instant::now() > end)
+    })?;
+    let fired = prometheus.fired()?;
+    if fired.is_empty() {
+        Ok("no alert has fired".to_owned())
+    } else {
+        Err(format!("false alerts: {fired:?}"))
+    }
+}
+
+pub(super) fn rolling_restart(program: &Program, name: &str) -> Result<String, String> {
+    let mut deployment = Deployment::with_wal(program, name)?;
+    let prometheus = deployment.start()?;
+    let end = Instant::now() + WATCH_TIME;
+    for index in 0..deployment.cluster.nodes.len() {
+        deployment.cluster.nodes[index].stop();
+        // Long enough for two scrapes to miss the node.
+        expect_none(&deployment, &prometheus, Instant::now() + Duration::from_secs(20))?;
+        deployment.cluster.nodes[index].start()?;
+    }
+    expect_none(&deployment, &prometheus, end)
+}
+
+pub(super) fn healthy_archive(program: &Program, name: &str) -> Result<String, String> {
+    let mut deployment = Deployment::with_archive(program, name)?;
+    let prometheus = deployment.start()?;
+    expect_none(&deployment, &prometheus, Instant::now() + WATCH_TIME)
+}
+
+pub(super) fn bucket_away(program: &Program, name: &str) -> Result<String, String> {
+    let mut deployment = Deployment::three_nodes(program, name)?;
+    let prometheus = deployment.start()?;
+    deployment.cluster.store.guard.pause();
+    expect(&deployment, &prometheus, &["OttlaUnavailable", "OttlaNodeNotReady"])
+}
+
+/// The replicas cannot take over without the bucket.
+pub(super) fn no_leader(program: &Program, name: &str) -> Result<String, String> {
+    let mut deployment = Deployment::three_nodes(program, name)?;
+    let prometheus = deployment.start()?;
+    let leader = deployment.leader()?;
+    deployment.cluster.store.guard.pause();
+    deployment.cluster.nodes[leader].kill();
+    expect(&deployment, &prometheus, &["OttlaUnavailable", "OttlaDown"])
+}
+
+pub(super) fn missing_node(program: &Program, name: &str) -> Result<String, String> {
+    let mut deployment = Deployment::three_nodes(program, name)?;
+    let prometheus = deployment.start()?;
+    let leader = deployment.leader()?;
+    deployment.cluster.nodes[leader].kill();
+    let summary = expect(&deployment, &prometheus, &["OttlaDown", "OttlaNodeMissing"])?;
+    if prometheus.fired()?.contains("OttlaUnavailable") {
+        return Err(format!("the remaining nodes count as unavailable; {summary}"));
+    }
+    Ok(summary)
+}
+
+pub(super) fn standby_down(program: &Program, name: &str) -> Result<String, String> {
+    let mut deployment = Deployment::with_wal(program, name)?;
+    let prometheus = deployment.start()?;
+    deployment.database.iter_mut().for_each(|pair| pair.standby.kill());
+    expect(&deployment, &prometheus, &["OttlaWalStalled", "OttlaUnavailable"])
+}
+
+pub(super) fn bucket_away_with_wal(program: &Program, name: &str) -> Result<String, String> {
+    let mut deployment = Deployment::with_wal(program, name)?;
+    let prometheus = deployment.start()?;
+    deployment.cluster.store.guard.pause();
+    expect(&deployment, &prometheus, &["OttlaWalNotCopied"])
+}
+
+pub(super) fn archive_away(program: &Program, name: &str) -> Result<String, String> {
+    let mut deployment = Deployment::with_archive(program, name)?;
+    let prometheus = deployment.start()?;
+    deployment.cluster.store.guard.pause();
+    expect(&deployment, &prometheus, &["OttlaArchiveBehind"])
+}
+
+/// The store accepts the log, but no run: it keeps objects as files, and a file blocks the directory of the runs.
+pub(super) fn stalled_maintenance(program: &Program, name: &str) -> Result<String, String> {
+    let mut deployment = Deployment::three_nodes(program, name)?;
+    deployment.cluster.nodes.iter_mut().for_each(|node| node.set([("ottla.tail.max.batches", 20)]));
+    let prometheus = deployment.start()?;
+    files::write(&deployment.folder.join("store/events/test/run"), "")?;
+    expect(&deployment, &prometheus, &["OttlaRewritesFailing"])
+}
+
+/// The broker runs in a mount namespace of its own, in which its data is on a small file system.
+pub(super) fn full_disk(program: &Program, name: &str) -> Result<String, String> {
+    const SCRIPT: &str = r#"#!/bin/sh
+exec unshare --map-root-user --mount sh -c 'mount -t tmpfs -o size=64m disk "$DISK" && exec "$OTTLA" "$@"' sh "$@"
+"#;
+    let mut deployment = Deployment::one_folder(program, name)?;
+    let script = deployment.folder.join("on-small-disk");
+    files::write(&script, SCRIPT)?;
+    std::fs::set_permissions(&script, Permissions::from_mode(0o755)).map_err(|error| error.to_string())?;
+    let node = &mut deployment.cluster.nodes[0];
+    files::create_folder(&node.data())?;
+    node.environment.push(("DISK", node.data().display().to_string()));
+    node.environment.push(("OTTLA", crate::launch::ottla::binary().display().to_string()));
+    node.program = Program::Ottla(script);
+    let prometheus = deployment.start()?;
+
+    let megabytes = format!("{}\n", "x".repeat(500_000)).repeat(8);
+    process::wait_until(LIMIT, "the disk is full", || {
+        Ok(deployment.produce(&megabytes, &["--timeout=5"]).is_err())
+    })?;
+    expect(&deployment, &prometheus, &["OttlaDiskAlmostFull"])
+}
