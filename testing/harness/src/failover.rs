@@ -21,6 +21,8 @@ use std::time::{Duration, Instant};
 
 /// A longer pause fails, unless Apache Kafka has one as long.
 const MAX_PAUSE: Duration = Duration::from_secs(15);
+/// The activities repeat once per second, so two pauses that differ by less are equally long.
+const RESOLUTION: Duration = Duration::from_secs(1);
 const WARM_UP_LIMIT: Duration = Duration::from_secs(240);
 /// How long the quiet topic has no records, both before and after the fault.
 const QUIET_TIME: Duration = Duration::from_secs(15);
@@ -77,7 +79,7 @@ fn slower(on_ottla: &Outcome, on_kafka: &Outcome) -> Vec<String> {
     for (client, pauses) in on_kafka {
         for (activity, reference) in pauses {
             let pause = on_ottla[client][activity];
-            if pause > MAX_PAUSE.max(*reference) {
+            if pause > MAX_PAUSE.max(reference.saturating_add(RESOLUTION)) {
                 found.push(format!(
                     "{client}, {activity}: {} against {}",
                     seconds(pause),
