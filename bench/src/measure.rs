@@ -19,6 +19,7 @@ pub(crate) mod cluster;
 mod commands;
 mod copy;
 mod fetch;
+mod memory_store;
 mod plain_file;
 mod probe;
 mod produce;

@@ -1,14 +1,13 @@
 //! A consumer that has been paused catches up on three nodes, while the load and two other clients continue.
 
 use super::{DELAY, LIMIT, TOPIC, consumer};
-use crate::brokers::{DataFolder, FLAGS};
+use crate::brokers::FLAGS;
 use crate::figures::Sample;
-use crate::measure::relay::Relay;
+use crate::measure::memory_store::MemoryStore;
 use crate::measure::worker::Worker;
 use crate::work::Client;
 use crate::{programs, system};
-use ottla_harness::launch::cluster::Cluster;
-use ottla_harness::launch::{Program, Storage, kafka, ottla};
+use ottla_harness::launch::{Node, Program, cluster, kafka, ottla};
 use ottla_harness::{files, process};
 use std::process::Command;
 use std::thread::sleep;
@@ -25,23 +24,21 @@ pub(super) struct Traffic {
     /// The latencies of those clients during the pause.
     undisturbed: Sample,
     bootstrap: String,
-    cluster: Cluster,
-    _data: DataFolder,
+    nodes: Vec<Node>,
+    _store: MemoryStore,
 }
 
 impl Traffic {
     /// Returns when the traffic has run for the length of the pause.
     pub(super) fn start(pause: Duration) -> Result<Traffic, String> {
         let folder = files::fresh_folder("bench/backlog-catch-up")?;
-        let data = DataFolder(folder.join("store"));
-        let mut cluster = Cluster::new(&Program::Ottla(ottla::binary()), &folder, &[])?;
-        let relay = Relay::start(cluster.store_port(), DELAY).map_err(|error| error.to_string())?;
-        for node in &mut cluster.nodes {
-            node.storage = Storage::Bucket(relay.port);
+        let store = MemoryStore::start(DELAY).map_err(|error| error.to_string())?;
+        let mut nodes = cluster::nodes(&Program::Ottla(ottla::binary()), &folder, store.port)?;
+        for node in &mut nodes {
             node.flags.extend(std::env::var(FLAGS).unwrap_or_default().split_whitespace().map(str::to_owned));
+            node.start()?;
         }
-        cluster.start()?;
-        let addresses: Vec<_> = cluster.nodes.iter().map(|node| node.address().to_string()).collect();
+        let addresses: Vec<_> = nodes.iter().map(|node| node.address().to_string()).collect();
         let bootstrap = addresses.join(",");
         let mut create = Command::new(ottla::binary());
         create.args(["topic", "create", TOPIC, &format!("--partitions={PARTITIONS}"), "-b", &bootstrap]);
@@ -60,7 +57,7 @@ impl Traffic {
         latencies(&mut clients)?;
         sleep(pause - pause / 4);
         let undisturbed = latencies(&mut clients)?;
-        Ok(Traffic { clients, undisturbed, bootstrap, cluster, _data: data })
+        Ok(Traffic { clients, undisturbed, bootstrap, nodes, _store: store })
     }
 
     /// The consumer begins at the first record, so a later call has a longer backlog.
@@ -76,7 +73,7 @@ impl Traffic {
             sample.add(&format!("{name}_before"), self.undisturbed.get(name).ok_or_else(missing)?);
         }
         let mut peak = 0.0_f64;
-        for node in &self.cluster.nodes {
+        for node in &self.nodes {
             peak = peak.max(system::peak_mebibytes(node.process().ok_or("a node has exited")?.id())?);
         }
         sample.add("peak", peak);

@@ -18,14 +18,8 @@ impl Cluster {
     /// Starts the store, but no node.
     pub fn new(program: &Program, folder: &Path, settings: &[(String, String)]) -> Result<Cluster, String> {
         let store = Store::start(&folder.join("store"))?;
-        let mut nodes = Vec::new();
-        for number in 1..=3 {
-            let mut node = Node::new(program.clone(), folder.join(format!("node-{number}")))?;
-            node.storage = Storage::Bucket(store.port.number);
-            node.flags.push("--http=off".to_owned());
-            node.set(settings.to_vec());
-            nodes.push(node);
-        }
+        let mut nodes = nodes(program, folder, store.port.number)?;
+        nodes.iter_mut().for_each(|node| node.set(settings.to_vec()));
         Ok(Cluster { nodes, store })
     }
 
@@ -53,6 +47,17 @@ impl Cluster {
         self.nodes.iter_mut().rev().for_each(Node::kill);
         self.nodes.iter_mut().try_for_each(Node::start)
     }
+}
+
+/// Three nodes for the store on this port of 127.0.0.1. They are not started.
+pub fn nodes(program: &Program, folder: &Path, store_port: u16) -> Result<Vec<Node>, String> {
+    let node = |number| {
+        let mut node = Node::new(program.clone(), folder.join(format!("node-{number}")))?;
+        node.storage = Storage::Bucket(store_port);
+        node.flags.push("--http=off".to_owned());
+        Ok(node)
+    };
+    (1..=3).map(node).collect()
 }
 
 /// The index of the running node that has announced the highest epoch.
