@@ -2,9 +2,10 @@
 
 use super::deployment::{Deployment, LIMIT, poll};
 use super::prometheus::Prometheus;
-use crate::launch::Program;
+use crate::launch::{Node, Program};
 use crate::{files, process};
-use std::fs::Permissions;
+use std::fs::{File, Permissions};
+use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
@@ -113,10 +114,11 @@ pub(super) fn stalled_maintenance(program: &Program, name: &str) -> Result<Strin
     expect(&deployment, &prometheus, &["OttlaRewritesFailing"])
 }
 
-/// The broker runs in a mount namespace of its own, in which its data is on a small file system.
+/// The broker runs in a mount namespace of its own, in which its data is on a small file system. Another
+/// program then fills that.
 pub(super) fn full_disk(program: &Program, name: &str) -> Result<String, String> {
     const SCRIPT: &str = r#"#!/bin/sh
-exec unshare --map-root-user --mount sh -c 'mount -t tmpfs -o size=64m disk "$DISK" && exec "$OTTLA" "$@"' sh "$@"
+exec unshare --map-root-user --mount sh -c 'mount -t tmpfs -o size=3g disk "$DISK" && exec "$OTTLA" "$@"' sh "$@"
 "#;
     let mut deployment = Deployment::one_folder(program, name)?;
     let script = deployment.folder.join("on-small-disk");
@@ -129,9 +131,24 @@ exec unshare --map-root-user --mount sh -c 'mount -t tmpfs -o size=64m disk "$DI
     node.program = Program::Ottla(script);
     let prometheus = deployment.start()?;
 
+    let has_room = || Ok(!prometheus.query("ottla_disk_free_bytes > 2 * 1024 ^ 3")?.is_empty());
+    poll(LIMIT, "a scrape of the empty disk", has_room)?;
+    fill_disk(&deployment.cluster.nodes[0])?;
     let megabytes = format!("{}\n", "x".repeat(500_000)).repeat(8);
     process::wait_until(LIMIT, "the disk is full", || {
         Ok(deployment.produce(&megabytes, &["--timeout=5"]).is_err())
     })?;
     expect(&deployment, &prometheus, &["OttlaDiskAlmostFull"])
+}
+
+fn fill_disk(node: &Node) -> Result<(), String> {
+    let id = node.process().ok_or("the broker has exited")?.id();
+    let path = format!("/proc/{id}/root{}/filler", node.data().display());
+    let filled = File::create(&path).and_then(|mut file| io::copy(&mut io::repeat(0), &mut file));
+    match filled {
+        Err(error) if error.kind() != io::ErrorKind::StorageFull => {
+            Err(format!("cannot write {path}: {error}"))
+        }
+        _ => Ok(()),
+    }
 }
