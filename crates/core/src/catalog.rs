@@ -37,7 +37,7 @@ use ottla_types::record::{
     TopicDeleted,
 };
 use ottla_types::{Millis, TopicId, TopicPartition};
-use replication::{split_topic_pairs, topic_pairs};
+use replication::{Replication, split_topic_pairs, topic_pairs};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
@@ -54,6 +54,8 @@ pub struct Topic {
     pub replicas: i16,
     /// The brokers that clients have chosen for its partitions.
     pub assignments: Assignments,
+    /// The leader epoch that Metadata shows for all its partitions. Only an import raises it.
+    pub leader_epoch: i32,
     /// Configuration given for this topic, by Kafka's names.
     pub configs: BTreeMap<String, String>,
     /// The effective configuration, with the broker's defaults.
@@ -67,12 +69,25 @@ impl Topic {
         (0..self.partitions).contains(&partition)
     }
 
+    /// The record that raises the leader epoch to this value; none if it is that high already.
+    pub fn raised_epoch_record(&self, leader_epoch: i32) -> Option<LogRecord> {
+        (leader_epoch > self.leader_epoch).then(|| {
+            let configs = topic_pairs(&self.configs, &Replication { leader_epoch, ..self.replication() });
+            TopicConfigured { id: self.id, configs }.into()
+        })
+    }
+
+    fn replication(&self) -> Replication {
+        let Topic { replicas, leader_epoch, .. } = *self;
+        Replication { replicas, assignments: self.assignments.clone(), leader_epoch }
+    }
+
     fn to_record(&self) -> TopicCreated {
         TopicCreated {
             id: self.id,
             name: self.name.clone(),
             partitions: self.partitions,
-            configs: topic_pairs(&self.configs, self.replicas, &self.assignments),
+            configs: topic_pairs(&self.configs, &self.replication()),
             at: self.created,
         }
     }
@@ -100,7 +115,7 @@ fn named_config_bytes(name: &str, configs: Option<&BTreeMap<String, String>>) ->
         .map_or(0, |configs| 2 * (name.len() + config_bytes(configs)))
 }
 
-/// Leader epoch of a partition whose leader has never changed.
+/// The leader epoch of all batches, and of a topic that was not imported.
 pub const LEADER_EPOCH: i32 = 0;
 
 /// The configurations of resources of one type, by the name of the resource. None of them is empty.
@@ -124,8 +139,6 @@ pub struct Catalog {
     /// Topics whose names have a '.' or '_', by [`metric_name`] and name.
     by_metric_name: BTreeSet<(String, String)>,
     cluster_id: Option<String>,
-    /// Leader epoch of every partition. It is 0 as long as one node leads all partitions.
-    leader_epoch: i32,
     /// The estimated memory of topics, partitions and configurations.
     bytes: usize,
 }
@@ -145,7 +158,6 @@ impl Catalog {
             by_name: BTreeMap::new(),
             by_metric_name: BTreeSet::new(),
             cluster_id: None,
-            leader_epoch: LEADER_EPOCH,
             bytes: 0,
         }
     }
@@ -236,11 +248,6 @@ impl Catalog {
         })
     }
 
-    /// The leader epoch of a partition, which is written into its batches.
-    pub fn leader_epoch(&self, _at: TopicPartition) -> i32 {
-        self.leader_epoch
-    }
-
     /// The cluster id, once the log has one.
     pub fn cluster_id(&self) -> Option<&str> {
         self.cluster_id.as_deref()
@@ -298,7 +305,8 @@ impl Catalog {
 
     /// Makes a topic, and counts its memory.
     fn new_topic(&mut self, created: &TopicCreated) -> Topic {
-        let (configs, replicas, assignments) = split_topic_pairs(&created.configs);
+        let (configs, Replication { replicas, assignments, leader_epoch }) =
+            split_topic_pairs(&created.configs);
         let settings = TopicSettings::resolve(&self.settings, &configs);
         self.bytes += topic_bytes(&created.name, created.partitions, &configs) + assignments.bytes();
         Topic {
@@ -307,6 +315,7 @@ impl Catalog {
             partitions: created.partitions,
             replicas,
             assignments,
+            leader_epoch,
             configs,
             settings,
             created: created.at,
@@ -350,7 +359,11 @@ impl Catalog {
     fn apply_topic_configs(&mut self, configured: &TopicConfigured) {
         if let Some(topic) = self.topics.get_mut(&configured.id) {
             self.bytes -= config_bytes(&topic.configs) + topic.assignments.bytes();
-            (topic.configs, topic.replicas, topic.assignments) = split_topic_pairs(&configured.configs);
+            let (configs, replication) = split_topic_pairs(&configured.configs);
+            topic.configs = configs;
+            topic.replicas = replication.replicas;
+            topic.assignments = replication.assignments;
+            topic.leader_epoch = replication.leader_epoch;
             self.bytes += config_bytes(&topic.configs) + topic.assignments.bytes();
             topic.settings = TopicSettings::resolve(&self.settings, &topic.configs);
         }

@@ -35,6 +35,7 @@ pub use command::{
     LeaveError, LeaveGroup, LeaveGroupReply, LeavingMember, MemberError, MemberRef, Membership, SyncError,
     SyncGroup, SyncGroupReply,
 };
+pub use consumer::empty_consumer_group;
 pub(crate) use group::{Group, RetentionStart};
 pub use membership::MembershipError;
 pub(crate) use sizes::empty_group_bytes;

@@ -150,8 +150,8 @@ impl Target {
     }
 }
 
-/// The records that give a group these offsets, each with its metadata. They lose their leader epoch, because a
-/// consumer with a higher one than its partition would wait without end.
+/// The records that give a group these offsets, each with its metadata. They lose their leader epoch, because
+/// librdkafka commits no position whose epoch is below the committed one, and all batches of the copy have epoch 0.
 pub(crate) fn commits(
     group_id: &str,
     offsets: impl IntoIterator<Item = (TopicPartition, (Offset, String))>,

@@ -10,6 +10,7 @@ import java.util.Optional;
 import java.util.Set;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewPartitionReassignment;
+import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.KafkaShareConsumer;
@@ -33,6 +34,7 @@ public class ImportClient {
     private final String address;
     private final Admin admin;
     private final Map<String, KafkaProducer<String, String>> producers = new HashMap<>();
+    private final Map<String, KafkaConsumer<String, String>> consumers = new HashMap<>();
 
     private ImportClient(String address) {
         this.address = address;
@@ -69,6 +71,7 @@ public class ImportClient {
             case "commit" -> producers.get(words[0]).commitTransaction();
             case "abort" -> producers.get(words[0]).abortTransaction();
             case "consume" -> consume(words[0], words[1], Integer.parseInt(words[2]));
+            case "follow" -> follow(words[0], words[1], Integer.parseInt(words[2]));
             case "share" -> share(words[0], words[1], Integer.parseInt(words[2]));
             case "quota" -> setQuota(words[0], words[1], words[2], words[3] == null ? null : Double.valueOf(words[3]));
             case "move" -> move(new TopicPartition(words[0], Integer.parseInt(words[1])), Integer.parseInt(words[2]));
@@ -109,6 +112,31 @@ public class ImportClient {
             }
             consumer.commitSync(offsets);
         }
+    }
+
+    /** Prints at least this many values and commits. The consumer stays in the group `running-PROTOCOL` for the next call. */
+    private void follow(String protocol, String topic, int count) {
+        var consumer = consumers.computeIfAbsent(protocol, unused -> {
+            var settings = settings(Map.of("group.id", "running-" + protocol, "group.protocol", protocol,
+                    "enable.auto.commit", false, "auto.offset.reset", "earliest"));
+            var created = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
+            created.subscribe(Set.of(topic));
+            return created;
+        });
+        var values = new ArrayList<String>();
+        while (true) {
+            consumer.poll(POLL).forEach(record -> values.add(record.value()));
+            if (values.size() >= count) {
+                try {
+                    consumer.commitSync();
+                    break;
+                } catch (CommitFailedException notAMember) {
+                    // An import copies no members. The consumer joins again, and returns to the committed offsets.
+                    values.clear();
+                }
+            }
+        }
+        values.forEach(ANSWERS::println);
     }
 
     /** Prints and accepts at least this many values as a member of a share group. */

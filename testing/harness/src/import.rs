@@ -5,7 +5,7 @@ use crate::{launch, process};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-const CASES: [&str; 5] = ["guide", "records", "cluster", "applications", "old"];
+const CASES: [&str; 6] = ["guide", "records", "cluster", "applications", "running", "old"];
 
 /// What to check.
 #[derive(clap::Args)]

@@ -9,7 +9,6 @@ use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::pieces::by_keys;
 use ottla_core::Shard;
-use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::catalog::TopicError;
 use ottla_types::acl::Operation;
 use ottla_wire::ErrorCode;
@@ -140,7 +139,7 @@ fn topic(
         DescribeTopicPartitionsResponsePartition {
             partition_index,
             leader_id: placement.leader(partition_index),
-            leader_epoch: LEADER_EPOCH,
+            leader_epoch: placement.leader_epoch(),
             replica_nodes: replicas.clone(),
             isr_nodes: replicas,
             eligible_leader_replicas: none(),

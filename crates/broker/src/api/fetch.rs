@@ -1,5 +1,5 @@
 //! Fetch 4-18: whole batches from partitions, now or when there are enough of them.
-//! Left out: followers (there are none), tiered storage, and diverging epochs: the one leader epoch never ends.
+//! Left out: followers (there are none), tiered storage, and diverging epochs: no log is ever truncated.
 //!
 //! [`crate::fetch::reading`] plans and reads; this file applies the fetch session and encodes the rows.
 
@@ -294,6 +294,7 @@ fn read_code(error: &ReadError) -> ErrorCode {
     match error {
         ReadError::UnknownTopicId => ErrorCode::UNKNOWN_TOPIC_ID,
         ReadError::UnknownTopicName | ReadError::UnknownPartition => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+        ReadError::LeaderEpochBehind => ErrorCode::FENCED_LEADER_EPOCH,
         ReadError::LeaderEpochAhead => ErrorCode::UNKNOWN_LEADER_EPOCH,
         ReadError::FetchedEpochAhead | ReadError::OutOfRange(_) => ErrorCode::OFFSET_OUT_OF_RANGE,
         ReadError::Storage => ErrorCode::KAFKA_STORAGE_ERROR,

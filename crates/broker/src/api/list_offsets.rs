@@ -193,9 +193,9 @@ impl PartitionQuery {
     /// What the shard knows of it, without batches before `from`.
     fn look(&self, shard: &Shard, from: Offset) -> Result<Lookup, ErrorCode> {
         let at = shard.catalog().partition_named(&self.topic, self.asked.partition_index);
-        let partition = at.and_then(|at| shard.partitions().get(at));
-        let partition = partition.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
-        check_epoch(self.asked.current_leader_epoch)?;
+        let found = at.and_then(|at| shard.catalog().topic(at.topic).zip(shard.partitions().get(at)));
+        let (topic, partition) = found.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
+        check_epoch(topic, self.asked.current_leader_epoch)?;
         let kind = self.kind.ok_or(ErrorCode::UNSUPPORTED_VERSION)?;
         Ok(find(partition, kind, from, self.isolation))
     }
@@ -203,8 +203,8 @@ impl PartitionQuery {
     fn refused(&self, ctx: &Context, code: ErrorCode) -> ListOffsetsPartitionResponse {
         let why = match code {
             ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => "there is no such partition",
-            ErrorCode::FENCED_LEADER_EPOCH => "the leader epoch is below the broker's, which is 0",
-            ErrorCode::UNKNOWN_LEADER_EPOCH => "the leader epoch is above the broker's, which is 0",
+            ErrorCode::FENCED_LEADER_EPOCH => "the leader epoch is below the partition's",
+            ErrorCode::UNKNOWN_LEADER_EPOCH => "the leader epoch is above the partition's",
             ErrorCode::UNSUPPORTED_VERSION => "this version has no such special timestamp",
             ErrorCode::REQUEST_TIMED_OUT => "the other partitions of the request took all its time",
             _ => "a batch that may hold the answer cannot be read",

@@ -16,7 +16,6 @@ use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use crate::work::pieces::by_keys;
 use ottla_core::Shard;
-use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::catalog::{
     CreateOffsetsTopic, CreateTopics, NewTopic, OFFSETS_TOPIC, Topic, TopicError, is_internal,
 };
@@ -313,7 +312,7 @@ fn present(brokers: &Brokers, topic: TopicView) -> MetadataResponseTopic {
         MetadataResponsePartition {
             partition_index,
             leader_id: placement.leader(partition_index),
-            leader_epoch: LEADER_EPOCH,
+            leader_epoch: placement.leader_epoch(),
             replica_nodes: replicas.clone(),
             isr_nodes: replicas,
             ..Default::default()

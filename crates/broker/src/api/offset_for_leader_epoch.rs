@@ -1,4 +1,4 @@
-//! OffsetForLeaderEpoch 2-4: where a leader epoch ends. There is one epoch, and it has not ended.
+//! OffsetForLeaderEpoch 2-4: where a leader epoch ends. No log is ever truncated, so each ends with the partition.
 
 use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
 use super::common::leader_epoch::check_epoch;
@@ -64,13 +64,14 @@ fn end(shard: &Shard, topic: &Text, asked: &OffsetForLeaderPartition) -> EpochEn
     let none = EpochEndOffset { partition: asked.partition, ..Default::default() };
     let refused = |code: ErrorCode| EpochEndOffset { error_code: code.0, ..none.clone() };
     let place = shard.catalog().partition_named(topic, asked.partition);
-    let Some(partition) = place.and_then(|at| shard.partitions().get(at)) else {
+    let found = place.and_then(|at| shard.catalog().topic(at.topic).zip(shard.partitions().get(at)));
+    let Some((topic, partition)) = found else {
         return refused(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
     };
-    if let Err(code) = check_epoch(asked.current_leader_epoch) {
+    if let Err(code) = check_epoch(topic, asked.current_leader_epoch) {
         return refused(code);
     }
-    match partition.end_of_epoch(asked.leader_epoch, ottla_core::catalog::LEADER_EPOCH) {
+    match partition.end_of_epoch(asked.leader_epoch, topic.leader_epoch) {
         Some((leader_epoch, end)) => EpochEndOffset { leader_epoch, end_offset: end.0, ..none },
         None => none,
     }

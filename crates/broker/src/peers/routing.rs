@@ -33,13 +33,14 @@ pub struct TopicLayout {
     pub partitions: i32,
     /// The declared replication factor.
     pub(crate) replicas: i16,
+    pub(crate) leader_epoch: i32,
     assignments: Assignments,
 }
 
 impl From<&Topic> for TopicLayout {
     fn from(topic: &Topic) -> TopicLayout {
-        let Topic { id, partitions, replicas, .. } = *topic;
-        TopicLayout { id, partitions, replicas, assignments: topic.assignments.clone() }
+        let Topic { id, partitions, replicas, leader_epoch, .. } = *topic;
+        TopicLayout { id, partitions, replicas, leader_epoch, assignments: topic.assignments.clone() }
     }
 }
 
@@ -132,6 +133,10 @@ pub struct TopicPlacement<'a> {
 }
 
 impl TopicPlacement<'_> {
+    pub(crate) fn leader_epoch(&self) -> i32 {
+        self.topic.leader_epoch
+    }
+
     /// The broker that the client sends the requests for a partition to; -1 if there is none.
     pub fn leader(&self, partition: i32) -> i32 {
         let is_usable =
@@ -181,7 +186,13 @@ mod tests {
     }
 
     fn layout(topic: u8, partitions: i32) -> TopicLayout {
-        TopicLayout { id: TopicId([topic; 16]), partitions, replicas: 1, assignments: Assignments::default() }
+        TopicLayout {
+            id: TopicId([topic; 16]),
+            partitions,
+            replicas: 1,
+            leader_epoch: 0,
+            assignments: Assignments::default(),
+        }
     }
 
     fn leaders_of(brokers: &Brokers, topic: &TopicLayout) -> Vec<i32> {

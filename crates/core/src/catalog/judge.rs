@@ -1,9 +1,9 @@
 //! The catalog's judgements: what may be created, changed and deleted.
 
 use super::{
-    AlterConfigs, AlterConfigsReply, Assignments, BrokerConfigs, Catalog, CatalogCommand, ConfigChange,
-    ConfigOp, ConfigTarget, CreatePartitions, CreatePartitionsReply, CreateTopics, CreateTopicsReply,
-    DeleteTopics, DeleteTopicsReply, NewTopic, OFFSETS_TOPIC, TopicError, TopicRef, TopicResult,
+    AlterConfigs, AlterConfigsReply, BrokerConfigs, Catalog, CatalogCommand, ConfigChange, ConfigOp,
+    ConfigTarget, CreatePartitions, CreatePartitionsReply, CreateTopics, CreateTopicsReply, DeleteTopics,
+    DeleteTopicsReply, NewTopic, OFFSETS_TOPIC, Replication, TopicError, TopicRef, TopicResult,
     UndeleteTopic, UndeleteTopicReply, is_internal, metric_name, named_config_bytes, pairs, partitions_bytes,
     split_topic_pairs, topic_bytes, topic_pairs,
 };
@@ -129,7 +129,7 @@ impl Catalog {
             id: topic.id,
             name: topic.name.clone(),
             partitions,
-            configs: topic_pairs(&configs, self.replication_factor(topic), &Assignments::default()),
+            configs: topic_pairs(&configs, &Replication::new(self.replication_factor(topic))),
             at: now,
         })
     }
@@ -305,7 +305,7 @@ impl Catalog {
                 admit(Growth::Existing, config_bytes(&topic.configs), config_bytes(&configs))?;
                 Ok(LogRecord::Catalog(CatalogRecord::TopicConfigured(TopicConfigured {
                     id: topic.id,
-                    configs: topic_pairs(&configs, topic.replicas, &topic.assignments),
+                    configs: topic_pairs(&configs, &topic.replication()),
                 })))
             }
             ConfigTarget::Replicas { topic: name, factor, assignments } => {
@@ -313,7 +313,11 @@ impl Catalog {
                 let known = assignments.iter().filter(|(partition, _)| topic.has(*partition));
                 let assignments = topic.assignments.with(known.cloned());
                 admit(Growth::Existing, topic.assignments.bytes(), assignments.bytes())?;
-                let configs = topic_pairs(&topic.configs, factor.unwrap_or(topic.replicas), &assignments);
+                let replicas = factor.unwrap_or(topic.replicas);
+                let configs = topic_pairs(
+                    &topic.configs,
+                    &Replication { replicas, assignments, ..topic.replication() },
+                );
                 Ok(LogRecord::Catalog(CatalogRecord::TopicConfigured(TopicConfigured {
                     id: topic.id,
                     configs,

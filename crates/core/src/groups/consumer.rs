@@ -38,6 +38,11 @@ use ottla_types::record::{ConsumerGroupUpdated, ConsumerMember, GroupEpochs};
 use std::collections::{BTreeMap, BTreeSet};
 use subscriptions::Subscriptions;
 
+/// The record that creates a consumer group without members.
+pub fn empty_consumer_group(group_id: String) -> ConsumerGroupUpdated {
+    ConsumerGroupUpdated { group_id, epochs: epochs::INITIAL, ..ConsumerGroupUpdated::default() }
+}
+
 /// The state of one consumer group.
 #[derive(Debug, Default)]
 pub(crate) struct ConsumerGroup {

@@ -3,7 +3,7 @@
 use super::command::{AppendResult, Produce, ProduceBatch, ProduceError, ProduceReply};
 use super::producer::{Verdict, stale};
 use super::{Others, Partition, Partitions};
-use crate::catalog::{Catalog, Topic, TopicRef, is_internal};
+use crate::catalog::{Catalog, LEADER_EPOCH, Topic, TopicRef, is_internal};
 use crate::config::TopicSettings;
 use crate::effect::Effects;
 use crate::refusal::{Facts, Rejection};
@@ -132,8 +132,8 @@ impl Partitions {
                 })
             }
             Verdict::Append => {
-                let (leader_epoch, address) = (catalog.leader_epoch(at), batch.address);
-                let (record, appended) = placed((now, leader_epoch), topic, (at, partition), batch);
+                let address = batch.address;
+                let (record, appended) = placed(now, topic, (at, partition), batch);
                 match address {
                     None => out.append(record),
                     Some(address) => out.append(BatchReferenced { batch: record, address }),
@@ -269,7 +269,7 @@ fn check_times(now: Millis, settings: &TopicSettings, batch: &ProduceBatch) -> R
 
 /// The batch at the partition's end, with the timestamps it is stored with.
 fn placed(
-    (now, leader_epoch): (Millis, i32),
+    now: Millis,
     topic: &Topic,
     (at, partition): (TopicPartition, &Partition),
     batch: ProduceBatch,
@@ -284,7 +284,8 @@ fn placed(
         }
     };
     let base_offset = partition.next_offset();
-    let record = BatchAppended { partition: at, base_offset, leader_epoch, at: now, summary, payload };
+    let record =
+        BatchAppended { partition: at, base_offset, leader_epoch: LEADER_EPOCH, at: now, summary, payload };
     let appended = AppendResult {
         base_offset,
         log_append_time,

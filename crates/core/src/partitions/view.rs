@@ -245,10 +245,10 @@ impl Partition {
         self.index.latest_time(end).filter(|source| source.base_offset() < end)
     }
 
-    /// Where a leader epoch ends: epoch and offset. `current` is the partition's leader epoch, the only one that its
-    /// log knows.
+    /// Where a leader epoch ends: epoch and offset. `current` is the partition's leader epoch. An earlier one is that
+    /// of the batches, or of the source of an import. The log was never truncated, so no position lies beyond its end.
     pub fn end_of_epoch(&self, leader_epoch: i32, current: i32) -> Option<(i32, Offset)> {
-        (leader_epoch == current).then_some((current, self.high_watermark))
+        (0..=current).contains(&leader_epoch).then_some((leader_epoch, self.high_watermark))
     }
 
     /// Aborted transactions with records or their marker between these offsets, inclusive, by marker offset.

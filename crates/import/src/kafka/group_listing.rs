@@ -16,6 +16,8 @@ const METADATA_WITH_RIGHTS: Versions = Versions::new(8, 10);
 pub(super) struct SourceGroup {
     pub(super) id: String,
     pub(super) is_share: bool,
+    /// It uses the protocol of KIP-848.
+    pub(super) is_consumer: bool,
     pub(super) has_members: bool,
 }
 
@@ -56,6 +58,7 @@ async fn list_at(client: &Client, broker: Node) -> Result<Vec<SourceGroup>, Clie
     let groups = response.groups.into_iter().map(|group| SourceGroup {
         id: group.group_id.to_string(),
         is_share: group.group_type.eq_ignore_ascii_case("share"),
+        is_consumer: group.group_type.eq_ignore_ascii_case("consumer"),
         has_members: !["Empty", "Dead"].iter().any(|state| group.group_state.eq_ignore_ascii_case(state)),
     });
     Ok(groups.collect())

@@ -8,6 +8,7 @@ use crate::failure::ImportFailure;
 use crate::target::commits;
 use ottla_client::{Client, ClientError, CommittedOffset as SourceOffset, GroupOffset, Node};
 use ottla_core::Shard;
+use ottla_core::groups::empty_consumer_group;
 use ottla_core::groups::share::SetStartOffsets;
 use ottla_core::offsets::OffsetLookup;
 use ottla_types::record::GroupDeleted;
@@ -40,6 +41,8 @@ struct SourceGroups {
     positions: BTreeMap<String, Positions>,
     /// Those with members that would be cut off from their topics.
     active: Vec<String>,
+    /// The active ones that use the protocol of KIP-848.
+    active_consumers: Vec<String>,
     /// Those whose offsets it has refused.
     refused: BTreeSet<String>,
     /// A group that is not listed does not exist.
@@ -51,7 +54,8 @@ type ListedOffsets = Vec<(SourceGroup, Result<Vec<SourceOffset>, ClientError>)>;
 impl Importer {
     /// Returns the groups with members that would be cut off from their topics.
     pub(super) async fn copy_groups(&mut self, read: OffsetRead) -> Result<Vec<String>, ImportFailure> {
-        let SourceGroups { mut positions, active, refused, is_complete } = self.read_groups(read).await?;
+        let SourceGroups { mut positions, active, active_consumers, refused, is_complete } =
+            self.read_groups(read).await?;
         let mut records = Vec::new();
         for (group_id, current) in self.target.read(groups_of_copy).await? {
             // A group that this run cannot see keeps what an earlier import has copied.
@@ -62,6 +66,10 @@ impl Importer {
             } else {
                 records.push(GroupDeleted { group_id }.into());
             }
+        }
+        if read != OffsetRead::Changes {
+            // A member that stays running joins again after UNKNOWN_MEMBER_ID, but fails after GROUP_ID_NOT_FOUND.
+            records.extend(active_consumers.into_iter().map(|id| empty_consumer_group(id).into()));
         }
         let now = self.target.wall().await?;
         let (shares, consumers): (Vec<_>, Vec<_>) =
@@ -111,12 +119,15 @@ impl Importer {
             ))
         };
         let mut groups = SourceGroups { is_complete: is_complete == Some(true), ..SourceGroups::default() };
-        for (SourceGroup { id, is_share, has_members }, offsets) in listed {
+        for (SourceGroup { id, is_share, is_consumer, has_members }, offsets) in listed {
             let offsets = self.report.essential(format!("group {id:?}"), offsets)?;
             groups.refused.extend(offsets.is_none().then(|| id.clone()));
             let offsets: BTreeMap<_, _> = offsets.into_iter().flatten().filter_map(of_copy).collect();
             if has_members && (self.source.pattern().is_none() || !offsets.is_empty()) {
                 groups.active.push(id.clone());
+                groups
+                    .active_consumers
+                    .extend((is_consumer && !groups.refused.contains(&id)).then(|| id.clone()));
             }
             if !offsets.is_empty() {
                 groups.positions.insert(id, Positions { is_share, offsets });

@@ -1,4 +1,4 @@
-//! Gives the copy the topics and partitions of the source, and their start offsets.
+//! Gives the copy the topics and partitions of the source, and their start offsets and leader epochs.
 
 use super::Importer;
 use super::source::{PartitionPair, SourceTopic};
@@ -13,6 +13,9 @@ use std::collections::BTreeMap;
 
 /// Topics that one command creates. A command has a limit on its partitions.
 const TOPICS_AT_ONCE: usize = 100;
+/// How far the leader epoch of a copied topic lies above those of the source. Clients ignore Metadata with a lower
+/// epoch than they have seen, and the source's epochs continue to rise after the import, while its brokers shut down.
+const EPOCH_MARGIN: i32 = 1000;
 
 /// A topic of the copy.
 pub(super) struct CopyTopic {
@@ -98,6 +101,7 @@ impl Importer {
         }
         let mut partitions = self.target.read(move |shard| pairs(shard, &topics)).await?;
         self.move_starts(&mut partitions).await?;
+        self.raise_epochs(&partitions).await?;
         Ok(partitions)
     }
 
@@ -166,6 +170,22 @@ impl Importer {
             .iter()
             .zip(results)
             .try_for_each(|(topic, result)| result.map(drop).map_err(|error| refused(&topic.name, &error)))
+    }
+
+    async fn raise_epochs(&self, partitions: &[PartitionPair]) -> Result<(), ImportFailure> {
+        // A source before Kafka 2.1 reports no epochs.
+        let mut highest = BTreeMap::<TopicId, i32>::new();
+        for pair in partitions {
+            let epoch = highest.entry(pair.at.topic).or_default();
+            *epoch = pair.leader_epoch.max(*epoch);
+        }
+        let records = self.target.read(move |shard| {
+            let record = |(id, epoch): (TopicId, i32)| {
+                shard.catalog().topic(id)?.raised_epoch_record(epoch.saturating_add(EPOCH_MARGIN))
+            };
+            highest.into_iter().filter_map(record).collect()
+        });
+        self.target.append(records.await?).await
     }
 
     async fn move_starts(&self, partitions: &mut [PartitionPair]) -> Result<(), ImportFailure> {

@@ -1,5 +1,6 @@
 //! `ottla import kafka` with Ottla as the source. `cargo xtask import` has Apache Kafka as the source.
 
+mod epochs;
 mod old_sources;
 mod refusals;
 mod relay;

@@ -1,6 +1,5 @@
 //! Plans reads on the state machine: where the batches of each partition lie, and how much of them is read.
 
-use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::partitions::{Isolation, OutOfRange, Partition, ReadPlan};
 use ottla_core::{Refusal, Shard};
 use ottla_types::{Offset, TopicId, TopicPartition};
@@ -69,6 +68,7 @@ pub(crate) enum ReadError {
     UnknownTopicName,
     UnknownTopicId,
     UnknownPartition,
+    LeaderEpochBehind,
     LeaderEpochAhead,
     FetchedEpochAhead,
     OutOfRange(OutOfRange),
@@ -81,8 +81,9 @@ impl Display for ReadError {
         f.write_str(match self {
             ReadError::UnknownTopicName | ReadError::UnknownTopicId => "there is no such topic",
             ReadError::UnknownPartition => "the topic has no such partition",
-            ReadError::LeaderEpochAhead => "the leader epoch is above the broker's, which is 0",
-            ReadError::FetchedEpochAhead => "the epoch of the last record is above the leader's, which is 0",
+            ReadError::LeaderEpochBehind => "the leader epoch is below the partition's",
+            ReadError::LeaderEpochAhead => "the leader epoch is above the partition's",
+            ReadError::FetchedEpochAhead => "the epoch of the last record is above the partition's",
             ReadError::OutOfRange(range) => return range.fmt(f),
             ReadError::Storage => "the batches cannot be read from the log",
         })
@@ -234,10 +235,13 @@ fn find<'a>(shard: &'a Shard, read: &PartitionRead) -> Result<(TopicPartition, &
     }?;
     let at = TopicPartition { topic: topic.id, partition: read.partition };
     let partition = shard.partitions().get(at).ok_or(ReadError::UnknownPartition)?;
-    if read.leader_epoch > LEADER_EPOCH {
+    if (0..topic.leader_epoch).contains(&read.leader_epoch) {
+        return Err(ReadError::LeaderEpochBehind);
+    }
+    if read.leader_epoch > topic.leader_epoch {
         return Err(ReadError::LeaderEpochAhead);
     }
-    if read.last_fetched_epoch > LEADER_EPOCH {
+    if read.last_fetched_epoch > topic.leader_epoch {
         return Err(ReadError::FetchedEpochAhead);
     }
     Ok((at, partition))
