@@ -21,6 +21,7 @@ use crate::host::{Host, HostError, stored};
 use crate::net::{RequestBudget, ResponseBudget};
 use crate::observe::loggers::Loggers;
 use crate::observe::trace::{Notes, Trace};
+use crate::peers::handover::Writers;
 use crate::quota::Mutations;
 use crate::security::audit::AuditLog;
 use crate::security::authorizer::{Authorizer, Rights};
@@ -56,6 +57,8 @@ pub struct Context {
     pub(crate) response_budget: ResponseBudget,
     /// The rate limit for consumers of a backlog in a bucket.
     pub(crate) backlog_pacing: Arc<Pacing>,
+    /// The partitions that producers without idempotence write, on a node of a cluster.
+    pub(crate) writers: Arc<Writers>,
     /// The threads and the memory for expensive requests.
     pub(crate) work: Work,
     pub(crate) registry: Arc<RegistryResources>,
@@ -134,6 +137,7 @@ impl Context {
             request_budget: RequestBudget::of(&limits, Some(reader.clone())),
             response_budget: ResponseBudget::new(limits.max_response_bytes),
             backlog_pacing: Arc::new(Pacing::new()),
+            writers: Arc::default(),
             work: Work::new(&limits, (!reader.is_driven()).then(|| host.threads().io)),
             registry: Arc::new(RegistryResources::new(settings.memory.scale(registry::CACHE_BYTES))),
             deleted_topics: DeletedTopics::default(),

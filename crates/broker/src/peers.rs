@@ -4,6 +4,7 @@
 
 pub(crate) mod client_library;
 pub(crate) mod forwarding;
+pub(crate) mod handover;
 pub(crate) mod network;
 pub(crate) mod requests;
 pub(crate) mod routing;

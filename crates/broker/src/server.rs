@@ -8,7 +8,7 @@ pub use stream::StreamServer;
 use crate::api::Dispatch;
 use crate::background;
 use crate::cluster::Membership;
-use crate::context::Context;
+use crate::context::{Context, Role};
 use crate::net::{HandshakeThread, ListenerTask, SharedByListeners};
 use crate::security::listeners::ServedListener;
 use std::io;
@@ -31,7 +31,7 @@ pub struct Server {
     listeners: Vec<ListenerTask>,
     /// Reads changed certificates and users; none if no listener has such files.
     reloading: Option<JoinHandle<()>>,
-    /// None on a replica.
+    /// None unless this node writes the log.
     background: Option<JoinHandle<()>>,
     membership: Option<Membership>,
     _handshakes: Option<HandshakeThread>,
@@ -68,6 +68,18 @@ impl Server {
         Server::start(listeners, membership.complete(context), Some(membership))
     }
 
+    /// Serves in the place of a leader that has stopped, whose context this is. Requests to a coordinator get
+    /// NOT_COORDINATOR, and others lose their connection. It does not need the host.
+    ///
+    /// # Errors
+    /// As for [`Server::bind_all`].
+    pub fn bind_resigned(
+        listeners: Vec<(TcpListener, ServedListener)>,
+        context: &Context,
+    ) -> io::Result<Server> {
+        Server::start(listeners, Context { role: Role::Resigned, ..context.clone() }, None)
+    }
+
     fn start(
         listeners: Vec<(TcpListener, ServedListener)>,
         context: Context,
@@ -81,7 +93,7 @@ impl Server {
         let shared = SharedByListeners {
             open: Arc::default(),
             budget: Arc::clone(&context.request_budget),
-            is_in_cluster: membership.is_some(),
+            is_in_cluster: !matches!(context.role, Role::Single),
         };
         let mut tasks = Vec::with_capacity(listeners.len());
         for (socket, served) in listeners {
@@ -92,7 +104,8 @@ impl Server {
         let with_files: Vec<_> =
             context.listeners.iter().filter(|served| served.has_files()).cloned().collect();
         let reloading = (!with_files.is_empty()).then(|| tokio::spawn(reload_changed(with_files)));
-        let background = (!context.is_replica()).then(|| tokio::spawn(background::run(Arc::clone(&context))));
+        let writes_log = matches!(context.role, Role::Single | Role::Leader(_));
+        let background = writes_log.then(|| tokio::spawn(background::run(Arc::clone(&context))));
         membership.iter_mut().for_each(|membership| membership.serve(&context));
         Ok(Server { context, background, membership, listeners: tasks, reloading, _handshakes: handshakes })
     }

@@ -10,6 +10,7 @@ use crate::limits::FrameBounds;
 use crate::net::ResponseBudget;
 use crate::observe::telemetry::{ClientIdentity, ConnectionRef};
 use crate::peers::forwarding::{ForwardedClient, LeaderRoute, Upstream};
+use crate::peers::handover::WrittenPartitions;
 use crate::peers::window::ProduceWindow;
 use crate::quota::Client;
 use crate::security::audit;
@@ -57,6 +58,8 @@ pub(crate) struct Session {
     produces: Arc<PendingProduces>,
     /// The group and the time of the last commit of offsets from outside a group.
     last_commit: Arc<Mutex<Option<(String, Instant)>>>,
+    /// The time of the last takeover that a Fetch has reported to the client.
+    reported_takeover: Arc<Mutex<Option<Instant>>>,
 }
 
 /// What the Produce requests of one connection share. They overlap, and outlive the connection.
@@ -64,6 +67,8 @@ pub(crate) struct Session {
 struct PendingProduces {
     order: tokio::sync::Mutex<ProduceOrder>,
     window: Arc<Mutex<ProduceWindow>>,
+    /// None until the first request on a node of a cluster.
+    written: Mutex<Option<WrittenPartitions>>,
     is_closed: AtomicBool,
     unproven: Arc<UnprovenDuplicates>,
 }
@@ -91,6 +96,7 @@ impl Session {
             origin: None,
             produces: Arc::default(),
             last_commit: Arc::default(),
+            reported_takeover: Arc::default(),
         }
     }
 
@@ -143,6 +149,11 @@ impl Session {
         let last = self.last_commit.lock();
         last.as_ref()
             .is_some_and(|(group, at)| group == audit::truncate(group_id) && at.elapsed() < MAX_COMMIT_PAUSE)
+    }
+
+    /// Notes that a Fetch reports the takeover at this time. False if an earlier one has done so.
+    pub(crate) fn report_takeover(&self, time: Instant) -> bool {
+        self.reported_takeover.lock().replace(time) != Some(time)
     }
 
     /// The connection to the leader, for a client of the replica `node_id` that has authenticated. A reauthentication
@@ -220,6 +231,10 @@ impl Session {
 
     pub(crate) fn produce_window(&self) -> &Arc<Mutex<ProduceWindow>> {
         &self.produces.window
+    }
+
+    pub(crate) fn written_partitions(&self) -> &Mutex<Option<WrittenPartitions>> {
+        &self.produces.written
     }
 
     pub(crate) fn unproven_duplicates(&self) -> &Arc<UnprovenDuplicates> {

@@ -171,14 +171,21 @@ impl Broker {
         Broker::serve(config, environment, faults, host, sockets)
     }
 
-    /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log.
+    /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log. The leader
+    /// of a cluster with other live nodes then redirects its clients for two seconds.
     ///
     /// # Errors
     /// The log had failed.
     pub fn stop(mut self) -> Result<(), BrokerFailure> {
-        drop(self.sockets);
         let has_next_role = self.node.has_next_role();
-        self.node.stop();
+        let Sockets { kafka, http, internal } = self.sockets;
+        drop((http, internal));
+        if self.node.has_replicas() {
+            self.node.stop_and_redirect(&kafka);
+        } else {
+            drop(kafka);
+            self.node.stop();
+        }
         let failure = self.node.failure.borrow().clone().filter(|_| !has_next_role);
         failure.map_or(Ok(()), |why| Err(BrokerFailure(why)))
     }

@@ -6,13 +6,14 @@ use crate::sockets::{HttpSockets, Sockets};
 use crate::storage::{NodeHost, storage_name};
 use ottla_broker::host::{self, ClusterHost, Host, RunningHost};
 use ottla_broker::{
-    AdvertisedAddress, ClusterKey, Context, ContextOptions, Faults, Limits, Membership, NodeOptions, Server,
-    Trace,
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, Faults, Limits, Membership, NodeOptions,
+    ServedListener, Server, Trace,
 };
 use ottla_core::config::Settings;
 use ottla_store::LogReader;
 use std::io;
 use std::net::TcpListener;
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
@@ -25,6 +26,9 @@ const READS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long new connections wait for a node that joins its cluster. It covers a takeover, because franz-go fails its
 /// records if a broker that Metadata names closes a new connection.
 const JOIN_PATIENCE: Duration = Duration::from_secs(10);
+/// How long a leader that has stopped continues to answer NOT_COORDINATOR. A broker of Apache Kafka does for up to one
+/// heartbeat of 2 s. A transactional producer of kafka-python 3 hangs if its coordinator refuses connections instead.
+const RESIGNED_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(crate) struct Node {
@@ -191,6 +195,33 @@ impl Node {
         self.kill();
     }
 
+    /// Stops a leader that has other live nodes. It then refuses its clients for [`RESIGNED_TIME`], on these listeners.
+    pub(crate) fn stop_and_redirect(&mut self, listeners: &[(TcpListener, ServedListener)]) {
+        let Some(server) = self.server.take() else { return self.kill() };
+        let context = Arc::clone(server.context());
+        self.block_on(server.stop());
+        outside_any_runtime(|| {
+            let resigned = serve_resigned(listeners, &context);
+            self.kill();
+            match resigned {
+                Ok((runtime, server)) => {
+                    std::thread::sleep(RESIGNED_TIME);
+                    runtime.block_on(server.stop());
+                }
+                Err(error) => {
+                    tracing::warn!(target: LOG_TARGET, %error, "cannot redirect clients while stopping")
+                }
+            }
+        });
+    }
+
+    /// Whether the node leads, and another one can take over.
+    pub(crate) fn has_replicas(&self) -> bool {
+        let context = self.server.as_ref().map(Server::context);
+        self.failure.borrow().is_none()
+            && context.is_some_and(|context| !context.is_replica() && context.nodes().len() > 1)
+    }
+
     /// Cuts all connections, and waits until the log is closed.
     pub(crate) fn kill(&mut self) {
         #[cfg(feature = "http")]
@@ -275,13 +306,26 @@ async fn serve(
     let context = Context::new(log.host, log.reader, options)
         .await
         .map_err(|gone| server_error(io::Error::other(gone)))?;
-    let listeners = sockets.kafka.iter().map(|(socket, served)| Ok((register(socket)?, served.clone())));
-    let listeners = listeners.collect::<io::Result<_>>().map_err(server_error)?;
+    let listeners = register_all(&sockets.kafka).map_err(server_error)?;
     match membership {
         Some(membership) => Server::bind_node(listeners, context, membership),
         None => Server::bind_all(listeners, context),
     }
     .map_err(server_error)
+}
+
+/// The server has a runtime of its own, because that of the node ends before its log is closed.
+fn serve_resigned(
+    listeners: &[(TcpListener, ServedListener)],
+    context: &Context,
+) -> io::Result<(Runtime, Server)> {
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
+        .thread_name("ottla-net")
+        .enable_all()
+        .build()?;
+    let server = runtime.block_on(async { Server::bind_resigned(register_all(listeners)?, context) })?;
+    Ok((runtime, server))
 }
 
 /// Joins the cluster. If that takes long, new connections are closed meanwhile, so that clients try another node.
@@ -306,6 +350,12 @@ async fn join(config: &Config, log: &OpenLog, sockets: &Sockets, key: ClusterKey
 
 fn register(socket: &TcpListener) -> io::Result<tokio::net::TcpListener> {
     tokio::net::TcpListener::from_std(socket.try_clone()?)
+}
+
+fn register_all(
+    listeners: &[(TcpListener, ServedListener)],
+) -> io::Result<Vec<(tokio::net::TcpListener, ServedListener)>> {
+    listeners.iter().map(|(socket, served)| Ok((register(socket)?, served.clone()))).collect()
 }
 
 fn server_error(source: io::Error) -> StartError {

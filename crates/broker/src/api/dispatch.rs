@@ -5,6 +5,7 @@ mod any_api;
 mod charge;
 mod local;
 mod replica;
+mod resigned;
 mod serve;
 mod throttle;
 
@@ -12,7 +13,7 @@ pub use local::{LocalRequestError, answer_locally};
 
 use super::common::illegal_sasl_state;
 use super::{APIS, Api, Order, Repeat, api_versions, sasl_authenticate};
-use crate::context::Context;
+use crate::context::{Context, Role};
 use crate::limits::FrameBounds;
 use crate::net::{BeginError, ConnectionEvent, ConnectionInfo, Reply, ReplyFuture, RequestHandler};
 use crate::observe::trace::{Arrival, Recording};
@@ -101,10 +102,10 @@ impl Call {
     /// header.
     fn begin(self, frame: Bytes, mut body: Reader) -> Result<ReplyFuture, DecodeError> {
         let request = (self.row.decode)(&mut body, self.version)?;
-        Ok(if self.ctx.is_replica() {
-            replica::begin(request, self, frame)
-        } else {
-            serve::begin(request, self)
+        Ok(match self.ctx.role {
+            Role::Single | Role::Leader(_) => serve::begin(request, self),
+            Role::Replica(_) => replica::begin(request, self, frame),
+            Role::Resigned => resigned::begin(request, self),
         })
     }
 }

@@ -12,6 +12,7 @@ use crate::fetch::reading::{
     PartitionRead, PartitionRecords, ReadBounds, ReadError, ReadResult, RecordReader, TopicKey,
 };
 use crate::net::ResponseCharge;
+use crate::peers::client_library::needs_fetch_error;
 use crate::quota::{self, QuotaKind};
 use crate::security::authorizer::Resource;
 use crate::session::Session;
@@ -28,6 +29,8 @@ use tokio::time::Instant;
 /// The most bytes of records in one response, except for a single batch that is larger (Kafka's default of the broker's
 /// `fetch.max.bytes`).
 const MAX_BYTES: i32 = 55 << 20;
+/// How long after a takeover a Fetch reports it. KafkaJS has found the new coordinator by itself after this time.
+const TAKEOVER_NOTICE_TIME: Duration = Duration::from_secs(30);
 
 pub(crate) async fn answer(
     ctx: &Context,
@@ -67,7 +70,12 @@ async fn respond(
     };
     let reads = Arc::new(reads);
     let access = FetchAccess { ctx, session: client, is_follower, version };
-    let (rows, charge) = access.read(&reads, bounds, Instant::now() + max_wait).await?;
+    let (rows, charge) = if reports_takeover(ctx, client, version) {
+        let rows = vec![refused(ErrorCode::NOT_LEADER_OR_FOLLOWER); reads.len()];
+        (rows, ctx.response_budget.charge(0).await)
+    } else {
+        access.read(&reads, bounds, Instant::now() + max_wait).await?
+    };
     let session_id = session.as_ref().map_or(0, |session| session.id);
     let throttle_time_ms = meter.throttle(&rows);
     if throttle_time_ms > 0 {
@@ -82,6 +90,13 @@ async fn respond(
     };
     let responses = by_topic(&reads, shown);
     Ok((FetchResponse { session_id, responses, ..Default::default() }, charge))
+}
+
+/// Whether this Fetch fails, so that the client looks for its new coordinator. That happens once for each connection.
+fn reports_takeover(ctx: &Context, client: &Session, version: i16) -> bool {
+    needs_fetch_error(client.software(), version)
+        && (ctx.host.settings().former_leaders.last_takeover())
+            .is_some_and(|time| time.elapsed() < TAKEOVER_NOTICE_TIME && client.report_takeover(time))
 }
 
 /// The quota of a client that fetches.

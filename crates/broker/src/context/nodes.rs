@@ -19,6 +19,8 @@ pub(crate) enum Role {
     Leader(Option<Arc<Uploads>>),
     /// The node follows the log of a cluster.
     Replica(Arc<LeaderRoute>),
+    /// The node has led, and is about to exit. It only tells clients that it is not their coordinator.
+    Resigned,
 }
 
 /// Where partitions are, as Metadata shows it to a client that names no zone.
@@ -47,7 +49,9 @@ impl Context {
     pub fn nodes(&self) -> Vec<Node> {
         match self.role {
             Role::Single => Vec::new(),
-            Role::Leader(_) | Role::Replica(_) => self.host.settings().nodes().borrow().clone(),
+            Role::Leader(_) | Role::Replica(_) | Role::Resigned => {
+                self.host.settings().nodes().borrow().clone()
+            }
         }
     }
 

@@ -37,6 +37,11 @@ impl FormerLeaders {
             .collect()
     }
 
+    /// When the last leadership ended.
+    pub(crate) fn last_takeover(&self) -> Option<Instant> {
+        self.lock().values().map(|(_, until)| *until).max()
+    }
+
     fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, (Node, Instant)>> {
         self.0.lock()
     }

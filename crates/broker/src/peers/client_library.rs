@@ -1,4 +1,4 @@
-//! Recognizes the client libraries that need other Metadata than Kafka's, by what they send in ApiVersions.
+//! Recognizes the client libraries that need help at a failover, by what they send in ApiVersions.
 
 use std::ops::Range;
 
@@ -7,6 +7,9 @@ use std::ops::Range;
 const FIRST_TO_DROP_BROKERS: (u32, u32) = (2, 10);
 /// These versions of librdkafka ignore a new leader of a partition if its epoch is known and has not risen.
 const IGNORE_SAME_EPOCH: Range<(u32, u32)> = (2, 4)..(2, 8);
+
+/// The last version of Fetch that KafkaJS knows.
+const KAFKAJS_FETCH_VERSION: i16 = 11;
 
 /// Whether the library would wait without end for a coordinator that Metadata omits.
 ///
@@ -22,6 +25,12 @@ pub(crate) fn needs_no_leader_epochs(name: &str, version: &str) -> bool {
     librdkafka_version(name, version)
         .and_then(major_and_minor)
         .is_some_and(|found| IGNORE_SAME_EPOCH.contains(&found))
+}
+
+/// Whether the consumer looks for a new coordinator only after an error in a Fetch. Otherwise KafkaJS uses up its
+/// retries on the old one, and restarts after a backoff. It sends no name; other such clients only refresh Metadata.
+pub(crate) fn needs_fetch_error(software: Option<&[String; 2]>, fetch_version: i16) -> bool {
+    software.is_none() && fetch_version == KAFKAJS_FETCH_VERSION
 }
 
 /// A binding appends librdkafka's version to its own, or is released under the same number.

@@ -36,6 +36,8 @@ pub(crate) struct RequestShape {
     pub(crate) bytes: usize,
     pub(crate) largest_batch_bytes: usize,
     pub(crate) is_transactional: bool,
+    /// The leader should see it without delay, to [note its partitions](super::handover).
+    pub(crate) is_first_write: bool,
 }
 
 /// The settings and the recent traffic of one node.
@@ -81,7 +83,10 @@ impl UploadPolicy {
         let is_large = request.bytes > self.inline_max_bytes;
         // The commit of a small transaction waits for its records.
         let client_waits = window.urgency != Urgency::None || (request.is_transactional && !is_large);
-        let wants = if request.bytes < MIN_REQUEST_BYTES.min(self.inline_max_bytes) {
+        let announces_writer = request.is_first_write
+            && !self.are_limits_given
+            && self.inline_in_flight_bytes < MAX_INLINE_IN_FLIGHT_BYTES;
+        let wants = if announces_writer || request.bytes < MIN_REQUEST_BYTES.min(self.inline_max_bytes) {
             false
         } else if self.are_limits_given || !(self.has_wal || client_waits) {
             let is_busy =

@@ -70,6 +70,33 @@ async fn c_22_nothing_is_appended_before_its_object_exists_and_later_requests_wa
 }
 
 #[tokio::test]
+async fn a_producer_without_idempotence_does_not_overtake_its_batch_on_the_previous_node() {
+    // The delay grows with the flush time, which leaves room for a slow machine.
+    let cluster = Cluster::new(&[ALWAYS[0], ("ottla.cluster.flush.ms", "2000")]);
+    let (leader, previous, next) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    let mut earlier = previous.connect().await;
+    create(&mut earlier).await;
+    let first = start_uploads(&previous, &mut earlier).await;
+    *previous.gate.prefix.lock().unwrap() = "data/";
+    previous.gate.close();
+    earlier.send(&produce(200_000), 9).await;
+    eventually(async || previous.gate.waiting() > 0).await;
+
+    let mut later = [leader.connect().await, next.connect().await];
+    for peer in &mut later {
+        // Requests without a response are sent inline.
+        peer.send(&ProduceRequest { acks: 0, ..produce(5) }, 9).await;
+        peer.send(&produce(5), 9).await;
+    }
+    later[0].assert_silent().await;
+    previous.gate.open();
+    assert_eq!(produced(&earlier.receive::<ProduceRequest>(9).await.unwrap()), Ok(first));
+    for peer in &mut later {
+        assert!(produced(&peer.receive::<ProduceRequest>(9).await.unwrap()).unwrap() > first);
+    }
+}
+
+#[tokio::test]
 async fn a_batch_in_an_object_gets_the_time_of_its_append() {
     let cluster = Cluster::new(&ALWAYS);
     let (leader, replica) = (cluster.node().await, cluster.node().await);

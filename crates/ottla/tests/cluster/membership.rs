@@ -1,14 +1,17 @@
 //! Nodes join, leave and take over.
 
-use crate::requests::{TOPIC, create, end_offset, produce, produced};
+use crate::requests::{TOPIC, create, end_offset, fetch, fetched, produce, produced};
 use crate::world::{Cluster, MOMENT};
+use ottla_broker::Server;
+use ottla_wire::ErrorCode;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
 use ottla_wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use ottla_wire::messages::metadata_request::MetadataRequestTopic;
 use ottla_wire::messages::{
-    ApiVersionsRequest, CreateTopicsRequest, DescribeClusterRequest, DescribeLogDirsRequest,
-    FindCoordinatorRequest, MetadataRequest, ProduceRequest,
+    ApiVersionsRequest, CreateTopicsRequest, DescribeClusterRequest, DescribeLogDirsRequest, EndTxnRequest,
+    FindCoordinatorRequest, HeartbeatRequest, MetadataRequest, ProduceRequest,
 };
+use tokio::net::TcpListener;
 use tokio::time::timeout;
 
 #[tokio::test]
@@ -108,6 +111,59 @@ async fn only_librdkafka_sees_a_leader_that_has_left_also_through_a_replica_and_
         let brokers: Vec<_> = described.brokers.iter().map(|one| (one.broker_id, one.is_fenced)).collect();
         assert_eq!(brokers, expected);
     }
+}
+
+#[tokio::test]
+async fn one_fetch_of_kafkajs_fails_after_a_takeover_so_that_it_looks_for_its_coordinator() {
+    let cluster = Cluster::new(&[]);
+    let (first, mut second) = (cluster.node().await, cluster.node().await);
+    let mut peer = second.connect().await;
+    let mut request = fetch(create(&mut peer).await, 0);
+    request.topics[0].topic = TOPIC.into();
+    produced(&peer.call(&produce(1), 9).await).unwrap();
+    end_offset(&mut peer).await;
+    assert_eq!(fetched(&peer.call(&request, 11).await), Ok(vec![0]));
+    drop(first);
+    cluster.promote(&mut second).await;
+
+    let mut peer = second.connect().await;
+    for (version, expected) in
+        [(12, Ok(vec![0])), (11, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)), (11, Ok(vec![0]))]
+    {
+        assert_eq!(fetched(&peer.call(&request, version).await), expected, "version {version}");
+    }
+    let mut named = second.connect().await;
+    let software = ApiVersionsRequest {
+        client_software_name: "librdkafka".into(),
+        client_software_version: "1.9.2".into(),
+        ..Default::default()
+    };
+    named.call(&software, 3).await;
+    assert_eq!(fetched(&named.call(&request, 11).await), Ok(vec![0]));
+}
+
+#[tokio::test]
+async fn a_leader_that_has_resigned_redirects_requests_to_a_coordinator_and_shows_no_state() {
+    let cluster = Cluster::new(&[]);
+    let mut leader = cluster.node().await;
+    create(&mut leader.connect().await).await;
+    let server = leader.server.take().unwrap();
+    let context = server.context().clone();
+    server.stop().await;
+    leader.host.stop();
+    let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let resigned = Server::bind_resigned(vec![(socket, context.listeners()[0].clone())], &context).unwrap();
+    leader.address = resigned.local_addr();
+
+    let mut peer = leader.connect().await;
+    assert_eq!(peer.call(&ApiVersionsRequest::default(), 2).await.error_code, 0);
+    let heartbeat = HeartbeatRequest { group_id: "g".into(), ..Default::default() };
+    assert_eq!(peer.call(&heartbeat, 3).await.error_code, ErrorCode::NOT_COORDINATOR.0);
+    let end = EndTxnRequest { transactional_id: "t".into(), ..Default::default() };
+    assert_eq!(peer.call(&end, 3).await.error_code, ErrorCode::NOT_COORDINATOR.0);
+    peer.send(&FindCoordinatorRequest { key: "g".into(), ..Default::default() }, 3).await;
+    let error = peer.receive::<FindCoordinatorRequest>(3).await.unwrap_err();
+    assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset);
 }
 
 #[tokio::test]

@@ -10,6 +10,7 @@
 
 use crate::api::AnswerError;
 use crate::context::{Context, Role};
+use crate::peers::handover::{self, EntryNode, Novelty, WrittenPartitions};
 use crate::peers::upload_policy::RequestShape;
 use crate::peers::uploads::{InlineCharge, KeyedBatch, ObjectInUse, Placement, Uploads};
 use crate::peers::window::{ProduceInFlight, Urgency};
@@ -25,6 +26,7 @@ use ottla_wire::messages::ProduceRequest;
 use std::sync::Arc;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{MutexGuard, oneshot};
+use tokio::time::Instant;
 
 /// A larger request does not wait for the rest of its window, which takes long to arrive.
 const MAX_GATHERED_BYTES: usize = 256 << 10;
@@ -36,6 +38,8 @@ pub(crate) struct Route {
     /// None if the client continues to send before the response.
     pub(super) waiter: Option<WriteWaiter>,
     has_response: bool,
+    /// On the leader: until then, earlier batches of the producer may arrive through another node.
+    handover_ends: Option<Instant>,
     _in_flight: ProduceInFlight,
     _inline: Option<InlineCharge>,
     /// On the leader: the object that the batches are in.
@@ -63,7 +67,7 @@ impl Route {
     /// Call this when the request arrives. None without a cluster.
     pub(crate) fn choose(ctx: &Context, session: &Session, request: &ProduceRequest) -> Option<Route> {
         let uploads = match &ctx.role {
-            Role::Single => return None,
+            Role::Single | Role::Resigned => return None,
             // Without a response, the replica would not know when the number of the object may be closed.
             Role::Replica(route) => Some(&route.uploads).filter(|_| request.acks != 0),
             // For the other forwarded requests, their replica has decided.
@@ -73,10 +77,12 @@ impl Route {
         };
         let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
         let sizes = partitions.flat_map(|one| &one.records).map(Records::len);
+        let novelty = note_partitions(ctx, session, request);
         let shape = RequestShape {
             bytes: sizes.clone().sum(),
             largest_batch_bytes: sizes.max().unwrap_or(0),
             is_transactional: request.transactional_id.is_some(),
+            is_first_write: novelty != Novelty::None,
         };
         let window = session.produce_window();
         let in_flight = ProduceInFlight::begin(window, shape.bytes, ctx.limits.max_pipelined);
@@ -91,6 +97,8 @@ impl Route {
             uploads: uploads.filter(|_| inline.is_none()).cloned(),
             waiter,
             has_response: request.acks != 0,
+            handover_ends: (novelty == Novelty::Handover)
+                .then(|| Instant::now() + handover::delay(&ctx.given_settings)),
             _in_flight: in_flight,
             _inline: inline,
             object: None,
@@ -115,7 +123,7 @@ impl Route {
             Some(Err(TryRecvError::Closed)) => return Err(AnswerError::ClientLeft),
             Some(Err(TryRecvError::Empty)) | None => {}
         }
-        if upload.is_none() && order.last_queued.is_none() {
+        if upload.is_none() && order.last_queued.is_none() && self.handover_ends.is_none() {
             return Ok(Precedence::Lock(order));
         }
         let (submitted, last) = oneshot::channel();
@@ -124,6 +132,9 @@ impl Route {
         // The connection polls a request again only when all earlier ones are answered.
         work::move_to(Pool::Batches).await;
         let placement = if let Some(upload) = upload { upload.await.ok() } else { None };
+        if let Some(end) = self.handover_ends {
+            Box::pin(tokio::time::sleep_until(end)).await;
+        }
         if let Some(earlier) = earlier {
             // No request follows one that was dropped.
             earlier.await.map_err(|_| AnswerError::ClientLeft)?;
@@ -141,6 +152,18 @@ impl Route {
         }
         Ok(Precedence::Queue(submitted))
     }
+}
+
+fn note_partitions(ctx: &Context, session: &Session, request: &ProduceRequest) -> Novelty {
+    let mut written = session.written_partitions().lock();
+    let written = written.get_or_insert_with(|| {
+        let node = EntryNode {
+            id: session.replica_id().unwrap_or(ctx.node_id),
+            writes_data_objects: session.replica_id().is_some() || matches!(ctx.role, Role::Leader(Some(_))),
+        };
+        WrittenPartitions::new(Arc::clone(&ctx.writers), node)
+    });
+    written.note(&session.client_id, request)
 }
 
 /// None if the batches must go into the log.

@@ -4,10 +4,18 @@ use super::*;
 use std::collections::VecDeque;
 
 const MS: Duration = Duration::from_millis(1);
-const SMALL_BATCHES: RequestShape =
-    RequestShape { bytes: 12 << 14, largest_batch_bytes: 1 << 14, is_transactional: false };
-const LARGE_BATCH: RequestShape =
-    RequestShape { bytes: 1_000_000, largest_batch_bytes: 1_000_000, is_transactional: false };
+const SMALL_BATCHES: RequestShape = RequestShape {
+    bytes: 12 << 14,
+    largest_batch_bytes: 1 << 14,
+    is_transactional: false,
+    is_first_write: false,
+};
+const LARGE_BATCH: RequestShape = RequestShape {
+    bytes: 1_000_000,
+    largest_batch_bytes: 1_000_000,
+    is_transactional: false,
+    is_first_write: false,
+};
 
 fn policy(has_wal: bool, given: &[(&str, &str)]) -> UploadPolicy {
     let given = given.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
@@ -50,9 +58,22 @@ fn without_a_wal_only_a_limited_client_sends_large_requests_inline() {
 #[test]
 fn a_small_transaction_passes_the_objects_of_a_busy_replica() {
     let busy = || UploadPolicy { is_collecting: true, ..policy(false, &[]) };
-    let request =
-        |is_transactional| RequestShape { bytes: 2000, largest_batch_bytes: 2000, is_transactional };
+    let request = |is_transactional| RequestShape {
+        bytes: 2000,
+        largest_batch_bytes: 2000,
+        is_transactional,
+        ..SMALL_BATCHES
+    };
     assert_eq!([false, true].map(|kind| inline_percent(busy(), request(kind), 5, 500)), [0, 100]);
+}
+
+#[test]
+fn a_first_write_goes_inline_unless_the_log_is_full_or_limits_are_given() {
+    let first = RequestShape { is_first_write: true, ..LARGE_BATCH };
+    let full = UploadPolicy { inline_in_flight_bytes: 8 << 20, ..policy(false, &[]) };
+    let limited = policy(false, &[("ottla.cluster.inline.max.bytes", "131072")]);
+    let policies = [policy(false, &[]), policy(true, &[]), full, limited];
+    assert_eq!(policies.map(|policy| inline_percent(policy, first, 1000, 5)), [100, 100, 0, 0]);
 }
 
 #[test]

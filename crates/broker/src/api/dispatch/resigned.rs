@@ -1,0 +1,22 @@
+//! Serves a request on a leader that has resigned. Its state is outdated, so it shows none of it.
+
+use super::Call;
+use super::any_api::AnyRequest;
+use super::serve;
+use crate::api::OnReplica;
+use crate::net::{LEADER_LOST, Reply, ReplyFuture};
+use ottla_wire::{ApiKey, ErrorCode};
+use std::sync::Arc;
+
+/// What a client sends before its first request to a coordinator.
+const GREETINGS: [ApiKey; 3] = [ApiKey::API_VERSIONS, ApiKey::SASL_HANDSHAKE, ApiKey::SASL_AUTHENTICATE];
+
+pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call) -> ReplyFuture {
+    if request.on_replica() == OnReplica::Coordinator {
+        call.ctx = Arc::new(call.ctx.refusing_with(ErrorCode::NOT_COORDINATOR));
+    } else if !GREETINGS.contains(&call.row.key) {
+        // This resets the connection, so the client retries on another node.
+        return Box::pin(std::future::ready(Reply::Close(LEADER_LOST.to_owned())));
+    }
+    serve::begin(request, call)
+}
