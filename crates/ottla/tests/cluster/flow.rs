@@ -61,14 +61,15 @@ fn stored_bytes(cluster: &Cluster, folder: &str) -> usize {
     })
 }
 
-/// Produces until the node has numbers for objects. Returns a new connection.
+/// Produces until the node has numbers for objects. Returns that connection, because the first batch of a new one would
+/// go into the log.
 async fn start_uploads(node: &Node) -> Peer {
+    let mut peer = node.connect().await;
     eventually(async || {
-        let response = node.connect().await.call(&produce(LARGE_BYTES), 9).await;
-        produced(&response).is_ok() && node.host.metrics().uploaded.get() > 0
+        produced(&peer.call(&produce(LARGE_BYTES), 9).await).is_ok() && node.host.metrics().uploaded.get() > 0
     })
     .await;
-    node.connect().await
+    peer
 }
 
 fn hold_back(node: &Node, prefix: &'static str) {
