@@ -296,9 +296,7 @@ impl Dispatch {
             let why = format!("byte 6, field RequestApiVersion: served are {}", row.served());
             return Err(BeginError::Malformed(log_line(session, key, version, why)));
         }
-        if let Some(metrics) = self.context.metrics().api(key) {
-            metrics.bytes_in.add(PREFIX + frame.len() as u64);
-        }
+        let bytes = PREFIX + frame.len() as u64;
         let call = Call {
             row,
             begun: Instant::now(),
@@ -308,10 +306,24 @@ impl Dispatch {
             correlation_id,
             is_large: frame.len().max(memory) > LARGE_REQUEST,
         };
-        call.begin(frame, body.with_memory_limit(memory)).map_err(|error| match error.problem() {
-            DecodeProblem::MemoryLimit(_) if memory < MOST_MEMORY => BeginError::NeedsMemory,
-            _ => BeginError::Malformed(log_line(session, key, version, error)),
-        })
+        let begun =
+            call.begin(frame, body.with_memory_limit(memory)).map_err(|error| match error.problem() {
+                DecodeProblem::MemoryLimit(_) if memory < MOST_MEMORY => BeginError::NeedsMemory,
+                _ => BeginError::Malformed(log_line(session, key, version, error)),
+            });
+        // A request that needs more memory is decoded again.
+        if !matches!(begun, Err(BeginError::NeedsMemory)) {
+            self.count_bytes(key, bytes);
+        }
+        begun
+    }
+
+    fn count_bytes(&self, key: ApiKey, bytes: u64) {
+        let Some(metrics) = self.context.metrics().api(key) else { return };
+        metrics.bytes_in.add(bytes);
+        if self.origin.is_some() {
+            metrics.bytes_from_replicas.add(bytes);
+        }
     }
 
     fn context(&self, recording: Option<&Recording>) -> Arc<Context> {

@@ -173,6 +173,8 @@ pub struct ApiMetrics {
     pub wait_nanos: Counter,
     /// Bytes of requests, length prefixes included.
     pub bytes_in: Counter,
+    /// The part of them that replicas have forwarded.
+    pub(crate) bytes_from_replicas: Counter,
     /// Bytes of responses, length prefixes included.
     pub bytes_out: Counter,
     /// Requests whose connection was closed instead of a response.
@@ -329,6 +331,7 @@ impl ApiMetrics {
             work: Histogram::new(DURATIONS),
             wait_nanos: Counter::default(),
             bytes_in: Counter::default(),
+            bytes_from_replicas: Counter::default(),
             bytes_out: Counter::default(),
             broken: Counter::default(),
             forwarded: Counter::default(),

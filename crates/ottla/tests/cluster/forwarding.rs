@@ -2,7 +2,6 @@
 
 use crate::requests::{TOPIC, create, end_offset, fetch, fetched, latest_offset, produce, produced};
 use crate::world::{Cluster, eventually};
-use ottla_wire::ErrorCode;
 use ottla_wire::messages::create_acls_request::AclCreation;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_wire::messages::share_acknowledge_request::{
@@ -13,6 +12,7 @@ use ottla_wire::messages::{
     CreateAclsRequest, EndTxnRequest, FetchRequest, ListGroupsRequest, OffsetCommitRequest, ProduceRequest,
     SaslHandshakeRequest, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
 };
+use ottla_wire::{ApiKey, ErrorCode, Text, frame};
 
 #[tokio::test]
 async fn pipelined_produce_requests_keep_their_order_with_and_without_responses() {
@@ -196,4 +196,17 @@ async fn a_connection_that_ends_for_another_reason_is_not_reset() {
     node.server.take().unwrap().stop().await;
     let error = idle.receive::<ProduceRequest>(9).await.unwrap_err();
     assert_eq!(error.kind(), std::io::ErrorKind::UnexpectedEof);
+}
+
+#[tokio::test]
+async fn the_bytes_of_a_request_count_once_on_each_node_however_often_it_is_decoded() {
+    let cluster = Cluster::new(&[]);
+    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    let mut request = produce(1);
+    request.topic_data[0].partition_data = vec![request.topic_data[0].partition_data[0].clone(); 200];
+    replica.connect().await.call(&request, 9).await;
+    let sent = frame::request(1, Some(&Text::from_static("test")), &request, 9).unwrap().to_bytes().len();
+    for node in [&leader, &replica] {
+        assert_eq!(node.host.metrics().api(ApiKey::PRODUCE).unwrap().bytes_in.get(), sent as u64);
+    }
 }

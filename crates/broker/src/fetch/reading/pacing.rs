@@ -18,10 +18,14 @@ const UNDISTURBED: Duration = Duration::from_secs(10);
 const MIN_REQUEST_RATE: f64 = 10.0;
 /// The latency, relative to the usual one, from which the limit falls.
 const MAX_SLOWDOWN: f64 = 1.3;
+/// From the usual latency up to this multiple, growth slows down, because each overshoot shows in the producers' p99.
+const HOLDING_SLOWDOWN: f64 = 1.2;
+/// The share of the growth that remains, so that the limit recovers at a latency that has another cause.
+const MIN_GROWTH_SHARE: f64 = 0.1;
 /// How much a limit that consumers reach grows in one step: while producers write, and while they do not.
 const GROWTH: f64 = 1.03;
 const IDLE_GROWTH: f64 = 1.25;
-/// The lowest limit, in bytes per second and relative to what is produced through this node.
+/// The lowest limit, in bytes per second and relative to what this node's own clients produce.
 const MIN_RATE: f64 = 16e6;
 const MIN_CATCH_UP_FACTOR: f64 = 3.0;
 /// At this multiple of the usual latency, producers matter more than a quick catch-up, so the lowest limit halves.
@@ -31,8 +35,10 @@ pub(super) const RESPONSE_TIME: Duration = Duration::from_millis(250);
 /// The weight of one step in the recent averages, and in the usual latency while the limit is at its lowest.
 const RECENT_WEIGHT: f64 = 0.25;
 const USUAL_WEIGHT: f64 = 1.0 / 256.0;
+/// The same for a latency below the usual one. That may begin too high, because it includes earlier disturbances.
+const FALLING_USUAL_WEIGHT: f64 = 1.0 / 32.0;
 
-/// All Produce requests of this node so far.
+/// All Produce requests of this node so far. The bytes are those of its own clients, without what replicas forward.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Produced {
     requests: u64,
@@ -44,7 +50,11 @@ impl Produced {
     pub(super) fn of(metrics: &ApiMetrics) -> Produced {
         let latency = metrics.latency();
         let requests = latency.above + latency.buckets.iter().map(|(_, count)| count).sum::<u64>();
-        Produced { requests, nanos: latency.sum, bytes: metrics.bytes_in.get() }
+        Produced {
+            requests,
+            nanos: latency.sum,
+            bytes: metrics.bytes_in.get().saturating_sub(metrics.bytes_from_replicas.get()),
+        }
     }
 }
 
@@ -112,13 +122,13 @@ impl State {
         }
         self.bytes_per_second = blend(self.bytes_per_second, bytes_per_second, RECENT_WEIGHT);
         match latency {
-            Some(latency) => self.adapt(latency, GROWTH.powf(growing_steps)),
+            Some(latency) => self.adapt(latency, growing_steps),
             // No client produces. If requests are stuck instead, their latency lowers the limit when they end.
             None => self.limit = self.limit.map(|limit| limit * IDLE_GROWTH.powf(growing_steps)),
         }
     }
 
-    fn adapt(&mut self, latency: f64, growth: f64) {
+    fn adapt(&mut self, latency: f64, growing_steps: f64) {
         let recent = self.recent.map_or(latency, |recent| blend(recent, latency, RECENT_WEIGHT));
         let mut usual = self.usual.unwrap_or(latency);
         let lowest = self.lowest_limit() / if recent > SEVERE_SLOWDOWN * usual { 2.0 } else { 1.0 };
@@ -128,8 +138,10 @@ impl State {
             // Latency that stays high at the lowest limit has another cause, such as a higher load.
             usual = if halved <= lowest { blend(usual, recent, USUAL_WEIGHT) } else { usual };
         } else {
+            let headroom = (HOLDING_SLOWDOWN - recent / usual) / (HOLDING_SLOWDOWN - 1.0);
+            let growth = GROWTH.powf(growing_steps * headroom.clamp(MIN_GROWTH_SHARE, 1.0));
             self.limit = self.limit.map(|limit| (growth * limit).max(lowest));
-            usual = if recent < usual { blend(usual, recent, USUAL_WEIGHT) } else { usual };
+            usual = if recent < usual { blend(usual, recent, FALLING_USUAL_WEIGHT) } else { usual };
         }
         (self.usual, self.recent) = (Some(usual), Some(recent));
     }
@@ -193,14 +205,30 @@ mod tests {
         let mut node = Node::new();
         node.produce(100, 25, 50);
         assert_eq!(node.read(1, 25, 50), Some(30));
-        assert!(node.read(120, 25, 60) > Some(1000));
+        assert!(node.read(120, 25, 50) > Some(1000));
         assert_eq!(node.read(12, 25, 80), Some(30));
         assert_eq!(node.read(8, 25, 150), Some(15));
     }
 
     #[test]
+    fn the_limit_hardly_grows_near_the_latency_at_which_it_would_fall() {
+        let mut node = Node::new();
+        node.produce(100, 25, 50);
+        assert_eq!(node.read(1, 25, 50), Some(30));
+        assert!((Some(40)..Some(50)).contains(&node.read(120, 25, 62)));
+    }
+
+    #[test]
+    fn an_earlier_disturbance_does_not_pass_for_the_usual_latency() {
+        let mut node = Node::new();
+        node.produce(100, 25, 150);
+        node.read(120, 25, 50);
+        assert_eq!(node.read(16, 25, 80), Some(30));
+    }
+
+    #[test]
     fn the_limit_recovers_when_a_higher_latency_lasts_or_producers_stop() {
-        for (steps, requests) in [(600, 25), (20, 0)] {
+        for (steps, requests) in [(1800, 25), (20, 0)] {
             let mut node = Node::new();
             node.produce(100, 25, 50);
             assert_eq!(node.read(20, 25, 150), Some(15));
