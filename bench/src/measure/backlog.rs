@@ -29,18 +29,13 @@ const RANGE_BYTES: u64 = 4 << 20;
 
 #[derive(Default)]
 pub(crate) struct Backlogs {
-    /// At most one of the two runs.
     deployment: Option<Deployment>,
-    traffic: Option<Traffic>,
 }
 
 impl Backlogs {
     pub(crate) fn catch_up(&mut self, client: Client, pause: Duration) -> Result<Sample, String> {
         self.deployment = None;
-        let mut traffic = self.traffic.take().map_or_else(|| Traffic::start(pause), Ok)?;
-        let sample = traffic.catch_up(client)?;
-        self.traffic = Some(traffic);
-        Ok(sample)
+        Traffic::start(pause)?.catch_up(client)
     }
 
     pub(crate) fn measure(
@@ -50,7 +45,6 @@ impl Backlogs {
         side: Side,
         bytes: u64,
     ) -> Result<Sample, String> {
-        self.traffic = None;
         let running = self.deployment.take().filter(|running| running.key == (side, backlog));
         let mut deployment = running.map_or_else(|| Deployment::start(side, backlog, bytes), Ok)?;
         deployment.restart()?;

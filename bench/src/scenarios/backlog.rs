@@ -24,8 +24,8 @@ const METHOD: &str = "The data is twice `--megabytes` in batches of 16 KiB, or 2
     disk, so the higher of its two ratios counts. For a catch-up, the store keeps its objects in memory and computes no \
     checksums. Three nodes receive 20 MB/s (or OTTLA_BENCH_CATCH_UP_MB_PER_SECOND) in 50 partitions from a \
     Java producer with large batches. A second Java producer and a tailing consumer, at default settings, pass 200 \
-    records per second through another topic. After five minutes, in proportion to `--megabytes`, one consumer after \
-    the other reads from the start until each partition has delivered a record that is less than 2 s old. The other \
+    records per second through another topic. After five minutes, in proportion to `--megabytes`, the consumer \
+    reads from the start until each partition has delivered a record that is less than 2 s old. The other \
     clients' latencies meanwhile are compared with those of the last three quarters of the pause.";
 
 pub(super) fn backlog() -> Scenario {

@@ -60,8 +60,8 @@ impl Traffic {
         Ok(Traffic { clients, undisturbed, bootstrap, nodes, _store: store })
     }
 
-    /// The consumer begins at the first record, so a later call has a longer backlog.
-    pub(super) fn catch_up(&mut self, client: Client) -> Result<Sample, String> {
+    /// Ends the traffic afterwards, because the store's memory grows for as long as it runs.
+    pub(super) fn catch_up(mut self, client: Client) -> Result<Sample, String> {
         let mut command = consumer(client, "consume")?;
         command.args([&self.bootstrap, TOPIC, &PARTITIONS.to_string(), "0"]);
         self.clients.ask("report", "done ", LIMIT)?;
