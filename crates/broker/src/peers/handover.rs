@@ -79,10 +79,13 @@ impl WrittenPartitions {
     pub(crate) fn note(&mut self, client_id: &str, request: &ProduceRequest) -> Novelty {
         // Its keys are fixed, so that a simulation can be repeated.
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        // Names can be long, so each is hashed once and not for every partition.
+        let client = hasher.hash_one(client_id);
         let mut novelty = Novelty::None;
         for topic in &request.topic_data {
+            let client_and_topic = hasher.hash_one((client, &*topic.name, topic.topic_id.0));
             for partition in topic.partition_data.iter().filter(|partition| lacks_producer_id(partition)) {
-                let key = hasher.hash_one((client_id, &*topic.name, topic.topic_id.0, partition.index));
+                let key = hasher.hash_one((client_and_topic, partition.index));
                 novelty = novelty.max(self.add(key));
             }
         }
