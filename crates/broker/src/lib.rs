@@ -50,5 +50,5 @@ pub use security::crypto::{DuplexStream, TlsError};
 pub use security::listeners::{AdvertisedAddress, ListenerConfig, ListenerError, ServedListener};
 pub use security::protocol::SecurityProtocol;
 pub use server::readiness::probe_request_path;
-pub use server::{Server, StreamServer};
+pub use server::{KeptConnections, Server, StreamServer};
 pub use session::connections::{OpenConnection, OpenConnections};

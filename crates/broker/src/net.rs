@@ -1,7 +1,9 @@
 //! Sockets: accepts connections, reads frames within limits, answers in the order of the requests.
 //! It must not know Kafka's messages: a [`RequestHandler`] answers them.
 
+mod acceptance;
 mod connection;
+mod connection_info;
 mod handshake;
 mod listener;
 mod protocol_errors;
@@ -12,10 +14,12 @@ mod reset;
 mod response_budget;
 mod response_packed;
 mod response_writer;
+mod takeover;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use connection::{CloseReason, Connection, ConnectionInfo};
+pub(crate) use connection::{CloseReason, Connection};
+pub(crate) use connection_info::ConnectionInfo;
 pub(crate) use handshake::HandshakeThread;
 pub(crate) use listener::{ListenerTask, SharedByListeners};
 pub(crate) use request_budget::{RequestBudget, RequestCharge};
@@ -23,6 +27,7 @@ pub(crate) use request_reader::RequestReader;
 pub(crate) use response_budget::{ResponseBudget, ResponseCharge};
 pub(crate) use response_packed::{PackedChunk, PackedResponse};
 pub(crate) use response_writer::ResponseWriter;
+pub(crate) use takeover::KeptConnection;
 
 use crate::limits::FrameBounds;
 use crate::observe::trace::{Arrival, Recording};
@@ -90,6 +95,22 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
 
     /// Notes that the connection of a session has ended. Its requests that may overlap are still pending.
     fn close(&self, _session: &Self::Session) {}
+
+    /// The part of a session that outlives a takeover; none if its connection must close. It refers to nothing of the
+    /// node's current role.
+    fn detach(&self, _session: &Self::Session) -> Option<Self::Session> {
+        None
+    }
+
+    /// Continues a session that the handler of the previous role has detached.
+    fn reopen(&self, session: Self::Session) -> Self::Session {
+        session
+    }
+
+    /// Whether the node may begin this request again in its next role, because it changes nothing.
+    fn may_repeat(&self, _session: &Self::Session, _frame: &[u8]) -> bool {
+        false
+    }
 
     /// The sizes of frames that a new connection may receive.
     fn frame_bounds(&self) -> FrameBounds {

@@ -9,8 +9,9 @@ use crate::api::Dispatch;
 use crate::background;
 use crate::cluster::Membership;
 use crate::context::{Context, Role};
-use crate::net::{HandshakeThread, ListenerTask, SharedByListeners};
+use crate::net::{HandshakeThread, KeptConnection, ListenerTask, SharedByListeners};
 use crate::security::listeners::ServedListener;
+use crate::session::connections::ListedSession;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -28,7 +29,7 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct Server {
     context: Arc<Context>,
-    listeners: Vec<ListenerTask>,
+    listeners: Vec<ListenerTask<ListedSession>>,
     /// Reads changed certificates and users; none if no listener has such files.
     reloading: Option<JoinHandle<()>>,
     /// None unless this node writes the log.
@@ -36,6 +37,10 @@ pub struct Server {
     membership: Option<Membership>,
     _handshakes: Option<HandshakeThread>,
 }
+
+/// The connections of a replica that takes over, for each listener. Dropping them resets them.
+#[derive(Debug, Default)]
+pub struct KeptConnections(Vec<Vec<KeptConnection<ListedSession>>>);
 
 impl Server {
     /// Serves Kafka's protocol on `listener` without encryption and authentication, on the tokio runtime this is called
@@ -135,6 +140,25 @@ impl Server {
     /// the one before stays in force.
     pub fn reload_certificates(&self) {
         self.context.listeners.iter().for_each(|served| served.reload(true));
+    }
+
+    /// Ends the server of a replica, and returns the connections that the node can continue to serve as the leader.
+    /// They do not need this runtime.
+    pub async fn suspend(mut self) -> KeptConnections {
+        let suspensions =
+            Vec::from_iter(self.listeners.drain(..).map(|listener| tokio::spawn(listener.suspend())));
+        let mut kept = Vec::new();
+        for suspension in suspensions {
+            kept.push(suspension.await.unwrap_or_default());
+        }
+        KeptConnections(kept)
+    }
+
+    /// Serves the connections of the node's previous role, which had the same listeners.
+    pub fn adopt(&self, connections: KeptConnections) {
+        for (listener, connections) in self.listeners.iter().zip(connections.0) {
+            listener.adopt(connections);
+        }
     }
 
     /// Stops accepting and reading, gives responses under way [`crate::Limits::stop_grace`], then closes all

@@ -111,6 +111,17 @@ impl Session {
         session
     }
 
+    /// The session with which the connection continues after a takeover: the same client, and no other state.
+    pub(crate) fn for_next_role(&self) -> Session {
+        Session {
+            caller: self.caller.clone(),
+            client_id: self.client_id.clone(),
+            login: self.login.clone(),
+            software: Arc::clone(&self.software),
+            ..Session::new(Arc::clone(&self.listener), self.peer)
+        }
+    }
+
     /// The id of the replica that the client is connected to; none if it is connected to this node.
     pub(crate) fn replica_id(&self) -> Option<i32> {
         self.origin.as_ref().map(|client| client.node_id)

@@ -7,7 +7,7 @@ use crate::error::{BrokerFailure, StartError};
 use crate::node::{Node, stand_by};
 use crate::sockets::{HttpSockets, Sockets};
 use crate::storage::{Environment, NodeHost, start_host};
-use ottla_broker::{Faults, Loggers, Server};
+use ottla_broker::{Faults, KeptConnections, Loggers, Server};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -63,7 +63,7 @@ impl Broker {
         let _standby = stand_by(config, &http)?;
         let environment = Environment::default();
         let (host, sockets) = open(config, &environment, sockets, &http)?;
-        Broker::serve(config.clone(), environment, Faults::default(), host, sockets)
+        Broker::serve(config.clone(), environment, Faults::default(), RoleStart::new(host, sockets))
     }
 
     /// Serves with an open log. A replica may end before it has joined its cluster, and then takes its next role.
@@ -71,17 +71,19 @@ impl Broker {
         config: Config,
         environment: Environment,
         faults: Faults,
-        mut host: NodeHost,
-        mut sockets: Sockets,
+        mut start: RoleStart,
     ) -> Result<Broker, StartError> {
         loop {
+            let RoleStart { host, sockets, connections } = start;
             let node = Node::start(&config, &sockets, host, &faults)?;
             if let Some(server) = &node.server {
+                server.adopt(connections);
                 let names = sockets.kafka.iter().map(|(_, served)| served.name().to_owned());
                 let addresses = names.zip(Server::local_addrs(server)).collect();
                 return Ok(Broker { config, addresses, sockets, environment, faults, node });
             }
-            (host, sockets) = next_role(&config, &environment, node, sockets)?;
+            drop(connections);
+            start = next_role(&config, &environment, node, sockets)?;
         }
     }
 
@@ -159,16 +161,17 @@ impl Broker {
         self.node.server.as_ref().is_some_and(|server| server.context().is_replica())
     }
 
-    /// Cuts all Kafka connections, and starts the node in its next role. A leader discards its state (C-15). While
-    /// the bucket is away, this waits, and HTTP reports that the node is not ready.
+    /// Starts the node in its next role. A replica that has taken over keeps its Kafka connections. A leader cuts them,
+    /// and discards its state (C-15). While the bucket is unavailable, this waits, and HTTP reports that the node is
+    /// not ready.
     ///
     /// # Errors
     /// As for [`Broker::start`].
     pub fn into_next_role(self) -> Result<Broker, StartError> {
         let Broker { config, sockets, environment, faults, node, .. } = self;
         let _standby = stand_by(&config, &sockets.http)?;
-        let (host, sockets) = next_role(&config, &environment, node, sockets)?;
-        Broker::serve(config, environment, faults, host, sockets)
+        let start = next_role(&config, &environment, node, sockets)?;
+        Broker::serve(config, environment, faults, start)
     }
 
     /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log. The leader
@@ -191,16 +194,29 @@ impl Broker {
     }
 }
 
+/// What a node begins a role with.
+struct RoleStart {
+    host: NodeHost,
+    sockets: Sockets,
+    connections: KeptConnections,
+}
+
+impl RoleStart {
+    fn new(host: NodeHost, sockets: Sockets) -> RoleStart {
+        RoleStart { host, sockets, connections: KeptConnections::default() }
+    }
+}
+
 /// Ends a node. If it has taken over, it keeps its state and its sockets. Otherwise it keeps only the sockets of HTTP.
 fn next_role(
     config: &Config,
     environment: &Environment,
     node: Node,
     mut sockets: Sockets,
-) -> Result<(NodeHost, Sockets), StartError> {
+) -> Result<RoleStart, StartError> {
     let hands_over = node.is_isolated();
-    if let Some(leader) = node.into_successor() {
-        return Ok((leader, sockets));
+    if let Some((host, connections)) = node.into_successor() {
+        return Ok(RoleStart { host, sockets, connections });
     }
     let http = std::mem::take(&mut sockets.http);
     drop(sockets);
@@ -213,7 +229,7 @@ fn next_role(
                 tracing::warn!(target: LOG_TARGET, %error, "cannot join the cluster again; trying again");
                 std::thread::sleep(REJOIN_PAUSE);
             }
-            opened => return opened,
+            opened => return opened.map(|(host, sockets)| RoleStart::new(host, sockets)),
         }
     }
 }

@@ -6,8 +6,8 @@ use crate::sockets::{HttpSockets, Sockets};
 use crate::storage::{NodeHost, storage_name};
 use ottla_broker::host::{self, ClusterHost, Host, RunningHost};
 use ottla_broker::{
-    AdvertisedAddress, ClusterKey, Context, ContextOptions, Faults, Limits, Membership, NodeOptions,
-    ServedListener, Server, Trace,
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, Faults, KeptConnections, Limits, Membership,
+    NodeOptions, ServedListener, Server, Trace,
 };
 use ottla_core::config::Settings;
 use ottla_store::LogReader;
@@ -138,14 +138,17 @@ impl Node {
         self.server.as_ref().and_then(Server::isolation).is_some_and(|is_isolated| *is_isolated.borrow())
     }
 
-    /// Ends the node, and returns the host of the leader if it has taken over.
-    pub(crate) fn into_successor(mut self) -> Option<NodeHost> {
+    /// Ends the node. If it has taken over, returns the host of the leader and the connections of its clients.
+    pub(crate) fn into_successor(mut self) -> Option<(NodeHost, KeptConnections)> {
+        let replica = self.server.take_if(|server| server.context().is_replica());
+        let connections = replica.map(|server| self.block_on(server.suspend())).unwrap_or_default();
         #[cfg(feature = "http")]
         if let Some(web) = self.web.take() {
             self.block_on(web.drain(ottla_web::DRAIN_LIMIT));
         }
         self.kill();
-        Some(NodeHost::Cluster(ClusterHost::Leader(self.successor.take()?), self.key.take()?))
+        let leader = NodeHost::Cluster(ClusterHost::Leader(self.successor.take()?), self.key.take()?);
+        Some((leader, connections))
     }
 
     #[cfg(feature = "http")]

@@ -57,6 +57,12 @@ impl ApiRow {
         APIS.get(usize::from(position))
     }
 
+    /// Whether a request that a takeover interrupts can begin again. A Fetch changes only its session, which ends with
+    /// the role.
+    fn survives_takeover(&self) -> bool {
+        self.repeat == Repeat::Repeats || self.key == ApiKey::FETCH
+    }
+
     /// The versions that are served: all stable ones of Apache Kafka 4.4.
     pub(super) fn served(&self) -> Versions {
         self.key.info().map_or(Versions::NONE, |info| info.stable_versions())
@@ -150,6 +156,20 @@ impl RequestHandler for Dispatch {
         listed.session.close();
     }
 
+    fn detach(&self, listed: &ListedSession) -> Option<ListedSession> {
+        Some(ListedSession::unlisted(listed.session.for_next_role()))
+    }
+
+    fn reopen(&self, detached: ListedSession) -> ListedSession {
+        self.context.open_connections.add(Session::clone(&detached.session))
+    }
+
+    fn may_repeat(&self, listed: &ListedSession, frame: &[u8]) -> bool {
+        matches!(self.context.role, Role::Replica(_))
+            && row(frame).is_some_and(ApiRow::survives_takeover)
+            && !listed.session.login().is_some_and(|login| login.expects_raw_token())
+    }
+
     fn frame_bounds(&self) -> FrameBounds {
         let login = self.listener.login.as_ref();
         login.map_or_else(FrameBounds::of_requests, |login| FrameBounds::before_login(login.max_receive))
@@ -186,7 +206,11 @@ impl RequestHandler for Dispatch {
             memory,
         });
         let dispatch = self.clone();
-        Ok(Box::pin(async move { dispatch.answer_and_charge(begun, repeated).await }))
+        let answer = Box::pin(async move { dispatch.answer_and_charge(begun, repeated).await });
+        if matches!(self.context.role, Role::Replica(_)) && row.is_some_and(ApiRow::survives_takeover) {
+            return Ok(Box::pin(replica::outlast_role(answer)));
+        }
+        Ok(answer)
     }
 
     fn connection_event(&self, event: ConnectionEvent) {

@@ -9,9 +9,12 @@
 //!   (reads ahead up to READ_AHEAD)     (more than one request only if they may overlap)
 //! ```
 
+mod suspension;
+
 use super::request_reader::{InboundRequest, NextRequest, ReadError, RequestReader};
 use super::response_writer::{ResponseWriter, WriteError};
-use super::{BeginError, Reply, ReplyFuture, RequestBudget, RequestCharge, RequestHandler};
+use super::takeover::Takeover;
+use super::{BeginError, ConnectionInfo, Reply, ReplyFuture, RequestBudget, RequestCharge, RequestHandler};
 use crate::Limits;
 use crate::host::HostError;
 use crate::observe::trace::{Arrival, Recording};
@@ -19,7 +22,6 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io::ErrorKind;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -54,13 +56,16 @@ pub(crate) enum CloseReason {
     /// The handler decided to close the connection.
     #[error("{0}")]
     Refused(String),
+    /// The node becomes the leader, and cannot keep the connection.
+    #[error("the node takes over")]
+    Takeover,
 }
 
 impl CloseReason {
     /// Whether neither side made an error. Clients that disconnect without a shutdown are common.
     pub(crate) fn is_ordinary(&self) -> bool {
         match self {
-            CloseReason::Normal(_) => true,
+            CloseReason::Normal(_) | CloseReason::Takeover => true,
             CloseReason::Reading(ReadError::Io(error)) | CloseReason::Writing(WriteError::Io(error)) => {
                 matches!(
                     error.kind(),
@@ -76,6 +81,7 @@ impl CloseReason {
     pub(super) fn is_interruption(&self) -> bool {
         match self {
             CloseReason::Normal(why) => *why == OUT_OF_TIME,
+            CloseReason::Takeover => true,
             CloseReason::Refused(why) => {
                 why == super::LEADER_LOST || why.contains(&HostError::Gone.to_string())
             }
@@ -101,6 +107,8 @@ enum ReadState<R> {
 /// A request that has begun, with its trace record if it has one.
 struct PendingRequest {
     progress: Progress,
+    /// The request, if the node may answer it again in its next role.
+    repeatable: Option<Bytes>,
     recording: Option<Box<Recording>>,
 }
 
@@ -112,17 +120,6 @@ enum Progress {
 
 /// A reply that may be sent now, with the trace record of its request.
 type CompletedRequest = (Reply, Option<Box<Recording>>);
-
-/// What the network knows of a connection.
-#[derive(Clone, Debug)]
-pub(crate) struct ConnectionInfo {
-    /// Its number; connections are counted from 1.
-    pub(crate) number: u64,
-    /// The address of the client.
-    pub(crate) peer: SocketAddr,
-    /// The name of the client by its certificate, if it presented one.
-    pub(crate) certificate_name: Option<String>,
-}
 
 /// A connection that is served.
 pub(crate) struct Connection<H: RequestHandler, R, W> {
@@ -144,6 +141,7 @@ pub(crate) struct Connection<H: RequestHandler, R, W> {
     /// [`RequestHandler::unmutes`] when the connection was muted.
     unmutes: u64,
     stopping: bool,
+    takeover: Takeover,
 }
 
 impl<H, R, W> Connection<H, R, W>
@@ -159,12 +157,24 @@ where
         reader: RequestReader<R>,
         writer: ResponseWriter<W>,
     ) -> Self {
+        let session = handler.open(&info, reader.bounds());
+        Connection { limits, ..Connection::with_session(handler, info, session, reader, writer) }
+    }
+
+    pub(super) fn with_session(
+        handler: Arc<H>,
+        info: ConnectionInfo,
+        session: H::Session,
+        reader: RequestReader<R>,
+        writer: ResponseWriter<W>,
+    ) -> Self {
         Connection {
-            session: handler.open(&info, reader.bounds()),
+            session,
             handler,
-            limits,
+            limits: Arc::clone(reader.limits()),
             info,
             budget: Arc::clone(reader.budget()),
+            takeover: reader.takeover().clone(),
             read_state: ReadState::Idle(reader),
             queue: VecDeque::new(),
             pending: VecDeque::new(),
@@ -178,21 +188,28 @@ where
     }
 
     /// Serves until the client leaves or violates the protocol, or `stop` becomes true. Returns the reason.
-    pub(crate) async fn serve(mut self, mut stop: watch::Receiver<bool>) -> CloseReason {
-        let reason = loop {
-            match self.step(&mut stop).await {
-                Ok(()) => {}
-                Err(reason) => break reason,
-            }
-        };
-        self.handler.close(&self.session);
-        self.finish_overlapping().await;
+    pub(crate) async fn serve(mut self, stop: watch::Receiver<bool>) -> CloseReason {
+        let reason = self.run(stop).await;
+        self.close().await;
         reason
     }
 
-    /// Waits for pending requests that may overlap. Their data goes to the disk although the client has left, and must
-    /// stay charged to the budget until it is there.
-    async fn finish_overlapping(self) {
+    async fn run(&mut self, mut stop: watch::Receiver<bool>) -> CloseReason {
+        loop {
+            if let Err(reason) = self.step(&mut stop).await {
+                return reason;
+            }
+            if self.takeover.has_begun() {
+                self.stopping = true;
+                return CloseReason::Takeover;
+            }
+        }
+    }
+
+    /// Ends the session, and waits for pending requests that may overlap. Their data goes to the disk although the
+    /// client has left, and must stay charged to the budget until it is there.
+    async fn close(self) {
+        self.handler.close(&self.session);
         let Connection { pending, overlapping, stopping, .. } = self;
         for pending in pending.into_iter().filter(|_| overlapping && !stopping) {
             if let Progress::Running(reply) = pending.progress {
@@ -234,6 +251,7 @@ where
         while !self.stopping && self.queue.front().is_some_and(|next| self.may_begin(&next.bytes)) {
             let Some(InboundRequest { bytes, mut charge, received }) = self.queue.pop_front() else { break };
             self.overlapping = self.handler.may_overlap(&bytes);
+            let repeatable = self.handler.may_repeat(&self.session, &bytes).then(|| bytes.clone());
             let recording = received.and_then(|at| self.record(at, &bytes));
             let mut memory = FREE_MEMORY;
             let reply = loop {
@@ -259,7 +277,7 @@ where
                 Poll::Ready(reply) => Progress::Done(reply),
                 Poll::Pending => Progress::Running(reply),
             };
-            self.pending.push_back(PendingRequest { progress, recording });
+            self.pending.push_back(PendingRequest { progress, repeatable, recording });
         }
         Ok(())
     }
@@ -338,6 +356,7 @@ where
                 self.read_state = ReadState::Ended;
                 self.deadline.get_or_insert(Instant::now() + HANG_UP_GRACE);
             }
+            Err(ReadError::Takeover) => self.read_state = ReadState::Idle(reader),
             Err(ReadError::Idle(_)) if !self.pending.is_empty() => self.read_state = ReadState::Idle(reader),
             Err(ReadError::Idle(_)) => return Err(CloseReason::Normal("idle for connections.max.idle.ms")),
             Err(other) => return Err(other.into()),
@@ -419,7 +438,7 @@ fn next_reply(pending: &mut VecDeque<PendingRequest>, cx: &mut Context<'_>) -> O
         front.progress = Progress::Done(reply);
     }
     match pending.pop_front()? {
-        PendingRequest { progress: Progress::Done(reply), recording } => Some((reply, recording)),
+        PendingRequest { progress: Progress::Done(reply), recording, .. } => Some((reply, recording)),
         PendingRequest { progress: Progress::Running(_), .. } => None,
     }
 }

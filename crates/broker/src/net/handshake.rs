@@ -7,6 +7,7 @@
 use super::read_ahead::{BUFFERS, ReadAheadSocket};
 use super::request_reader::HANDSHAKE_RECORD;
 use super::reset::Reset;
+use super::takeover::Relocation;
 use crate::security::crypto::{ListenerTls, TlsConnection};
 use std::io;
 use std::sync::Arc;
@@ -102,14 +103,15 @@ pub(crate) struct TlsHandshakes {
 impl TlsHandshakes {
     /// Makes the handshake. If TLS refuses the client, the client has received the alert that says why (S-29).
     pub(crate) async fn accept(&self, stream: TcpStream) -> Result<TlsConnection, HandshakeError> {
-        self.accept_with_reset(stream, Reset::default()).await
+        self.accept_client(stream, Reset::default(), Relocation::default()).await
     }
 
-    /// The same, for a socket whose closing `reset` decides.
-    pub(super) async fn accept_with_reset(
+    /// The same, for a socket whose closing `reset` decides, and which `relocation` can move to another runtime.
+    pub(super) async fn accept_client(
         &self,
         stream: TcpStream,
         reset: Reset,
+        relocation: Relocation,
     ) -> Result<TlsConnection, HandshakeError> {
         let deadline = Instant::now() + DEADLINE;
         let mut first = [0];
@@ -119,7 +121,7 @@ impl TlsHandshakes {
             return Err(HandshakeError::HungUp);
         }
         let _slot = timeout(SLOT_WAIT, self.slots.acquire()).await.map_err(|_| HandshakeError::Overload)?;
-        let stream = ReadAheadSocket::new(stream, reset, Arc::clone(&self.read_buffers));
+        let stream = ReadAheadSocket::new(stream, reset, relocation, Arc::clone(&self.read_buffers));
         match self.thread.spawn(self.clone().negotiate(stream, deadline)).await.map_err(io::Error::other)? {
             Err(_) if first != [HANDSHAKE_RECORD] => Err(HandshakeError::NotTls),
             result => result,

@@ -1,12 +1,11 @@
 //! Accepts the connections of one TCP listener, counts them, and ends them when the broker stops.
 
-use super::connection::CloseReason;
-use super::handshake::{HandshakeError, TlsHandshakes};
+use super::acceptance::{Acceptance, Ending};
+use super::handshake::TlsHandshakes;
 use super::protocol_errors::ProtocolErrors;
-use super::reset::{PlainSink, Reset};
-use super::{
-    Connection, ConnectionEvent, ConnectionInfo, RequestBudget, RequestHandler, RequestReader, ResponseWriter,
-};
+use super::reset::Reset;
+use super::takeover::{KeptConnection, Takeover};
+use super::{ConnectionEvent, ConnectionInfo, RequestBudget, RequestHandler};
 use crate::Limits;
 use crate::quota::{Admission, OpenCounts};
 use ottla_sync::Mutex;
@@ -17,9 +16,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinError, JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -27,29 +25,39 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Time beyond [`Limits::stop_grace`] after which connections that have not ended are cut.
 const STOP_MARGIN: Duration = Duration::from_millis(500);
+/// How long a takeover waits for a connection that is busy writing a response, before it cuts it.
+const SUSPEND_LIMIT: Duration = Duration::from_millis(500);
 
-/// The task that accepts connections. Dropping this handle ends the task and its connections at once.
+/// The tasks of connections. Each returns its connection if a takeover keeps it.
+type ConnectionTasks<S> = JoinSet<Option<Box<KeptConnection<S>>>>;
+
+/// The task that accepts connections, whose sessions are `S`. Dropping this handle ends the task and its connections
+/// at once.
 #[derive(Debug)]
-pub(crate) struct ListenerTask {
+pub(crate) struct ListenerTask<S> {
     address: SocketAddr,
     stop: watch::Sender<bool>,
-    accepting: JoinHandle<()>,
+    takeover: Takeover,
+    adoptions: mpsc::UnboundedSender<KeptConnection<S>>,
+    accepting: JoinHandle<Vec<KeptConnection<S>>>,
 }
 
-impl ListenerTask {
+impl<S: Send + 'static> ListenerTask<S> {
     /// Starts to accept, on the tokio runtime this is called on.
     ///
     /// # Errors
     /// The listener has no address.
-    pub(crate) fn start<H: RequestHandler>(
+    pub(crate) fn start<H: RequestHandler<Session = S>>(
         listener: TcpListener,
         handler: Arc<H>,
         limits: Limits,
         shared: SharedByListeners,
         tls: Option<TlsHandshakes>,
-    ) -> io::Result<ListenerTask> {
+    ) -> io::Result<ListenerTask<S>> {
         let address = listener.local_addr()?;
         let (stop, stopping) = watch::channel(false);
+        let (adoptions, adopted) = mpsc::unbounded_channel();
+        let takeover = if shared.is_in_cluster { Takeover::possible() } else { Takeover::default() };
         let acceptor = Acceptor {
             address,
             handler,
@@ -57,11 +65,12 @@ impl ListenerTask {
             shared,
             tls,
             stopping,
+            takeover: takeover.clone(),
             rejected: ProtocolErrors::default(),
             misbehaved: Arc::default(),
         };
-        let accepting = tokio::spawn(acceptor.run(listener));
-        Ok(ListenerTask { address, stop, accepting })
+        let accepting = tokio::spawn(acceptor.run(listener, adopted));
+        Ok(ListenerTask { address, stop, takeover, adoptions, accepting })
     }
 
     /// The address on which the listener accepts.
@@ -70,17 +79,36 @@ impl ListenerTask {
     }
 
     /// Stops accepting and reading, gives responses under way [`Limits::stop_grace`], then closes all connections.
-    pub(crate) async fn stop(mut self) {
-        self.stop.send_replace(true);
-        if let Err(error) = (&mut self.accepting).await
-            && error.is_panic()
-        {
-            tracing::error!(%error, "the accepting task panicked");
+    pub(crate) async fn stop(self) {
+        self.end().await;
+    }
+
+    /// Stops accepting, and returns the connections that the node can serve in its next role. The others are reset.
+    pub(crate) async fn suspend(self) -> Vec<KeptConnection<S>> {
+        self.takeover.begin();
+        self.end().await
+    }
+
+    /// Serves the connections that this listener had in the node's previous role.
+    pub(crate) fn adopt(&self, connections: Vec<KeptConnection<S>>) {
+        for connection in connections {
+            // If the task has ended, the connection is dropped here.
+            let _ = self.adoptions.send(connection);
         }
+    }
+
+    async fn end(mut self) -> Vec<KeptConnection<S>> {
+        self.stop.send_replace(true);
+        (&mut self.accepting).await.unwrap_or_else(|error| {
+            if error.is_panic() {
+                tracing::error!(%error, "the accepting task panicked");
+            }
+            Vec::new()
+        })
     }
 }
 
-impl Drop for ListenerTask {
+impl<S> Drop for ListenerTask<S> {
     fn drop(&mut self) {
         self.accepting.abort();
     }
@@ -96,12 +124,18 @@ struct Acceptor<H> {
     /// How TLS connections are accepted; none if the listener has no TLS.
     tls: Option<TlsHandshakes>,
     stopping: watch::Receiver<bool>,
+    takeover: Takeover,
     rejected: ProtocolErrors,
     misbehaved: Arc<ProtocolErrors>,
 }
 
 impl<H: RequestHandler> Acceptor<H> {
-    async fn run(mut self, listener: TcpListener) {
+    async fn run(
+        mut self,
+        listener: TcpListener,
+        mut adopted: mpsc::UnboundedReceiver<KeptConnection<H::Session>>,
+    ) -> Vec<KeptConnection<H::Session>> {
+        let mut kept = Vec::new();
         let mut connections = JoinSet::new();
         let mut paused_until = Instant::now();
         loop {
@@ -119,21 +153,25 @@ impl<H: RequestHandler> Acceptor<H> {
                     };
                     paused_until = Instant::now() + pause;
                 }
-                Some(ended) = connections.join_next() => log_panic(ended),
+                Some(connection) = adopted.recv() => self.adopt(connection, &mut connections),
+                Some(ended) = connections.join_next() => kept.extend(kept_connection(ended)),
                 _ = self.stopping.changed() => break,
             }
         }
         drop(listener);
         let all = async {
             while let Some(ended) = connections.join_next().await {
-                log_panic(ended);
+                kept.extend(kept_connection(ended));
             }
         };
+        let limit =
+            if self.takeover.has_begun() { SUSPEND_LIMIT } else { self.limits.stop_grace + STOP_MARGIN };
         // Dropping the set cuts the connections that remain after the timeout.
-        let _ = timeout(self.limits.stop_grace + STOP_MARGIN, all).await;
+        let _ = timeout(limit, all).await;
+        kept
     }
 
-    fn admit(&mut self, stream: TcpStream, peer: SocketAddr, connections: &mut JoinSet<()>) {
+    fn admit(&mut self, stream: TcpStream, peer: SocketAddr, connections: &mut ConnectionTasks<H::Session>) {
         let address = peer.ip().to_canonical();
         let admission =
             self.shared.open.admit(self.address, address, |open| self.handler.admit(address, open));
@@ -142,18 +180,14 @@ impl<H: RequestHandler> Acceptor<H> {
             self.rejected.warn(peer, why);
             return;
         }
-        let counted = CountedConnection::new(
-            Arc::clone(&self.handler),
-            Arc::clone(&self.shared.open),
-            self.address,
-            address,
-        );
+        let counted = self.count(address);
         if let Admission::Held(span) = admission {
             self.handler.connection_event(ConnectionEvent::Rejected);
             self.rejected.warn(peer, "this address opens connections faster than connection_creation_rate");
             connections.spawn(async move {
                 sleep(span).await;
                 drop((stream, counted));
+                None
             });
             return;
         }
@@ -161,90 +195,56 @@ impl<H: RequestHandler> Acceptor<H> {
             tracing::debug!(%peer, %error, "cannot set TCP_NODELAY");
         }
         let info = ConnectionInfo { number: self.shared.open.next_number(), peer, certificate_name: None };
-        let misbehaved = Arc::clone(&self.misbehaved);
-        let acceptance = Acceptance {
+        let reset = if self.shared.is_in_cluster { Reset::arm(&stream) } else { Reset::default() };
+        let serving = Box::pin(self.acceptance(reset).serve_new(self.tls.clone(), info, stream));
+        connections.spawn(log_ending(serving, peer, counted, Arc::clone(&self.misbehaved)));
+    }
+
+    /// The limits of connections do not apply, because the node has admitted this one before.
+    fn adopt(&self, connection: KeptConnection<H::Session>, connections: &mut ConnectionTasks<H::Session>) {
+        let KeptConnection { stream, reset, mut state } = connection;
+        let peer = state.info.peer;
+        let address = peer.ip().to_canonical();
+        self.shared.open.admit(self.address, address, |_| Admission::Served);
+        state.info.number = self.shared.open.next_number();
+        let serving = Box::pin(self.acceptance(reset).serve_kept(stream, state));
+        connections.spawn(log_ending(serving, peer, self.count(address), Arc::clone(&self.misbehaved)));
+    }
+
+    fn count(&self, address: IpAddr) -> CountedConnection<H> {
+        CountedConnection::new(
+            Arc::clone(&self.handler),
+            Arc::clone(&self.shared.open),
+            self.address,
+            address,
+        )
+    }
+
+    fn acceptance(&self, reset: Reset) -> Acceptance<H> {
+        Acceptance {
             handler: Arc::clone(&self.handler),
             limits: Arc::clone(&self.limits),
             budget: Arc::clone(&self.shared.budget),
             stopping: self.stopping.clone(),
-            reset: if self.shared.is_in_cluster { Reset::arm(&stream) } else { Reset::default() },
-        };
-        let tls = self.tls.clone();
-        connections.spawn(async move {
-            let _counted = counted;
-            let reason = match tls {
-                None => {
-                    let (source, sink) = stream.into_split();
-                    let mut sink = PlainSink::new(sink, acceptance.reset.clone());
-                    Box::pin(acceptance.serve(info, source, sink.half())).await
-                }
-                Some(tls) => Box::pin(acceptance.serve_encrypted(&tls, info, stream)).await,
-            };
-            if reason.is_ordinary() {
-                tracing::debug!(%peer, "closed: {reason}");
-            } else {
-                misbehaved.warn(peer, reason);
-            }
-        });
+            takeover: self.takeover.clone(),
+            reset,
+        }
     }
 }
 
-/// What serves a connection that was accepted.
-struct Acceptance<H> {
-    handler: Arc<H>,
-    limits: Arc<Limits>,
-    budget: Arc<RequestBudget>,
-    stopping: watch::Receiver<bool>,
-    reset: Reset,
-}
-
-impl<H: RequestHandler> Acceptance<H> {
-    async fn serve<R, W>(self, info: ConnectionInfo, source: R, mut sink: W) -> CloseReason
-    where
-        R: AsyncRead + Unpin + Send + 'static,
-        W: AsyncWrite + Unpin,
-    {
-        let Acceptance { handler, limits, budget, stopping, reset } = self;
-        let reader = RequestReader::new(source, budget, Arc::clone(&limits), handler.frame_bounds());
-        // A node that changes its role drops this future.
-        reset.set_wanted(true);
-        // The sink is only lent, so that the socket stays open until the reason is known.
-        let writer = ResponseWriter::new(&mut sink);
-        let reason = Connection::new(handler, limits, info, reader, writer).serve(stopping).await;
-        reset.set_wanted(reason.is_interruption());
-        reason
+/// Serves a connection, which counts as open meanwhile, and logs why it has closed.
+async fn log_ending<H: RequestHandler>(
+    serving: impl Future<Output = Ending<H::Session>>,
+    peer: SocketAddr,
+    _counted: CountedConnection<H>,
+    misbehaved: Arc<ProtocolErrors>,
+) -> Option<Box<KeptConnection<H::Session>>> {
+    match serving.await {
+        Ok(kept) => return Some(kept),
+        Err(reason) if reason.is_ordinary() => tracing::debug!(%peer, "closed: {reason}"),
+        Err(reason) => misbehaved.warn(peer, reason),
     }
-
-    /// The same after the TLS handshake, which says who the client is if it presents a certificate.
-    async fn serve_encrypted(
-        self,
-        tls: &TlsHandshakes,
-        info: ConnectionInfo,
-        stream: TcpStream,
-    ) -> CloseReason {
-        let mut stopping = self.stopping.clone();
-        let accepted = tokio::select! {
-            accepted = tls.accept_with_reset(stream, self.reset.clone()) => accepted,
-            _ = stopping.wait_for(|stopping| *stopping) => return CloseReason::Normal("the broker stops"),
-        };
-        let serving = match accepted {
-            Ok(connection) => {
-                let (source, sink) = tokio::io::split(connection.stream);
-                // The state of a served connection is large. It is allocated only after the handshake.
-                Box::pin(self.serve(
-                    ConnectionInfo { certificate_name: connection.client_name, ..info },
-                    source,
-                    sink,
-                ))
-            }
-            Err(HandshakeError::HungUp) => return CloseReason::Normal("the client closed the connection"),
-            Err(error) => {
-                self.handler.connection_event(ConnectionEvent::HandshakeFailed);
-                return CloseReason::Refused(error.to_string());
-            }
-        };
-        serving.await
-    }
+    None
 }
 
 /// What the listeners of a broker share: the connections that are open, and the memory of their requests.
@@ -346,10 +346,12 @@ async fn accept_after(pause: Instant, listener: &TcpListener) -> io::Result<(Tcp
     listener.accept().await
 }
 
-fn log_panic(ended: Result<(), JoinError>) {
-    if let Err(error) = ended
+/// The connection that a task has kept, if any. Logs a panic of the task.
+fn kept_connection<S>(ended: Result<Option<Box<KeptConnection<S>>>, JoinError>) -> Option<KeptConnection<S>> {
+    if let Err(error) = &ended
         && error.is_panic()
     {
         tracing::error!(%error, "closed: a handler panicked; its connection is lost, this is a bug in the broker");
     }
+    ended.ok().flatten().map(|kept| *kept)
 }

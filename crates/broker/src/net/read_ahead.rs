@@ -4,6 +4,7 @@
 //! that gets none reads directly.
 
 use super::reset::Reset;
+use super::takeover::Relocation;
 use bytes::{Buf, BytesMut};
 use std::io::{self, IoSlice};
 use std::pin::{Pin, pin};
@@ -19,13 +20,23 @@ const BUFFER_BYTES: usize = 64 << 10;
 pub(super) struct ReadAheadSocket {
     socket: TcpStream,
     reset: Reset,
+    relocation: Relocation,
     buffers: Arc<Semaphore>,
     unread: Option<(BytesMut, OwnedSemaphorePermit)>,
 }
 
 impl ReadAheadSocket {
-    pub(super) fn new(socket: TcpStream, reset: Reset, buffers: Arc<Semaphore>) -> ReadAheadSocket {
-        ReadAheadSocket { socket, reset, buffers, unread: None }
+    pub(super) fn new(
+        socket: TcpStream,
+        reset: Reset,
+        relocation: Relocation,
+        buffers: Arc<Semaphore>,
+    ) -> ReadAheadSocket {
+        ReadAheadSocket { socket, reset, relocation, buffers, unread: None }
+    }
+
+    fn relocate(&mut self) -> io::Result<()> {
+        self.relocation.apply(&mut self.socket)
     }
 }
 
@@ -44,6 +55,7 @@ impl AsyncRead for ReadAheadSocket {
         let (mut bytes, permit) = match self.unread.take() {
             Some(unread) => unread,
             None => {
+                self.relocate()?;
                 ready!(self.socket.poll_read_ready(cx))?;
                 let Ok(permit) = Arc::clone(&self.buffers).try_acquire_owned() else {
                     return Pin::new(&mut self.socket).poll_read(cx, into);
@@ -63,6 +75,7 @@ impl AsyncRead for ReadAheadSocket {
 
 impl AsyncWrite for ReadAheadSocket {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.relocate()?;
         Pin::new(&mut self.socket).poll_write(cx, bytes)
     }
 
@@ -71,6 +84,7 @@ impl AsyncWrite for ReadAheadSocket {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        self.relocate()?;
         Pin::new(&mut self.socket).poll_write_vectored(cx, slices)
     }
 

@@ -1,11 +1,15 @@
 //! Reads requests from a socket: the length first, then only as many bytes as the request has paid for.
 
 use super::request_budget::{RequestBudget, RequestCharge};
+use super::takeover::Takeover;
 use crate::Limits;
 use crate::limits::{FrameBounds, SMALLEST_REQUEST};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use std::future::poll_fn;
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::{Duration, Instant};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt};
@@ -45,6 +49,8 @@ pub(crate) enum ReadError {
     Stalled { got: usize, size: usize, stall: Duration },
     #[error("byte {got} of a request: no memory for more within {} s (queued.max.request.bytes)", .patience.as_secs())]
     NoMemory { got: usize, patience: Duration },
+    #[error("the node takes over")]
+    Takeover,
     #[error("reading failed: {0}")]
     Io(#[from] io::Error),
 }
@@ -88,6 +94,7 @@ pub(crate) struct RequestReader<R> {
     budget: Arc<RequestBudget>,
     limits: Arc<Limits>,
     bounds: Arc<FrameBounds>,
+    takeover: Takeover,
 }
 
 impl<R: AsyncRead + Unpin> RequestReader<R> {
@@ -99,7 +106,31 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
     ) -> RequestReader<R> {
         let (buffer, charge) = (BytesMut::new(), RequestCharge::default());
         let bounds = Arc::new(bounds);
-        RequestReader { source, buffer, charge, paid: 0, busy: None, budget, limits, bounds }
+        let takeover = Takeover::default();
+        RequestReader { source, buffer, charge, paid: 0, busy: None, budget, limits, bounds, takeover }
+    }
+
+    /// Once this takeover has begun, [`RequestReader::next`] returns the reader the next time that it is polled.
+    pub(super) fn interrupted_by(self, takeover: Takeover) -> RequestReader<R> {
+        RequestReader { takeover, ..self }
+    }
+
+    /// Continues where the reader of the previous role has stopped.
+    pub(super) fn resuming(self, bounds: Arc<FrameBounds>, buffer: BytesMut) -> RequestReader<R> {
+        RequestReader { buffer, bounds, ..self }
+    }
+
+    /// The source, and what was read from it of the next requests.
+    pub(super) fn into_unread(self) -> (R, BytesMut) {
+        (self.source, self.buffer)
+    }
+
+    pub(super) fn takeover(&self) -> &Takeover {
+        &self.takeover
+    }
+
+    pub(super) fn limits(&self) -> &Arc<Limits> {
+        &self.limits
     }
 
     /// The sizes of frames that the connection may receive.
@@ -115,7 +146,20 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
     /// Waits for the next request. Takes and returns the reader, so that the caller can keep the future across other
     /// events.
     pub(crate) async fn next(mut self) -> (Self, Result<NextRequest, ReadError>) {
-        let result = self.first_step().await;
+        let takeover = std::mem::take(&mut self.takeover);
+        let result = {
+            // The step can be abandoned, because all that it has read is in the buffer.
+            let mut step = pin!(self.first_step());
+            poll_fn(|cx| {
+                if takeover.has_begun() {
+                    Poll::Ready(Err(ReadError::Takeover))
+                } else {
+                    step.as_mut().poll(cx)
+                }
+            })
+            .await
+        };
+        self.takeover = takeover;
         (self, result)
     }
 

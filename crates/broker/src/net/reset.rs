@@ -1,13 +1,13 @@
 //! A node of a cluster resets the connections that it cuts, instead of closing them in the orderly way.
 //!
-//! During a takeover clients reconnect, and their first requests wait for a leader until the node changes its role.
+//! During a takeover clients reconnect, and their first request can be one that the change of leader interrupts.
 //! franz-go takes an end of stream before the first response for a wrong security setting, and fails its buffered
 //! records. All clients retry after a reset.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tokio::net::TcpStream;
-use tokio::net::tcp::OwnedWriteHalf;
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 
 /// Decides how one socket is closed. Clones share the decision. The default never resets.
 #[derive(Clone, Debug, Default)]
@@ -47,8 +47,15 @@ impl PlainSink {
     }
 
     pub(super) fn half(&mut self) -> &mut OwnedWriteHalf {
-        let Some(half) = &mut self.half else { unreachable!("only `drop` takes the half") };
+        let Some(half) = &mut self.half else { unreachable!("the sink ends when its half is taken") };
         half
+    }
+
+    /// The whole socket again. `source` must be the other half of it.
+    pub(super) fn reunite(mut self, source: OwnedReadHalf) -> TcpStream {
+        let socket = self.half.take().and_then(|half| half.reunite(source).ok());
+        let Some(socket) = socket else { unreachable!("the halves are of one socket") };
+        socket
     }
 }
 

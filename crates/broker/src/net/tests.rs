@@ -113,7 +113,7 @@ impl RequestHandler for Script {
 }
 
 struct World {
-    server: ListenerTask,
+    server: ListenerTask<<Script as RequestHandler>::Session>,
     events: mpsc::UnboundedReceiver<Event>,
     release: watch::Sender<u8>,
 }

@@ -5,12 +5,27 @@ use super::any_api::AnyRequest;
 use super::serve::{finish, reply, serve};
 use crate::api::{OnReplica, Outcome, produce};
 use crate::context::Role;
+use crate::host::HostError;
 use crate::net::{Reply, ReplyFuture};
 use crate::observe::metrics::{count_as_wait, with_wait_timer};
 use bytes::Bytes;
 use ottla_wire::ErrorCode;
 use std::any::Any;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a request whose host has ended waits for the node to suspend its connection.
+const SUSPENSION_WAIT: Duration = Duration::from_secs(1);
+
+/// Keeps a request pending for a moment if it fails because the replica has ended. If the node takes over, it answers
+/// the request as the leader, and the client keeps its connection.
+pub(super) async fn outlast_role(answer: ReplyFuture) -> Reply {
+    let reply = answer.await;
+    if matches!(&reply, Reply::Close(why) if why.contains(&HostError::Gone.to_string())) {
+        tokio::time::sleep(SUSPENSION_WAIT).await;
+    }
+    reply
+}
 
 /// `frame` is the whole request without its length prefix.
 pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) -> ReplyFuture {

@@ -1,0 +1,86 @@
+//! The connections of clients while the leader of a secured cluster changes.
+
+use crate::secured::{AUTHORIZER, Authority, Client, PLAIN_USERS};
+use crate::world::{Serving, World};
+use ottla_wire::ErrorCode;
+use ottla_wire::messages::create_topics_request::CreatableTopic;
+use ottla_wire::messages::{CreateTopicsRequest, MetadataRequest};
+
+struct Cluster {
+    world: World,
+    /// The certificate of the authority; none without TLS.
+    trusted: Option<String>,
+}
+
+impl Cluster {
+    fn new(protocol: &str) -> Cluster {
+        let world = World::new();
+        let authority = Authority::new("authority");
+        let identity = authority.identity("node");
+        std::fs::write(world.path("node.pem"), identity.key + &identity.chain).unwrap();
+        let settings = [
+            format!("listeners={protocol}://127.0.0.1:0"),
+            "ssl.keystore.location=node.pem".to_owned(),
+            "sasl.enabled.mechanisms=PLAIN".to_owned(),
+            format!("listener.name.{}.plain.sasl.jaas.config={PLAIN_USERS}", protocol.to_lowercase()),
+            format!("authorizer.class.name={AUTHORIZER}"),
+            "super.users=User:admin".to_owned(),
+        ];
+        std::fs::write(world.path("server.properties"), settings.join("\n")).unwrap();
+        Cluster { world, trusted: protocol.ends_with("SSL").then(|| authority.pem()) }
+    }
+
+    fn node(&self) -> Serving {
+        self.world.serve("--bucket s3://events/s --config server.properties")
+    }
+
+    fn connect(&self, address: &str) -> Client {
+        let address = address.parse().unwrap();
+        match &self.trusted {
+            Some(trusted) => Client::encrypted(address, trusted, None),
+            None => Client::plain(address),
+        }
+    }
+
+    fn log_in(&self, address: &str, user: &str) -> Client {
+        let mut client = self.connect(address);
+        assert_eq!(client.log_in_plain(user, &format!("{user}-secret")).error_code, 0);
+        client
+    }
+}
+
+fn create(name: &str) -> CreateTopicsRequest {
+    let topic =
+        CreatableTopic { name: name.into(), num_partitions: 1, replication_factor: -1, ..Default::default() };
+    CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() }
+}
+
+/// The admin client of Sarama 1.45 does not replace a connection that a live broker has closed.
+#[test]
+fn a_replica_that_takes_over_keeps_its_connections_and_their_logins() {
+    for protocol in ["SASL_PLAINTEXT", "SASL_SSL"] {
+        let cluster = Cluster::new(protocol);
+        let (leader, replica) = (cluster.node(), cluster.node());
+        let mut admin = cluster.log_in(&replica.address, "admin");
+        let mut alice = cluster.log_in(&replica.address, "alice");
+        let mut waiting = cluster.log_in(&replica.address, "admin");
+        let mut logging_in = cluster.connect(&replica.address);
+        assert_eq!(logging_in.handshake("PLAIN"), 0);
+        let mut anonymous = cluster.connect(&replica.address);
+        assert_eq!(anonymous.handshake("PLAIN"), 0);
+        let metadata = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
+        let first_leader = alice.call(&metadata, 12).controller_id;
+
+        drop(leader);
+        // The replica cannot forward this request, and answers it when it leads.
+        assert_ne!(waiting.call(&metadata, 12).controller_id, first_leader, "{protocol}");
+
+        assert_eq!(admin.call(&create("a"), 7).topics[0].error_code, 0, "{protocol}");
+        let denied = alice.call(&create("b"), 7).topics[0].error_code;
+        assert_eq!(denied, ErrorCode::TOPIC_AUTHORIZATION_FAILED.0, "{protocol}");
+        assert_eq!(logging_in.token(b"\0admin\0admin-secret").error_code, 0, "{protocol}");
+        assert_eq!(logging_in.call(&create("c"), 7).topics[0].error_code, 0, "{protocol}");
+        let refused = anonymous.try_call(&create("d"), 7);
+        assert!(refused.iter().all(|response| response.topics[0].error_code != 0), "{protocol}");
+    }
+}
