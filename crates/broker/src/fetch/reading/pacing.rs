@@ -17,17 +17,17 @@ const UNDISTURBED: Duration = Duration::from_secs(10);
 /// With fewer Produce requests per second, reading starts without a limit.
 const MIN_REQUEST_RATE: f64 = 10.0;
 /// The latency, relative to the usual one, from which the limit falls.
-const MAX_SLOWDOWN: f64 = 1.3;
+const MAX_SLOWDOWN: f64 = 1.25;
 /// From the usual latency up to this multiple, growth slows down, because each overshoot shows in the producers' p99.
-const HOLDING_SLOWDOWN: f64 = 1.2;
+const HOLDING_SLOWDOWN: f64 = 1.15;
 /// The share of the growth that remains, so that the limit recovers at a latency that has another cause.
 const MIN_GROWTH_SHARE: f64 = 0.1;
 /// How much a limit that consumers reach grows in one step: while producers write, and while they do not.
-const GROWTH: f64 = 1.03;
+const GROWTH: f64 = 1.02;
 const IDLE_GROWTH: f64 = 1.25;
 /// The lowest limit, in bytes per second and relative to what this node's own clients produce.
 const MIN_RATE: f64 = 16e6;
-const MIN_CATCH_UP_FACTOR: f64 = 3.0;
+const MIN_CATCH_UP_FACTOR: f64 = 2.5;
 /// At this multiple of the usual latency, producers matter more than a quick catch-up, so the lowest limit halves.
 const SEVERE_SLOWDOWN: f64 = 1.8;
 /// A response has at most what the limit allows in this time, because a large one would delay producers all at once.
@@ -204,18 +204,18 @@ mod tests {
     fn the_limit_grows_while_latency_is_usual_and_falls_to_a_rate_that_still_catches_up() {
         let mut node = Node::new();
         node.produce(100, 25, 50);
-        assert_eq!(node.read(1, 25, 50), Some(30));
-        assert!(node.read(120, 25, 50) > Some(1000));
-        assert_eq!(node.read(12, 25, 80), Some(30));
-        assert_eq!(node.read(8, 25, 150), Some(15));
+        assert_eq!(node.read(1, 25, 50), Some(25));
+        assert!(node.read(120, 25, 50) > Some(250));
+        assert_eq!(node.read(12, 25, 80), Some(25));
+        assert_eq!(node.read(8, 25, 150), Some(12));
     }
 
     #[test]
     fn the_limit_hardly_grows_near_the_latency_at_which_it_would_fall() {
         let mut node = Node::new();
         node.produce(100, 25, 50);
-        assert_eq!(node.read(1, 25, 50), Some(30));
-        assert!((Some(40)..Some(50)).contains(&node.read(120, 25, 62)));
+        assert_eq!(node.read(1, 25, 50), Some(25));
+        assert!((Some(30)..Some(35)).contains(&node.read(120, 25, 62)));
     }
 
     #[test]
@@ -223,7 +223,7 @@ mod tests {
         let mut node = Node::new();
         node.produce(100, 25, 150);
         node.read(120, 25, 50);
-        assert_eq!(node.read(16, 25, 80), Some(30));
+        assert_eq!(node.read(16, 25, 80), Some(25));
     }
 
     #[test]
@@ -231,8 +231,8 @@ mod tests {
         for (steps, requests) in [(1800, 25), (20, 0)] {
             let mut node = Node::new();
             node.produce(100, 25, 50);
-            assert_eq!(node.read(20, 25, 150), Some(15));
-            assert!(node.read(steps, requests, 150) > Some(1000));
+            assert_eq!(node.read(20, 25, 150), Some(12));
+            assert!(node.read(steps, requests, 150) > Some(250));
         }
     }
 }
