@@ -1,5 +1,6 @@
 //! Recognizes the client libraries that need help at a failover, by what they send in ApiVersions.
 
+use ottla_wire::ApiKey;
 use std::ops::Range;
 
 /// From this version on, librdkafka stops connecting to a broker that Metadata omits, but continues to wait for it as
@@ -10,6 +11,22 @@ const IGNORE_SAME_EPOCH: Range<(u32, u32)> = (2, 4)..(2, 8);
 
 /// The last version of Fetch that KafkaJS knows.
 const KAFKAJS_FETCH_VERSION: i16 = 11;
+
+/// What an admin client asks the coordinator of a group, apart from OffsetCommit, which members send too.
+const GROUP_ADMINISTRATION: [ApiKey; 5] = [
+    ApiKey::DESCRIBE_GROUPS,
+    ApiKey::CONSUMER_GROUP_DESCRIBE,
+    ApiKey::OFFSET_FETCH,
+    ApiKey::DELETE_GROUPS,
+    ApiKey::OFFSET_DELETE,
+];
+
+/// Whether a replica must forward this request instead of answering NOT_COORDINATOR. librdkafka's admin client does
+/// not look for another coordinator after that error, so it would fail from the first change of leader on.
+pub(crate) fn needs_forwarding(software: Option<&[String; 2]>, key: ApiKey) -> bool {
+    GROUP_ADMINISTRATION.contains(&key)
+        && software.is_some_and(|[name, version]| librdkafka_version(name, version).is_some())
+}
 
 /// Whether the library would wait without end for a coordinator that Metadata omits.
 ///

@@ -9,8 +9,9 @@ use ottla_wire::messages::share_acknowledge_request::{
 };
 use ottla_wire::messages::share_fetch_request::{FetchPartition, FetchTopic};
 use ottla_wire::messages::{
-    CreateAclsRequest, EndTxnRequest, FetchRequest, ListGroupsRequest, OffsetCommitRequest, ProduceRequest,
-    SaslHandshakeRequest, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
+    ApiVersionsRequest, CreateAclsRequest, DescribeGroupsRequest, EndTxnRequest, FetchRequest,
+    ListGroupsRequest, OffsetCommitRequest, ProduceRequest, SaslHandshakeRequest, ShareAcknowledgeRequest,
+    ShareFetchRequest, ShareGroupHeartbeatRequest,
 };
 use ottla_wire::{ApiKey, ErrorCode, Text, frame};
 
@@ -46,7 +47,26 @@ async fn t_14_only_the_leader_is_a_coordinator_and_lists_groups() {
     assert_eq!(replica.connect().await.call(&end, 5).await.error_code, ErrorCode::NOT_COORDINATOR.0);
 }
 
-fn secured() -> Cluster {
+#[tokio::test]
+async fn a_replica_describes_a_group_only_for_librdkafka_which_would_not_look_for_the_coordinator_again() {
+    let cluster = Cluster::new(&[]);
+    let (_leader, replica) = (cluster.node().await, cluster.node().await);
+    for (software, code) in
+        [("librdkafka", ErrorCode::NONE), ("apache-kafka-java", ErrorCode::NOT_COORDINATOR)]
+    {
+        let mut peer = replica.connect().await;
+        let greeting = ApiVersionsRequest {
+            client_software_name: software.into(),
+            client_software_version: "2.16.0".into(),
+            ..Default::default()
+        };
+        peer.call(&greeting, 3).await;
+        let describe = DescribeGroupsRequest { groups: vec!["g".into()], ..Default::default() };
+        assert_eq!(peer.call(&describe, 5).await.groups[0].error_code, code.0, "{software}");
+    }
+}
+
+pub(crate) fn secured() -> Cluster {
     Cluster::new(&[
         ("listeners", "SASL_PLAINTEXT://127.0.0.1:0"),
         ("sasl.enabled.mechanisms", "PLAIN"),

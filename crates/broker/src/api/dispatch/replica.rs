@@ -8,6 +8,7 @@ use crate::context::Role;
 use crate::host::HostError;
 use crate::net::{Reply, ReplyFuture};
 use crate::observe::metrics::{count_as_wait, with_wait_timer};
+use crate::peers::client_library::needs_forwarding;
 use bytes::Bytes;
 use ottla_wire::ErrorCode;
 use std::any::Any;
@@ -29,7 +30,12 @@ pub(super) async fn outlast_role(answer: ReplyFuture) -> Reply {
 
 /// `frame` is the whole request without its length prefix.
 pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) -> ReplyFuture {
-    let action = request.on_replica();
+    let action = match request.on_replica() {
+        OnReplica::Coordinator if needs_forwarding(call.session.software(), call.row.key) => {
+            OnReplica::Forwarded
+        }
+        action => action,
+    };
     if let (OnReplica::Forwarded | OnReplica::ForwardedOneWay, Role::Replica(route)) =
         (action, &call.ctx.role)
     {
