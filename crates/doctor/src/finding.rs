@@ -1,0 +1,184 @@
+//! A finding as users see it, in JSON too.
+
+use serde::{Deserialize, Serialize};
+use std::fmt::{self, Display};
+
+/// The kind of a mistake.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Code {
+    /// A consumer commits offsets by itself, although its transactions carry them.
+    AutoCommit,
+    /// Transactions commit the offset of the last processed record, and not that of the next one.
+    OffsetOffByOne,
+    /// A consumer has continued after an aborted transaction without reading its records again.
+    NoRewind,
+    /// A consumer has received the records of an aborted transaction.
+    ReadUncommitted,
+    /// Several producers use one transactional id at the same time.
+    SharedTransactionalId,
+    /// Each transaction has a new transactional id.
+    TransactionalIdPerTransaction,
+    /// A producer has tried to continue a transaction that had timed out.
+    TransactionTimeout,
+}
+
+impl Code {
+    /// All codes.
+    pub const ALL: &[Code] = &[
+        Code::AutoCommit,
+        Code::OffsetOffByOne,
+        Code::NoRewind,
+        Code::ReadUncommitted,
+        Code::SharedTransactionalId,
+        Code::TransactionalIdPerTransaction,
+        Code::TransactionTimeout,
+    ];
+
+    /// The stable name, as in JSON, logs and metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Code::AutoCommit => "auto-commit",
+            Code::OffsetOffByOne => "offset-off-by-one",
+            Code::NoRewind => "no-rewind",
+            Code::ReadUncommitted => "read-uncommitted",
+            Code::SharedTransactionalId => "shared-transactional-id",
+            Code::TransactionalIdPerTransaction => "transactional-id-per-transaction",
+            Code::TransactionTimeout => "transaction-timeout",
+        }
+    }
+
+    pub(crate) fn summary(self) -> &'static str {
+        match self {
+            Code::AutoCommit => "Offsets are committed outside transactions, so a failure can lose records.",
+            Code::OffsetOffByOne => {
+                "Committed offsets are one too low, so each restart or rebalance processes a record twice."
+            }
+            Code::NoRewind => "The consumer did not rewind after an abort, so records may have been skipped.",
+            Code::ReadUncommitted => "A consumer received records of an aborted transaction.",
+            Code::SharedTransactionalId => "Several producers share a transactional id and fence each other.",
+            Code::TransactionalIdPerTransaction => {
+                "Each transaction uses a new transactional id, so a crash blocks consumers until the timeout."
+            }
+            Code::TransactionTimeout => "A transaction took longer than its timeout and was aborted.",
+        }
+    }
+}
+
+/// How certain a finding is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Severity {
+    /// A correct application can look the same.
+    Note,
+    /// The application is almost certainly wrong.
+    Warning,
+}
+
+impl Severity {
+    /// `note` or `warning`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Severity::Note => "note",
+            Severity::Warning => "warning",
+        }
+    }
+}
+
+/// A client that is involved in a finding.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Client {
+    /// Its `client.id`.
+    pub client_id: String,
+    /// Its IP address.
+    pub host: String,
+    /// The name and the version of its library, if it has sent them.
+    pub library: Option<String>,
+}
+
+/// Offsets of one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OffsetRange {
+    /// None if the group's earlier position is not known.
+    pub first: Option<i64>,
+    /// Inclusive.
+    pub last: i64,
+}
+
+/// A mistake of an application, with the evidence of its latest occurrence.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Finding {
+    /// The kind of mistake.
+    pub code: Code,
+    /// How certain it is.
+    pub severity: Severity,
+    /// The mistake and its harm, in one sentence.
+    pub summary: String,
+    /// The consumer group, if one is involved.
+    pub group: Option<String>,
+    /// The transactional id, if one is involved.
+    pub transactional_id: Option<String>,
+    /// The topic of the evidence.
+    pub topic: Option<String>,
+    /// The partition of the evidence.
+    pub partition: Option<i32>,
+    /// The records that are affected.
+    pub offsets: Option<OffsetRange>,
+    /// The client that made the mistake comes first.
+    pub clients: Vec<Client>,
+    /// What was observed.
+    pub evidence: String,
+    /// What to change, in the terms of the client's library.
+    pub fix: String,
+    /// How often it was observed.
+    pub count: u64,
+    /// In milliseconds since the Unix epoch.
+    pub first_seen_ms: i64,
+    /// In milliseconds since the Unix epoch.
+    pub last_seen_ms: i64,
+}
+
+impl Finding {
+    /// Whether the application is almost certainly wrong.
+    pub fn is_warning(&self) -> bool {
+        self.severity == Severity::Warning
+    }
+
+    /// The finding for a terminal. Names are quoted, so no line contains a control character.
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines = vec![format!("{}: {}: {}", self.severity.name(), self.code.name(), self.summary)];
+        let mut add = |label: &str, text: String| lines.push(format!("  {label:<17} {text}"));
+        let names =
+            [("group", &self.group), ("transactional id", &self.transactional_id), ("topic", &self.topic)];
+        for (label, name) in names {
+            name.iter().for_each(|name| add(label, format!("{name:?}")));
+        }
+        for client in &self.clients {
+            add("client", client.to_string());
+        }
+        add("evidence", self.evidence.clone());
+        add("fix", self.fix.clone());
+        if self.count > 1 {
+            add("seen", format!("{} times", self.count));
+        }
+        lines
+    }
+}
+
+impl Display for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} at {}", self.client_id, self.host)?;
+        self.library.as_ref().map_or(Ok(()), |library| write!(f, " ({})", library.escape_debug()))
+    }
+}
+
+impl Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.lines().join("\n"))
+    }
+}

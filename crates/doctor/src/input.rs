@@ -1,0 +1,226 @@
+//! One partition that one group consumes in transactions. It has the rules about committed offsets.
+
+use crate::event::{InputPosition, TransactionalRequest};
+use crate::finding::Client;
+use crate::producer::Owner;
+use crate::symptom::{CommitMoment, Evidence};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The commits in a row that must point at the last record, and the weight that their evidence must have together.
+///
+/// A correct consumer under load is often one record behind. So a commit weighs much only if a correct consumer
+/// would hardly make it.
+const LAST_RECORD_COMMITS: u32 = 3;
+const LAST_RECORD_WEIGHT: u32 = 10;
+/// A new producer commits the offset that its consumer has started at.
+const WEIGHT_OF_NO_PROGRESS: u32 = 10;
+/// The consumer has processed all records of a batch but the last.
+const WEIGHT_OF_SPLIT_BATCH: u32 = 4;
+/// The consumer processes one record at a time, and exactly one has arrived meanwhile.
+const WEIGHT_OF_SINGLE_STEP: u32 = 1;
+
+/// The transactions in a row that must each have a new transactional id.
+const NEW_IDS: u32 = 10;
+/// The longest pause within such a series. Without a member id, batch jobs that follow each other look the same.
+const NEW_ID_PAUSE_MS: i64 = 600_000;
+const NEW_ID_PAUSE_WITHOUT_MEMBER_MS: i64 = 5_000;
+
+#[derive(Debug)]
+pub(crate) struct Input {
+    pub(crate) group: Arc<str>,
+    /// The id, the member and the host that have last sent an offset.
+    pub(crate) transactional_id: Arc<str>,
+    member: Box<str>,
+    host: IpAddr,
+    /// None until a commit is observed.
+    pub(crate) committed: Option<i64>,
+    committed_at: i64,
+    /// The offset of the last transaction, however that has ended.
+    sent: i64,
+    is_aborted: bool,
+    /// A consumer has fetched from before `sent` since it was sent.
+    is_refetched: bool,
+    /// The end of the records whose transaction was aborted, until they are fetched again.
+    unread_end: Option<i64>,
+    /// This observer sees the fetches of the consumer's host.
+    pub(crate) sees_fetches: bool,
+    /// The last commit of the consumer itself, if no transaction has followed it.
+    plain_commit: Option<Box<PlainCommit>>,
+    last_record_commits: u32,
+    last_record_weight: u32,
+    new_ids: u32,
+}
+
+#[derive(Debug)]
+struct PlainCommit {
+    from: Option<i64>,
+    client: Client,
+}
+
+impl Input {
+    pub(crate) fn new(request: &TransactionalRequest<'_>, group: &str) -> Input {
+        Input {
+            group: group.into(),
+            transactional_id: request.transactional_id.into(),
+            member: Box::default(),
+            host: request.sender.address.ip(),
+            committed: None,
+            committed_at: i64::MIN,
+            sent: 0,
+            is_aborted: false,
+            is_refetched: false,
+            unread_end: None,
+            sees_fetches: false,
+            plain_commit: None,
+            last_record_commits: 0,
+            last_record_weight: 0,
+            new_ids: 0,
+        }
+    }
+
+    /// Whether the last offset was sent by this id for this member.
+    pub(crate) fn is_of(&self, transactional_id: &str, member: &str) -> bool {
+        *self.transactional_id == *transactional_id && *self.member == *member
+    }
+
+    /// A transaction carries this offset. Returns the evidence and the consumer if that has committed it already.
+    pub(crate) fn send(
+        &mut self,
+        request: &TransactionalRequest<'_>,
+        member: &str,
+        offset: i64,
+    ) -> Option<(Evidence, Client)> {
+        if *self.member != *member {
+            // Another consumer starts at the committed offset, whatever the previous one has done.
+            self.member = member.into();
+            self.unread_end = None;
+            self.plain_commit = None;
+            self.new_ids = 0;
+        }
+        if *self.transactional_id != *request.transactional_id {
+            self.transactional_id = request.transactional_id.into();
+        }
+        self.host = request.sender.address.ip();
+        self.sent = offset;
+        self.is_aborted = false;
+        self.is_refetched = false;
+        let PlainCommit { from, client } = *self.plain_commit.take()?;
+        // The same offset again may only be the position of a partition that has no new records.
+        let to = self.committed.filter(|to| offset < *to || (offset == *to && from.is_some()))?;
+        let evidence = Evidence::PlainCommit { from, to, moment: CommitMoment::BeforeTransaction };
+        (Some(offset) > from).then_some((evidence, client))
+    }
+
+    pub(crate) fn fetch(&mut self, host: IpAddr, offset: i64) {
+        self.sees_fetches |= host == self.host;
+        self.is_refetched |= offset < self.sent;
+        self.unread_end.take_if(|end| offset < *end);
+    }
+
+    pub(crate) fn abort(&mut self) {
+        self.is_aborted = true;
+        if !self.is_refetched && Some(self.sent) > self.committed {
+            self.unread_end = Some(self.sent);
+        }
+    }
+
+    /// Whether a commit passes the records of an aborted transaction that were not fetched again.
+    pub(crate) fn judge_rewind(&mut self, offset: i64) -> Option<Evidence> {
+        // The same offset again is a retry from memory.
+        let aborted_end =
+            self.unread_end.take().filter(|end| offset > *end && Some(*end) > self.committed)?;
+        Some(Evidence::SkippedRecords { from: self.committed, aborted_end, committed: offset })
+    }
+
+    /// Whether commits keep pointing at the last record instead of after it.
+    pub(crate) fn judge_position(
+        &mut self,
+        offset: i64,
+        position: InputPosition,
+        owner: &Owner,
+    ) -> Option<Evidence> {
+        let InputPosition::AtLastRecord { splits_batch, is_log_start } = position else {
+            self.last_record_commits = 0;
+            self.last_record_weight = 0;
+            return None;
+        };
+        let is_start = self.committed.map_or(is_log_start, |committed| committed == offset);
+        let weight = if is_start && owner.start.is_some() && owner.transactions == 1 {
+            WEIGHT_OF_NO_PROGRESS
+        } else if self.committed == Some(offset) {
+            // A producer may send the positions of all its partitions each time.
+            return None;
+        } else if splits_batch {
+            WEIGHT_OF_SPLIT_BATCH
+        } else if self.committed == offset.checked_sub(1) {
+            WEIGHT_OF_SINGLE_STEP
+        } else {
+            0
+        };
+        self.last_record_commits = self.last_record_commits.saturating_add(1);
+        self.last_record_weight = self.last_record_weight.saturating_add(weight);
+        (self.last_record_commits >= LAST_RECORD_COMMITS && self.last_record_weight >= LAST_RECORD_WEIGHT)
+            .then_some(Evidence::LastRecordCommits { offset, times: self.last_record_commits })
+    }
+
+    /// Whether each transaction has its own id. The producers of a pool start before their turn, and so do not count.
+    pub(crate) fn judge_id(&mut self, now: i64, owner: &Owner) -> Option<Evidence> {
+        let Some(start) = owner.start.filter(|start| start.is_new_id && owner.transactions == 1) else {
+            self.new_ids = 0;
+            return None;
+        };
+        let pause = if self.member.is_empty() { NEW_ID_PAUSE_WITHOUT_MEMBER_MS } else { NEW_ID_PAUSE_MS };
+        let continues = start.at >= self.committed_at && now.saturating_sub(self.committed_at) < pause;
+        self.new_ids = if continues { self.new_ids.saturating_add(1) } else { 1 };
+        (self.new_ids >= NEW_IDS).then_some(Evidence::NewIds { count: self.new_ids })
+    }
+
+    pub(crate) fn commit(&mut self, now: i64, offset: i64) {
+        self.committed = Some(offset);
+        self.committed_at = now;
+    }
+
+    /// Whether a commit outside a transaction comes from the consumer whose offsets the transactions carry.
+    pub(crate) fn is_own_consumer(&self, member: &str, host: IpAddr, has_open_transaction: bool) -> bool {
+        match (self.member.is_empty(), member.is_empty()) {
+            (false, _) => *self.member == *member,
+            (true, false) => host == self.host,
+            // An administrator has no member id either.
+            (true, true) => host == self.host && has_open_transaction,
+        }
+    }
+
+    /// An administrator or another consumer has moved the group.
+    pub(crate) fn reset(&mut self, offset: i64) {
+        self.committed = Some(offset);
+        self.unread_end = None;
+        self.plain_commit = None;
+    }
+
+    /// The consumer has committed by itself. `last_transaction` is the state of its producer.
+    pub(crate) fn commit_plainly(
+        &mut self,
+        offset: i64,
+        last_transaction: CommitMoment,
+        client: impl FnOnce() -> Client,
+    ) -> Option<(Evidence, Client)> {
+        let from = self.committed;
+        if from == Some(offset) {
+            return None;
+        }
+        let first_of_series = self.plain_commit.as_ref().map_or(from, |earlier| earlier.from);
+        self.reset(offset);
+        // Without an earlier commit, a lower offset may be the one that the consumer has started at.
+        if from.map_or(offset < self.sent, |from| offset < from) {
+            return None;
+        }
+        let client = client();
+        self.plain_commit = Some(Box::new(PlainCommit { from: first_of_series, client: client.clone() }));
+        let moment = match last_transaction {
+            CommitMoment::BetweenTransactions if self.is_aborted => CommitMoment::AfterAbort,
+            moment => moment,
+        };
+        Some((Evidence::PlainCommit { from, to: offset, moment }, client))
+    }
+}

@@ -1,0 +1,170 @@
+//! What a rule has observed, and its wording as a finding.
+
+use crate::advice;
+use crate::event::{Partition, TopicKey};
+use crate::finding::{Client, Code, Finding, OffsetRange, Severity};
+use std::sync::Arc;
+
+/// Gives the name of a topic; none if it is deleted.
+pub type TopicNames<'a> = &'a dyn Fn(TopicKey) -> Option<Arc<str>>;
+
+/// One occurrence of a mistake.
+#[derive(Clone, Debug)]
+pub struct Symptom {
+    pub(crate) evidence: Evidence,
+    pub(crate) group: Option<Arc<str>>,
+    pub(crate) transactional_id: Option<Arc<str>>,
+    pub(crate) partition: Option<Partition>,
+    pub(crate) clients: Vec<Client>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Evidence {
+    PlainCommit { from: Option<i64>, to: i64, moment: CommitMoment },
+    LastRecordCommits { offset: i64, times: u32 },
+    SkippedRecords { from: Option<i64>, aborted_end: i64, committed: i64 },
+    AbortedRecords { first: i64, marker: i64 },
+    FencedProducers { count: usize, within_ms: i64 },
+    NewIds { count: u32 },
+    LateRequest { timeout_ms: i64, age_ms: i64, cause: DelayCause },
+}
+
+/// Why a transaction has timed out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DelayCause {
+    Application,
+    Broker,
+    /// It has happened once, and the application showed no sign of life meanwhile.
+    Unclear,
+}
+
+/// When a consumer has committed an offset by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CommitMoment {
+    /// After a transaction that committed. An application may do that for records that have no output.
+    BetweenTransactions,
+    DuringTransaction,
+    AfterAbort,
+    /// Before the transaction that processed the same records.
+    BeforeTransaction,
+}
+
+impl Symptom {
+    pub(crate) fn code(&self) -> Code {
+        match self.evidence {
+            Evidence::PlainCommit { .. } => Code::AutoCommit,
+            Evidence::LastRecordCommits { .. } => Code::OffsetOffByOne,
+            Evidence::SkippedRecords { .. } => Code::NoRewind,
+            Evidence::AbortedRecords { .. } => Code::ReadUncommitted,
+            Evidence::FencedProducers { .. } => Code::SharedTransactionalId,
+            Evidence::NewIds { .. } => Code::TransactionalIdPerTransaction,
+            Evidence::LateRequest { .. } => Code::TransactionTimeout,
+        }
+    }
+
+    pub(crate) fn severity(&self) -> Severity {
+        match self.evidence {
+            Evidence::PlainCommit { moment: CommitMoment::BetweenTransactions, .. }
+            | Evidence::SkippedRecords { .. }
+            | Evidence::AbortedRecords { .. }
+            | Evidence::LateRequest { cause: DelayCause::Broker | DelayCause::Unclear, .. } => Severity::Note,
+            Evidence::PlainCommit { .. }
+            | Evidence::LastRecordCommits { .. }
+            | Evidence::FencedProducers { .. }
+            | Evidence::NewIds { .. }
+            | Evidence::LateRequest { .. } => Severity::Warning,
+        }
+    }
+
+    /// The text names nothing but `topic`, so a user who may see the fields may also read it.
+    pub(crate) fn to_finding(&self, now: i64, topic: Option<&str>) -> Finding {
+        let code = self.code();
+        let partition = self.partition.map(|partition| partition.index);
+        let place = format!("{}-{}", topic.unwrap_or_default().escape_debug(), partition.unwrap_or_default());
+        Finding {
+            code,
+            severity: self.severity(),
+            summary: code.summary().to_owned(),
+            group: self.group.as_deref().map(str::to_owned),
+            transactional_id: self.transactional_id.as_deref().map(str::to_owned),
+            topic: topic.map(str::to_owned),
+            partition,
+            offsets: self.evidence.offsets(),
+            clients: self.clients.clone(),
+            evidence: self.evidence.describe(&place),
+            fix: advice::fix(code, self.clients.first().and_then(|client| client.library.as_deref())),
+            count: 1,
+            first_seen_ms: now,
+            last_seen_ms: now,
+        }
+    }
+}
+
+impl Evidence {
+    fn offsets(self) -> Option<OffsetRange> {
+        let before = |first, end: i64| Some(OffsetRange { first, last: end.saturating_sub(1) });
+        match self {
+            Evidence::PlainCommit { from, to, .. } => before(from, to),
+            Evidence::LastRecordCommits { offset, .. } => {
+                Some(OffsetRange { first: Some(offset), last: offset })
+            }
+            Evidence::SkippedRecords { from, aborted_end, .. } => before(from, aborted_end),
+            Evidence::AbortedRecords { first, marker } => before(Some(first), marker),
+            Evidence::FencedProducers { .. } | Evidence::NewIds { .. } | Evidence::LateRequest { .. } => None,
+        }
+    }
+
+    fn describe(self, place: &str) -> String {
+        let records = match self.offsets() {
+            Some(OffsetRange { first: Some(first), last }) if first == last => {
+                format!("offset {last} of {place}")
+            }
+            Some(OffsetRange { first: Some(first), last }) => format!("offsets {first} to {last} of {place}"),
+            Some(OffsetRange { first: None, last }) => format!("offsets up to {last} of {place}"),
+            None => String::new(),
+        };
+        match self {
+            Evidence::PlainCommit { moment, .. } => {
+                let moment = match moment {
+                    CommitMoment::BetweenTransactions => {
+                        "between two transactions. That is harmless only if those records have no output"
+                    }
+                    CommitMoment::DuringTransaction => "while its transaction was still open",
+                    CommitMoment::AfterAbort => "after its transaction had been aborted",
+                    CommitMoment::BeforeTransaction => "before the transaction that processed those records",
+                };
+                format!("The consumer itself marked {records} as consumed {moment}.")
+            }
+            Evidence::LastRecordCommits { times, .. } => format!(
+                "{times} transactions in a row committed the offset of the last record, most recently {records}. \
+                 The group will read that record again."
+            ),
+            Evidence::SkippedRecords { committed, .. } => format!(
+                "The transaction that consumed {records} was aborted. The consumer did not fetch those records \
+                 again, and the next transaction committed offset {committed}."
+            ),
+            Evidence::AbortedRecords { .. } => {
+                format!(
+                    "It fetched with read_uncommitted, and an aborted transaction has records within {records}."
+                )
+            }
+            Evidence::FencedProducers { count, within_ms } => format!(
+                "Within {} s, {count} producers were still sending after a newer one had taken this id.",
+                within_ms / 1000 + 1
+            ),
+            Evidence::NewIds { count } => format!(
+                "The last {count} transactions that consumed {place} each had a new transactional id. After a crash, \
+                 no successor aborts the open transaction."
+            ),
+            Evidence::LateRequest { timeout_ms, age_ms, cause } => format!(
+                "The producer tried to continue a transaction {age_ms} ms after it began, and its timeout is \
+                 {timeout_ms} ms.{}",
+                match cause {
+                    DelayCause::Application => "",
+                    DelayCause::Broker => " A slow or restarting broker may have caused the delay.",
+                    DelayCause::Unclear => " The process may have been paused or cut off.",
+                }
+            ),
+        }
+    }
+}
