@@ -110,7 +110,7 @@ await check("failed exchanges are filtered, shown as a grid, and downloaded as a
 const [exchange] = (await (await fetch(`${broker.url}/api/v1/frames?api=EndTxn`)).json()).exchanges;
 const PAGES = [
   "/", "/topics", "/topics/payments", "/topics/customers/messages", "/topics/payments/0", "/topics/orders/config?q=retention",
-  "/groups", "/group?id=billing", "/transactions", "/transaction?id=checkout-7", "/clients", "/config?q=cleaner",
+  "/groups", "/group?id=billing", "/transactions", "/transaction?id=checkout-7", "/findings", "/clients", "/config?q=cleaner",
   "/frames?api=CreateTopics", `/frame?seq=${exchange.seq}`, "/decode", "/reference/apis/EndTxn/v5.html",
   "/actions/publish?topic=orders", "/actions/reset-offsets?group=billing", "/actions/delete-topic?topic=orders", "/nothing",
 ];

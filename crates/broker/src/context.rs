@@ -2,6 +2,7 @@
 
 mod deleted_topics;
 pub(crate) mod faults;
+pub(crate) mod findings;
 mod nodes;
 mod registry;
 mod request;

@@ -6,6 +6,7 @@
 mod admission;
 mod clock;
 mod deferred;
+pub(crate) mod doctor;
 mod driven;
 mod erasure;
 mod events;

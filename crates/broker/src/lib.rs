@@ -25,6 +25,7 @@ mod work;
 pub use api::{LocalRequestError, answer_locally, served_versions};
 pub use cluster::{Membership, NodeOptions, shared_settings};
 pub use context::faults::{Fault, FaultAction, Faults};
+pub use context::findings::Diagnosis;
 pub use context::{Context, ContextOptions, Memory, Placement};
 pub use direct::{
     Channel, ConsoleLogin, ConsoleLogins, ConsoleSettings, ConsoleTls, Credentials, DirectError, LocalUser,

@@ -25,7 +25,7 @@ mod validation;
 pub use broker::{BROKER_KEYS, broker_keys, find as broker_key};
 pub use check::{ConfigError, Kind, items as list_items};
 pub use client_metrics::CLIENT_METRICS_KEYS;
-pub use consistency::connections_of_addresses;
+pub use consistency::{FINDING_CODES, connections_of_addresses};
 pub use group::{GroupConfig, ShareConfig};
 pub use group_key::{GROUP_BROKER_KEYS, group_keys};
 pub use ignored::is_of_absent_part;

@@ -29,6 +29,7 @@ const BROKER_NAVIGATION: &[NavSection] = &[
             ("Schemas", "/schemas"),
             ("Groups", "/groups"),
             ("Transactions", "/transactions"),
+            ("Findings", "/findings"),
             ("Clients", "/clients"),
             ("Configuration", "/config"),
         ],

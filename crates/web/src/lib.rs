@@ -16,6 +16,7 @@ mod authentication;
 mod chart;
 mod cookie;
 mod decoder;
+mod diagnosis;
 mod draining;
 mod error;
 mod escape;

@@ -6,6 +6,7 @@
 
 mod broker;
 mod clients;
+mod findings;
 mod maintenance;
 mod process;
 mod registry;
@@ -118,6 +119,7 @@ impl Collector for Scrape {
         broker::log(&self.app, &mut encoder)?;
         if !self.app.broker.is_replica() {
             maintenance::write(self.app.broker.metrics(), &mut encoder)?;
+            findings::write(&self.app.broker.own_findings(), &mut encoder)?;
         }
         serial::write(self.app.broker.metrics(), &mut encoder)?;
         security::listeners(self.app.broker.listeners(), &mut encoder)?;

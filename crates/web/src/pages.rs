@@ -5,6 +5,7 @@ pub(crate) mod acls;
 pub(crate) mod clients;
 pub(crate) mod config;
 pub(crate) mod connections;
+pub(crate) mod findings;
 pub(crate) mod frames;
 pub(crate) mod group_config;
 pub(crate) mod groups;

@@ -99,6 +99,7 @@ fn broker_pages(table: &mut RouteTable) {
     table.page("/group", Right::Group("id", &[Describe]), pages::groups::group);
     table.page("/transactions", Right::Filtered, pages::transactions::transactions);
     table.page("/transaction", Right::TransactionalId(&[Describe]), pages::transactions::transaction);
+    table.page("/findings", Right::Filtered, pages::findings::findings);
     table.page("/clients", Right::Cluster(Describe), pages::clients::clients);
     table.page("/client", Right::Cluster(Describe), pages::clients::client);
     table.page("/frames", Right::Frames, pages::frames::frames);

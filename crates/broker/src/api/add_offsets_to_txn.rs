@@ -2,12 +2,14 @@
 
 use super::add_partitions_to_txn::code;
 use super::common::authorization::{GROUP_DENIED, TRANSACTIONAL_ID_DENIED, Verdict};
+use super::common::diagnosis;
 use super::common::subject::TransactionalId;
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::transactions::AddOffsetsToTxn;
 use ottla_core::transactions::{TransactionCheck, TransactionClaim};
+use ottla_doctor::ProducerKey;
 use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
@@ -30,7 +32,7 @@ pub(crate) fn authorize(
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: AddOffsetsToTxnRequest,
     version: i16,
 ) -> Result<AddOffsetsToTxnResponse, super::AnswerError> {
@@ -45,5 +47,7 @@ pub(crate) async fn answer(
     let Err(refusal) = result else { return Ok(AddOffsetsToTxnResponse::default()) };
     let code = code(refusal.error, version);
     ctx.refused(TransactionalId(&request.transactional_id), code, &refusal);
+    let producer = ProducerKey { id: request.producer_id, epoch: request.producer_epoch };
+    diagnosis::refusal(ctx, session, &request.transactional_id, producer, code);
     Ok(AddOffsetsToTxnResponse { error_code: code.0, ..Default::default() })
 }

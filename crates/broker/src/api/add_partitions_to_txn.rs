@@ -4,6 +4,7 @@
 use super::common::authorization::{
     CLUSTER_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict,
 };
+use super::common::diagnosis;
 use super::common::partition_lookup;
 use super::common::subject::{self, Partition, Reason, TransactionalId};
 use crate::context::Context;
@@ -13,6 +14,7 @@ use ottla_core::Rejection;
 use ottla_core::catalog::is_internal;
 use ottla_core::transactions::AddPartitionsToTxn;
 use ottla_core::transactions::{TransactionCheck, TransactionClaim, TransactionError};
+use ottla_doctor::ProducerKey;
 use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId, TopicPartition};
 use ottla_wire::messages::add_partitions_to_txn_request::{
@@ -84,7 +86,7 @@ fn refused_topics(
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: AddPartitionsToTxnRequest,
     version: i16,
 ) -> Result<AddPartitionsToTxnResponse, super::AnswerError> {
@@ -97,6 +99,16 @@ pub(crate) async fn answer(
             ..Default::default()
         };
         let results = one(ctx, &only, version).await?;
+        if let Some(first) = results.iter().flat_map(|topic| &topic.results_by_partition).next() {
+            let producer = ProducerKey { id: only.producer_id, epoch: only.producer_epoch };
+            diagnosis::refusal(
+                ctx,
+                session,
+                &only.transactional_id,
+                producer,
+                ErrorCode(first.partition_error_code),
+            );
+        }
         return Ok(AddPartitionsToTxnResponse {
             results_by_topic_v3_and_below: results,
             ..Default::default()

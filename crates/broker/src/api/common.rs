@@ -6,6 +6,7 @@ pub(super) mod authorization;
 pub(super) mod committed_rows;
 pub(super) mod config_rows;
 pub(super) mod declared_replicas;
+pub(super) mod diagnosis;
 pub(super) mod group_description;
 pub(super) mod group_heartbeat;
 pub(super) mod group_member;

@@ -3,6 +3,7 @@
 
 use super::AnswerError;
 use super::common::authorization::Verdict;
+use super::common::diagnosis;
 use super::common::group_heartbeat::{
     self, MAX_OWNED_PARTITIONS, code, is_blank, rebalance_timeout, sorted_names,
 };
@@ -53,7 +54,10 @@ pub(crate) async fn answer(
     loop {
         let command = ConsumerHeartbeat { topics_version, resolution, ..command(&request, session) };
         match ctx.host.submit(command).await? {
-            Ok(HeartbeatOutcome::Accepted(status)) => return Ok(accepted(request.member_id, status)),
+            Ok(HeartbeatOutcome::Accepted(status)) => {
+                diagnosis::heartbeat(ctx, &request.member_id);
+                return Ok(accepted(request.member_id, status));
+            }
             Ok(HeartbeatOutcome::ResolveRegex(regex)) => match matching_topics(ctx, session, &regex).await {
                 Ok(topics) => resolution = Some((regex, topics)),
                 Err(error) => {

@@ -1,12 +1,14 @@
 //! EndTxn 0-5: commits or aborts a transaction (T-100 to T-109). Version 5 raises the epoch (transaction version 2).
 
 use super::common::authorization::{TRANSACTIONAL_ID_DENIED, Verdict};
+use super::common::diagnosis;
 use super::common::subject::TransactionalId;
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::transactions::EndError;
 use ottla_core::transactions::EndTxn;
+use ottla_doctor::{Ending, InputPosition, ProducerKey};
 use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
@@ -27,7 +29,7 @@ pub(crate) fn authorize(
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: EndTxnRequest,
     version: i16,
 ) -> Result<EndTxnResponse, super::AnswerError> {
@@ -38,7 +40,17 @@ pub(crate) async fn answer(
         commit: request.committed,
         bump: version >= 5,
     };
-    Ok(match ctx.host.submit(end).await? {
+    let result = ctx.host.submit(end).await?;
+    if result.is_ok() && !request.committed {
+        // The log has reported the end, and does not know its cause.
+        let settings = ctx.host.settings();
+        settings.observe(|observer| {
+            observer.ended(settings.now().0, &request.transactional_id, Ending::Abort, &|_, _| {
+                InputPosition::Behind
+            });
+        });
+    }
+    Ok(match result {
         Ok((producer_id, epoch)) if version >= 5 => {
             EndTxnResponse { producer_id: producer_id.0, producer_epoch: epoch.0, ..Default::default() }
         }
@@ -46,6 +58,8 @@ pub(crate) async fn answer(
         Err(refusal) => {
             let code = code(refusal.error, version);
             ctx.refused(TransactionalId(&request.transactional_id), code, &refusal);
+            let producer = ProducerKey { id: request.producer_id, epoch: request.producer_epoch };
+            diagnosis::refusal(ctx, session, &request.transactional_id, producer, code);
             EndTxnResponse { error_code: code.0, ..Default::default() }
         }
     })

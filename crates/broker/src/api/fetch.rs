@@ -4,6 +4,7 @@
 //! [`crate::fetch::reading`] plans and reads; this file applies the fetch session and encodes the rows.
 
 use super::common::authorization::TopicChecks;
+use super::common::diagnosis;
 use super::common::subject::Reason;
 use super::{AnswerError, Outcome};
 use crate::context::Context;
@@ -189,6 +190,9 @@ impl FetchAccess<'_> {
             let result = if may_read[at] { results.next() } else { None };
             match result {
                 Some(result) if still.as_ref().is_none_or(|still| still[at]) => {
+                    if let Some(records) = result.as_ref().ok().filter(|records| records.bytes > 0) {
+                        diagnosis::fetched(ctx, self.session, read, records);
+                    }
                     row(ctx, read, result, bounds.isolation)
                 }
                 _ => refused(ErrorCode::TOPIC_AUTHORIZATION_FAILED),

@@ -3,6 +3,7 @@
 
 use super::AnswerError;
 use super::common::authorization::{GROUP_DENIED, Verdict};
+use super::common::diagnosis;
 use super::common::group_member::member_ref;
 use super::common::subject::Member;
 use crate::context::Context;
@@ -32,6 +33,7 @@ pub(crate) async fn answer(
     let instance_id = request.group_instance_id.as_ref();
     let member = member_ref(&request.group_id, request.generation_id, &request.member_id, instance_id);
     let result = ctx.host.submit(Heartbeat { member }).await?;
+    diagnosis::heartbeat(ctx, &request.member_id);
     let Err(refusal) = result else { return Ok(HeartbeatResponse::default()) };
     let code = code(refusal.error);
     ctx.refused(Member(&request.group_id, &request.member_id), code, &refusal);

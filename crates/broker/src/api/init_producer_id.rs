@@ -2,6 +2,7 @@
 //! Left out: two-phase commit (version 6 is not stable in Kafka either).
 
 use super::common::authorization::Verdict;
+use super::common::diagnosis;
 use super::common::subject::{Reason, TransactionalId};
 use crate::context::Context;
 use crate::security::audit;
@@ -9,7 +10,8 @@ use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Facts;
 use ottla_core::transactions::InitError;
-use ottla_core::transactions::InitProducerId;
+use ottla_core::transactions::{InitProducerId, InitProducerIdReply};
+use ottla_doctor::ProducerKey;
 use ottla_types::acl::Operation;
 use ottla_types::{Millis, ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
@@ -55,7 +57,9 @@ pub(crate) async fn answer(
     let transactional_id = request.transactional_id.as_ref().map(String::from);
     let timeout = Millis(request.transaction_timeout_ms.into());
     let command = session.attributed(InitProducerId { transactional_id, timeout, given });
-    Ok(match ctx.host.submit(command).await? {
+    let result = ctx.host.submit(command).await?;
+    report(ctx, session, &request, &result, version);
+    Ok(match result {
         Ok((producer_id, epoch)) => InitProducerIdResponse {
             producer_id: producer_id.0,
             producer_epoch: epoch.0,
@@ -75,6 +79,34 @@ pub(crate) async fn answer(
             refused(code)
         }
     })
+}
+
+/// Reports the outcome to the rules that find mistakes of applications.
+fn report(
+    ctx: &Context,
+    session: &Session,
+    request: &InitProducerIdRequest,
+    result: &InitProducerIdReply,
+    version: i16,
+) {
+    let Some(transactional_id) = &request.transactional_id else { return };
+    let settings = ctx.host.settings();
+    let is_new = request.producer_id == ProducerId::NONE.0;
+    match result {
+        Ok((id, epoch)) if is_new => {
+            let granted =
+                diagnosis::request(ctx, session, transactional_id, ProducerKey { id: id.0, epoch: epoch.0 });
+            settings.observe(|observer| observer.started(&granted, request.transaction_timeout_ms.into()));
+        }
+        Ok(_) => {}
+        Err(refusal) if refusal.error == InitError::Concurrent => {
+            settings.observe(|observer| observer.claimed(settings.now().0, transactional_id, is_new));
+        }
+        Err(refusal) => {
+            let previous = ProducerKey { id: request.producer_id, epoch: request.producer_epoch };
+            diagnosis::refusal(ctx, session, transactional_id, previous, code(refusal.error, version));
+        }
+    }
 }
 
 /// A response with an error has no id and no epoch (T-37).

@@ -4,6 +4,7 @@
 use super::AnswerError;
 use super::common::authorization::{GROUP_DENIED, TOPIC_DENIED, TopicChecks, Verdict, take_denied};
 use super::common::committed_rows::{TopicResults, new_offset, offset_code};
+use super::common::diagnosis;
 use super::common::group_member::member_ref;
 use super::common::offset_resets::OffsetReset;
 use super::common::offset_topics::topic_ref;
@@ -14,6 +15,7 @@ use crate::session::Session;
 use ottla_core::Attributed;
 use ottla_core::groups::CommitFencing;
 use ottla_core::offsets::{CommitOffsets, OffsetError, TopicOffsets};
+use ottla_doctor::Membership;
 use ottla_types::acl::Operation;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -104,7 +106,22 @@ pub(crate) async fn answer(
     if let Some(reset) = reset {
         reset.log(session, &request.group_id, &response);
     }
+    if ctx.host.settings().doctor.has_inputs() {
+        report(ctx, session, &request, &response);
+    }
     Ok(response)
+}
+
+/// Reports the outcome to the rules that find mistakes of applications.
+fn report(ctx: &Context, session: &Session, request: &OffsetCommitRequest, response: &OffsetCommitResponse) {
+    let membership = Membership { group: &request.group_id, member: &request.member_id };
+    for (topic, results) in request.topics.iter().zip(&response.topics) {
+        let rows = topic.partitions.iter().zip(&results.partitions);
+        let rows = rows.map(|(row, result)| (row.partition_index, row.committed_offset, result.error_code));
+        let offsets = diagnosis::accepted_offsets(ctx, &topic.name, topic.topic_id, rows);
+        let sender = diagnosis::sender(session);
+        ctx.host.settings().observe(|observer| observer.offsets_committed(sender, membership, offsets));
+    }
 }
 
 fn row((partition_index, code): (i32, ErrorCode)) -> OffsetCommitResponsePartition {

@@ -17,6 +17,7 @@ pub(crate) use route::Route;
 use super::common::authorization::{
     TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied,
 };
+use super::common::diagnosis::TransactionalBatches;
 use super::common::subject::{Partition, Reason};
 use crate::api::{AnswerError, OnReplica, Outcome};
 use crate::context::{Context, to_topic_id};
@@ -376,6 +377,7 @@ impl BatchChecks {
         let check = if self.version >= 12 { TransactionCheck::Add } else { TransactionCheck::Verify };
         let may_be_late = transactional_id.is_some() && check == TransactionCheck::Verify;
         let unproven = may_be_late.then(|| Arc::clone(session.unproven_duplicates()));
+        let observed = TransactionalBatches::of(ctx, &batches);
         let produce = Produce { is_internal: false, transactional_id, check, batches };
         let outcome = ctx.host.produce_behind(produce, unproven).await?;
         let Ok(ProduceOutcome { results, mute }) = outcome else {
@@ -409,6 +411,13 @@ impl BatchChecks {
                     None => session.unproven_duplicates().prove(&place),
                 }
             }
+        }
+        if let (Some(batches), Some(transactional_id)) = (observed, &self.transactional_id) {
+            let offsets = results.iter().map(|result| match result {
+                Ok(appended) => Ok(appended.base_offset.0),
+                Err(refusal) => Err(refusal.code),
+            });
+            batches.report(ctx, session, transactional_id, offsets);
         }
         let mute = i32::try_from(mute.0).unwrap_or(i32::MAX);
         Ok(SubmitOutcome { results, of_request, mute })

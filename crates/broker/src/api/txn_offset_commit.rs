@@ -6,6 +6,7 @@ use super::common::authorization::{
     GROUP_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied,
 };
 use super::common::committed_rows::{OtherOffsetError, TopicResults, new_offset, offset_code};
+use super::common::diagnosis;
 use super::common::group_member::member_ref;
 use super::common::offset_topics::topic_ref;
 use super::common::subject::TransactionalId;
@@ -15,6 +16,7 @@ use crate::session::Session;
 use ottla_core::groups::CommitFencing;
 use ottla_core::offsets::{OffsetError, StageOffsets, TopicOffsets};
 use ottla_core::transactions::TransactionError;
+use ottla_doctor::{Membership, ProducerKey};
 use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
@@ -64,7 +66,7 @@ fn denied_topic(topic: TxnOffsetCommitRequestTopic, code: i16) -> TxnOffsetCommi
 
 pub(crate) async fn answer(
     ctx: &Context,
-    _session: &Session,
+    session: &Session,
     request: TxnOffsetCommitRequest,
     version: i16,
 ) -> Result<TxnOffsetCommitResponse, AnswerError> {
@@ -107,7 +109,32 @@ pub(crate) async fn answer(
             ..Default::default()
         }
     });
-    Ok(TxnOffsetCommitResponse { topics: topics.collect(), ..Default::default() })
+    let response = TxnOffsetCommitResponse { topics: topics.collect(), ..Default::default() };
+    report(ctx, session, &request, &response);
+    Ok(response)
+}
+
+/// Reports the outcome to the rules that find mistakes of applications.
+fn report(
+    ctx: &Context,
+    session: &Session,
+    request: &TxnOffsetCommitRequest,
+    response: &TxnOffsetCommitResponse,
+) {
+    let producer = ProducerKey { id: request.producer_id, epoch: request.producer_epoch };
+    let transactional = diagnosis::request(ctx, session, &request.transactional_id, producer);
+    let membership = Membership { group: &request.group_id, member: &request.member_id };
+    for (topic, results) in request.topics.iter().zip(&response.topics) {
+        if results.partitions.iter().all(|result| result.error_code != 0) {
+            let code = results.partitions.first().map_or(0, |result| result.error_code);
+            diagnosis::refusal(ctx, session, &request.transactional_id, producer, ErrorCode(code));
+            continue;
+        }
+        let rows = topic.partitions.iter().zip(&results.partitions);
+        let rows = rows.map(|(row, result)| (row.partition_index, row.committed_offset, result.error_code));
+        let offsets = diagnosis::accepted_offsets(ctx, &topic.name, topic.topic_id, rows);
+        ctx.host.settings().observe(|observer| observer.offsets_sent(&transactional, membership, offsets));
+    }
 }
 
 fn row((partition_index, code): (i32, ErrorCode)) -> TxnOffsetCommitResponsePartition {

@@ -5,7 +5,7 @@ mod read_index;
 mod sessions;
 
 use super::{jobs, objects};
-use crate::context::Context;
+use crate::context::{Context, findings};
 use crate::direct::registry::{self, Registry};
 use crate::observe::log_limit::LogLimit;
 use crate::peers::network::{ClusterKey, PeerListener, PeerSocket};
@@ -137,6 +137,9 @@ impl Leader {
             ApiKey::ENVELOPE if purpose.as_deref() == Some(registry::PURPOSE) => {
                 let registry = Registry::new(&self.context);
                 self.until_stop(registry.serve_replica(stream, request)).await.and_then(Result::err)
+            }
+            ApiKey::ENVELOPE if purpose.as_deref() == Some(findings::PURPOSE) => {
+                self.until_stop(findings::serve_replica(host, stream, request)).await.and_then(Result::err)
             }
             ApiKey::ENVELOPE => self.serve_client(stream, request, number).await.err(),
             ApiKey::BROKER_REGISTRATION => {

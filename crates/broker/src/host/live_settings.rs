@@ -7,6 +7,7 @@ mod warnings;
 
 pub(crate) use batch_rules::BatchRule;
 
+use super::doctor::Doctor;
 use super::former_leaders::FormerLeaders;
 use super::live_access::LiveAccess;
 use crate::observe::telemetry::Telemetry;
@@ -15,9 +16,10 @@ use batch_rules::BatchRules;
 use ottla_core::Shard;
 use ottla_core::catalog::{OFFSETS_TOPIC, TopicRef};
 use ottla_core::config::{ThreadPlan, is_of_absent_part};
+use ottla_doctor::Observer;
 use ottla_sync::Mutex;
 use ottla_types::Millis;
-use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, Node};
+use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, Node, TransactionRecord};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI16, AtomicI64, Ordering};
 use tokio::sync::{Notify, watch};
@@ -40,6 +42,7 @@ pub(crate) struct LiveSettings {
     /// The same, with the nodes that are absent.
     all_nodes: Mutex<Arc<[Node]>>,
     pub(crate) former_leaders: FormerLeaders,
+    pub(crate) doctor: Doctor,
     level: AtomicI16,
     /// Notified when records of a share group are due for its dead-letter queue.
     pub(crate) dead_letters_due: Notify,
@@ -63,6 +66,7 @@ impl LiveSettings {
             nodes: watch::Sender::new(shard.nodes().live().cloned().collect()),
             all_nodes: Mutex::new(shard.nodes().all().cloned().collect()),
             former_leaders: FormerLeaders::default(),
+            doctor: Doctor::default(),
             level: shard.nodes().level().into(),
             quotas: ClientQuotas::new(shard.quotas(), shard.catalog().settings()),
         };
@@ -84,7 +88,11 @@ impl LiveSettings {
         if let LogRecord::Quotas(record) = record {
             self.quotas.applied(record);
         }
+        if let LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) = record {
+            self.doctor.ended(self.now(), &self.access, shard, ended);
+        }
         if let LogRecord::Nodes(_) = record {
+            self.doctor.nodes_changed(self.now(), shard);
             self.level.store(shard.nodes().level(), Ordering::Relaxed);
             self.former_leaders.note_change(&self.nodes.borrow(), shard.nodes());
             *self.all_nodes.lock() = shard.nodes().all().cloned().collect();
@@ -133,6 +141,11 @@ impl LiveSettings {
         &self.access
     }
 
+    /// Reports an event to the rules that find mistakes of applications.
+    pub(crate) fn observe<T>(&self, event: impl FnOnce(&mut Observer) -> T) -> T {
+        self.doctor.observe(self.now(), &self.access, event)
+    }
+
     /// The limits of clients, and the meters of what they use.
     pub(crate) fn quotas(&self) -> &ClientQuotas {
         &self.quotas
@@ -174,6 +187,7 @@ impl LiveSettings {
 
     fn read_broker(&self, shard: &Shard) {
         self.connections.configure(shard.catalog().settings());
+        self.doctor.configure(shard);
         let in_force = shard.catalog().broker_configs().in_force();
         self.warnings.keys_without_effect(in_force.keys().map(String::as_str));
     }

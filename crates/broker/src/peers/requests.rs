@@ -9,8 +9,9 @@
 //! | Envelope from `objects` | the same | the numbers of the replica's data objects |
 //! | Envelope from `jobs` | the same | jobs of rewriting and compaction |
 //! | Envelope from `registry` | nothing | one change of the schema registry |
+//! | Envelope from `findings` | nothing | the findings of a replica, and those of the cluster in return |
 //!
-//! The last three carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have
+//! The last four carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have
 //! another meaning than in Kafka.
 
 use super::network::{ClusterKey, PeerStream};

@@ -296,6 +296,13 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "the memory of the whole process; by default the limit of its cgroup, else half of the machine's memory. \
          Below 1 GiB the buffers shrink",
     ),
+    dynamic(
+        "ottla.findings.silence",
+        Kind::List(&[]),
+        "",
+        "findings about applications that are not reported, each as `CODE` or `CODE:NAME`. A name is a group, a \
+         transactional id, a topic or a client id, and may end in `*`",
+    ),
     fixed(
         "ottla.metrics.leader.only",
         Kind::Boolean,

@@ -4,6 +4,17 @@ use super::{ConfigError, Process, Settings, TopicSettings, check_broker_config};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+/// The codes that `ottla.findings.silence` accepts.
+pub const FINDING_CODES: &[&str] = &[
+    "auto-commit",
+    "offset-off-by-one",
+    "no-rewind",
+    "read-uncommitted",
+    "shared-transactional-id",
+    "transactional-id-per-transaction",
+    "transaction-timeout",
+];
+
 impl Settings {
     /// Settings from configuration under Kafka's names; what is not given has its default.
     ///
@@ -40,8 +51,22 @@ impl Settings {
             return Err(ConfigError::BadValue { name, value, expected: "-1, or 1 and more".to_owned() });
         }
         self.check_connections()?;
+        self.check_silences()?;
         self.groups.check()?;
         TopicSettings::resolve(self, &BTreeMap::new()).check()
+    }
+
+    fn check_silences(&self) -> Result<(), ConfigError> {
+        let name = "ottla.findings.silence";
+        let value = self.value(name).unwrap_or_default();
+        let is_known =
+            |entry: &str| FINDING_CODES.contains(&entry.split(':').next().unwrap_or_default().trim());
+        if value.split(',').filter(|entry| !entry.trim().is_empty()).all(is_known) {
+            return Ok(());
+        }
+        let expected =
+            format!("a list of CODE or CODE:NAME, with one of the codes {}", FINDING_CODES.join(", "));
+        Err(ConfigError::BadValue { name: name.to_owned(), value, expected })
     }
 
     fn check_connections(&self) -> Result<(), ConfigError> {

@@ -66,6 +66,11 @@ impl AbortedIndex {
         found
     }
 
+    /// The first of [`AbortedIndex::overlapping`].
+    pub(super) fn first_overlapping(&self, from: Offset, last: Offset) -> Option<AbortedTransaction> {
+        self.root.as_ref()?.find(Bounds { min_marker: from, max_first: last, ..Bounds::ALL })
+    }
+
     /// Removes the transactions that end at or before `last`. With `from`, those that begin before it stay.
     pub(super) fn remove_within(&mut self, from: Option<Offset>, last: Offset) {
         let unwanted = Bounds { min_first: from.unwrap_or(LOWEST), max_marker: last, ..Bounds::ALL };
@@ -127,6 +132,14 @@ impl Node {
         self.len += 1;
         self.bounds = self.bounds.union(Bounds::of(&aborted));
         None
+    }
+
+    fn find(&self, wanted: Bounds) -> Option<AbortedTransaction> {
+        match &self.content {
+            _ if !self.bounds.intersects(wanted) => None,
+            Content::Leaf(leaf) => leaf.iter().find(|one| wanted.contains(one)).copied(),
+            Content::Branch(children) => children.iter().find_map(|child| child.find(wanted)),
+        }
     }
 
     fn visit_leaves(&self, wanted: Bounds, visit: &mut impl FnMut(&[AbortedTransaction])) {

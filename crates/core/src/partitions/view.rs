@@ -47,6 +47,8 @@ pub struct ReadPlan {
     /// Aborted transactions that touch these sources, by marker offset; empty unless only committed data was asked for
     /// (T-205).
     pub aborted: Vec<AbortedTransaction>,
+    /// For a read of uncommitted data: the first aborted transaction that touches these sources.
+    pub exposed: Option<Box<AbortedTransaction>>,
 }
 
 impl ReadPlan {
@@ -184,6 +186,10 @@ impl Partition {
             (Isolation::Committed, Some(last)) => self.aborted_between(from, last.last_offset()),
             _ => Vec::new(),
         };
+        let exposed = match (isolation, sources.last()) {
+            (Isolation::Uncommitted, Some(last)) => self.aborted.first_overlapping(from, last.last_offset()),
+            _ => None,
+        };
         Ok(ReadPlan {
             sources,
             following,
@@ -195,6 +201,7 @@ impl Partition {
             last_stable: self.last_stable(),
             log_start: self.log_start,
             aborted,
+            exposed: exposed.map(Box::new),
         })
     }
 

@@ -8,6 +8,7 @@ mod catching_up;
 mod console;
 mod data_objects;
 mod deleted_users;
+mod findings;
 mod flow;
 mod forwarding;
 mod membership;

@@ -1,6 +1,7 @@
 //! The list of groups, and the page of one group with its members, assignment, offsets and lag.
 
 use crate::chart::{self, Chart};
+use crate::diagnosis::{self, PageFindings};
 use crate::error::HttpError;
 use crate::format::moment;
 use crate::history::Subject;
@@ -54,6 +55,8 @@ pub(crate) struct GroupPage {
     offsets_left_out: usize,
     queue: Option<QueueDetail>,
     charts: Vec<Chart>,
+    #[serde(flatten)]
+    diagnosis: PageFindings,
 }
 
 pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> {
@@ -72,7 +75,9 @@ pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> 
     let held_back = offsets.iter().map(|one| one.held_back).sum();
     let (members, members_left_out) = super::truncate(members);
     let (offsets, offsets_left_out) = super::truncate(offsets);
+    let diagnosis = diagnosis::read(&request, None).await;
     Ok(GroupPage {
+        diagnosis: PageFindings::of(&diagnosis, |finding| finding.group.as_ref() == Some(&id)),
         layout: request.layout(format!("Group {id}"), "Groups"),
         charts: chart::draw(&request.app.history, Subject::Group(&id), charts),
         id,

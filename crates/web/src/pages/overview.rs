@@ -2,6 +2,7 @@
 
 use crate::App;
 use crate::chart::{self, Chart};
+use crate::diagnosis::{self, PageFindings};
 use crate::error::HttpError;
 use crate::format::{size, span};
 use crate::health::readiness;
@@ -44,6 +45,8 @@ pub(crate) struct Overview {
     /// The most frequent first.
     apis: Vec<ApiRow>,
     charts: Vec<Chart>,
+    #[serde(flatten)]
+    diagnosis: PageFindings,
 }
 
 #[derive(Serialize)]
@@ -111,6 +114,10 @@ pub(crate) async fn overview(request: PageRequest) -> Result<Overview, HttpError
         None => Some(summary(broker, request.user.clone()).await?),
         Some(_) => None,
     };
+    let diagnosis = match why_not {
+        None => PageFindings::of(&diagnosis::read(&request, None).await, |_| true),
+        Some(_) => PageFindings::default(),
+    };
     let mut page = Overview {
         layout: request.layout("Overview", "Overview"),
         version: env!("CARGO_PKG_VERSION"),
@@ -126,6 +133,7 @@ pub(crate) async fn overview(request: PageRequest) -> Result<Overview, HttpError
         maintenance: None,
         apis: Vec::new(),
         charts: Vec::new(),
+        diagnosis,
     };
     if request.user.sees_cluster() {
         page.describe_cluster(&request.app);

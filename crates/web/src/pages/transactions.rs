@@ -1,6 +1,7 @@
 //! The list of transactional ids with the partitions that they hold back, and the page of one transactional id.
 
 use crate::chart::{self, Chart};
+use crate::diagnosis::{self, PageFindings};
 use crate::error::HttpError;
 use crate::format::{moment, span};
 use crate::history::Subject;
@@ -8,6 +9,7 @@ use crate::layout::Layout;
 use crate::request::PageRequest;
 use crate::shard::transactions::{self, BlockedPartition, TransactionDetail, TransactionRow};
 use askama::Template;
+use ottla_doctor::TransactionStory;
 use serde::Serialize;
 
 /// The list of transactional ids.
@@ -64,12 +66,28 @@ pub(crate) struct TransactionPage {
     layout: Layout,
     #[serde(flatten)]
     detail: TransactionDetail,
+    #[serde(flatten)]
+    diagnosis: PageFindings,
+    /// Newest first.
+    recent_transactions: Vec<TransactionStory>,
+    /// Whether the user can look at this id's frames.
+    #[serde(skip)]
+    has_frames: bool,
 }
 
 pub(crate) async fn transaction(request: PageRequest) -> Result<TransactionPage, HttpError> {
     let detail = find(&request).await?;
     let layout = request.layout(format!("Transactional id {}", detail.id), "Transactions");
-    Ok(TransactionPage { layout, detail })
+    let diagnosis = diagnosis::read(&request, Some(&detail.id)).await;
+    Ok(TransactionPage {
+        diagnosis: PageFindings::of(&diagnosis, |finding| {
+            finding.transactional_id.as_ref() == Some(&detail.id)
+        }),
+        recent_transactions: diagnosis.unwrap_or_default().transactions,
+        has_frames: request.app.broker.trace().is_on() && request.user.may_open("/frames", ""),
+        layout,
+        detail,
+    })
 }
 
 /// Looks up the transactional id of a request.

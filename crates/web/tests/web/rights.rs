@@ -158,7 +158,8 @@ fn these_routes_and_no_others_need_no_right() {
     );
     assert_eq!(
         paths(|right| right == Right::Filtered),
-        "/ /api/v1/ /topics /api/v1/topics /schemas /api/v1/schemas /groups /api/v1/groups /transactions /api/v1/transactions"
+        "/ /api/v1/ /topics /api/v1/topics /schemas /api/v1/schemas /groups /api/v1/groups /transactions /api/v1/transactions \
+         /findings /api/v1/findings"
     );
 }
 

@@ -15,10 +15,13 @@ use ottla_store::WriteWaiter;
 use ottla_types::TopicId;
 use ottla_wire::{ApiKey, ErrorCode, Uuid};
 use std::any::Any;
+use std::time::Duration;
 
 /// A producer waits for each of these before it continues its transaction.
 const TRANSACTION_STEPS: [ApiKey; 4] =
     [ApiKey::ADD_PARTITIONS_TO_TXN, ApiKey::ADD_OFFSETS_TO_TXN, ApiKey::TXN_OFFSET_COMMIT, ApiKey::END_TXN];
+/// A transaction that times out after a step or a Produce took this long may have waited for the broker.
+const SLOW_STEP: Duration = Duration::from_secs(1);
 
 /// The answer begins with the first poll, so that overlapping requests keep their order.
 pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call) -> ReplyFuture {
@@ -132,7 +135,13 @@ async fn note_reply(ctx: &Context, reply: &Reply) {
 
 fn count_reply(call: &Call, reply: &Reply) {
     let Some(metrics) = call.ctx.metrics().api(call.row.key) else { return };
-    metrics.record_latency(call.begun.elapsed());
+    let latency = call.begun.elapsed();
+    metrics.record_latency(latency);
+    if latency >= SLOW_STEP && (call.row.key == ApiKey::PRODUCE || TRANSACTION_STEPS.contains(&call.row.key))
+    {
+        let settings = call.ctx.host.settings();
+        settings.observe(|observer| observer.disturbed(settings.now().0));
+    }
     match reply {
         Reply::Send(chunks, _) | Reply::SendAndClose(chunks, _) => {
             metrics.bytes_out.add(chunks.iter().map(|chunk| chunk.len() as u64).sum())

@@ -1,0 +1,144 @@
+//! Reports what clients have done to the rules that find mistakes of applications. Nothing here changes a response.
+
+use super::subject::{Reason, TransactionalId};
+use crate::context::{Context, to_topic_id};
+use crate::fetch::reading::{PartitionRead, PartitionRecords};
+use crate::host::doctor::partition;
+use crate::session::Session;
+use ottla_core::catalog::TopicRef;
+use ottla_core::partitions::ProduceBatch;
+use ottla_doctor::{Partition, ProducerKey, Sender, TransactionalRequest};
+use ottla_types::TopicId;
+use ottla_wire::{ErrorCode, Text, Uuid};
+
+/// The library of Ottla's own commands. They show aborted records only when a user asks for them.
+const OWN_LIBRARY: &str = "ottla";
+
+pub(crate) fn sender(session: &Session) -> Sender<'_> {
+    Sender { client_id: &session.client_id, address: session.peer, library: session.software() }
+}
+
+pub(crate) fn request<'a>(
+    ctx: &Context,
+    session: &'a Session,
+    transactional_id: &'a str,
+    producer: ProducerKey,
+) -> TransactionalRequest<'a> {
+    TransactionalRequest {
+        now: ctx.host.settings().now().0,
+        sender: sender(session),
+        transactional_id,
+        producer,
+    }
+}
+
+/// A message has either the name or the id of a topic.
+fn topic_id(ctx: &Context, name: &str, id: Uuid) -> Option<TopicId> {
+    if name.is_empty() { Some(to_topic_id(id)) } else { ctx.host.settings().access().topic_id(name) }
+}
+
+/// The offsets of one topic of a commit, given with the error code of each, that were accepted.
+pub(crate) fn accepted_offsets<I: Iterator<Item = (i32, i64, i16)>>(
+    ctx: &Context,
+    name: &str,
+    id: Uuid,
+    rows: I,
+) -> impl Iterator<Item = (Partition, i64)> + use<I> {
+    let topic = topic_id(ctx, name, id);
+    rows.filter(|(_, _, code)| *code == 0)
+        .filter_map(move |(index, offset, _)| Some((partition(topic?, index), offset)))
+}
+
+/// Reports a refusal if it is for an outdated epoch. The codes are the same after a timeout and after a newer producer
+/// has started, so the trace gets the cause.
+pub(crate) fn refusal(
+    ctx: &Context,
+    session: &Session,
+    transactional_id: &str,
+    producer: ProducerKey,
+    code: ErrorCode,
+) {
+    if code != ErrorCode::PRODUCER_FENCED && code != ErrorCode::INVALID_PRODUCER_EPOCH {
+        return;
+    }
+    let request = request(ctx, session, transactional_id, producer);
+    if let Some(timeout_ms) = ctx.host.settings().observe(|observer| observer.refused(&request)) {
+        let why = format!(
+            "the transaction timed out: the broker aborted it after transaction.timeout.ms ({timeout_ms} ms), which \
+             raised the epoch"
+        );
+        ctx.refused(TransactionalId(&Text::from(transactional_id)), code, &Reason(Some("T-141"), why));
+    }
+}
+
+/// The batches of a transactional Produce, which are reported when their results are known.
+pub(crate) struct TransactionalBatches {
+    producer: ProducerKey,
+    /// The partition and the number of records of each. None for an unknown topic.
+    batches: Vec<Option<(Partition, i64)>>,
+}
+
+impl TransactionalBatches {
+    /// None if the batches are not transactional.
+    pub(crate) fn of(ctx: &Context, batches: &[ProduceBatch]) -> Option<TransactionalBatches> {
+        let first = batches.first().map(|batch| &batch.summary).filter(|summary| summary.transactional)?;
+        let row = |batch: &ProduceBatch| {
+            let topic = match &batch.topic {
+                TopicRef::Name(name) => ctx.host.settings().access().topic_id(name)?,
+                TopicRef::Id(id) => *id,
+            };
+            Some((partition(topic, batch.partition), batch.summary.record_count.into()))
+        };
+        Some(TransactionalBatches {
+            producer: ProducerKey { id: first.producer_id.0, epoch: first.producer_epoch.0 },
+            batches: batches.iter().map(row).collect(),
+        })
+    }
+
+    /// `results` has the first offset or the error of each batch.
+    pub(crate) fn report(
+        self,
+        ctx: &Context,
+        session: &Session,
+        transactional_id: &str,
+        results: impl Iterator<Item = Result<i64, ErrorCode>> + Clone,
+    ) {
+        if let Some(code) = results.clone().find_map(Result::err) {
+            refusal(ctx, session, transactional_id, self.producer, code);
+        }
+        let written = self.batches.iter().zip(results).filter_map(|(batch, result)| {
+            let ((partition, records), first) = batch.zip(result.ok())?;
+            Some((partition, first..first + records))
+        });
+        let mut written = written.peekable();
+        if written.peek().is_some() {
+            let request = request(ctx, session, transactional_id, self.producer);
+            ctx.host.settings().observe(|observer| observer.produced(&request, written));
+        }
+    }
+}
+
+/// Reports that a member is alive. Call it after the state machine has run, which updates the time.
+pub(crate) fn heartbeat(ctx: &Context, member_id: &str) {
+    let settings = ctx.host.settings();
+    if settings.doctor.has_inputs() {
+        settings.observe(|observer| observer.heartbeat(settings.now().0, member_id));
+    }
+}
+
+/// Reports that a consumer receives records of a partition.
+pub(crate) fn fetched(ctx: &Context, session: &Session, read: &PartitionRead, records: &PartitionRecords) {
+    let settings = ctx.host.settings();
+    let at = partition(records.at.topic, records.at.partition);
+    if settings.doctor.has_inputs() {
+        settings.observe(|observer| observer.fetched(session.peer.ip(), at, read.from.0));
+    }
+    let Some(aborted) = &records.plan.exposed else { return };
+    // The read may have ended before its plan did.
+    let is_delivered = aborted.first_offset.0 < read.from.0.saturating_add_unsigned(records.offsets);
+    if is_delivered && session.software().is_none_or(|[name, _]| name != OWN_LIBRARY) {
+        let offsets = aborted.first_offset.0..aborted.marker_offset.0;
+        settings.observe(|observer| observer.fetched_aborted(sender(session), at, offsets));
+        ctx.report_findings_to_leader();
+    }
+}

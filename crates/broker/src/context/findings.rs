@@ -1,0 +1,103 @@
+//! The findings about applications, and the recent transactions of an id, on any node.
+//!
+//! The leader sees all transactions and commits. A replica sees only the fetches of its own clients. So it sends its
+//! findings to the leader, and receives those of the whole cluster in return.
+
+use super::{Context, Role};
+use crate::host::Host;
+use crate::peers::forwarding::LeaderRoute;
+use crate::peers::network::PeerStream;
+use crate::peers::requests::{self, PeerRequest};
+use ottla_doctor::{Finding, TransactionStory};
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The purpose of the connection to the leader. Both messages are JSON.
+pub(crate) const PURPOSE: &str = "findings";
+/// Pages that show findings among other things wait this long for the leader.
+const LEADER_WAIT: Duration = Duration::from_secs(2);
+
+/// What the broker has noticed about applications.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Diagnosis {
+    /// Warnings first, and the latest first.
+    pub findings: Vec<Finding>,
+    /// The recent transactions of the id that was asked for, newest first.
+    pub transactions: Vec<TransactionStory>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct DiagnosisRequest {
+    findings: Vec<Finding>,
+    transactional_id: Option<String>,
+}
+
+impl Context {
+    /// The findings of the whole cluster, and the recent transactions of one id. It checks no permissions.
+    ///
+    /// # Errors
+    /// The host is gone, or this is a replica whose leader does not answer.
+    pub async fn diagnosis(&self, transactional_id: Option<&str>) -> io::Result<Diagnosis> {
+        let transactional_id = transactional_id.map(str::to_owned);
+        match &self.role {
+            Role::Replica(route) => ask_leader(&self.host, route, transactional_id).await,
+            _ => diagnose(&self.host, DiagnosisRequest { findings: Vec::new(), transactional_id }).await,
+        }
+    }
+
+    /// The findings that this node has, without waiting. On the leader, they are those of the whole cluster.
+    pub fn own_findings(&self) -> Vec<Finding> {
+        let settings = self.host.settings();
+        settings.doctor.findings(settings.now(), settings.access(), Vec::new())
+    }
+
+    /// On a replica, sends the findings to the leader in the background, unless that was just done.
+    pub(crate) fn report_findings_to_leader(&self) {
+        let settings = self.host.settings();
+        if let Role::Replica(route) = &self.role
+            && settings.doctor.take_report_turn(settings.now())
+        {
+            let (host, route) = (self.host.clone(), Arc::clone(route));
+            // After a failure, the next occurrence or the next reader of this node's findings sends them.
+            tokio::spawn(async move { ask_leader(&host, &route, None).await });
+        }
+    }
+}
+
+async fn diagnose(host: &Host, request: DiagnosisRequest) -> io::Result<Diagnosis> {
+    let now = host.peek(|shard, now, _| shard.wall(now)).await.map_err(io::Error::other)?;
+    let (doctor, access) = (&host.settings().doctor, host.settings().access());
+    Ok(Diagnosis {
+        findings: doctor.findings(now, access, request.findings),
+        transactions: request.transactional_id.map(|id| doctor.story(access, &id)).unwrap_or_default(),
+    })
+}
+
+async fn ask_leader(
+    host: &Host,
+    route: &LeaderRoute,
+    transactional_id: Option<String>,
+) -> io::Result<Diagnosis> {
+    let own = diagnose(host, DiagnosisRequest { findings: Vec::new(), transactional_id: None }).await?;
+    let request = serde_json::to_vec(&DiagnosisRequest { findings: own.findings, transactional_id })?;
+    let leader = requests::leader_address(&route.nodes.borrow());
+    let leader = leader.ok_or_else(|| io::Error::other("the cluster has no leader"))?;
+    let call = async {
+        let mut stream = requests::connect(&route.key, &leader).await?;
+        requests::call_private::<Vec<u8>>(&mut stream, PURPOSE, &request).await
+    };
+    Ok(serde_json::from_slice(&tokio::time::timeout(LEADER_WAIT, call).await??)?)
+}
+
+/// Answers a replica, on the leader.
+pub(crate) async fn serve_replica(
+    host: &Host,
+    mut stream: PeerStream,
+    mut request: PeerRequest,
+) -> io::Result<()> {
+    let asked = serde_json::from_slice(&request.decode_private::<Vec<u8>>()?)?;
+    let response = serde_json::to_vec(&diagnose(host, asked).await?)?;
+    request.respond_private(&mut stream, &response).await
+}

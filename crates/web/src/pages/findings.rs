@@ -1,0 +1,27 @@
+//! The mistakes that the broker has noticed in applications.
+
+use crate::diagnosis::{self, PageFindings};
+use crate::error::HttpError;
+use crate::layout::Layout;
+use crate::request::PageRequest;
+use askama::Template;
+use axum::http::StatusCode;
+use serde::Serialize;
+
+/// All findings that the user may see.
+#[derive(Template, Serialize)]
+#[template(path = "findings.html")]
+pub(crate) struct FindingsPage {
+    #[serde(skip)]
+    layout: Layout,
+    #[serde(flatten)]
+    diagnosis: PageFindings,
+}
+
+pub(crate) async fn findings(request: PageRequest) -> Result<FindingsPage, HttpError> {
+    // An empty list would say that all is well.
+    let unavailable = |error| HttpError::new(StatusCode::SERVICE_UNAVAILABLE, diagnosis::unavailable(&error));
+    let findings = diagnosis::read(&request, None).await.map_err(unavailable)?.findings;
+    let diagnosis = PageFindings { findings, findings_error: None };
+    Ok(FindingsPage { layout: request.layout("Findings", "Findings"), diagnosis })
+}
