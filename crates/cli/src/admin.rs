@@ -3,6 +3,7 @@
 pub(crate) mod acl;
 pub(crate) mod cluster;
 mod configs;
+pub(crate) mod doctor;
 pub(crate) mod group;
 pub(crate) mod health;
 pub(crate) mod quota;

@@ -2,7 +2,7 @@
 
 mod manual;
 
-use crate::admin::{acl, cluster, group, health, quota, schema, top, topic, txn, user};
+use crate::admin::{acl, cluster, doctor, group, health, quota, schema, top, topic, txn, user};
 use crate::failure::Failure;
 use crate::output::out::Out;
 use crate::output::terminal::say;
@@ -56,6 +56,7 @@ enum Command {
     Group(group::Group),
     #[command(visible_alias = "transactions")]
     Txn(txn::Txn),
+    Doctor(doctor::Doctor),
     Cluster(cluster::Cluster),
     Top(top::Top),
     #[command(visible_alias = "acls")]
@@ -150,6 +151,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Group(command) => command.run(out).await,
             Command::Txn(command) => command.run(out).await,
             Command::Cluster(command) => command.run(out).await,
+            Command::Doctor(command) => command.run(out).await,
             Command::Top(command) => command.run(out).await,
             Command::Completions(command) => command.run(out),
             Command::Man(command) => command.run(out),

@@ -1,6 +1,8 @@
 //! `ottla demo`: a small exactly-once pipeline, and what consumers of each isolation level read of it.
 
-use crate::admin::{group, topic};
+mod mistake;
+
+use crate::admin::{doctor, group, topic};
 use crate::connection::Connect;
 use crate::failure::Failure;
 use crate::output::out::Out;
@@ -32,14 +34,29 @@ pub(crate) struct Demo {
     /// Keep topics and group, to inspect them with the other commands.
     #[arg(long)]
     keep: bool,
+    /// Show a classic mistake instead: a worker with auto-commit loses an order, and the broker notices it.
+    #[arg(long)]
+    mistake: bool,
+    /// With --mistake: the address or URL of the broker's console [default: port 9080 of a bootstrap server on port
+    /// 9092]
+    #[arg(long, value_name = "HOST:PORT", requires = "mistake")]
+    http: Option<String>,
 }
 
 impl Demo {
     pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
         let started = Instant::now();
-        let client = self.connect.client().await?;
-        let mut scenario = Scenario::new(client, self.connect.is_json());
-        let played = scenario.play(out).await;
+        let cluster = self.connect.access()?;
+        if self.mistake {
+            // Without the console the demo has no ending, so it should fail before it creates anything.
+            doctor::read_page(&cluster, self.http.as_deref()).await?;
+        }
+        let mut scenario = Scenario::new(cluster.client().await?, self.connect.is_json());
+        let played = if self.mistake {
+            scenario.play_mistake(&cluster, self.http.as_deref(), out).await
+        } else {
+            scenario.play(out).await
+        };
         if self.keep {
             played?;
             scenario.say(
@@ -101,8 +118,8 @@ impl Scenario {
         Scenario { client, name, orders, receipts, json, steps: Vec::new() }
     }
 
-    async fn play(&mut self, out: &mut Out) -> Result<(), Failure> {
-        self.say("A pipeline reads orders and writes a receipt for each, exactly once.", out)?;
+    /// Creates the topics, and returns the producer of orders.
+    async fn prepare(&self, out: &mut Out) -> Result<Producer, Failure> {
         self.say(&format!("Topics {} and {}, group {}.", self.orders, self.receipts, self.name), out)?;
         for name in [&self.orders, &self.receipts] {
             let topic = CreatableTopic {
@@ -113,7 +130,12 @@ impl Scenario {
             };
             topic::create(&self.client, topic, false).await?;
         }
-        let mut shop = Producer::start(self.client.clone(), ProducerOptions::default()).await?;
+        Ok(Producer::start(self.client.clone(), ProducerOptions::default()).await?)
+    }
+
+    async fn play(&mut self, out: &mut Out) -> Result<(), Failure> {
+        self.say("A pipeline reads orders and writes a receipt for each, exactly once.", out)?;
+        let mut shop = self.prepare(out).await?;
         shop.send(&self.orders, None, ["apples", "pears", "plums"].map(record).to_vec()).await?;
         let mut worker = Worker::start(self).await?;
         worker.handle(3).await?;

@@ -61,6 +61,11 @@ impl Failure {
         Failure { status: UNREADABLE, ..Failure::new(what) }
     }
 
+    /// The same failure, for a command whose status 1 reports what it has found.
+    pub(crate) fn into_unreadable(self) -> Failure {
+        Failure { status: UNREADABLE, ..self }
+    }
+
     /// The exit status of the command.
     pub(crate) fn status(&self) -> u8 {
         self.status

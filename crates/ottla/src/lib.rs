@@ -40,6 +40,7 @@
 pub mod tap;
 
 pub use ottla_broker::{Fault, FaultAction, Faults, Record};
+pub use ottla_doctor::{Client as FindingClient, Code as FindingCode, Finding, OffsetRange, Severity};
 #[cfg(feature = "cli")]
 pub use ottla_node::parse_properties;
 pub use ottla_node::{

@@ -2,6 +2,7 @@
 
 mod backlog;
 mod capture;
+mod diagnosis;
 pub(super) mod filter;
 pub(super) mod inspect;
 pub(super) mod print;
@@ -18,9 +19,11 @@ use crate::signals::stop_signal;
 use backlog::Backlog;
 use capture::Capture;
 use clap::Args;
+use diagnosis::Diagnosis;
 use filter::{Filter, Filters};
 use inspect::Inspector;
 use ottla_client::{Properties, Security};
+use ottla_doctor::Silences;
 use ottla_tap::{Event, RelayedFrame, Tap as Proxy, TlsOptions, listener_config_with_password};
 use ottla_wire::tables::TableSet;
 use print::FramePrinter;
@@ -39,7 +42,8 @@ const LAST_WAIT: Duration = Duration::from_secs(3);
 /// tap, with the next free port for each further broker, so that all connections go through the tap. Everything else is
 /// relayed as it is. Frames are shown as they were received. Ctrl-C ends it with a table of counts.
 ///
-/// Records that have a schema of a registry are shown as JSON below their frame.
+/// Records that have a schema of a registry are shown as JSON below their frame. The mistakes that `ottla doctor`
+/// reports are written to standard error when they occur, for any Kafka cluster.
 #[derive(Args)]
 pub(crate) struct Tap {
     /// Address that clients connect to; port 0 takes a free port. Further brokers get the next free ports.
@@ -65,6 +69,9 @@ pub(crate) struct Tap {
     registry: RegistryFlags,
     #[command(flatten)]
     output: OutputFlags,
+    /// Do not report these findings: CODE or CODE:NAME, separated by commas.
+    #[arg(long, value_name = "CODE[:NAME],...", value_parser = Silences::parse)]
+    silence: Option<Silences>,
     /// Also write the frames to a capture file for Wireshark and `ottla decode`.
     #[arg(long, value_name = "FILE")]
     pcapng: Option<PathBuf>,
@@ -89,6 +96,7 @@ struct Session<'a> {
     backlog: Backlog,
     printer: FramePrinter,
     summary: Summary,
+    diagnosis: Diagnosis,
     /// The capture file, and its path for error messages.
     capture: Option<(Capture, PathBuf)>,
 }
@@ -124,6 +132,7 @@ impl Tap {
             backlog: Backlog::new(worker),
             printer,
             summary: Summary::default(),
+            diagnosis: Diagnosis::new(self.silence.unwrap_or_default()),
             capture,
         };
         tokio::select! {
@@ -188,6 +197,7 @@ impl Session<'_> {
     }
 
     fn event(&mut self, event: Event) -> Result<(), Failure> {
+        self.diagnosis.observe(&event);
         match event {
             Event::Frame(frame) => self.frame(frame)?,
             Event::ConnectionOpened { connection, client, local, .. } => {
@@ -238,7 +248,9 @@ impl Session<'_> {
         } else {
             self.out.line("")?;
             self.out.text(&table)?;
+            self.out.flush()?;
         }
+        self.diagnosis.summarize();
         Ok(())
     }
 }

@@ -10,6 +10,7 @@ use ottla_core::Shard;
 use ottla_core::groups::GroupState;
 use ottla_core::offsets::OffsetLookup;
 use ottla_core::partitions::Isolation;
+use ottla_doctor::Finding;
 use ottla_types::Millis;
 use std::time::{Duration, Instant};
 
@@ -107,6 +108,41 @@ impl Broker {
             }
             std::thread::sleep(POLL_INTERVAL);
         }
+    }
+
+    /// The mistakes with transactions and offsets that the broker has noticed in its clients, warnings first. A restart
+    /// clears them.
+    pub fn findings(&self) -> Result<Vec<Finding>, TestError> {
+        Ok(self.node.block_on(self.context()?.diagnosis(None)).map_err(error)?.findings)
+    }
+
+    /// Asserts that no client has made a mistake that keeps it from processing each record exactly once.
+    ///
+    /// # Panics
+    /// [`Broker::findings`] has a warning, or fails. The message has the evidence and the fix.
+    #[track_caller]
+    pub fn assert_no_warnings(&self) {
+        self.assert_none(Finding::is_warning);
+    }
+
+    /// The strict form of [`Broker::assert_no_warnings`], which also fails for notes.
+    ///
+    /// # Panics
+    /// [`Broker::findings`] is not empty, or fails.
+    #[track_caller]
+    pub fn assert_no_findings(&self) {
+        self.assert_none(|_| true);
+    }
+
+    #[track_caller]
+    fn assert_none(&self, counts: fn(&Finding) -> bool) {
+        let problems: Vec<String> = match self.findings() {
+            Ok(findings) => {
+                findings.iter().filter(|finding| counts(finding)).map(Finding::to_string).collect()
+            }
+            Err(error) => vec![format!("the findings cannot be read: {error}")],
+        };
+        assert!(problems.is_empty(), "the application may not be exactly-once:\n\n{}", problems.join("\n\n"));
     }
 
     /// The faults that the broker injects into requests. They survive a restart.

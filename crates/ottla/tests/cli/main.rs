@@ -7,6 +7,7 @@
 mod admin;
 mod closed_output;
 mod connection;
+mod doctor;
 mod groups;
 mod operating;
 mod records;

@@ -1,0 +1,86 @@
+//! `ottla doctor`: the mistakes that the broker has noticed in applications.
+
+use crate::connection::console::{self, Console};
+use crate::connection::{ClusterAccess, Connect};
+use crate::failure::Failure;
+use crate::output::out::{Out, counted};
+use clap::Args;
+use ottla_client::Node;
+use ottla_doctor::Finding;
+use ottla_wire::messages::MetadataRequest;
+use serde_json::Value;
+
+/// Show the mistakes that keep applications from processing each record exactly once.
+///
+/// The broker watches how clients use transactions, offsets and fetches, and keeps what it finds for an hour. A warning
+/// is almost certainly a bug. A note needs a look, because a correct application can behave the same way.
+///
+/// The exit status is 1 if there is a warning, and 2 if the findings cannot be read.
+#[derive(Args)]
+pub(crate) struct Doctor {
+    #[command(flatten)]
+    connect: Connect,
+    /// The address or URL of a node's console [default: port 9080 of a bootstrap server on port 9092]
+    #[arg(long, value_name = "HOST:PORT")]
+    http: Option<String>,
+    /// Exit with status 1 for notes too.
+    #[arg(long)]
+    strict: bool,
+}
+
+impl Doctor {
+    pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
+        let read = async { read_page(&self.connect.access()?, self.http.as_deref()).await };
+        let page = read.await.map_err(Failure::into_unreadable)?;
+        let findings = parse(&page)?;
+        if self.connect.is_json() {
+            out.json(&page)?;
+        } else if findings.is_empty() {
+            out.line("No findings in the last hour.")?;
+        } else {
+            print(&findings, out)?;
+        }
+        let warnings = findings.iter().filter(|finding| finding.is_warning()).count();
+        if warnings == 0 && (findings.is_empty() || !self.strict) {
+            return Ok(());
+        }
+        let notes = findings.len() - warnings;
+        Err(Failure::new(format!("found {} and {}", counted(warnings, "warning"), counted(notes, "note"))))
+    }
+}
+
+/// The JSON of the findings. `http` is the address of the console, if the user has given it.
+pub(crate) async fn read_page(cluster: &ClusterAccess, http: Option<&str>) -> Result<Value, Failure> {
+    let give_address = "Give the address of the broker's console with --http HOST:PORT.";
+    let address = http.map(str::to_owned).or_else(|| console::default_address(&cluster.addresses));
+    let address = address
+        .ok_or_else(|| Failure::usage("the address of the console is unknown").remedy(give_address))?;
+    let console = Console::new(&address, &cluster.properties, cluster.request_timeout())?;
+    if http.is_none() {
+        // The default port may belong to another broker, whose empty list would pass for good news.
+        let request = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
+        let cluster_id = cluster.client().await?.call(Node::Any, request).await?.cluster_id;
+        if console.get("/", &[]).await?["cluster_id"].as_str() != cluster_id.as_deref() {
+            return Err(Failure::new(format!("the console at {address} belongs to another cluster"))
+                .remedy(give_address));
+        }
+    }
+    console.get("/findings", &[]).await
+}
+
+pub(crate) fn parse(page: &Value) -> Result<Vec<Finding>, Failure> {
+    serde_json::from_value(page["findings"].clone()).map_err(|error| {
+        Failure::unreadable(format!("the broker's findings cannot be read: {error}"))
+            .remedy("Use the version of this command that the broker has.")
+    })
+}
+
+pub(crate) fn print(findings: &[Finding], out: &mut Out) -> Result<(), Failure> {
+    for (number, finding) in findings.iter().enumerate() {
+        if number > 0 {
+            out.line("")?;
+        }
+        finding.lines().iter().try_for_each(|line| out.line(line))?;
+    }
+    Ok(())
+}
