@@ -2,7 +2,7 @@ import json
 from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import Consumer, Producer, TopicPartition
 from ottla import Broker
 
 
@@ -37,3 +37,22 @@ def test_a_wrong_setting_is_reported(capfd):
     with pytest.raises(RuntimeError):
         Broker({"num.partition": 3})
     assert "did you mean 'num.partitions'" in capfd.readouterr().err
+
+
+def test_a_note_fails_only_the_strict_assertion(ottla):
+    ottla.create_topic("orders")
+    ottla.assert_no_warnings(strict=True)
+    producer = Producer({"bootstrap.servers": ottla.bootstrap, "transactional.id": "shop"})
+    producer.init_transactions()
+    producer.begin_transaction()
+    producer.produce("orders", "book")
+    producer.flush()
+    producer.abort_transaction()
+    consumer = Consumer({"bootstrap.servers": ottla.bootstrap, "group.id": "g", "isolation.level": "read_uncommitted"})
+    consumer.assign([TopicPartition("orders", 0, 0)])
+    assert consumer.poll(30).value() == b"book"
+    consumer.close()
+    assert [finding["code"] for finding in ottla.findings()] == ["read-uncommitted"]
+    ottla.assert_no_warnings()
+    with pytest.raises(AssertionError, match="isolation.level=read_committed"):
+        ottla.assert_no_warnings(strict=True)

@@ -1,5 +1,6 @@
 """Starts the Kafka-compatible broker that this package carries."""
 
+import json
 import os
 import re
 import subprocess
@@ -31,16 +32,17 @@ class Broker:
         self._start()
 
     def _start(self):
-        flags = [f"--listen={self.bootstrap}", f"--data={self._folder.name}", "--durability=os", "--http=off"]
+        flags = [f"--listen={self.bootstrap}", f"--data={self._folder.name}", "--durability=os", "--http=127.0.0.1:0"]
         flags.append(f"--registry={self.registry_url[len('http://'):]}")
         command = [binary(), "serve", *flags, *self._settings]
         self._process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=self._environment)
-        ready = re.match("Ottla serves on ([^,]+).*?, registry at ([^,]+)", self._process.stdout.readline())
+        ready = re.match("Ottla serves on ([^,]+).*?, pages at ([^,]+).*?, registry at ([^,]+)", self._process.stdout.readline())
         if not ready:
             self.close()
             raise RuntimeError("the broker did not start; it wrote the reason to standard error")
         self.bootstrap = ready[1]
-        self.registry_url = ready[2]
+        self._console_url = ready[2]
+        self.registry_url = ready[3]
 
     def run(self, *arguments, input="") -> str:
         """Runs an `ottla` command against this broker, and returns its output."""
@@ -50,6 +52,24 @@ class Broker:
 
     def create_topic(self, name, partitions=1):
         self.run("topic", "create", name, f"--partitions={partitions}")
+
+    def findings(self) -> list[dict[str, object]]:
+        """The mistakes with transactions and offsets that the broker has noticed since it last started."""
+        return list(json.loads(self._doctor("--output=json").stdout)["findings"])
+
+    def assert_no_warnings(self, strict: bool = False) -> None:
+        """Fails if a client has made a mistake that breaks exactly-once. With `strict`, notes fail too."""
+        __tracebackhide__ = True
+        result = self._doctor(*(["--strict"] if strict else []))
+        if result.returncode != 0:
+            raise AssertionError(f"the application may not be exactly-once:\n\n{result.stdout}")
+
+    def _doctor(self, *flags: str) -> "subprocess.CompletedProcess[str]":
+        command = [binary(), "doctor", f"--http={self._console_url}", *flags]
+        result = subprocess.run(command, capture_output=True, text=True, env=self._environment)
+        if result.returncode not in (0, 1):
+            raise RuntimeError(result.stderr.strip())
+        return result
 
     def kill(self):
         """Ends the process with SIGKILL. The data stays."""
