@@ -1,0 +1,78 @@
+"""What both checks need: the paths, a broker, and a reader that judges the results."""
+
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import time
+
+from confluent_kafka import Consumer, KafkaError, TopicPartition
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+WORK = ROOT / "target/e2e/doctor"
+OTTLA = os.environ.get("OTTLA_BINARY", str(ROOT / "target/debug/ottla"))
+JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{WORK}/classes:{WORK}/jars/*"]
+# Only a failing check waits this long.
+PATIENCE = 120
+
+
+def wait_until(condition, what):
+    deadline = time.monotonic() + PATIENCE
+    while not (result := condition()):
+        assert time.monotonic() < deadline, f"it never happened that {what}"
+        time.sleep(0.2)
+    return result
+
+
+def fresh_folder(name):
+    folder = WORK / name
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    return folder
+
+
+def ottla(bootstrap, *words):
+    return subprocess.run([OTTLA, *words, "-b", bootstrap], check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+class Broker:
+    def __init__(self, folder):
+        self.folder = folder
+        self.bootstrap = "127.0.0.1:0"
+        self.start()
+
+    def start(self):
+        flags = [f"--data={self.folder}/data", f"--listen={self.bootstrap}", "--http=127.0.0.1:0", "--durability=os"]
+        with open(self.folder / "broker.log", "a") as log:
+            command = [OTTLA, "serve", *flags, "--set=group.initial.rebalance.delay.ms=0"]
+            self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True)
+        self.bootstrap, self.console = re.match("Ottla serves on ([^,]+), pages at ([^,]+)", self.process.stdout.readline()).groups()
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+    def findings(self):
+        result = subprocess.run([OTTLA, "doctor", "--http", self.console, "-o", "json"], capture_output=True, text=True)
+        findings = json.loads(result.stdout)["findings"]
+        assert result.returncode == any(finding["severity"] == "warning" for finding in findings), result
+        return findings
+
+
+def committed_values(bootstrap, topic, partitions=1):
+    """All that a read_committed consumer can read at the moment."""
+    settings = {"group.id": "judge", "enable.auto.commit": False, "enable.partition.eof": True, "fetch.wait.max.ms": 20}
+    consumer = Consumer({"bootstrap.servers": bootstrap, **settings})
+    consumer.assign([TopicPartition(topic, partition, 0) for partition in range(partitions)])
+    values, ended = [], set()
+    while len(ended) < partitions:
+        message = consumer.poll(PATIENCE)
+        assert message is not None, f"{topic} cannot be read"
+        if message.error() is None:
+            values.append(message.value().decode())
+        elif message.error().code() == KafkaError._PARTITION_EOF:
+            ended.add(message.partition())
+    consumer.close()
+    return values
