@@ -52,6 +52,7 @@ def passes(name, options):
     try:
         with run:
             passed, detail = True, importlib.import_module(module).witness(run)
+            run.check_no_warnings()
     except Exception as error:
         reason = error if isinstance(error, Failure) else traceback.format_exc()
         passed, detail = False, f"{reason}\n{run.log_tails()}"

@@ -81,6 +81,12 @@ class Run(ExitStack):
             check(time.monotonic() < deadline, f"{what}: {actual!r} after {LIMIT_SECONDS} s, expected {expected!r}")
             time.sleep(0.3)
 
+    def check_no_warnings(self) -> None:
+        """The programs are correct, so a warning of `ottla doctor` about them is a false alarm."""
+        lines = [line for broker in self.brokers for line in broker.process.output().splitlines()]
+        warnings = [line for line in lines if "WARN ottla::doctor:" in line]
+        check(not warnings, f"false alarms: {warnings}")
+
     def log_tails(self):
         lines = []
         for process in self.processes:

@@ -1,7 +1,7 @@
 //! `cargo xtask eos`: consume, transform, produce with transactions while the broker and the workers are killed (`kill
 //! -9`) and paused, and judges of what came out of it. e2e/exactly-once.md says what is proved and how.
 
-use crate::{files, launch};
+use crate::{false_alarms, files, launch};
 use broker::Broker;
 use clap::Args;
 use clap::builder::ArgPredicate;
@@ -243,6 +243,7 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
     let is_drained = ran.is_ok();
     let mut found: Vec<String> = [ran, read].into_iter().filter_map(Result::err).collect();
     found.extend(checked(&text)?);
+    found.extend(false_alarms::find(folder)?.into_iter().map(|warning| format!("false alarm: {warning}")));
     // This judge would call all input lost that was not consumed yet.
     if is_drained {
         found.extend(judged(&text)?);

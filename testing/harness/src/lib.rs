@@ -9,6 +9,7 @@ mod conformance;
 pub mod e2e;
 mod eos;
 mod failover;
+mod false_alarms;
 mod faults;
 pub mod files;
 mod import;

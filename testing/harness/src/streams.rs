@@ -109,5 +109,11 @@ fn execute(options: &Options, seed: u64, folder: &Path) -> Result<(Tally, Vec<Vi
         restarts: run.restarts,
         ledger: scene.ledger.clone(),
     };
-    Ok((tally, ottla_checker::streams::judge(&evidence)))
+    // The nodes must not change their folders during the search.
+    drop(run);
+    let mut found = ottla_checker::streams::judge(&evidence);
+    found.extend(
+        crate::false_alarms::find(folder)?.into_iter().map(|what| Violation { class: "false alarm", what }),
+    );
+    Ok((tally, found))
 }
