@@ -1,5 +1,6 @@
 """The activities of the failover matrix with confluent-kafka."""
 
+import subprocess
 import sys
 from pathlib import Path
 
@@ -10,7 +11,7 @@ sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from activities import PARTITIONS, repeat, report, run_until_input_ends
 
-BOOTSTRAP, NAME = sys.argv[1:]
+BOOTSTRAP, NAME, *ROLE = sys.argv[1:]
 CLUSTER = {"bootstrap.servers": BOOTSTRAP}
 
 
@@ -90,9 +91,22 @@ def administer():
     repeat("admin", 1, ask)
 
 
-produce()
-consume(NAME, NAME)
-consume("quiet", f"{NAME}-quiet")
-transact()
-administer()
+def supervise_admin():
+    """librdkafka can abort the process if a coordinator disconnects while an admin call waits for it.
+
+    So the admin client has a process of its own, which is restarted. That process ends when this one closes its input.
+    See https://github.com/confluentinc/librdkafka/issues/4605.
+    """
+    with subprocess.Popen([sys.executable, __file__, BOOTSTRAP, NAME, "admin"], stdin=subprocess.PIPE) as process:
+        raise ChildProcessError(f"the admin client has exited with status {process.wait()}")
+
+
+if ROLE == ["admin"]:
+    administer()
+else:
+    produce()
+    consume(NAME, NAME)
+    consume("quiet", f"{NAME}-quiet")
+    transact()
+    repeat("supervisor", 1, supervise_admin)
 run_until_input_ends()
