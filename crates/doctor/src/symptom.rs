@@ -157,8 +157,8 @@ impl Evidence {
                  no successor aborts the open transaction."
             ),
             Evidence::LateRequest { timeout_ms, age_ms, cause } => format!(
-                "The producer tried to continue a transaction {age_ms} ms after it began, and its timeout is \
-                 {timeout_ms} ms.{}",
+                "The transaction exceeded its timeout of {timeout_ms} ms. The producer tried to continue it \
+                 {age_ms} ms after this node first saw it.{}",
                 match cause {
                     DelayCause::Application => "",
                     DelayCause::Broker => " A slow or restarting broker may have caused the delay.",
