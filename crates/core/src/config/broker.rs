@@ -275,6 +275,13 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "33554432",
         "the average rate at which live records are copied in order to erase deleted ones",
     ),
+    dynamic(
+        "ottla.findings.silence",
+        Kind::List(&[]),
+        "",
+        "findings about applications that are not reported, each as `CODE` or `CODE:NAME`. A name is a group, a \
+         transactional id, a topic or a client id, and may end in `*`",
+    ),
     BrokerKey {
         name: "ottla.group.bytes",
         kind: Kind::Long(0, i64::MAX),
@@ -295,13 +302,6 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "",
         "the memory of the whole process; by default the limit of its cgroup, else half of the machine's memory. \
          Below 1 GiB the buffers shrink",
-    ),
-    dynamic(
-        "ottla.findings.silence",
-        Kind::List(&[]),
-        "",
-        "findings about applications that are not reported, each as `CODE` or `CODE:NAME`. A name is a group, a \
-         transactional id, a topic or a client id, and may end in `*`",
     ),
     fixed(
         "ottla.metrics.leader.only",
