@@ -14,6 +14,7 @@ use ottla_doctor::{
 use ottla_sync::Mutex;
 use ottla_types::record::{BatchPlace, TransactionEnded};
 use ottla_types::{Millis, Offset, TopicId, TopicPartition};
+use ottla_wire::ErrorCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 use std::time::Instant;
@@ -43,6 +44,11 @@ struct DoctorState {
 
 pub(crate) fn partition(topic: TopicId, index: i32) -> Partition {
     Partition { topic: TopicKey(u128::from_ne_bytes(topic.0)), index }
+}
+
+/// It is not next to its caller, because the reference lists every code that the modules of an API name.
+pub(crate) fn is_outdated_epoch(code: ErrorCode) -> bool {
+    code == ErrorCode::PRODUCER_FENCED || code == ErrorCode::INVALID_PRODUCER_EPOCH
 }
 
 fn topic_id(key: TopicKey) -> TopicId {

@@ -3,7 +3,7 @@
 use super::subject::{Reason, TransactionalId};
 use crate::context::{Context, to_topic_id};
 use crate::fetch::reading::{PartitionRead, PartitionRecords};
-use crate::host::doctor::partition;
+use crate::host::doctor::{is_outdated_epoch, partition};
 use crate::session::Session;
 use ottla_core::catalog::TopicRef;
 use ottla_core::partitions::ProduceBatch;
@@ -58,7 +58,7 @@ pub(crate) fn refusal(
     producer: ProducerKey,
     code: ErrorCode,
 ) {
-    if code != ErrorCode::PRODUCER_FENCED && code != ErrorCode::INVALID_PRODUCER_EPOCH {
+    if !is_outdated_epoch(code) {
         return;
     }
     let request = request(ctx, session, transactional_id, producer);
