@@ -13,10 +13,10 @@ pub struct TopicKey(pub u128);
 /// A partition of a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Partition {
+    /// The number of the partition. It comes first because it is the cheaper one to compare.
+    pub index: i32,
     /// The topic.
     pub topic: TopicKey,
-    /// The number of the partition.
-    pub index: i32,
 }
 
 /// The client that has sent a request.

@@ -1,10 +1,11 @@
 //! The current findings. Repeated symptoms of one mistake make one finding, which expires when they stop.
 
-use crate::finding::{Code, Finding, Severity};
+use crate::finding::{Client, Code, Finding, Severity};
 use crate::silence::Silences;
 use crate::symptom::{Symptom, TopicNames};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// A finding expires this many milliseconds after its last occurrence.
 pub const RETENTION_MS: i64 = 3_600_000;
@@ -28,19 +29,37 @@ pub enum Update {
 /// The findings of the last hour.
 #[derive(Debug, Default)]
 pub struct Findings {
-    entries: BTreeMap<FindingKey, Finding>,
+    entries: BTreeMap<FindingKey, Entry>,
     silences: Silences,
 }
 
-fn key(finding: &Finding) -> FindingKey {
-    let subject = finding.group.as_ref().or(finding.transactional_id.as_ref());
-    let client_id =
-        finding.clients.first().filter(|_| subject.is_none()).map(|client| client.client_id.clone());
-    (
-        finding.code,
-        subject.or(finding.topic.as_ref()).cloned().unwrap_or_default(),
-        client_id.unwrap_or_default(),
-    )
+#[derive(Debug)]
+struct Entry {
+    /// Its count and times are current. Its text is outdated if there is a repetition.
+    finding: Finding,
+    /// The latest symptom and its topic. A mistake can repeat with every request, so it is worded only when it is read.
+    repetition: Option<(Symptom, Option<Arc<str>>)>,
+}
+
+impl Entry {
+    fn to_finding(&self) -> Finding {
+        let Some((symptom, topic)) = &self.repetition else { return self.finding.clone() };
+        let Finding { count, first_seen_ms, last_seen_ms, .. } = self.finding;
+        Finding { count, first_seen_ms, ..symptom.to_finding(last_seen_ms, topic.as_deref()) }
+    }
+}
+
+/// `subjects` are the group, the transactional id and the topic.
+fn key(code: Code, subjects: [Option<&str>; 3], clients: &[Client]) -> FindingKey {
+    let [group, transactional_id, topic] = subjects;
+    let subject = group.or(transactional_id);
+    let client_id = clients.first().filter(|_| subject.is_none()).map(|client| client.client_id.clone());
+    (code, subject.or(topic).unwrap_or_default().to_owned(), client_id.unwrap_or_default())
+}
+
+fn key_of(finding: &Finding) -> FindingKey {
+    let subjects = [&finding.group, &finding.transactional_id, &finding.topic].map(Option::as_deref);
+    key(finding.code, subjects, &finding.clients)
 }
 
 fn is_current(finding: &Finding, now: i64) -> bool {
@@ -50,38 +69,43 @@ fn is_current(finding: &Finding, now: i64) -> bool {
 impl Findings {
     /// Drops the findings that these silences cover, and ignores such symptoms from here on.
     pub fn silence(&mut self, silences: Silences) {
-        self.entries.retain(|_, finding| !silences.covers(finding));
+        self.entries.retain(|_, entry| !silences.covers(&entry.to_finding()));
         self.silences = silences;
     }
 
     /// Adds a symptom that was observed at `now`.
-    pub fn record(&mut self, now: i64, symptom: &Symptom, names: TopicNames<'_>) -> Update {
+    pub fn record(&mut self, now: i64, symptom: Symptom, names: TopicNames<'_>) -> Update {
         let topic = match symptom.partition.map(|partition| names(partition.topic)) {
             Some(None) => return Update::Ignored,
             topic => topic.flatten(),
         };
-        let finding = symptom.to_finding(now, topic.as_deref());
-        if self.silences.covers(&finding) {
+        let subjects = [&symptom.group, &symptom.transactional_id, &topic].map(Option::as_deref);
+        if self.silences.covers_names(symptom.code(), subjects, &symptom.clients) {
             return Update::Ignored;
         }
-        let Some(known) = self.entries.get_mut(&key(&finding)).filter(|known| is_current(known, now)) else {
+        let key = key(symptom.code(), subjects, &symptom.clients);
+        let Some(known) = self.entries.get_mut(&key).filter(|known| is_current(&known.finding, now)) else {
+            let finding = symptom.to_finding(now, topic.as_deref());
             self.insert(finding.clone());
             return Update::New(Box::new(finding));
         };
         // A weaker symptom must neither replace the evidence of a warning nor keep it from expiring.
-        if finding.severity < known.severity {
+        if symptom.severity() < known.finding.severity {
             return Update::Repeated;
         }
-        let has_risen = finding.severity > known.severity;
-        *known = Finding { count: known.count + 1, first_seen_ms: known.first_seen_ms, ..finding };
-        if has_risen { Update::New(Box::new(known.clone())) } else { Update::Repeated }
+        let has_risen = symptom.severity() > known.finding.severity;
+        known.finding.severity = symptom.severity();
+        known.finding.count += 1;
+        known.finding.last_seen_ms = now;
+        known.repetition = Some((symptom, topic));
+        if has_risen { Update::New(Box::new(known.to_finding())) } else { Update::Repeated }
     }
 
     /// Adds the findings of another node, unless this one has later evidence of the same.
     pub fn merge(&mut self, findings: Vec<Finding>) {
         for finding in findings {
-            let is_later = |known: &Finding| known.last_seen_ms >= finding.last_seen_ms;
-            if !self.silences.covers(&finding) && !self.entries.get(&key(&finding)).is_some_and(is_later) {
+            let is_later = |known: &Entry| known.finding.last_seen_ms >= finding.last_seen_ms;
+            if !self.silences.covers(&finding) && !self.entries.get(&key_of(&finding)).is_some_and(is_later) {
                 self.insert(finding);
             }
         }
@@ -89,20 +113,22 @@ impl Findings {
 
     /// Warnings first, and the latest first.
     pub fn list(&self, now: i64) -> Vec<Finding> {
-        let mut findings: Vec<_> =
-            self.entries.values().filter(|one| is_current(one, now)).cloned().collect();
+        let current = self.entries.values().filter(|entry| is_current(&entry.finding, now));
+        let mut findings: Vec<_> = current.map(Entry::to_finding).collect();
         findings.sort_by_key(|finding| Reverse((finding.severity, finding.last_seen_ms)));
         findings
     }
 
     fn insert(&mut self, finding: Finding) {
         let now = finding.last_seen_ms;
-        self.entries.insert(key(&finding), finding);
+        self.entries.insert(key_of(&finding), Entry { finding, repetition: None });
         if self.entries.len() > MAX_FINDINGS {
             let worth =
                 |one: &Finding| (is_current(one, now) && one.severity == Severity::Warning, one.last_seen_ms);
-            let least = self.entries.iter().min_by_key(|(_, one)| worth(one)).map(|(key, _)| key.clone());
-            least.and_then(|key| self.entries.remove(&key));
+            let least = self.entries.iter().min_by_key(|(_, entry)| worth(&entry.finding));
+            if let Some(key) = least.map(|(key, _)| key.clone()) {
+                self.entries.remove(&key);
+            }
         }
     }
 }

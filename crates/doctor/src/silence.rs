@@ -1,6 +1,6 @@
 //! The findings that an operator does not want to see.
 
-use crate::finding::{Code, Finding};
+use crate::finding::{Client, Code, Finding};
 
 /// A list of `CODE` and `CODE:NAME`. A name is a group, a transactional id, a topic or a client id, and may end in `*`.
 #[derive(Clone, Debug, Default)]
@@ -26,15 +26,18 @@ impl Silences {
     }
 
     pub(crate) fn covers(&self, finding: &Finding) -> bool {
-        let names = || {
-            let subjects = [&finding.group, &finding.transactional_id, &finding.topic].into_iter().flatten();
-            subjects.chain(finding.clients.iter().map(|client| &client.client_id))
-        };
+        let subjects = [&finding.group, &finding.transactional_id, &finding.topic].map(Option::as_deref);
+        self.covers_names(finding.code, subjects, &finding.clients)
+    }
+
+    /// `subjects` are the group, the transactional id and the topic.
+    pub(crate) fn covers_names(&self, code: Code, subjects: [Option<&str>; 3], clients: &[Client]) -> bool {
+        let names = || subjects.into_iter().flatten().chain(clients.iter().map(|client| &*client.client_id));
         let matches = |pattern: &str, name: &str| {
             pattern.strip_suffix('*').map_or(name == pattern, |prefix| name.starts_with(prefix))
         };
-        self.0.iter().any(|(code, pattern)| {
-            *code == finding.code
+        self.0.iter().any(|(silenced, pattern)| {
+            *silenced == code
                 && pattern.as_ref().is_none_or(|pattern| names().any(|name| matches(pattern, name)))
         })
     }

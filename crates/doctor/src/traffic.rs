@@ -114,7 +114,7 @@ impl Traffic {
         self.apply_rules(now, connection, frame);
         let names = |key| self.rules.topics.name(key);
         let symptoms = self.rules.observer.take_symptoms();
-        let updates = symptoms.iter().map(|symptom| self.findings.record(now, symptom, &names));
+        let updates = symptoms.into_iter().map(|symptom| self.findings.record(now, symptom, &names));
         updates
             .filter_map(|update| if let Update::New(finding) = update { Some(*finding) } else { None })
             .collect()

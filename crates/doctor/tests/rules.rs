@@ -105,7 +105,7 @@ impl Run {
 
     fn list(&mut self) -> Vec<Finding> {
         for symptom in self.observer.take_symptoms() {
-            let update = self.findings.record(self.now, &symptom, &|_| Some("topic".into()));
+            let update = self.findings.record(self.now, symptom, &|_| Some("topic".into()));
             self.announced += usize::from(matches!(update, Update::New(_)));
         }
         self.findings.list(self.now)

@@ -185,16 +185,19 @@ impl FetchAccess<'_> {
         // A replica may have learned the name of a topic id only during the read.
         let unchanged = !ctx.is_replica() && acl_changes == ctx.host.settings().access().acl_changes();
         let still = if unchanged { None } else { Some(self.may_read(reads)) };
+        let is_still_allowed = |at: usize| still.as_ref().is_none_or(|still| still[at]);
+        let delivered =
+            (0..reads.len()).filter(|at| may_read[*at]).zip(&results).filter_map(|(at, result)| {
+                let records =
+                    result.as_ref().ok().filter(|records| records.bytes > 0 && is_still_allowed(at))?;
+                Some((&reads[at], records))
+            });
+        diagnosis::fetched(ctx, self.session, delivered);
         let mut results = results.into_iter();
         let rows = reads.iter().enumerate().map(|(at, read)| {
             let result = if may_read[at] { results.next() } else { None };
             match result {
-                Some(result) if still.as_ref().is_none_or(|still| still[at]) => {
-                    if let Some(records) = result.as_ref().ok().filter(|records| records.bytes > 0) {
-                        diagnosis::fetched(ctx, self.session, read, records);
-                    }
-                    row(ctx, read, result, bounds.isolation)
-                }
+                Some(result) if is_still_allowed(at) => row(ctx, read, result, bounds.isolation),
                 _ => refused(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
             }
         });

@@ -118,9 +118,9 @@ fn report(ctx: &Context, session: &Session, request: &OffsetCommitRequest, respo
     for (topic, results) in request.topics.iter().zip(&response.topics) {
         let rows = topic.partitions.iter().zip(&results.partitions);
         let rows = rows.map(|(row, result)| (row.partition_index, row.committed_offset, result.error_code));
-        let offsets = diagnosis::accepted_offsets(ctx, &topic.name, topic.topic_id, rows);
-        let sender = diagnosis::sender(session);
-        ctx.host.settings().observe(|observer| observer.offsets_committed(sender, membership, offsets));
+        diagnosis::offsets(ctx, &topic.name, topic.topic_id, rows, |observer, offsets| {
+            observer.offsets_committed(diagnosis::sender(session), membership, offsets);
+        });
     }
 }
 

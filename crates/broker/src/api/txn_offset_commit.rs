@@ -132,8 +132,9 @@ fn report(
         }
         let rows = topic.partitions.iter().zip(&results.partitions);
         let rows = rows.map(|(row, result)| (row.partition_index, row.committed_offset, result.error_code));
-        let offsets = diagnosis::accepted_offsets(ctx, &topic.name, topic.topic_id, rows);
-        ctx.host.settings().observe(|observer| observer.offsets_sent(&transactional, membership, offsets));
+        diagnosis::offsets(ctx, &topic.name, topic.topic_id, rows, |observer, offsets| {
+            observer.offsets_sent(&transactional, membership, offsets);
+        });
     }
 }
 

@@ -157,8 +157,7 @@ impl DoctorState {
     fn record_symptoms(&mut self, now: Millis, access: &LiveAccess) -> Vec<Finding> {
         let mut new = Vec::new();
         for symptom in self.observer.take_symptoms() {
-            if let Update::New(finding) =
-                self.findings.record(now.0, &symptom, &|key| topic_name(access, key))
+            if let Update::New(finding) = self.findings.record(now.0, symptom, &|key| topic_name(access, key))
             {
                 new.push(*finding);
             }

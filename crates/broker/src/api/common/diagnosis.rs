@@ -7,12 +7,14 @@ use crate::host::doctor::{is_outdated_epoch, partition};
 use crate::session::Session;
 use ottla_core::catalog::TopicRef;
 use ottla_core::partitions::ProduceBatch;
-use ottla_doctor::{Partition, ProducerKey, Sender, TransactionalRequest};
+use ottla_doctor::{Observer, Partition, ProducerKey, Sender, TransactionalRequest};
 use ottla_types::TopicId;
 use ottla_wire::{ErrorCode, Text, Uuid};
 
 /// The library of Ottla's own commands. They show aborted records only when a user asks for them.
 const OWN_LIBRARY: &str = "ottla";
+/// The state machine waits for the observer's lock, so a large request is reported in parts.
+const ROWS_PER_REPORT: usize = 64;
 
 pub(crate) fn sender(session: &Session) -> Sender<'_> {
     Sender { client_id: &session.client_id, address: session.peer, library: session.software() }
@@ -37,16 +39,24 @@ fn topic_id(ctx: &Context, name: &str, id: Uuid) -> Option<TopicId> {
     if name.is_empty() { Some(to_topic_id(id)) } else { ctx.host.settings().access().topic_id(name) }
 }
 
-/// The offsets of one topic of a commit, given with the error code of each, that were accepted.
-pub(crate) fn accepted_offsets<I: Iterator<Item = (i32, i64, i16)>>(
+/// Reports the accepted offsets of one topic of a commit. `rows` has the partition, the offset and the error code of
+/// each.
+pub(crate) fn offsets(
     ctx: &Context,
     name: &str,
     id: Uuid,
-    rows: I,
-) -> impl Iterator<Item = (Partition, i64)> + use<I> {
-    let topic = topic_id(ctx, name, id);
-    rows.filter(|(_, _, code)| *code == 0)
-        .filter_map(move |(index, offset, _)| Some((partition(topic?, index), offset)))
+    mut rows: impl ExactSizeIterator<Item = (i32, i64, i16)>,
+    report: impl Fn(&mut Observer, &mut dyn Iterator<Item = (Partition, i64)>),
+) {
+    let Some(topic) = topic_id(ctx, name, id) else { return };
+    while rows.len() > 0 {
+        let mut accepted = (rows.by_ref().take(ROWS_PER_REPORT))
+            .filter(|(_, _, code)| *code == 0)
+            .map(|(index, offset, _)| (partition(topic, index), offset));
+        ctx.host.settings().observe(|observer| report(observer, &mut accepted));
+        // The observer stops early when it has no room.
+        accepted.for_each(drop);
+    }
 }
 
 /// Reports a refusal if it is for an outdated epoch. The codes are the same after a timeout and after a newer producer
@@ -110,7 +120,8 @@ impl TransactionalBatches {
             let ((partition, records), first) = batch.zip(result.ok())?;
             Some((partition, first..first + records))
         });
-        let mut written = written.peekable();
+        // The history of a transaction shows fewer partitions than this.
+        let mut written = written.take(ROWS_PER_REPORT).peekable();
         if written.peek().is_some() {
             let request = request(ctx, session, transactional_id, self.producer);
             ctx.host.settings().observe(|observer| observer.produced(&request, written));
@@ -126,19 +137,33 @@ pub(crate) fn heartbeat(ctx: &Context, member_id: &str) {
     }
 }
 
-/// Reports that a consumer receives records of a partition.
-pub(crate) fn fetched(ctx: &Context, session: &Session, read: &PartitionRead, records: &PartitionRecords) {
+/// Reports the partitions for which a consumer receives records.
+pub(crate) fn fetched<'a>(
+    ctx: &Context,
+    session: &Session,
+    delivered: impl Iterator<Item = (&'a PartitionRead, &'a PartitionRecords)> + Clone,
+) {
     let settings = ctx.host.settings();
-    let at = partition(records.at.topic, records.at.partition);
+    let at = |records: &PartitionRecords| partition(records.at.topic, records.at.partition);
     if settings.doctor.has_inputs() {
-        settings.observe(|observer| observer.fetched(session.peer.ip(), at, read.from.0));
+        let host = session.peer.ip();
+        let mut rest = delivered.clone().peekable();
+        while rest.peek().is_some() {
+            settings.observe(|observer| {
+                for (read, records) in rest.by_ref().take(ROWS_PER_REPORT) {
+                    observer.fetched(host, at(records), read.from.0);
+                }
+            });
+        }
     }
-    let Some(aborted) = &records.plan.exposed else { return };
-    // The read may have ended before its plan did.
-    let is_delivered = aborted.first_offset.0 < read.from.0.saturating_add_unsigned(records.offsets);
-    if is_delivered && session.software().is_none_or(|[name, _]| name != OWN_LIBRARY) {
-        let offsets = aborted.first_offset.0..aborted.marker_offset.0;
-        settings.observe(|observer| observer.fetched_aborted(sender(session), at, offsets));
-        ctx.report_findings_to_leader();
+    for (read, records) in delivered {
+        let Some(aborted) = &records.plan.exposed else { continue };
+        // The read may have ended before its plan did.
+        let is_delivered = aborted.first_offset.0 < read.from.0.saturating_add_unsigned(records.offsets);
+        if is_delivered && session.software().is_none_or(|[name, _]| name != OWN_LIBRARY) {
+            let offsets = aborted.first_offset.0..aborted.marker_offset.0;
+            settings.observe(|observer| observer.fetched_aborted(sender(session), at(records), offsets));
+            ctx.report_findings_to_leader();
+        }
     }
 }
