@@ -31,6 +31,7 @@ const NOW: Millis = Millis(1_700_000_000_000);
 /// Bytes that the pipe between client and broker holds.
 const PIPE: usize = 8 << 20;
 const TOPIC: &str = "counted";
+const TRANSACTIONAL_ID: Text = Text::from_static("counter");
 const PARTITIONS: i32 = 100;
 const PRODUCE: i16 = 12;
 const FETCH: i16 = 12;
@@ -110,12 +111,17 @@ impl Client {
                 self.fill(PARTITIONS, 1).await?;
                 vec![fetch_frame(PARTITIONS, 0, 1 << 20)?; most]
             }
+            "fetch-100-transactional" => {
+                self.fill(PARTITIONS, 1).await?;
+                self.consume_in_transactions().await?;
+                vec![fetch_frame(PARTITIONS, 0, 1 << 20)?; most]
+            }
             "fetch-nothing" => {
                 self.fill(1, 1).await?;
                 vec![fetch_frame(1, 1, 1 << 20)?; most]
             }
             "transaction" => {
-                let (id, _) = self.producer(Some(Text::from_static("counter"))).await?;
+                let (id, _) = self.producer(Some(TRANSACTIONAL_ID)).await?;
                 return self.transactions(transactions(most, id)?, times).await;
             }
             other => return Err(format!("no case {other}")),
@@ -177,18 +183,33 @@ impl Client {
         no_error("Produce", codes(&answer))
     }
 
+    /// Commits an offset of each partition in a transaction, after which the doctor follows their fetches.
+    async fn consume_in_transactions(&mut self) -> Result<(), String> {
+        let (id, _) = self.producer(Some(TRANSACTIONAL_ID)).await?;
+        for partition in 0..PARTITIONS {
+            let epoch = partition as i16;
+            let [offsets, end] = commit_frames(id, epoch, partition, 0)?;
+            self.commit(&offsets, &end).await?;
+        }
+        Ok(())
+    }
+
     async fn transactions(&mut self, frames: Vec<[Bytes; 3]>, times: usize) -> Result<(), String> {
         for [produce, offsets, end] in &frames[..times] {
             produced(&self.exchange(produce).await?)?;
-            let answer: <TxnOffsetCommitRequest as Request>::Response =
-                decoded(&self.exchange(offsets).await?, TxnOffsetCommitRequest::KEY, 5)?;
-            let rows = answer.topics.iter().flat_map(|topic| &topic.partitions);
-            no_error("TxnOffsetCommit", rows.map(|row| row.error_code))?;
-            let answer: <EndTxnRequest as Request>::Response =
-                decoded(&self.exchange(end).await?, EndTxnRequest::KEY, 5)?;
-            no_error("EndTxn", [answer.error_code])?;
+            self.commit(offsets, end).await?;
         }
         Ok(())
+    }
+
+    async fn commit(&mut self, offsets: &Bytes, end: &Bytes) -> Result<(), String> {
+        let answer: <TxnOffsetCommitRequest as Request>::Response =
+            decoded(&self.exchange(offsets).await?, TxnOffsetCommitRequest::KEY, 5)?;
+        let rows = answer.topics.iter().flat_map(|topic| &topic.partitions);
+        no_error("TxnOffsetCommit", rows.map(|row| row.error_code))?;
+        let answer: <EndTxnRequest as Request>::Response =
+            decoded(&self.exchange(end).await?, EndTxnRequest::KEY, 5)?;
+        no_error("EndTxn", [answer.error_code])
     }
 }
 
@@ -305,34 +326,42 @@ fn fetch_frame(partitions: i32, fetch_offset: i64, most: i32) -> Result<Bytes, S
 
 /// The requests of each transaction: one record, one offset, commit. Each commit raises the epoch by one.
 fn transactions(most: usize, id: i64) -> Result<Vec<[Bytes; 3]>, String> {
-    let name = Text::from_static("counter");
     (0..most as i16)
         .map(|epoch| {
             let batch = owned_batch((id, epoch), 0, 1, true)?;
-            let partition =
-                TxnOffsetCommitRequestPartition { committed_offset: i64::from(epoch), ..Default::default() };
-            let topic = TxnOffsetCommitRequestTopic {
-                name: Text::from_static(TOPIC),
-                partitions: vec![partition],
-                ..Default::default()
-            };
-            let offsets = TxnOffsetCommitRequest {
-                transactional_id: name.clone(),
-                group_id: Text::from_static("counters"),
-                producer_id: id,
-                producer_epoch: epoch,
-                topics: vec![topic],
-                ..Default::default()
-            };
-            let end = EndTxnRequest {
-                transactional_id: name.clone(),
-                producer_id: id,
-                producer_epoch: epoch,
-                committed: true,
-                ..Default::default()
-            };
-            let records = produce(Some(name.clone()), 0..1, &batch);
-            Ok([whole(&records, PRODUCE)?, whole(&offsets, 5)?, whole(&end, 5)?])
+            let records = whole(&produce(Some(TRANSACTIONAL_ID), 0..1, &batch), PRODUCE)?;
+            let [offsets, end] = commit_frames(id, epoch, 0, i64::from(epoch))?;
+            Ok([records, offsets, end])
         })
         .collect()
+}
+
+/// TxnOffsetCommit with one offset, and EndTxn.
+fn commit_frames(id: i64, epoch: i16, partition: i32, offset: i64) -> Result<[Bytes; 2], String> {
+    let partition = TxnOffsetCommitRequestPartition {
+        partition_index: partition,
+        committed_offset: offset,
+        ..Default::default()
+    };
+    let topic = TxnOffsetCommitRequestTopic {
+        name: Text::from_static(TOPIC),
+        partitions: vec![partition],
+        ..Default::default()
+    };
+    let offsets = TxnOffsetCommitRequest {
+        transactional_id: TRANSACTIONAL_ID,
+        group_id: Text::from_static("counters"),
+        producer_id: id,
+        producer_epoch: epoch,
+        topics: vec![topic],
+        ..Default::default()
+    };
+    let end = EndTxnRequest {
+        transactional_id: TRANSACTIONAL_ID,
+        producer_id: id,
+        producer_epoch: epoch,
+        committed: true,
+        ..Default::default()
+    };
+    Ok([whole(&offsets, 5)?, whole(&end, 5)?])
 }

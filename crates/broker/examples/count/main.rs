@@ -11,13 +11,14 @@ mod wire;
 use std::process::ExitCode;
 
 /// A case, and the most times it can run.
-const CASES: [(&str, usize); 15] = [
+const CASES: [(&str, usize); 16] = [
     ("produce-1k", 300),
     ("produce-16k", 150),
     ("produce-1m", 12),
     ("produce-50-partitions", 60),
     ("fetch-1m", 12),
     ("fetch-100-partitions", 60),
+    ("fetch-100-transactional", 60),
     ("fetch-nothing", 300),
     ("transaction", 100),
     ("consumer-heartbeat", 9000),
