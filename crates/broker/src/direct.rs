@@ -2,7 +2,6 @@
 //! the users of the web console.
 
 mod logins;
-pub mod registry;
 mod settings;
 mod subject_rights;
 mod tls;

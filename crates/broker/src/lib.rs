@@ -17,6 +17,7 @@ mod net;
 mod observe;
 mod peers;
 mod quota;
+pub mod registry;
 mod security;
 mod server;
 mod session;
@@ -29,7 +30,7 @@ pub use context::findings::Diagnosis;
 pub use context::{Context, ContextOptions, Memory, Placement};
 pub use direct::{
     Channel, ConsoleLogin, ConsoleLogins, ConsoleSettings, ConsoleTls, Credentials, DirectError, LocalUser,
-    Record, SubjectRight, registry,
+    Record, SubjectRight,
 };
 pub use host::randomness::Randomness;
 pub use limits::Limits;

@@ -6,10 +6,10 @@ mod sessions;
 
 use super::{jobs, objects};
 use crate::context::{Context, findings};
-use crate::direct::registry::{self, Registry};
 use crate::observe::log_limit::LogLimit;
 use crate::peers::network::{ClusterKey, PeerListener, PeerSocket};
 use crate::peers::requests::{PeerRequest, in_time};
+use crate::registry::{self, Registry};
 use ottla_sync::Mutex;
 use ottla_types::record::{NodeAddress, SharedSettings};
 use ottla_wire::ApiKey;

@@ -7,7 +7,7 @@ mod side;
 use super::check::{BatchRefusal, CheckedBatch, MOST_NAMED, MOST_RECORDS};
 use crate::api::common::subject::Reason;
 use crate::context::Context;
-use crate::direct::registry::{Registry, RegistryError};
+use crate::registry::{Registry, RegistryError};
 use crate::work::{self, Pool, WorkClock};
 use ottla_core::catalog::TopicRef;
 use ottla_core::config::SchemaValidation;

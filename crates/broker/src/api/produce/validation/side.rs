@@ -1,6 +1,6 @@
 //! Judges the keys, or the values, of one batch.
 
-use crate::direct::registry::{RegisteredSchema, Registry, RegistryCode, RegistryError};
+use crate::registry::{RegisteredSchema, Registry, RegistryCode, RegistryError};
 use crate::work::WorkClock;
 use ottla_core::config::{SchemaValidation, SubjectStrategy};
 use ottla_formats::Schema;
