@@ -161,6 +161,8 @@ fn feed_quiet_topic(nodes: &[Node], value: &str, folder: &Path) -> Result<(), St
     files::write(&file, value)?;
     for partition in 0..PARTITIONS {
         let mut produce = command(nodes, &["produce", "quiet", &format!("--partition={partition}")]);
+        // Apache Kafka's nodes can take longer to restart than the command waits by default.
+        produce.arg(format!("--timeout={}", WARM_UP_LIMIT.as_secs()));
         process::output(produce.arg("--file").arg(&file), WARM_UP_LIMIT)?;
     }
     Ok(())
