@@ -16,12 +16,14 @@
 //!   compatibility   whether a reader can read the data of a writer
 //!   scalar          values without parts, as JSON and from JSON
 //!   walk            one pass over a payload
+//!   branch          which branch of a union a value belongs to
 //!   decode          from a payload to JSON
 //!   explain         which bytes belong to which field
 //!   encode          from JSON to a payload
 //! ```
 
 mod binary;
+mod branch;
 mod compatibility;
 mod decimal;
 mod decode;
@@ -39,8 +41,9 @@ mod time;
 mod walk;
 
 use crate::error::{SchemaError, ValueError};
-use crate::language::{FieldSpan, Incompatibility, Language, Source, Strictness};
-use model::Types;
+use crate::exact;
+use crate::language::{DecodedValue, FieldSpan, Incompatibility, Language, Source, Strictness};
+use model::{Kind, Types};
 use serde_json::Value;
 use std::any::Any;
 
@@ -74,6 +77,11 @@ impl Language for Avro {
         self.types[self.types.root].name().map(|name| name.full().to_owned())
     }
 
+    fn field_names(&self) -> Vec<&str> {
+        let Kind::Record(record) = &self.types[self.types.root].kind else { return Vec::new() };
+        record.fields.iter().map(|field| field.name.as_str()).collect()
+    }
+
     fn incompatibilities(&self, writer: &dyn Any) -> Vec<Incompatibility> {
         match writer.downcast_ref::<Avro>() {
             Some(writer) => compatibility::incompatibilities(&self.types, &writer.types),
@@ -88,6 +96,10 @@ impl Language for Avro {
         Ok(decode::decode(&self.types, payload)?)
     }
 
+    fn decode_text(&self, payload: &[u8]) -> Result<DecodedValue, ValueError> {
+        Ok(decode::decode_text(&self.types, payload)?)
+    }
+
     fn validate(&self, payload: &[u8]) -> Result<(), ValueError> {
         Ok(walk::validate(&self.types, payload)?)
     }
@@ -97,6 +109,10 @@ impl Language for Avro {
             return Err(ValueError::new("only Protobuf has messages; name none for an Avro schema"));
         }
         Ok(encode::encode(&self.types, value)?)
+    }
+
+    fn encode_text(&self, text: &str, message: Option<&str>) -> Result<Vec<u8>, ValueError> {
+        self.encode(&exact::parse(text)?, message)
     }
 
     fn explain(&self, payload: &[u8]) -> Vec<FieldSpan> {

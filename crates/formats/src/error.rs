@@ -11,6 +11,12 @@ pub enum SchemaError {
     /// It exceeds one of the [limits](crate::limits).
     #[error("{0}")]
     TooLarge(String),
+    /// Parsing it takes more memory than the caller allows.
+    #[error("parsing the schema takes more than {} MiB of memory", allowed_bytes >> 20)]
+    NoRoom {
+        /// The allowance of the caller.
+        allowed_bytes: usize,
+    },
 }
 
 /// Why bytes or JSON are not a value of a schema.

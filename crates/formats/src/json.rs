@@ -11,6 +11,7 @@
 //!   graph          a schema without references and drafts
 //!   draft          the drafts and their keywords
 //!   documents      a schema and its imports, and the target of a reference in them
+//!   meta_schemas   the drafts' own schemas, which a `$ref` may name
 //!   assertions     reads the keywords that contain no subschema
 //!   expansion      checks the subschemas that apply to one value
 //!   compile        builds the graph
@@ -28,6 +29,7 @@ mod draft;
 mod expansion;
 mod flatten;
 mod graph;
+mod meta_schemas;
 mod meter;
 mod number;
 mod pattern;
@@ -35,7 +37,7 @@ mod text;
 mod validate;
 
 use crate::error::{SchemaError, ValueError};
-use crate::language::{Incompatibility, Language, Source};
+use crate::language::{DecodedValue, Incompatibility, Language, Source};
 use crate::limits::MAX_VALUE_NODES;
 use documents::Documents;
 use graph::Graph;
@@ -53,7 +55,8 @@ struct JsonSchema {
     validator: OnceLock<Result<Validator, ValueError>>,
 }
 
-pub(crate) fn parse(source: Source<'_>) -> Result<Box<dyn Language>, SchemaError> {
+/// `max_bytes` is the memory that its graph may take.
+pub(crate) fn parse(source: Source<'_>, max_bytes: usize) -> Result<Box<dyn Language>, SchemaError> {
     let mut remaining_nodes = MAX_VALUE_NODES;
     let mut read = |import: Option<&str>, text: &str| {
         text::read(text.as_bytes(), &mut remaining_nodes).map_err(|error| error.of_schema(import))
@@ -63,7 +66,8 @@ pub(crate) fn parse(source: Source<'_>) -> Result<Box<dyn Language>, SchemaError
     for import in source.imports {
         imports.push((import.name, read(Some(import.name), import.text)?));
     }
-    let graph = compile::compile(&Documents::new(&root, &imports)?, source.strictness)?;
+    meta_schemas::add_referenced(&root, &mut imports);
+    let graph = compile::compile(&Documents::new(&root, &imports)?, source.strictness, max_bytes)?;
     Ok(Box::new(JsonSchema {
         text: text::compact(source.text, &root),
         title: root.get("title").and_then(Value::as_str).map(str::to_owned),
@@ -85,6 +89,10 @@ impl Language for JsonSchema {
         self.title.clone()
     }
 
+    fn field_names(&self) -> Vec<&str> {
+        self.graph[self.graph.root].properties.keys().map(String::as_str).collect()
+    }
+
     fn incompatibilities(&self, writer: &dyn Any) -> Vec<Incompatibility> {
         let Some(writer) = writer.downcast_ref::<JsonSchema>() else {
             let message = "the reader is a JSON Schema, and the writer is not".to_owned();
@@ -99,6 +107,10 @@ impl Language for JsonSchema {
             .map_err(|error| ValueError::new(format!("the value {error}")))
     }
 
+    fn decode_text(&self, payload: &[u8]) -> Result<DecodedValue, ValueError> {
+        Ok(DecodedValue { text: text::as_written(payload)?, plain_text: None })
+    }
+
     fn validate(&self, payload: &[u8]) -> Result<(), ValueError> {
         let value = self.decode(payload)?;
         let validator = self.validator.get_or_init(|| Validator::new(&self.graph));
@@ -109,6 +121,21 @@ impl Language for JsonSchema {
         let payload = value.to_string().into_bytes();
         self.validate(&payload)?;
         Ok(payload)
+    }
+
+    fn encode_text(&self, text: &str, _message: Option<&str>) -> Result<Vec<u8>, ValueError> {
+        let payload = text::as_written(text.as_bytes())?.into_bytes();
+        self.validate(&payload)?;
+        Ok(payload)
+    }
+
+    /// The flattened document exists only while the validator is built, and takes about as much.
+    fn preparation_bytes(&self) -> usize {
+        if self.validator.get().is_some() { 0 } else { 2 * Validator::memory(&self.graph) }
+    }
+
+    fn prepare(&self) {
+        self.validator.get_or_init(|| Validator::new(&self.graph));
     }
 
     /// Includes the validator from the start, so that the figure in a cache stays right.

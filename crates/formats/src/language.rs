@@ -74,6 +74,23 @@ pub enum SpanRole {
     Unreadable,
 }
 
+/// A payload as JSON.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DecodedValue {
+    /// Compact JSON from which [`crate::Schema::encode_text`] writes the same value again.
+    pub text: String,
+    /// The same without what only encoding needs, such as the name of a union's branch. None if there is no such part.
+    pub plain_text: Option<String>,
+}
+
+impl DecodedValue {
+    /// From the value with and without what only encoding needs.
+    #[cfg(feature = "parsers")]
+    pub(crate) fn new(lossless: &Value, plain: Option<&Value>) -> DecodedValue {
+        DecodedValue { text: lossless.to_string(), plain_text: plain.map(Value::to_string) }
+    }
+}
+
 /// A parsed schema. [`crate::Schema`] describes the methods.
 pub(crate) trait Language: Any + fmt::Debug + Send + Sync {
     fn text(&self) -> String;
@@ -82,16 +99,23 @@ pub(crate) trait Language: Any + fmt::Debug + Send + Sync {
         None
     }
     fn name(&self) -> Option<String>;
+    fn field_names(&self) -> Vec<&str>;
     fn record_name(&self, _payload: &[u8]) -> Option<String> {
         self.name()
     }
     /// `writer` has the type of `self`.
     fn incompatibilities(&self, writer: &dyn Any) -> Vec<Incompatibility>;
     fn decode(&self, payload: &[u8]) -> Result<Value, ValueError>;
+    fn decode_text(&self, payload: &[u8]) -> Result<DecodedValue, ValueError>;
     fn validate(&self, payload: &[u8]) -> Result<(), ValueError>;
     fn encode(&self, value: &Value, message: Option<&str>) -> Result<Vec<u8>, ValueError>;
+    fn encode_text(&self, text: &str, message: Option<&str>) -> Result<Vec<u8>, ValueError>;
     fn explain(&self, _payload: &[u8]) -> Vec<FieldSpan> {
         Vec::new()
     }
     fn memory(&self) -> usize;
+    fn preparation_bytes(&self) -> usize {
+        0
+    }
+    fn prepare(&self) {}
 }

@@ -6,6 +6,7 @@
 //! ```text
 //!   limits     the bounds of schemas and values
 //!   error      why a schema or a value is refused
+//!   exact      JSON whose numbers keep all their digits
 //!   language   what each language offers
 //!   framing    the id of the schema in front of a value, or in a header
 //!   avro       Apache Avro
@@ -18,6 +19,8 @@
 #[cfg(feature = "parsers")]
 mod avro;
 mod error;
+#[cfg(feature = "parsers")]
+mod exact;
 pub mod framing;
 #[cfg(feature = "parsers")]
 mod json;
@@ -28,7 +31,7 @@ mod protobuf;
 mod schema;
 
 pub use error::{SchemaError, ValueError};
-pub use language::{FieldSpan, Import, Incompatibility, Source, SpanRole, Strictness};
+pub use language::{DecodedValue, FieldSpan, Import, Incompatibility, Source, SpanRole, Strictness};
 pub use schema::Schema;
 
 /// Whether this build can parse schemas: it has the cargo feature `registry` of `ottla`.

@@ -48,14 +48,18 @@ mod well_known;
 mod wire;
 
 use crate::error::{SchemaError, ValueError};
-use crate::language::{FieldSpan, Incompatibility, Language, Source};
+use crate::exact;
+use crate::language::{DecodedValue, FieldSpan, Incompatibility, Language, Source};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use compile::ProtobufSchema;
-use encode::Encoder;
+use encode::{Encoder, TYPE_KEY};
 use serde_json::Value;
 use std::any::Any;
 use validate::{Demand, Validator};
+use well_known::WellKnown;
+
+pub(crate) use source::parser_bytes;
 
 pub(crate) fn parse(source: Source<'_>) -> Result<Box<dyn Language>, SchemaError> {
     Ok(Box::new(compile::compile(source)?))
@@ -78,6 +82,11 @@ impl Language for ProtobufSchema {
         self.types.top_level.first().map(|index| self.types.messages[*index].full_name.clone())
     }
 
+    fn field_names(&self) -> Vec<&str> {
+        let first = self.types.top_level.first().map(|index| &self.types.messages[*index]);
+        first.iter().flat_map(|message| &message.fields).map(|field| field.name.as_str()).collect()
+    }
+
     fn record_name(&self, payload: &[u8]) -> Option<String> {
         let (message, _) = indexes::read_indexes(&self.types, payload).ok()?;
         Some(message.full_name.clone())
@@ -93,6 +102,21 @@ impl Language for ProtobufSchema {
         decode::decode(&self.types, message, &payload[start..])
     }
 
+    /// Names the message if the value would otherwise be written as the first one.
+    fn decode_text(&self, payload: &[u8]) -> Result<DecodedValue, ValueError> {
+        let (message, start) = indexes::read_optional_indexes(&self.types, payload)?;
+        let (mut value, mut differs) = decode::decode_losslessly(&self.types, message, &payload[start..])?;
+        if self.name().is_some_and(|first| first != message.full_name)
+            && self.encode(&value, None).is_ok()
+            && let Value::Object(fields) = &mut value
+        {
+            fields.shift_insert(0, TYPE_KEY.to_owned(), message.full_name.as_str().into());
+            differs = true;
+        }
+        let plain = differs.then(|| self.decode(payload)).transpose()?;
+        Ok(DecodedValue::new(&value, plain.as_ref()))
+    }
+
     /// The indexes must be there, because Confluent's deserializers fail without them.
     fn validate(&self, payload: &[u8]) -> Result<(), ValueError> {
         let (message, start) = indexes::read_indexes(&self.types, payload)?;
@@ -100,9 +124,29 @@ impl Language for ProtobufSchema {
     }
 
     fn encode(&self, value: &Value, message: Option<&str>) -> Result<Vec<u8>, ValueError> {
-        let (message, mut payload) = indexes::write_indexes(&self.types, message)?;
-        Encoder::new(&self.types).message(message, value, &mut payload)?;
+        let (chosen, mut payload) = indexes::write_indexes(&self.types, message)?;
+        let named = value.get(TYPE_KEY).and_then(Value::as_str).filter(|_| WellKnown::of(chosen).is_none());
+        let Some((name, fields)) = named.zip(value.as_object()) else {
+            Encoder::new(&self.types).message(chosen, value, &mut payload)?;
+            return Ok(payload);
+        };
+        let (named, mut payload) = indexes::write_indexes(&self.types, Some(name))?;
+        if message.is_some() && named.full_name != chosen.full_name {
+            return Err(ValueError::new(format!(
+                "{TYPE_KEY} says {}, but the message {} was chosen; remove one of the two",
+                named.full_name, chosen.full_name
+            )));
+        }
+        Encoder::new(&self.types).fields(
+            named,
+            fields.iter().filter(|(key, _)| *key != TYPE_KEY),
+            &mut payload,
+        )?;
         Ok(payload)
+    }
+
+    fn encode_text(&self, text: &str, message: Option<&str>) -> Result<Vec<u8>, ValueError> {
+        self.encode(&exact::parse(text)?, message)
     }
 
     fn explain(&self, payload: &[u8]) -> Vec<FieldSpan> {

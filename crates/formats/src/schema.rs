@@ -1,7 +1,7 @@
 //! A parsed schema of any language.
 
 use crate::error::{SchemaError, ValueError};
-use crate::language::{FieldSpan, Incompatibility, Language, Source};
+use crate::language::{DecodedValue, FieldSpan, Incompatibility, Language, Source};
 use crate::limits::{MAX_IMPORTS, MAX_SCHEMA_BYTES, MAX_TOTAL_BYTES};
 use ottla_types::registry::SchemaType;
 use serde_json::Value;
@@ -20,8 +20,17 @@ pub struct Schema {
 impl Schema {
     /// Parses a schema. No file and no network is ever read.
     pub fn parse(schema_type: SchemaType, source: Source<'_>) -> Result<Schema, SchemaError> {
+        Schema::parse_within(schema_type, source, usize::MAX)
+    }
+
+    /// Parses a schema unless that would take more than about `max_bytes` of memory.
+    pub fn parse_within(
+        schema_type: SchemaType,
+        source: Source<'_>,
+        max_bytes: usize,
+    ) -> Result<Schema, SchemaError> {
         check_size(source)?;
-        Ok(Schema { schema_type, parsed: parse_in(schema_type, source)? })
+        Ok(Schema { schema_type, parsed: parse_in(schema_type, source, max_bytes)? })
     }
 
     /// Its language.
@@ -49,6 +58,11 @@ impl Schema {
         self.parsed.name()
     }
 
+    /// The fields of the outermost record, of the first message, or of the outermost object.
+    pub fn field_names(&self) -> Vec<&str> {
+        self.parsed.field_names()
+    }
+
     /// As [`Schema::name`], but in Protobuf the message that the indexes of a payload choose.
     pub fn record_name(&self, payload: &[u8]) -> Option<String> {
         self.parsed.record_name(payload)
@@ -65,7 +79,18 @@ impl Schema {
         self.parsed.incompatibilities(writer)
     }
 
-    /// A payload as JSON for people: fields in the order of the schema, and unions without a wrapper.
+    /// A payload as JSON that can be encoded again without a change of its value.
+    pub fn decode_text(&self, payload: &[u8]) -> Result<DecodedValue, ValueError> {
+        self.parsed.decode_text(payload)
+    }
+
+    /// The payload for JSON text. No number is rounded on the way. `message` names a Protobuf message other than the
+    /// first.
+    pub fn encode_text(&self, text: &str, message: Option<&str>) -> Result<Vec<u8>, ValueError> {
+        self.parsed.encode_text(text, message)
+    }
+
+    /// The plain value of a payload: fields in the order of the schema, and unions without a wrapper.
     pub fn decode(&self, payload: &[u8]) -> Result<Value, ValueError> {
         self.parsed.decode(payload)
     }
@@ -75,8 +100,7 @@ impl Schema {
         self.parsed.validate(payload)
     }
 
-    /// The payload for JSON of the form that [`Schema::decode`] gives. `message` names a Protobuf message other than
-    /// the first.
+    /// As [`Schema::encode_text`], for a value that a program has built.
     pub fn encode(&self, value: &Value, message: Option<&str>) -> Result<Vec<u8>, ValueError> {
         self.parsed.encode(value, message)
     }
@@ -84,6 +108,16 @@ impl Schema {
     /// Which bytes of a payload belong to which field: in order, without gaps or overlaps. Empty for JSON Schema.
     pub fn explain(&self, payload: &[u8]) -> Vec<FieldSpan> {
         self.parsed.explain(payload)
+    }
+
+    /// An estimate of the memory that [`Schema::prepare`] takes, in bytes. It is 0 if nothing is left to do.
+    pub fn preparation_bytes(&self) -> usize {
+        self.parsed.preparation_bytes()
+    }
+
+    /// Does the work that would otherwise delay the first validation.
+    pub fn prepare(&self) {
+        self.parsed.prepare();
     }
 
     /// An estimate of its memory, in bytes.
@@ -113,15 +147,27 @@ fn check_size(source: Source<'_>) -> Result<(), SchemaError> {
 }
 
 #[cfg(feature = "parsers")]
-fn parse_in(schema_type: SchemaType, source: Source<'_>) -> Result<Box<dyn Language>, SchemaError> {
+fn parse_in(
+    schema_type: SchemaType,
+    source: Source<'_>,
+    max_bytes: usize,
+) -> Result<Box<dyn Language>, SchemaError> {
+    let texts = source.imports.iter().map(|import| import.text).chain([source.text]);
+    let syntax_bytes = match schema_type {
+        SchemaType::Avro | SchemaType::Json => texts.map(crate::exact::tree_bytes).sum(),
+        SchemaType::Protobuf => crate::protobuf::parser_bytes(texts),
+    };
+    let no_room = SchemaError::NoRoom { allowed_bytes: max_bytes };
+    let Some(remaining_bytes) = max_bytes.checked_sub(syntax_bytes) else { return Err(no_room) };
     match schema_type {
         SchemaType::Avro => crate::avro::parse(source),
         SchemaType::Protobuf => crate::protobuf::parse(source),
-        SchemaType::Json => crate::json::parse(source),
+        SchemaType::Json => crate::json::parse(source, remaining_bytes)
+            .map_err(|error| if matches!(error, SchemaError::NoRoom { .. }) { no_room } else { error }),
     }
 }
 
 #[cfg(not(feature = "parsers"))]
-fn parse_in(_: SchemaType, _: Source<'_>) -> Result<Box<dyn Language>, SchemaError> {
+fn parse_in(_: SchemaType, _: Source<'_>, _: usize) -> Result<Box<dyn Language>, SchemaError> {
     Err(SchemaError::Invalid("this build reads no schemas: turn on the cargo feature `registry`".to_owned()))
 }

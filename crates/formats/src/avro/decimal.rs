@@ -61,7 +61,7 @@ impl Decimal {
         is_in_range.then(|| Decimal { is_negative: text.starts_with('-'), digits, scale })
     }
 
-    pub(super) fn significant_digits(&self) -> usize {
+    fn significant_digits(&self) -> usize {
         self.digits.trim_end_matches('0').len()
     }
 

@@ -1,9 +1,11 @@
 //! From a payload to JSON for people.
 
+use super::branch::Chooser;
 use super::fault::{Fault, Step};
 use super::model::{Kind, TypeId, Types};
 use super::scalar::{self, Scalar};
-use super::walk::{Event, Visitor, walk};
+use super::walk::{Event, Visitor, walk_payload};
+use crate::language::DecodedValue;
 use crate::limits::MAX_VALUE_NODES;
 use serde_json::{Map, Value};
 
@@ -15,25 +17,55 @@ const NODES_PER_BYTE: usize = 256;
 const BYTES_PER_NODE: usize = 64;
 
 pub(super) fn decode(types: &Types, payload: &[u8]) -> Result<Value, Fault> {
-    decode_as(types, types.root, payload)
+    Ok(build(types, payload, None)?.last)
 }
 
-pub(super) fn decode_as(types: &Types, id: TypeId, payload: &[u8]) -> Result<Value, Fault> {
+/// With the name of a branch wherever the bare value would be written as another one.
+pub(super) fn decode_text(types: &Types, payload: &[u8]) -> Result<DecodedValue, Fault> {
+    let Builder { last, has_wrappers, .. } = build(types, payload, Some(Chooser::new(types)))?;
+    let plain = has_wrappers.then(|| decode(types, payload)).transpose()?;
+    Ok(DecodedValue::new(&last, plain.as_ref()))
+}
+
+fn build<'a>(types: &'a Types, payload: &[u8], chooser: Option<Chooser<'a>>) -> Result<Builder<'a>, Fault> {
     let max_nodes =
         payload.len().saturating_mul(NODES_PER_BYTE).saturating_add(BASE_NODES).min(MAX_VALUE_NODES);
-    let mut builder = Builder { types, open: Vec::new(), last: Value::Null, nodes: 0, max_nodes };
-    walk(types, id, payload, &mut builder)?;
-    Ok(builder.last)
+    let mut builder = Builder {
+        types,
+        chooser,
+        has_wrappers: false,
+        open: Vec::new(),
+        last: Value::Null,
+        nodes: 0,
+        max_nodes,
+    };
+    walk_payload(types, payload, &mut builder)?;
+    Ok(builder)
 }
 
 struct Builder<'a> {
     types: &'a Types,
+    /// None if no value is wrapped.
+    chooser: Option<Chooser<'a>>,
+    has_wrappers: bool,
     /// The objects and arrays that have begun, the innermost last.
     open: Vec<Value>,
     /// The value that was completed last.
     last: Value,
     nodes: usize,
     max_nodes: usize,
+}
+
+impl Builder<'_> {
+    fn wrap_if_needed(&mut self, union: TypeId, index: usize) {
+        let Kind::Union(branches) = &self.types[union].kind else { return };
+        if self.chooser.as_mut().is_some_and(|chooser| chooser.needs_wrapper(branches, index, &self.last)) {
+            let name = self.types[branches[index]].branch_name();
+            self.last = Value::Object(Map::from_iter([(name.to_owned(), self.last.take())]));
+            self.has_wrappers = true;
+            self.nodes += 1 + name.len() / BYTES_PER_NODE;
+        }
+    }
 }
 
 impl Visitor for Builder<'_> {
@@ -58,11 +90,15 @@ impl Visitor for Builder<'_> {
             Event::Enter(_) => self.nodes += 1,
             Event::Leave(step) => match (self.open.last_mut(), step) {
                 (Some(Value::Object(members)), Step::Field(key) | Step::Key(key)) => {
-                    members.insert(key.to_owned(), self.last.take());
+                    let is_repeated = members.insert(key.to_owned(), self.last.take()).is_some();
+                    if is_repeated {
+                        self.chooser.iter_mut().for_each(Chooser::forget);
+                    }
                 }
                 (Some(Value::Array(items)), _) => items.push(self.last.take()),
                 _ => {}
             },
+            Event::BranchEnd(index) => self.wrap_if_needed(of, index),
             Event::Length(_) | Event::Branch(_) | Event::Block(_) | Event::Key(_) => {}
         }
         if self.nodes > self.max_nodes {

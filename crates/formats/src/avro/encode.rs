@@ -1,29 +1,27 @@
 //! From JSON to a payload.
 //!
 //! JSON without wrappers does not say which branch of a union it means, and `{"string": "x"}` may be a wrapper or a
-//! map. So the first attempt takes only what `decode` gives, which makes the two calls inverse. The second takes all
-//! other forms, and prefers wrappers.
+//! map. So a value that has exactly the form that decoding gives is written as the value that is shown so. In any
+//! other, wrappers are preferred.
 
-use super::binary::{write_bytes, write_size};
-use super::decode::decode_as;
+use super::binary::{Input, write_bytes, write_size};
+use super::branch::{BYTES_PER_STEP, Chooser, may_take, too_much_work, wrapper};
 use super::fault::{Fault, Step, excerpt, list};
-use super::logical::Logical;
-use super::model::{Field, Kind, Primitive, Record, Type, TypeId, Types};
+use super::model::{Field, Kind, Record, TypeId, Types};
 use super::scalar;
+use crate::exact;
 use crate::limits::{MAX_DEPTH, MAX_VALUE_NODES};
 use serde_json::{Map, Value};
 
 /// The most values that one attempt writes or tries. Defaults and unions can multiply them.
 const MAX_STEPS: usize = 2 * MAX_VALUE_NODES;
-/// This many bytes of text count as one step.
-const BYTES_PER_STEP: usize = 64;
 /// A failed branch costs this many steps, for its message.
 const STEPS_PER_FAILURE: usize = 4;
 
 /// The forms of JSON that are taken.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Form {
-    /// Only what `decode` gives.
+    /// What decoding gives. The chooser has found that the value fits.
     Exact,
     /// Also wrappers, missing fields with defaults, and the underlying values of logical types.
     Lenient,
@@ -32,15 +30,22 @@ enum Form {
 }
 
 pub(super) fn encode(types: &Types, value: &Value) -> Result<Vec<u8>, Fault> {
-    let attempt = |form| {
-        let mut encoder = Encoder { types, out: Vec::new(), steps: 0, depth: 0 };
-        encoder.value(types.root, value, form).map(|()| encoder.out)
-    };
-    attempt(Form::Exact).or_else(|fault| if fault.is_limit() { Err(fault) } else { attempt(Form::Lenient) })
+    let mut chooser = Chooser::new(types);
+    let form = if chooser.fits(types.root, value)? { Form::Exact } else { Form::Lenient };
+    let mut encoder = Encoder { types, chooser, out: Vec::new(), steps: 0, depth: 0 };
+    encoder.value(types.root, value, form)?;
+    if types.has_bare_bytes() {
+        let mut input = Input::new(&encoder.out);
+        input.length()?;
+        let length_bytes = input.position();
+        encoder.out.drain(..length_bytes);
+    }
+    Ok(encoder.out)
 }
 
 struct Encoder<'a> {
     types: &'a Types,
+    chooser: Chooser<'a>,
     out: Vec<u8>,
     steps: usize,
     depth: usize,
@@ -50,18 +55,20 @@ struct Encoder<'a> {
 struct Choice<'v> {
     index: usize,
     value: &'v Value,
-    form: Form,
 }
 
 impl Encoder<'_> {
     fn value(&mut self, id: TypeId, value: &Value, form: Form) -> Result<(), Fault> {
         self.steps += 1 + value.as_str().map_or(0, str::len) / BYTES_PER_STEP;
         if self.steps > MAX_STEPS {
-            return Err(too_much_work());
+            return Err(too_much_work(MAX_STEPS));
         }
         let types = self.types;
         match (&types[id].kind, value) {
             (Kind::Union(branches), _) => self.union(id, branches, value, form),
+            (Kind::Record(_) | Kind::Map(_), _) if exact::long_number(value).is_some() => {
+                Err(Fault::expected("an object", value))
+            }
             (Kind::Record(record), Value::Object(members)) => self.record(record, members, form),
             (Kind::Array(inner), Value::Array(items)) => self.array(*inner, items, form),
             (Kind::Map(inner), Value::Object(entries)) => self.map(*inner, entries, form),
@@ -92,11 +99,7 @@ impl Encoder<'_> {
             // A short number can stand for a long decimal, whose conversion is slow.
             self.steps += (self.out.len() - start).pow(2) / (16 * BYTES_PER_STEP);
         }
-        let is_unambiguous = of.logical.is_none() && !value.is_number();
-        if form != Form::Exact || is_unambiguous || decode_as(self.types, id, &self.out[start..])? == *value {
-            return Ok(());
-        }
-        Err(Fault::expected("the form in which such a value is shown", value))
+        Ok(())
     }
 
     fn record(&mut self, record: &Record, members: &Map<String, Value>, form: Form) -> Result<(), Fault> {
@@ -131,7 +134,7 @@ impl Encoder<'_> {
             return Err(Fault::new(format!("{name} has no such field; it has {fields}")).at(Step::Field(key)));
         }
         self.steps += record.fields.len() / 16;
-        let is_required = |field: &&Field| form == Form::Exact || field.default.is_none();
+        let is_required = |field: &&Field| field.default.is_none();
         match record.fields.iter().filter(is_required).find(|field| !members.contains_key(&field.name)) {
             Some(field) => Err(missing(field)),
             None => Ok(()),
@@ -166,20 +169,26 @@ impl Encoder<'_> {
 
     fn union(&mut self, id: TypeId, branches: &[TypeId], value: &Value, form: Form) -> Result<(), Fault> {
         self.steps += branches.len() / 16;
+        // A branch that keeps a number as it is comes first: a long before a float.
+        let may_be_exact =
+            form == Form::Exact || (form == Form::Lenient && !value.is_object() && !value.is_array());
+        if may_be_exact && let Some(branch) = self.chooser.choose(id, branches, value)? {
+            let content = wrapper(value).filter(|_| branch.is_wrapped).map_or(value, |(_, content)| content);
+            write_size(branch.index, &mut self.out);
+            return self.value(branches[branch.index], content, Form::Exact);
+        }
         let start = self.out.len();
         let choices = choices(self.types, branches, value, form);
         let mut deepest: Option<Fault> = None;
         for choice in &choices {
             write_size(choice.index, &mut self.out);
-            match self.value(branches[choice.index], choice.value, choice.form) {
+            match self.value(branches[choice.index], choice.value, form) {
                 Ok(()) => return Ok(()),
                 Err(fault) if fault.is_limit() => return Err(fault),
                 Err(fault) => {
                     self.out.truncate(start);
                     self.steps += STEPS_PER_FAILURE;
-                    if choice.form == form
-                        && deepest.as_ref().is_none_or(|other| fault.depth() > other.depth())
-                    {
+                    if deepest.as_ref().is_none_or(|other| fault.depth() > other.depth()) {
                         deepest = Some(fault);
                     }
                 }
@@ -194,63 +203,16 @@ impl Encoder<'_> {
 /// The branches that may take a value, the best first.
 fn choices<'v>(types: &Types, branches: &[TypeId], value: &'v Value, form: Form) -> Vec<Choice<'v>> {
     let branches = || branches.iter().map(|branch| &types[*branch]).enumerate();
-    let bare = |form| {
-        branches().filter(|(_, branch)| may_take(branch, value)).map(move |(index, _)| Choice {
-            index,
-            value,
-            form,
-        })
-    };
-    let mut choices = Vec::new();
-    match value {
-        _ if form != Form::Lenient => {}
-        Value::Object(members) if members.len() == 1 => {
-            for (name, value) in members {
-                let by_full_name = branches().find(|(_, branch)| branch.branch_name() == name);
-                let by_short_name =
-                    || branches().find(|(_, branch)| branch.name().is_some_and(|own| own.short() == name));
-                choices.extend(by_full_name.or_else(by_short_name).map(|(index, _)| Choice {
-                    index,
-                    value,
-                    form,
-                }));
-            }
-        }
-        // A branch that keeps the value as it is comes first: a long before a float.
-        Value::Number(_) | Value::String(_) => choices.extend(bare(Form::Exact)),
-        _ => {}
-    }
-    choices.extend(bare(form));
-    choices
-}
-
-/// Whether a type has values with this type of JSON.
-fn may_take(of: &Type, value: &Value) -> bool {
-    use Primitive::{Boolean, Bytes, Double, Float, Int, Long, Null, String};
-    match (value, &of.kind) {
-        (Value::Null, Kind::Primitive(Null))
-        | (Value::Bool(_), Kind::Primitive(Boolean))
-        | (Value::Number(_), Kind::Primitive(Int | Long | Float | Double))
-        | (Value::String(_), Kind::Primitive(String | Bytes) | Kind::Enum(_) | Kind::Fixed(_))
-        | (Value::Array(_), Kind::Array(_))
-        | (Value::Object(_), Kind::Record(_) | Kind::Map(_)) => true,
-        (Value::String(text), Kind::Primitive(Float | Double)) => {
-            matches!(&**text, "NaN" | "Infinity" | "-Infinity")
-        }
-        (Value::String(_), _) => matches!(of.logical, Some(Logical::Time(_))),
-        (Value::Number(_), _) => matches!(of.logical, Some(Logical::Decimal { .. } | Logical::BigDecimal)),
-        (Value::Object(_), _) => of.logical == Some(Logical::Duration),
-        _ => false,
-    }
+    let wrapped = wrapper(value).filter(|_| form == Form::Lenient).and_then(|(name, content)| {
+        let by_full_name = branches().find(|(_, branch)| branch.branch_name() == name);
+        let by_short_name =
+            || branches().find(|(_, branch)| branch.name().is_some_and(|own| own.short() == name));
+        by_full_name.or_else(by_short_name).map(|(index, _)| Choice { index, value: content })
+    });
+    let bare = branches().filter(|(_, branch)| may_take(branch, value));
+    wrapped.into_iter().chain(bare.map(|(index, _)| Choice { index, value })).collect()
 }
 
 fn missing(field: &Field) -> Fault {
     Fault::new("it is missing and has no default; add it").at(Step::Field(&field.name))
-}
-
-fn too_much_work() -> Fault {
-    Fault::limit(format!(
-        "the value, its defaults and the branches that it may fit have more than {MAX_STEPS} parts; \
-         send less, or wrap values of unions as {{\"TYPE\": VALUE}}"
-    ))
 }

@@ -3,7 +3,7 @@
 use super::fault::{Fault, excerpt, quoted, summary};
 use super::model::{Kind, TypeId, Types};
 use super::scalar::{self, Scalar};
-use super::walk::{Event, Visitor, walk};
+use super::walk::{Event, Visitor, walk_payload};
 use crate::error::ValueError;
 use crate::language::{FieldSpan, SpanRole};
 use crate::limits::MAX_SPANS;
@@ -16,7 +16,7 @@ const MAX_SHOWN_BYTES: usize = 32;
 
 pub(super) fn explain(types: &Types, payload: &[u8]) -> Vec<FieldSpan> {
     let mut explainer = Explainer { types, spans: Vec::new(), path: String::new(), outer: Vec::new() };
-    let Err(fault) = walk(types, types.root, payload, &mut explainer) else { return explainer.spans };
+    let Err(fault) = walk_payload(types, payload, &mut explainer) else { return explainer.spans };
     let role = if fault.is_limit() && explainer.is_full() { SpanRole::Value } else { SpanRole::Unreadable };
     let error = ValueError::from(fault);
     let mut start = explainer.end();
@@ -90,7 +90,7 @@ impl Visitor for Explainer<'_> {
                 self.path.truncate(self.outer.pop().unwrap_or(0));
                 return Ok(());
             }
-            Event::Open | Event::Close => return Ok(()),
+            Event::Open | Event::Close | Event::BranchEnd(_) => return Ok(()),
             _ if end == self.end() => return Ok(()),
             _ if self.is_full() => {
                 return Err(Fault::limit(format!("not explained: the limit is {MAX_SPANS} spans")));

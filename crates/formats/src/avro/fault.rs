@@ -128,7 +128,7 @@ pub(super) fn summary(value: &Value) -> String {
     match value {
         Value::String(text) => quoted(text),
         Value::Array(_) => "an array".to_owned(),
-        Value::Object(_) => "an object".to_owned(),
+        Value::Object(_) => crate::exact::long_number(value).map_or_else(|| "an object".to_owned(), excerpt),
         Value::Null | Value::Bool(_) | Value::Number(_) => value.to_string(),
     }
 }

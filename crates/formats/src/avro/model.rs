@@ -120,6 +120,12 @@ impl Index<TypeId> for Types {
 }
 
 impl Types {
+    /// Whether a payload is the bytes of its value without their length. Confluent's serializers write a schema that
+    /// is just `bytes` so, unlike Avro's specification.
+    pub(super) fn has_bare_bytes(&self) -> bool {
+        matches!(self[self.root].kind, Kind::Primitive(Primitive::Bytes))
+    }
+
     /// A type in a few words, for messages.
     pub(super) fn describe(&self, id: TypeId) -> String {
         let described = &self[id];

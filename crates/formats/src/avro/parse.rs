@@ -45,6 +45,7 @@ pub(super) fn prefixed(place: &str, error: SchemaError) -> SchemaError {
     match error {
         SchemaError::Invalid(message) => SchemaError::Invalid(format!("{place}: {message}")),
         SchemaError::TooLarge(message) => SchemaError::TooLarge(format!("{place}: {message}")),
+        no_room @ SchemaError::NoRoom { .. } => no_room,
     }
 }
 

@@ -9,8 +9,10 @@ use super::fault::{Fault, excerpt, list};
 use super::logical::Logical;
 use super::model::{Kind, Primitive, Type};
 use super::syntax::non_finite_name;
+use crate::exact;
 use ottla_types::registry::SchemaGuid;
 use serde_json::Value;
+use std::fmt::LowerExp;
 use std::str::FromStr;
 
 const DURATION_PARTS: [&str; 3] = ["months", "days", "milliseconds"];
@@ -106,18 +108,14 @@ fn write_primitive(
     out: &mut Vec<u8>,
 ) -> Result<(), Fault> {
     let expected = |what: &str| Fault::expected(what, value);
+    let no_real = |name: &str| expected(&format!("a number that fits a {name}"));
     match of {
         Primitive::Null => value.as_null().ok_or_else(|| expected("null"))?,
         Primitive::Boolean => out.push(value.as_bool().ok_or_else(|| expected("true or false"))?.into()),
         Primitive::Int => write_long(integer(value, logical, 32)?, out),
         Primitive::Long => write_long(integer(value, logical, 64)?, out),
-        Primitive::Float => {
-            let number = real::<f32>(value).filter(|number| number.is_finite() || value.is_string());
-            out.extend(number.ok_or_else(|| expected("a number that fits a float"))?.to_le_bytes());
-        }
-        Primitive::Double => {
-            out.extend(real::<f64>(value).ok_or_else(|| expected("a number"))?.to_le_bytes())
-        }
+        Primitive::Float => out.extend(real::<f32>(value).ok_or_else(|| no_real("float"))?.to_le_bytes()),
+        Primitive::Double => out.extend(real::<f64>(value).ok_or_else(|| no_real("double"))?.to_le_bytes()),
         Primitive::Bytes => write_bytes(&bytes_from_json(value, logical, None)?, out),
         Primitive::String => write_bytes(value.as_str().ok_or_else(|| expected("a string"))?.as_bytes(), out),
     }
@@ -126,7 +124,9 @@ fn write_primitive(
 
 fn integer(value: &Value, logical: Option<Logical>, bits: u32) -> Result<i64, Fault> {
     let time = if let Some(Logical::Time(time)) = logical { Some(time) } else { None };
-    let number = value.as_i64().or_else(|| time?.parse(value.as_str()?));
+    // pandas and spreadsheets write 12 as 12.0.
+    let whole = || exact::integer(&exact::digits(value)?)?.try_into().ok();
+    let number = value.as_i64().or_else(whole).or_else(|| time?.parse(value.as_str()?));
     number.filter(|number| matches!(number >> (bits - 1), 0 | -1)).ok_or_else(|| {
         let text = time.map(|time| format!("a time of the form {} or ", time.example())).unwrap_or_default();
         Fault::expected(&format!("{text}a whole number of {bits} bits"), value)
@@ -134,31 +134,39 @@ fn integer(value: &Value, logical: Option<Logical>, bits: u32) -> Result<i64, Fa
 }
 
 /// Converts through the digits, because a double in between would round a float twice.
-fn real<T: FromStr>(value: &Value) -> Option<T> {
-    match value {
-        Value::Number(number) => number.to_string().parse().ok(),
-        Value::String(name) if matches!(name.as_str(), "NaN" | "Infinity" | "-Infinity") => name.parse().ok(),
-        _ => None,
+fn real<T: FromStr + Copy + Into<f64> + LowerExp>(value: &Value) -> Option<T> {
+    if let Some(name @ ("NaN" | "Infinity" | "-Infinity")) = value.as_str() {
+        return name.parse().ok();
     }
+    let digits = exact::digits(value)?;
+    digits.parse().ok().filter(|nearest| exact::may_round(&digits, *nearest))
 }
 
 /// `size` is that of a fixed.
 fn bytes_from_json(value: &Value, logical: Option<Logical>, size: Option<usize>) -> Result<Vec<u8>, Fault> {
     let raw =
         || value.as_str()?.chars().map(|character| u8::try_from(character).ok()).collect::<Option<Vec<u8>>>();
-    let raw_of_size = || raw().filter(|bytes| Some(bytes.len()) == size);
-    // A mistyped number such as "1,5" must not be taken for the bytes of another number.
-    let raw_decimal = || raw().filter(|bytes| bytes.iter().any(|byte| !(b' '..=b'~').contains(byte)));
+    // A mistyped UUID of 16 characters must not be taken for the bytes of another one.
+    let is_binary = |bytes: &[u8]| bytes.iter().any(|byte| is_untypeable(*byte));
+    let raw_of_size = || raw().filter(|bytes| Some(bytes.len()) == size && is_binary(bytes));
+    let raw_decimal = || {
+        raw().filter(|bytes| (is_binary(bytes) && !looks_like_number(bytes)) || is_far_from_a_number(bytes))
+    };
     let a_decimal = "a decimal such as \"12.50\"";
     let (bytes, what) = match logical {
         Some(Logical::Decimal { precision, scale }) => {
-            let decimal = decimal(value).map(|decimal| decimal.rescale(precision as usize, scale.into()));
-            (
-                decimal.transpose()?.map(|decimal| decimal.to_bytes(size.unwrap_or(1))).or_else(raw_decimal),
-                a_decimal,
-            )
+            let decimal = match decimal(value) {
+                Some(decimal) => Some(decimal),
+                None => raw_decimal().map(|bytes| Decimal::from_bytes(&bytes, scale.into())).transpose()?,
+            };
+            let decimal =
+                decimal.map(|decimal| decimal.rescale(precision as usize, scale.into())).transpose()?;
+            (decimal.map(|decimal| decimal.to_bytes(size.unwrap_or(1))), a_decimal)
         }
-        Some(Logical::BigDecimal) => (decimal(value).map(big_decimal_bytes).or_else(raw_decimal), a_decimal),
+        Some(Logical::BigDecimal) => {
+            let raw_big_decimal = || raw_decimal().filter(|bytes| is_big_decimal(bytes));
+            (decimal(value).map(big_decimal_bytes).or_else(raw_big_decimal), a_decimal)
+        }
         Some(Logical::Uuid) => (
             value.as_str().and_then(SchemaGuid::parse).map(|uuid| uuid.0.to_vec()).or_else(raw_of_size),
             "a UUID",
@@ -173,14 +181,35 @@ fn bytes_from_json(value: &Value, logical: Option<Logical>, size: Option<usize>)
     bytes.ok_or_else(|| Fault::expected(what, value))
 }
 
+/// Whether a byte is a control character other than white space. Text such as "£12.50" has none.
+fn is_untypeable(byte: u8) -> bool {
+    let character = char::from(byte);
+    character.is_control() && !character.is_whitespace()
+}
+
+/// Whether bytes are a typed number with stray characters around it, such as a wrongly decoded currency sign.
+fn looks_like_number(bytes: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(bytes);
+    Decimal::parse(text.trim_matches(|character: char| !character.is_ascii_graphic())).is_some()
+}
+
+/// Whether bytes have a letter outside ASCII and no digit, as "ä" has, which is -28 in Avro's JSON encoding.
+fn is_far_from_a_number(bytes: &[u8]) -> bool {
+    let is_foreign_letter = |byte: &u8| !byte.is_ascii() && char::from(*byte).is_alphabetic();
+    bytes.iter().any(is_foreign_letter) && !bytes.iter().any(u8::is_ascii_digit)
+}
+
 fn decimal(value: &Value) -> Option<Decimal> {
     match value {
         Value::String(text) => Decimal::parse(text),
-        // From 16 digits on, the parser of JSON may have rounded the number.
-        Value::Number(number) => Decimal::parse(&number.to_string())
-            .filter(|decimal| !number.is_f64() || decimal.significant_digits() < 16),
-        _ => None,
+        other => Decimal::parse(&exact::digits(other)?),
     }
+}
+
+fn is_big_decimal(bytes: &[u8]) -> bool {
+    let mut input = Input::new(bytes);
+    let unscaled = input.length().and_then(|length| input.take(length));
+    unscaled.is_ok() && input.int().is_ok() && input.remaining() == 0
 }
 
 fn big_decimal_bytes(decimal: Decimal) -> Vec<u8> {

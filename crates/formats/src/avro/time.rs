@@ -75,7 +75,8 @@ impl TimeType {
 /// jiff would also take, and ignore, an offset or a time zone.
 fn local_nanos(date: &str, time: &str) -> Option<i128> {
     let is_plain = time.contains(':') && time.bytes().all(|byte| b"0123456789:.".contains(&byte));
-    if date.len() != "1970-01-01".len() || !is_plain {
+    // It would also turn a leap second into the second before.
+    if date.len() != "1970-01-01".len() || !is_plain || time.contains(":60") {
         return None;
     }
     let time: DateTime = format!("{date}T{time}").parse().ok()?;

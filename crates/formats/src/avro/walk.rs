@@ -17,6 +17,8 @@ pub(super) enum Event<'a> {
     Length(usize),
     /// The branch of a union.
     Branch(TypeId),
+    /// The value of the branch at this position is complete.
+    BranchEnd(usize),
     /// The number of items or entries that follow; 0 ends an array or a map.
     Block(u64),
     Key(&'a str),
@@ -44,7 +46,15 @@ impl Visitor for NoVisitor {
 }
 
 pub(super) fn validate(types: &Types, payload: &[u8]) -> Result<(), Fault> {
-    walk(types, types.root, payload, &mut NoVisitor)
+    walk_payload(types, payload, &mut NoVisitor)
+}
+
+/// Reads the value of a whole payload.
+pub(super) fn walk_payload(types: &Types, payload: &[u8], visitor: &mut impl Visitor) -> Result<(), Fault> {
+    if types.has_bare_bytes() {
+        return visitor.visit(Event::Scalar(Scalar::Bytes(payload)), types.root, payload.len());
+    }
+    walk(types, types.root, payload, visitor)
 }
 
 /// Reads one value, which must fill the payload.
@@ -95,9 +105,11 @@ impl<'a, V: Visitor> Walker<'a, V> {
             Kind::Record(record) => return self.record(id, record, depth + 1),
             Kind::Array(inner) | Kind::Map(inner) => return self.collection(id, *inner, depth + 1),
             Kind::Union(branches) => {
-                let branch = branches[self.input.index(branches.len(), "branch")?];
+                let index = self.input.index(branches.len(), "branch")?;
+                let branch = branches[index];
                 self.emit(Event::Branch(branch), id)?;
-                return self.value(branch, depth);
+                self.value(branch, depth)?;
+                return self.emit(Event::BranchEnd(index), id);
             }
             Kind::Enum(enumeration) => {
                 Scalar::Symbol(&enumeration.symbols[self.input.index(enumeration.symbols.len(), "symbol")?])

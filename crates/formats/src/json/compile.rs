@@ -7,7 +7,9 @@ use super::assertions::{self, Form};
 use super::documents::{Documents, Place};
 use super::draft::Draft;
 use super::expansion::{self, Fault, MAX_EXPANSION, MAX_UNEVALUATED_DEPTH};
-use super::graph::{ANYTHING, Assertions, Condition, Count, Graph, NOTHING, Node, NodeId, Types};
+use super::graph::{
+    ANYTHING, Assertions, Condition, Count, Graph, NOTHING, Node, NodeId, Types, graph_bytes,
+};
 use super::pattern::{MAX_PATTERN_STATES, Pattern};
 use super::text::quote;
 use crate::error::SchemaError;
@@ -24,7 +26,11 @@ const MAX_PLACES: usize = 4 * MAX_SUBSCHEMAS;
 const CYCLE: &str = "$ref leads back to this subschema without entering a property or an element, so no validation \
                      would end; move the $ref into \"properties\" or \"items\"";
 
-pub(super) fn compile(documents: &Documents<'_>, strictness: Strictness) -> Result<Graph, SchemaError> {
+pub(super) fn compile(
+    documents: &Documents<'_>,
+    strictness: Strictness,
+    max_bytes: usize,
+) -> Result<Graph, SchemaError> {
     let nothing =
         Node { assertions: Assertions { types: Types::NONE, ..Assertions::default() }, ..Node::default() };
     let mut compiler = Compiler {
@@ -36,6 +42,8 @@ pub(super) fn compile(documents: &Documents<'_>, strictness: Strictness) -> Resu
         pending: Vec::new(),
         patterns: BTreeMap::new(),
         pattern_states: 0,
+        weight: 0,
+        max_bytes,
     };
     let root = compiler.id_of(documents.root())?;
     if strictness == Strictness::New {
@@ -44,11 +52,11 @@ pub(super) fn compile(documents: &Documents<'_>, strictness: Strictness) -> Resu
         }
     }
     // References can make a subschema part of another's `enum`, so the size of the text does not bound the graph.
-    let mut weight = 0;
     while let Some(id) = compiler.pending.pop() {
         compiler.nodes[id] = compiler.read(compiler.places[id])?;
-        weight += compiler.nodes[id].weigh();
-        if weight > 2 * MAX_VALUE_NODES {
+        compiler.weight += compiler.nodes[id].weigh();
+        compiler.check_room(0)?;
+        if compiler.weight > 2 * MAX_VALUE_NODES {
             return Err(SchemaError::TooLarge(
                 "the schema lists too many names and values; split it".to_owned(),
             ));
@@ -70,6 +78,9 @@ struct Compiler<'d, 'a> {
     pending: Vec<NodeId>,
     patterns: BTreeMap<&'a str, Arc<Pattern>>,
     pattern_states: u64,
+    /// The sum of the weights of the nodes that have their content.
+    weight: usize,
+    max_bytes: usize,
 }
 
 /// Why a keyword is not added to its node.
@@ -93,6 +104,16 @@ impl From<SchemaError> for KeywordError {
 impl<'a> Compiler<'_, 'a> {
     fn is_strict(&self, place: Place<'a>) -> bool {
         self.strictness == Strictness::New && !self.documents.is_imported(place)
+    }
+
+    /// Fails if the graph and a further pattern of this size exceed the memory allowance.
+    fn check_room(&self, pattern_states: u64) -> Result<(), SchemaError> {
+        let bytes = graph_bytes(self.nodes.capacity(), self.weight, self.pattern_states + pattern_states);
+        if bytes > self.max_bytes {
+            Err(SchemaError::NoRoom { allowed_bytes: self.max_bytes })
+        } else {
+            Ok(())
+        }
     }
 
     /// The number of a subschema. One that is only a `$ref` has the number of its target.
@@ -148,6 +169,7 @@ impl<'a> Compiler<'_, 'a> {
                 "the schema has more than {MAX_SUBSCHEMAS} subschemas; define repeated ones once, and use $ref"
             )));
         }
+        self.check_room(0)?;
         self.nodes.push(node);
         self.places.push(place);
         Ok(self.nodes.len() - 1)
@@ -173,6 +195,8 @@ impl<'a> Compiler<'_, 'a> {
         if node.contains.is_none() {
             node.assertions.contains_count = Count::default();
         }
+        let has_default = |name: &&String| place.value["properties"][name.as_str()].get("default").is_some();
+        node.defaulted = node.assertions.required.iter().filter(has_default).cloned().collect();
         node.dependencies.sort_by(|left, right| left.0.cmp(&right.0));
         node.pattern_properties.sort_by(|left, right| left.0.text.cmp(&right.0.text));
         Ok(node)
@@ -302,6 +326,7 @@ impl<'a> Compiler<'_, 'a> {
             }
             pattern = pattern.disabled();
         }
+        self.check_room(pattern.states)?;
         if self.is_strict(place) && !pattern.is_usable() {
             let problem = format!(
                 "the pattern {} is not a regular expression of ECMA-262, or is too large; correct it",

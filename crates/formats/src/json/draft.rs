@@ -7,8 +7,10 @@ use serde_json::Value;
 pub(super) enum Draft {
     V4,
     V6,
-    #[default]
     V7,
+    /// Without `$schema`: draft 7, and also `prefixItems`, which pydantic writes for tuples.
+    #[default]
+    Undeclared,
     V2019,
     V2020,
 }
@@ -39,18 +41,19 @@ impl Draft {
             "required" | "minProperties" | "maxProperties" => true,
             "const" | "contains" | "propertyNames" => self >= Draft::V6,
             "if" => self >= Draft::V7,
-            "dependencies" => self <= Draft::V7,
+            "dependencies" => self < Draft::V2019,
             "dependentRequired" | "dependentSchemas" | "minContains" | "maxContains" => self >= Draft::V2019,
             "unevaluatedItems" | "unevaluatedProperties" => self >= Draft::V2019,
             "$recursiveRef" => self == Draft::V2019,
-            "prefixItems" | "$dynamicRef" => self == Draft::V2020,
+            "prefixItems" => matches!(self, Draft::Undeclared | Draft::V2020),
+            "$dynamicRef" => self == Draft::V2020,
             _ => false,
         }
     }
 
     /// Whether `$ref` hides the keywords next to it.
     pub(super) fn ignores_siblings_of_ref(self) -> bool {
-        self <= Draft::V7
+        self < Draft::V2019
     }
 
     /// The URL or the anchor that a subschema gives itself.

@@ -37,8 +37,13 @@ impl Graph {
     }
 
     pub(super) fn memory(&self) -> usize {
-        self.nodes.len() * size_of::<Node>() + self.weight() * 192 + self.pattern_states as usize * 128
+        graph_bytes(self.nodes.len(), self.weight(), self.pattern_states)
     }
+}
+
+/// An estimate of the memory of a graph with these measures.
+pub(super) fn graph_bytes(nodes: usize, weight: usize, pattern_states: u64) -> usize {
+    nodes * size_of::<Node>() + weight * 192 + pattern_states as usize * 128
 }
 
 /// A subschema.
@@ -51,6 +56,8 @@ pub(super) struct Node {
     pub(super) unevaluated_items: Option<NodeId>,
     pub(super) contains: Option<NodeId>,
     pub(super) properties: BTreeMap<String, NodeId>,
+    /// The required properties that have a `default`.
+    pub(super) defaulted: BTreeSet<String>,
     pub(super) pattern_properties: Vec<(Arc<Pattern>, NodeId)>,
     pub(super) additional_properties: Option<NodeId>,
     pub(super) unevaluated_properties: Option<NodeId>,

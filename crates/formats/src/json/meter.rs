@@ -19,6 +19,10 @@ pub(super) const GUARD_KEYWORD: &str = "guard";
 const BASE_WORK: u64 = 1 << 23;
 const WORK_PER_PAYLOAD_BYTE: u64 = 64;
 const MAX_WORK: u64 = 1 << 27;
+/// Patterns get this much in addition. Their price is the worst case, in which the engine's cache of states never
+/// helps, and valid strings for an ordinary pattern must not exceed it.
+const PATTERN_WORK_PER_PAYLOAD_BYTE: u64 = 512;
+const MAX_PATTERN_WORK: u64 = 1 << 29;
 const WORK_PER_SUBSCHEMA: u64 = 24;
 /// The work for one element, property, name or listed value.
 const WORK_PER_ENTRY: u64 = 4;
@@ -27,12 +31,14 @@ const MAX_STACK_BYTES: usize = 1 << 20;
 thread_local! {
     /// None when the budget is spent.
     static REMAINING_WORK: Cell<Option<u64>> = const { Cell::new(None) };
+    static REMAINING_PATTERN_WORK: Cell<u64> = const { Cell::new(0) };
     static STACK_START: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Gives this thread the budget for one payload.
 pub(super) fn start(payload_bytes: usize) {
     REMAINING_WORK.set(Some(MAX_WORK.min(BASE_WORK + WORK_PER_PAYLOAD_BYTE * payload_bytes as u64)));
+    REMAINING_PATTERN_WORK.set(MAX_PATTERN_WORK.min(PATTERN_WORK_PER_PAYLOAD_BYTE * payload_bytes as u64));
     STACK_START.set(stack_position());
 }
 
@@ -44,6 +50,12 @@ pub(super) fn is_exhausted() -> bool {
 pub(super) fn pay(work: u64) -> bool {
     REMAINING_WORK.set(REMAINING_WORK.get().and_then(|remaining| remaining.checked_sub(work)));
     !is_exhausted()
+}
+
+fn pay_for_pattern(work: u64) -> bool {
+    let covered = work.min(REMAINING_PATTERN_WORK.get());
+    REMAINING_PATTERN_WORK.set(REMAINING_PATTERN_WORK.get() - covered);
+    pay(work - covered)
 }
 
 fn stack_position() -> usize {
@@ -113,8 +125,8 @@ fn pay_for_match(pattern: &Pattern, text: &str) -> bool {
         pay(1)
     } else if pattern.backtracks {
         // Only a trial shows the price. The validator then repeats the match.
-        pattern.matches(text, pay).is_some()
+        pattern.matches(text, pay_for_pattern).is_some()
     } else {
-        pay(pattern.linear_work(text))
+        pay_for_pattern(pattern.linear_work(text))
     }
 }

@@ -1,7 +1,9 @@
 //! JSON text: its limits, how it is printed, and excerpts for messages.
 
-use crate::error::SchemaError;
+use crate::error::{SchemaError, ValueError};
+use crate::exact::outside_strings;
 use crate::limits::{MAX_DEPTH, MAX_VALUE_NODES};
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::ops::Range;
 
@@ -54,15 +56,20 @@ pub(super) fn read(bytes: &[u8], remaining_nodes: &mut usize) -> Result<Value, T
     serde_json::from_slice(bytes).map_err(TextError::Syntax)
 }
 
-fn outside_strings(bytes: &[u8]) -> impl Iterator<Item = (usize, u8)> {
-    let mut in_string = false;
-    let mut escaped = false;
-    bytes.iter().copied().enumerate().filter(move |(_, byte)| {
-        let outside = !in_string;
-        in_string ^= *byte == b'"' && !escaped;
-        escaped = in_string && *byte == b'\\' && !escaped;
-        outside
-    })
+/// A value without the white space between its tokens. Parsing and printing it would round large numbers.
+pub(super) fn as_written(bytes: &[u8]) -> Result<String, ValueError> {
+    let bytes = bytes.strip_prefix(BYTE_ORDER_MARK.as_bytes()).unwrap_or(bytes);
+    let text =
+        str::from_utf8(bytes).map_err(|_| ValueError::new("the value is not JSON: it is not UTF-8"))?;
+    serde_json::from_str::<IgnoredAny>(text)
+        .map_err(|error| ValueError::new(format!("the value {}", TextError::Syntax(error))))?;
+    let mut compact = String::with_capacity(text.len());
+    let mut start = 0;
+    for (index, _) in outside_strings(bytes).filter(|(_, byte)| byte.is_ascii_whitespace()) {
+        compact.push_str(&text[start..index]);
+        start = index + 1;
+    }
+    Ok(compact + &text[start..])
 }
 
 /// `text`, which has been read as `value`, without whitespace.

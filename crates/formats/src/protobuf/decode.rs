@@ -1,11 +1,14 @@
 //! A message as JSON. It differs from Protobuf's own mapping where people search it: fields have the names of the
-//! .proto file, zero values are shown, and 64-bit numbers are numbers. Unknown fields are left out.
+//! .proto file, zero values are shown, and 64-bit numbers are numbers.
+//!
+//! What has no form in that mapping is left out of the plain value. The lossless value has its bytes in base64, under
+//! the key `@bytes`: unknown fields, a string that is not UTF-8, and a `Value` that JSON cannot express.
 
 use super::scalar::Scalar;
 use super::types::{Field, MessageType, Types};
 use super::validate::{Demand, Validator};
 use super::well_known::WellKnown;
-use super::wire::{MAX_NESTING, RawValue, TOO_DEEP};
+use super::wire::{MAX_NESTING, RawValue, Reader, TOO_DEEP};
 use crate::error::ValueError;
 use crate::limits::MAX_VALUE_NODES;
 use base64::Engine;
@@ -15,13 +18,36 @@ use serde_json::{Map, Number, Value};
 /// A name counts as one more node for each full 64 bytes.
 const NAME_BYTES_PER_NODE: usize = 64;
 
+/// The key of bytes that have no other form.
+pub(super) const BYTES_KEY: &str = "@bytes";
+
 /// The values of one field, each with the index of the field.
 type Values<'a> = &'a [(usize, RawValue<'a>)];
 
 pub(super) fn decode(types: &Types, message: &MessageType, bytes: &[u8]) -> Result<Value, ValueError> {
+    Ok(run(types, message, bytes, false)?.0)
+}
+
+/// Also returns whether the result differs from that of [`decode`].
+pub(super) fn decode_losslessly(
+    types: &Types,
+    message: &MessageType,
+    bytes: &[u8],
+) -> Result<(Value, bool), ValueError> {
+    run(types, message, bytes, true)
+}
+
+fn run(
+    types: &Types,
+    message: &MessageType,
+    bytes: &[u8],
+    is_lossless: bool,
+) -> Result<(Value, bool), ValueError> {
     let validator = Validator { types, demand: Demand::Readable };
     validator.message(message, bytes, 0)?;
-    Decoder { types, validator, budget: MAX_VALUE_NODES }.message(message, &[(0, RawValue::Bytes(bytes))], 0)
+    let mut decoder = Decoder { types, validator, budget: MAX_VALUE_NODES, is_lossless, has_bytes: false };
+    let value = decoder.message(message, &[(0, RawValue::Bytes(bytes))], 0)?;
+    Ok((value, decoder.has_bytes))
 }
 
 struct Decoder<'a> {
@@ -29,6 +55,9 @@ struct Decoder<'a> {
     validator: Validator<'a>,
     /// How many more fields and elements the value may have.
     budget: usize,
+    is_lossless: bool,
+    /// Whether the value has [`BYTES_KEY`] somewhere.
+    has_bytes: bool,
 }
 
 impl Decoder<'_> {
@@ -49,6 +78,11 @@ impl Decoder<'_> {
         }
         let values = self.read_fields(message, parts)?;
         let well_known = WellKnown::of(message);
+        let unknown = if self.is_lossless { unknown_fields(message, parts) } else { Vec::new() };
+        let whole = || parts.iter().flat_map(|(_, raw)| raw.content()).copied().collect::<Vec<u8>>();
+        if well_known.is_some() && !unknown.is_empty() {
+            return Ok(self.bytes_form(&whole()));
+        }
         if well_known == Some(WellKnown::Any)
             && let Some(value) = self.any(&values, depth)?
         {
@@ -71,10 +105,24 @@ impl Decoder<'_> {
                 object.insert(field.name.clone(), self.field(field, own, depth)?);
             }
         }
-        Ok(match well_known {
-            Some(well_known) => well_known.shorten(object),
-            None => Value::Object(object),
-        })
+        let Some(well_known) = well_known else {
+            if !unknown.is_empty() {
+                self.has_bytes = true;
+                object.insert(BYTES_KEY.to_owned(), STANDARD.encode(unknown).into());
+            }
+            return Ok(Value::Object(object));
+        };
+        let has_no_form = well_known == WellKnown::Value
+            && (object.is_empty() || object.get("number_value").is_some_and(Value::is_string));
+        let value = well_known.shorten(object);
+        // Here that form means the bytes of this message, not those of a part, nor a Struct with such a key.
+        let is_mistakable = only_bytes(&value).is_some();
+        Ok(if self.is_lossless && (has_no_form || is_mistakable) { self.bytes_form(&whole()) } else { value })
+    }
+
+    fn bytes_form(&mut self, bytes: &[u8]) -> Value {
+        self.has_bytes = true;
+        Value::Object(Map::from_iter([(BYTES_KEY.to_owned(), STANDARD.encode(bytes).into())]))
     }
 
     /// The validator has read these bytes, so only the budget can fail.
@@ -125,6 +173,7 @@ impl Decoder<'_> {
             let (keys, values) = values.split_at(values.partition_point(|(index, _)| *index == 0));
             let key = match self.value(&entry.fields[0], keys, depth)? {
                 Value::String(key) => key,
+                Value::Object(_) => return Err(ValueError::new("the key of a map is not UTF-8")),
                 other => other.to_string(),
             };
             object.insert(key, self.value(&entry.fields[1], values, depth)?);
@@ -146,8 +195,32 @@ impl Decoder<'_> {
             self.spend(name.len() / NAME_BYTES_PER_NODE)?;
             return Ok(name.into());
         }
-        Ok(scalar_json(scalar))
+        match scalar {
+            Scalar::Text(bytes) if self.is_lossless && str::from_utf8(bytes).is_err() => {
+                Ok(self.bytes_form(bytes))
+            }
+            _ => Ok(scalar_json(scalar)),
+        }
     }
+}
+
+/// The fields that the type does not declare, in the wire format.
+fn unknown_fields(message: &MessageType, parts: Values<'_>) -> Vec<u8> {
+    let mut unknown = Vec::new();
+    for (_, part) in parts {
+        let mut reader = Reader::new(part.content());
+        while let Ok(Some((number, raw))) = reader.field() {
+            if message.index_of(number).is_none() {
+                raw.write_field(number, &mut unknown);
+            }
+        }
+    }
+    unknown
+}
+
+/// The base64 of an object that has only [`BYTES_KEY`].
+pub(super) fn only_bytes(value: &Value) -> Option<&str> {
+    value.as_object().filter(|members| members.len() == 1)?.get(BYTES_KEY)?.as_str()
 }
 
 pub(super) fn scalar_json(scalar: Scalar<'_>) -> Value {

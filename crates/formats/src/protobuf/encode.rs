@@ -1,20 +1,24 @@
 //! JSON as a message. It takes what `decode` gives, and Protobuf's own JSON mapping.
 
+use super::decode::{BYTES_KEY, only_bytes};
 use super::path::within;
 use super::scalar::{write_float, write_integer};
 use super::tokens::excerpt;
 use super::types::{EnumType, Field, MessageType, Types};
+use super::validate::{Demand, Validator};
 use super::well_known::WellKnown;
 use super::wire::{MAX_NESTING, RawValue, TOO_DEEP};
 use crate::error::ValueError;
+use crate::exact;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 use serde_json::{Map, Value};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// The key of an `Any` that names the type of its content.
-const TYPE_KEY: &str = "@type";
+/// The key that names the type of an `Any`'s content, or of a whole value.
+pub(super) const TYPE_KEY: &str = "@type";
 
 #[derive(Clone, Copy)]
 pub(super) struct Encoder<'a> {
@@ -42,6 +46,10 @@ impl<'a> Encoder<'a> {
         out: &mut Vec<u8>,
     ) -> Result<(), ValueError> {
         let well_known = WellKnown::of(message);
+        if well_known.is_some() && only_bytes(value).is_some() {
+            out.extend(self.raw_fields(message, &value[BYTES_KEY])?);
+            return Ok(());
+        }
         if let Some(field) = well_known.and_then(|known| message.field_named(known.field_for(value)?)) {
             return self.field(field, value, out);
         }
@@ -49,13 +57,24 @@ impl<'a> Encoder<'a> {
             (Some(WellKnown::Any), Value::Object(object)) if object.contains_key(TYPE_KEY) => {
                 self.any(object, out)
             }
-            (_, Value::Object(object)) => self.fields(message, object.iter(), out),
+            (_, Value::Object(object)) if exact::long_number(value).is_none() => {
+                self.fields(message, object.iter(), out)
+            }
             (Some(well_known), Value::String(text)) => {
                 let fields = well_known.parse(text).map_err(|what| expected(what, value))?;
                 self.fields(message, fields.as_object().into_iter().flatten(), out)
             }
             _ => Err(expected(&format!("an object for {}", message.full_name), value)),
         }
+    }
+
+    /// Fields in the wire format, from base64.
+    fn raw_fields(self, message: &MessageType, value: &Value) -> Result<Vec<u8>, ValueError> {
+        let validator = Validator { types: self.types, demand: Demand::Readable };
+        let bytes = value.as_str().and_then(base64).ok_or_else(|| expected("bytes in base64", value));
+        bytes
+            .and_then(|bytes| validator.message(message, &bytes, self.depth).map(|()| bytes))
+            .map_err(|error| within(BYTES_KEY, error))
     }
 
     fn any(self, object: &Map<String, Value>, out: &mut Vec<u8>) -> Result<(), ValueError> {
@@ -83,7 +102,7 @@ impl<'a> Encoder<'a> {
     }
 
     /// Writes the fields in the order of their numbers, as Google's serializers do.
-    fn fields<'v>(
+    pub(super) fn fields<'v>(
         self,
         message: &MessageType,
         entries: impl Iterator<Item = (&'v String, &'v Value)>,
@@ -91,7 +110,12 @@ impl<'a> Encoder<'a> {
     ) -> Result<(), ValueError> {
         let mut values = BTreeMap::new();
         let mut cases = BTreeMap::new();
+        let mut unknown = Vec::new();
         for (key, value) in entries {
+            if key == BYTES_KEY {
+                unknown = self.raw_fields(message, value)?;
+                continue;
+            }
             let refuse = |why: String| within(&excerpt(key), ValueError::new(why));
             let field = message
                 .field_named(key)
@@ -119,6 +143,7 @@ impl<'a> Encoder<'a> {
         for (field, value) in values.into_values() {
             self.field(field, value, out).map_err(|error| within(&field.name, error))?;
         }
+        out.extend(unknown);
         Ok(())
     }
 
@@ -163,7 +188,8 @@ impl<'a> Encoder<'a> {
         out: &mut Vec<u8>,
     ) -> Result<(), ValueError> {
         let mut buffer = Vec::new();
-        for (key, value) in value.as_object().ok_or_else(|| expected("an object", value))? {
+        let entries = value.as_object().filter(|_| exact::long_number(value).is_none());
+        for (key, value) in entries.ok_or_else(|| expected("an object", value))? {
             let key_value = match (entry.fields[0].field_type, key.parse::<bool>()) {
                 (Type::Bool, Ok(flag)) => Value::from(flag),
                 _ => Value::from(key.as_str()),
@@ -199,7 +225,13 @@ impl<'a> Encoder<'a> {
             (_, Some(enumeration)) => {
                 constant(enumeration, value).and_then(|number| write_integer(Type::Enum, number))
             }
-            (Type::String, _) => value.as_str().map(|text| RawValue::Bytes(text.as_bytes())),
+            (Type::String, _) => match only_bytes(value).filter(|_| !field.needs_utf8).and_then(base64) {
+                Some(bytes) => {
+                    *buffer = bytes;
+                    Some(RawValue::Bytes(buffer))
+                }
+                None => value.as_str().map(|text| RawValue::Bytes(text.as_bytes())),
+            },
             (Type::Bytes, _) => {
                 *buffer =
                     value.as_str().and_then(base64).ok_or_else(|| expected("bytes in base64", value))?;
@@ -227,24 +259,22 @@ fn constant(enumeration: &EnumType, value: &Value) -> Option<i128> {
 }
 
 fn integer(value: &Value) -> Option<i128> {
-    // Above this, a float is not the number that the user wrote.
-    const MAX_EXACT: f64 = (1u64 << 53) as f64;
     match value {
         Value::String(text) => text.parse().ok(),
-        Value::Number(number) => number.as_i128().or_else(|| {
-            number
-                .as_f64()
-                .filter(|float| float.fract() == 0.0 && float.abs() < MAX_EXACT)
-                .map(|float| float as i128)
-        }),
-        _ => None,
+        other => exact::integer(&exact::digits(other)?),
     }
 }
 
 fn float(field_type: Type, value: &Value) -> Option<RawValue<'static>> {
-    let number: f64 = value.as_f64().or_else(|| value.as_str()?.parse().ok())?;
-    let overflows = field_type == Type::Float && number.is_finite() && (number as f32).is_infinite();
-    (!overflows).then(|| write_float(field_type, number))
+    let text = value.as_str().map(Cow::from).or_else(|| exact::digits(value))?;
+    // Such as "NaN" and "-Infinity".
+    let is_named = !text.contains(|character: char| character.is_ascii_digit());
+    let number = if field_type == Type::Float {
+        f64::from(text.parse::<f32>().ok().filter(|number| is_named || exact::may_round(&text, *number))?)
+    } else {
+        text.parse::<f64>().ok().filter(|number| is_named || exact::may_round(&text, *number))?
+    };
+    Some(write_float(field_type, number))
 }
 
 fn base64(text: &str) -> Option<Vec<u8>> {
@@ -255,7 +285,7 @@ fn base64(text: &str) -> Option<Vec<u8>> {
 fn expected(what: &str, found: &Value) -> ValueError {
     let found = match found {
         Value::Array(_) => "an array".to_owned(),
-        Value::Object(_) => "an object".to_owned(),
+        Value::Object(_) => exact::long_number(found).map_or_else(|| "an object".to_owned(), excerpt),
         scalar => excerpt(&scalar.to_string()),
     };
     ValueError::new(format!("expected {what}, found {found}"))

@@ -101,6 +101,25 @@ fn parse(text: &str) -> Result<FileDescriptorProto, SchemaError> {
     Ok(FileDescriptorProto { source_code_info: None, ..file.into() })
 }
 
+/// An estimate of the memory for parsing these files, in bytes. The syntax tree of only one exists at a time.
+pub(crate) fn parser_bytes<'a>(texts: impl Iterator<Item = &'a str>) -> usize {
+    const SYNTAX_BYTES_PER_TOKEN: usize = 150;
+    const KEPT_BYTES_PER_TOKEN: usize = 100;
+    const BASE64_PER_TOKEN: usize = 4;
+    let mut largest = 0;
+    let mut kept = 0;
+    for text in texts {
+        let count = if text.contains([';', '{']) {
+            tokens(text).filter(|(kind, _)| !matches!(kind, TokenKind::Space | TokenKind::Comment)).count()
+        } else {
+            text.len() / BASE64_PER_TOKEN
+        };
+        largest = largest.max(count * SYNTAX_BYTES_PER_TOKEN + 3 * text.len());
+        kept += count * KEPT_BYTES_PER_TOKEN;
+    }
+    largest + kept
+}
+
 /// The bytes of a schema in base64. A text with a declaration is never base64, because it has `;` or `{`.
 pub(super) fn descriptor_bytes(text: &str) -> Option<Vec<u8>> {
     if text.contains([';', '{']) {

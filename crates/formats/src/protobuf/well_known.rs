@@ -57,6 +57,7 @@ impl WellKnown {
     pub(super) fn field_for(self, value: &Value) -> Option<&'static str> {
         match (self, value) {
             (WellKnown::Wrapper(name), _) => Some(name),
+            (WellKnown::Value, _) if crate::exact::long_number(value).is_some() => Some("number_value"),
             (WellKnown::Value, Value::Null) => Some("null_value"),
             (WellKnown::Value, Value::Bool(_)) => Some("bool_value"),
             (WellKnown::Value, Value::Number(_)) => Some("number_value"),
@@ -103,6 +104,10 @@ fn timestamp_text((seconds, nanos): (i64, i64)) -> Option<String> {
 }
 
 fn parse_timestamp(text: &str) -> Option<(i64, i32)> {
+    // jiff would turn a leap second into the second before.
+    if text.contains(":60") {
+        return None;
+    }
     // A `Timestamp` of jiff ends a day before the year 9999 does.
     let since_epoch = match text.strip_suffix('Z') {
         Some(civil) => civil.parse::<DateTime>().ok()?.duration_since(EPOCH),

@@ -113,7 +113,7 @@ fn a_false_count_or_length_allocates_nothing() {
     let twice = [long(MAX_VALUE_NODES as i64), long(1), vec![0]].concat();
     for payload in [[long(i64::MAX), vec![0]].concat(), [long(i64::MIN), vec![0, 0]].concat(), twice] {
         assert!(nulls.validate(&payload).unwrap_err().message.contains("items without bytes"));
-        for source in [array(r#""null""#), array(r#""int""#), r#""bytes""#.to_owned()] {
+        for source in [array(r#""null""#), array(r#""int""#), record("R", [("a", r#""bytes""#)])] {
             assert!(schema(&source).decode(&payload).is_err());
             assert_tiles(&schema(&source).explain(&payload), &payload);
         }

@@ -111,13 +111,28 @@ fn verdicts_kinds_and_paths_are_those_of_java() {
     assert!(all_kinds.len() == 6 && compatible > 300, "{all_kinds:?} and {compatible}");
 }
 
+/// Confluent's serializers leave out the length if the whole schema is `bytes`.
+fn as_confluent_frames(line: &Value, mut payload: Vec<u8>) -> Vec<u8> {
+    let printed = text(&line["printed"]);
+    if printed == r#""bytes""# || printed.starts_with(r#"{"type":"bytes""#) {
+        let length_bytes = 1 + payload.iter().take_while(|byte| **byte >= 0x80).count();
+        payload.drain(..length_bytes);
+    }
+    payload
+}
+
 #[test]
 fn values_are_read_and_written_as_by_java() {
     let mut from_json = 0;
+    let mut refused = 0;
     for (line, schema) in accepted() {
         for value in items(&line["values"]) {
             let context = format!("{} {value}", line["printed"]);
-            for payload in ["binary", "blocks"].iter().filter_map(|key| value.get(key)).map(unhex) {
+            let to_payload = |hex| as_confluent_frames(line, unhex(hex));
+            let binary = to_payload(&value["binary"]);
+            let shown = schema.decode_text(&binary).unwrap().text;
+            assert_eq!(schema.encode_text(&shown, None).as_ref(), Ok(&binary), "{shown} {context}");
+            for payload in ["binary", "blocks"].iter().filter_map(|key| value.get(key)).map(to_payload) {
                 assert_eq!(schema.validate(&payload), Ok(()), "{context}");
                 // As text, the order of the fields counts too.
                 let shown = schema.decode(&payload).map(|shown| shown.to_string());
@@ -128,8 +143,11 @@ fn values_are_read_and_written_as_by_java() {
             assert_eq!(again.as_ref(), Ok(&value["shown"]), "{context}");
             let Some(json) = value.get("json") else { continue };
             let encoded = schema.encode(json, None);
-            if encoded == Ok(unhex(&value["binary"])) {
+            if encoded == Ok(binary) {
                 from_json += 1;
+            } else if encoded.as_ref().is_err_and(|error| error.message.contains("expected a decimal")) {
+                // The bytes of this decimal could be a mistyped number.
+                refused += 1;
             } else {
                 // Java's JSON is also the form for people of another value: a wrapper looks like a map.
                 assert_eq!(
@@ -140,5 +158,5 @@ fn values_are_read_and_written_as_by_java() {
             }
         }
     }
-    assert!(from_json > 200, "{from_json}");
+    assert!(from_json > 200 && refused < 5, "{from_json}, {refused}");
 }

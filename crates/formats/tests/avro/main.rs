@@ -5,6 +5,7 @@
 mod bounds;
 mod compatibility;
 mod java;
+mod lossless;
 mod properties;
 mod schemas;
 mod values;

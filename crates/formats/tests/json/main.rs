@@ -2,8 +2,10 @@
 #![expect(clippy::unwrap_used, reason = "the helpers of tests fail by panicking")]
 
 mod compatibility;
+mod evolution;
 mod generators;
 mod limits;
+mod lossless;
 mod parsing;
 mod properties;
 mod values;

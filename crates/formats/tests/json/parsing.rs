@@ -39,8 +39,8 @@ fn the_draft_is_recognized_in_every_spelling() {
         ("http://json-schema.org/draft/2019-09/schema#", 2),
         ("http://json-schema.org/draft/2020-12/schema#", 3),
         ("https://json-schema.org/draft-2020-12/schema", 3),
-        ("http://json-schema.org/schema#", 2),
-        ("urn:own", 2),
+        ("http://json-schema.org/schema#", 3),
+        ("urn:own", 3),
     ] {
         let schema = parse(&in_draft(url, schema.clone()));
         let values = [json!({"a": 1}), json!(null), json!([1])];

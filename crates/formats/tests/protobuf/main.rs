@@ -6,6 +6,7 @@
 
 mod compatibility;
 mod limits;
+mod lossless;
 mod parsing;
 mod properties;
 mod values;

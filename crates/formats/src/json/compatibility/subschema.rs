@@ -33,6 +33,11 @@ impl<'a> Subschema<'a> {
         &self.graph[self.id]
     }
 
+    /// Whether it is part of the reader, and supplies a default if this required property is missing.
+    pub(super) fn fills_in(self, name: &str) -> bool {
+        self.side == Side::Reader && self.node().defaulted.contains(name)
+    }
+
     /// Another subschema of the same graph.
     pub(super) fn at(self, id: NodeId) -> Subschema<'a> {
         Subschema { id, ..self }

@@ -78,11 +78,14 @@ impl<'a> Comparison<'a> {
         if self.separation().holds(schema, writer) {
             return true;
         }
-        let values = Writer::of([schema], self.budget).of_types(writer.types, self.budget);
-        writer
-            .excluded
-            .iter()
-            .any(|excluded| self.budget.is_spent() || self.trial(*excluded, &values).is_none())
+        // All values of the schema may be ruled out, or only those that the writer's own rules allow too. The second
+        // holds when a branch gains a property that the other branches forbid.
+        let alone = Writer::of([schema], self.budget).of_types(writer.types, self.budget);
+        let common = Writer { excluded: Vec::new(), ..writer.and([schema], self.budget) };
+        [alone, common].iter().any(|values| {
+            let mut excluded = writer.excluded.iter();
+            excluded.any(|excluded| self.budget.is_spent() || self.trial(*excluded, values).is_none())
+        })
     }
 
     fn compare_union(&mut self, reader: Subschema<'a>, union: Union, writer: &Writer<'a>, path: Path) {
@@ -124,6 +127,12 @@ impl<'a> Comparison<'a> {
             candidates.retain(|(_, branch)| is_own(self, *branch) || !self.never_matches(*branch, writer));
         }
         if candidates.is_empty() {
+            // A new required property rules its branch out, unless the reader fills in a default.
+            let mut with_defaults =
+                reader.branches(union).filter(|branch| !branch.node().defaulted.is_empty());
+            if with_defaults.any(|branch| self.trial(branch, writer).is_none()) {
+                return;
+            }
             candidates.extend(self.changed_branch(reader, union, writer));
         }
         let difference = match candidates[..] {

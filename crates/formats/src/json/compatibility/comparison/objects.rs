@@ -54,6 +54,10 @@ impl<'a> Comparison<'a> {
             if !self.continues() || !self.budget.pay(pair.writer.parts.len()) || pair.writer.requires(name) {
                 continue;
             }
+            // zod lists a field with a default as required, and fills it in when it reads.
+            if pair.reader.fills_in(name) {
+                continue;
+            }
             let is_new = !pair.writer.declares(name) && !is_open(&pair.written.schemas_for(name));
             let kind = if is_new {
                 "REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL"
@@ -62,7 +66,7 @@ impl<'a> Comparison<'a> {
             };
             let message = format!(
                 "the reader requires the property {}, and the writer can leave it out; remove it from the reader's \
-                 \"required\" (a default does not help, because validators do not fill it in)",
+                 \"required\", or give it a default",
                 quote(name)
             );
             self.report(pair.path, [Difference::new(kind, "required", message)]);
