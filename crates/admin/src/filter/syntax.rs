@@ -1,0 +1,170 @@
+//! Parses a filter.
+//!
+//! ```text
+//!   filter    = condition, joined by `and` (`&&`) and `or` (`||`); `and` binds more tightly
+//!   condition = path operator operand
+//!   path      = name, .name, [0] and ["any name"]; it may begin with `.` or `$.`
+//!   operand   = JSON, 'text', or text without quotes
+//! ```
+
+use super::number::ExactNumber;
+use super::{Condition, Operand, Operator};
+use serde_json::Value;
+
+const MAX_FILTER_BYTES: usize = 16 << 10;
+const MAX_CONDITIONS: usize = 200;
+const MAX_STEPS: usize = 128;
+const FORM: &str =
+    "write PATH=VALUE, or compare with !=, <, <=, > or >=, as in customer.country=CZ or items[0].count>2";
+
+/// The longer spellings come first.
+const OPERATORS: [(&str, Operator); 8] = [
+    ("==", Operator::Equal),
+    ("!=", Operator::NotEqual),
+    ("<>", Operator::NotEqual),
+    ("<=", Operator::AtMost),
+    (">=", Operator::AtLeast),
+    ("=", Operator::Equal),
+    ("<", Operator::Less),
+    (">", Operator::Greater),
+];
+
+pub(super) fn parse(text: &str) -> Result<Vec<Vec<Condition>>, String> {
+    if text.len() > MAX_FILTER_BYTES {
+        return Err(format!("the filter has more than {MAX_FILTER_BYTES} bytes; shorten it"));
+    }
+    let conjunction =
+        |text| split(text, "&&", " and ").into_iter().map(condition).collect::<Result<Vec<_>, _>>();
+    let alternatives =
+        split(text, "||", " or ").into_iter().map(conjunction).collect::<Result<Vec<_>, _>>()?;
+    if alternatives.iter().flatten().count() > MAX_CONDITIONS {
+        return Err(format!("the filter has more than {MAX_CONDITIONS} conditions; use fewer"));
+    }
+    Ok(alternatives)
+}
+
+/// The positions of the characters that are not within quotes. An apostrophe within a word is no quote.
+fn outside_quotes(text: &str) -> impl Iterator<Item = usize> {
+    let mut quote = None;
+    let mut is_escaped = false;
+    let mut previous = ' ';
+    text.char_indices().filter_map(move |(index, character)| {
+        let was_outside = quote.is_none();
+        match quote {
+            Some(open) if character == open && !is_escaped => quote = None,
+            None if "\"'".contains(character) && !previous.is_alphanumeric() => quote = Some(character),
+            _ => {}
+        }
+        is_escaped = quote == Some('"') && character == '\\' && !is_escaped;
+        previous = character;
+        was_outside.then_some(index)
+    })
+}
+
+/// The word separates only if a condition or nothing follows it, so that `genre=rock and roll` needs no quotes.
+fn split<'a>(text: &'a str, symbol: &str, word: &str) -> Vec<&'a str> {
+    let mut parts = Vec::new();
+    let mut start = 0;
+    for index in outside_quotes(text) {
+        let rest = &text[index..];
+        let is_word = rest.get(..word.len()).is_some_and(|own| own.eq_ignore_ascii_case(word))
+            && rest.contains(['=', '<', '>']);
+        let length = if rest.starts_with(symbol) {
+            symbol.len()
+        } else if is_word {
+            word.len()
+        } else if rest.trim_end().eq_ignore_ascii_case(word.trim_end()) {
+            rest.len()
+        } else {
+            continue;
+        };
+        if index >= start {
+            parts.push(&text[start..index]);
+            start = index + length;
+        }
+    }
+    parts.push(&text[start..]);
+    parts
+}
+
+fn condition(text: &str) -> Result<Condition, String> {
+    let text = text.trim();
+    let found = outside_quotes(text).find_map(|index| {
+        let (spelling, operator) =
+            OPERATORS.into_iter().find(|(spelling, _)| text[index..].starts_with(spelling))?;
+        Some((text[..index].trim(), operator, &text[index + spelling.len()..]))
+    });
+    let Some((path_text, operator, rest)) = found else {
+        return Err(format!("{text:?} is not a condition; {FORM}"));
+    };
+    let is_mistyped_order =
+        rest.strip_prefix(['<', '>']).is_some_and(|next| !next.starts_with(char::is_alphabetic));
+    if rest.starts_with(['=', '~']) || is_mistyped_order {
+        return Err(format!(
+            "{text:?} has no known operator; {FORM}. Quote a value that begins with =, ~, < or >"
+        ));
+    }
+    let path = path(path_text).ok_or_else(|| {
+        format!(
+            "{path_text:?} is not a path; write it as customer.address.zip, items[0].sku or [\"any name\"]"
+        )
+    })?;
+    let operand = operand(rest.trim())?;
+    let is_order = !matches!(operator, Operator::Equal | Operator::NotEqual);
+    if is_order && (operand.json.is_some() || operand.text.is_empty()) {
+        return Err(format!("{text:?} needs a number or a text to compare with"));
+    }
+    Ok(Condition { path_text: path_text.to_owned(), path, operator, operand })
+}
+
+fn path(text: &str) -> Option<Vec<String>> {
+    if text == "." || text == "$" {
+        return Some(Vec::new());
+    }
+    let is_negation = text.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("not "));
+    let rooted = text.strip_prefix('$').filter(|rest| rest.starts_with(['.', '['])).unwrap_or(text);
+    let mut rest = rooted.strip_prefix('.').unwrap_or(rooted);
+    let mut steps = Vec::new();
+    while !is_negation && steps.len() < MAX_STEPS {
+        let (step, after) = match rest.strip_prefix('[') {
+            Some(inside) => bracketed_step(inside)?,
+            None => {
+                let (name, after) = rest.split_at(rest.find(['.', '[']).unwrap_or(rest.len()));
+                let is_name =
+                    !name.is_empty() && !name.contains(['!', '~', ']', '(', ')', '"', '\'', '*', '&', '|']);
+                (is_name.then(|| name.to_owned())?, after)
+            }
+        };
+        steps.push(step);
+        if after.is_empty() {
+            return Some(steps);
+        }
+        rest = after.strip_prefix('.').or(after.starts_with('[').then_some(after))?;
+    }
+    None
+}
+
+/// A position or a quoted name, and what follows its `]`.
+fn bracketed_step(text: &str) -> Option<(String, &str)> {
+    let end = outside_quotes(text).find(|index| text[*index..].starts_with(']'))?;
+    let inside = text[..end].trim();
+    let step =
+        unquoted(inside).or_else(|| inside.parse::<usize>().ok().map(|position| position.to_string()))?;
+    Some((step, &text[end + 1..]))
+}
+
+fn unquoted(text: &str) -> Option<String> {
+    let in_apostrophes = text.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
+    in_apostrophes.map(str::to_owned).or_else(|| serde_json::from_str(text).ok())
+}
+
+fn operand(text: &str) -> Result<Operand, String> {
+    if text.starts_with(['"', '\'']) {
+        let unclosed =
+            || format!("the value {text} does not end with its closing quote; join conditions with `and`");
+        return Ok(Operand { text: unquoted(text).ok_or_else(unclosed)?, number: None, json: None });
+    }
+    let number = ExactNumber::parse(text);
+    let json = serde_json::from_str::<Value>(text).ok().filter(|_| number.is_none());
+    Ok(Operand { text: text.to_owned(), number, json })
+}
