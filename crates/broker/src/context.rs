@@ -140,7 +140,7 @@ impl Context {
             backlog_pacing: Arc::new(Pacing::new()),
             writers: Arc::default(),
             work: Work::new(&limits, (!reader.is_driven()).then(|| host.threads().io)),
-            registry: Arc::new(RegistryResources::new(settings.memory.scale(registry::CACHE_BYTES))),
+            registry: Arc::new(RegistryResources::new(settings.memory.limit)),
             deleted_topics: DeletedTopics::default(),
             open_connections: OpenConnections::default(),
             host,

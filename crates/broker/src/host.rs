@@ -27,6 +27,7 @@ mod outbox;
 mod past_state;
 mod protections;
 pub(crate) mod randomness;
+mod recent_changes;
 mod recovered;
 mod refused_batches;
 mod replica;

@@ -6,6 +6,7 @@
 mod candidate;
 mod changes;
 mod compatibility;
+mod contract;
 mod errors;
 mod foreign;
 mod forwarding;
@@ -21,8 +22,8 @@ pub use foreign::reprint;
 pub use ottla_core::registry::RegistryCounts;
 pub use parsing::digest;
 pub use terms::{
-    Deletion, RegisteredSchema, Registration, RegistryCode, RegistryError, SchemaBody, SubjectConfig,
-    SubjectFilter, SubjectVersion, VersionChoice, Visibility,
+    Contract, Deletion, RegisteredSchema, Registration, RegistryCode, RegistryError, SchemaBody,
+    SubjectConfig, SubjectFilter, SubjectVersion, VersionChoice, Visibility,
 };
 
 pub(crate) use forwarding::PURPOSE;
@@ -229,6 +230,21 @@ impl Registry {
             registry.parse_stored(&context, &body.into(), &mut registry.ctx.work.clock()).await
         };
         Ok(self.in_pool(parse).await??)
+    }
+
+    /// As [`Registry::parsed`], and ready to validate. Whatever must be compiled for that is compiled in the pool.
+    pub async fn validator(&self, schema: &RegisteredSchema) -> Result<Arc<Schema>, RegistryError> {
+        let cached = self.ctx.registry.cache.get(&schema.body.text).transpose()?;
+        if let Some(ready) = cached.filter(|parsed| parsed.preparation_bytes() == 0) {
+            return Ok(ready);
+        }
+        let RegisteredSchema { context, body, .. } = schema.clone();
+        self.in_pool(self.clone().prepare(context, body.into())).await
+    }
+
+    /// The size of the cache of parsed schemas, in bytes.
+    pub(crate) fn cache_bytes(&self) -> usize {
+        self.ctx.registry.cache.max_bytes()
     }
 
     /// The version of a subject that has this schema.

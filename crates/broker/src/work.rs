@@ -53,9 +53,10 @@ impl Pool {
         let (name, threads) = match self {
             Pool::Answers => ("ottla-answers", io_threads),
             Pool::Batches => ("ottla-batches", io_threads),
-            // The memory limit counts one match and few parsed schemas, and no record waits for these two.
+            // The memory limit counts one match.
             Pool::Patterns => ("ottla-patterns", 1),
-            Pool::Schemas => ("ottla-schemas", 2),
+            // Large schemas take turns and occupy at most three threads, so a small one never waits for them.
+            Pool::Schemas => ("ottla-schemas", 4),
         };
         let runtime = Builder::new_multi_thread()
             .worker_threads(threads)

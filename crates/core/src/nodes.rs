@@ -36,8 +36,10 @@ pub const SETTINGS_LEVEL: i16 = 3;
 pub const REGISTRY_LEVEL: i16 = 4;
 /// The level from which the log holds imports, and the records of its history.
 pub const HISTORY_LEVEL: i16 = 5;
+/// The level from which the schema registry stores default metadata, compatibility groups and the like.
+pub const CONTRACTS_LEVEL: i16 = 6;
 /// The highest level that this version can read.
-pub const MAX_LEVEL: i16 = HISTORY_LEVEL;
+pub const MAX_LEVEL: i16 = CONTRACTS_LEVEL;
 
 /// How many numbers of data objects one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;

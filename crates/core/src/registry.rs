@@ -39,7 +39,8 @@ pub use subject::{Version, VersionChoice, Visibility};
 pub use view::RegistryCounts;
 
 use crate::effect::Effects;
-use ottla_types::record::{SchemaDigest, StoredSchema, SubjectSettings};
+use crate::nodes::{CONTRACTS_LEVEL, Nodes, REGISTRY_LEVEL};
+use ottla_types::record::{Contract, SchemaDigest, StoredSchema, SubjectSettings};
 use ottla_types::registry::{SchemaGuid, SchemaId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -52,6 +53,8 @@ pub struct Schemas {
     subjects: BTreeMap<Arc<str>, Subject>,
     /// By scope.
     settings: BTreeMap<String, SubjectSettings>,
+    /// By scope.
+    contracts: BTreeMap<String, Arc<Contract>>,
     /// The GUID, the context and the id of each schema.
     guids: BTreeSet<(SchemaGuid, Arc<str>, SchemaId)>,
     /// The subject and the version that a reference names, and the context and the id of the schema that has it.
@@ -74,9 +77,9 @@ struct SchemaContext {
 }
 
 impl Schemas {
-    /// Judges a command and replies to it. `is_writable` is false while a node may be unable to read the records.
-    pub(crate) fn step(&self, command: RegistryCommand, is_writable: bool, out: &mut Effects) {
-        let level = if is_writable { Ok(()) } else { Err(RegistryRefusal::ClusterLevel) };
+    /// Judges a command and replies to it. It refuses what a node of the cluster may be unable to read.
+    pub(crate) fn step(&self, command: RegistryCommand, nodes: &Nodes, out: &mut Effects) {
+        let level = if nodes.allows(REGISTRY_LEVEL) { Ok(()) } else { Err(RegistryRefusal::ClusterLevel) };
         match command {
             RegistryCommand::RegisterSchema(command, ticket) => {
                 let reply = level.and_then(|()| self.register(*command.0, out));
@@ -87,7 +90,7 @@ impl Schemas {
                 out.reply(ticket, reply);
             }
             RegistryCommand::ConfigureSubject(command, ticket) => {
-                let reply = level.and_then(|()| self.configure(command, out));
+                let reply = level.and_then(|()| self.configure(command, nodes.allows(CONTRACTS_LEVEL), out));
                 out.reply(ticket, reply);
             }
         }

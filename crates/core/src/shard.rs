@@ -16,7 +16,7 @@ use crate::groups::Groups;
 use crate::import::{self, Import};
 use crate::input::Input;
 use crate::memory::{Baseline, StateBytes};
-use crate::nodes::{HISTORY_LEVEL, Nodes, REGISTRY_LEVEL};
+use crate::nodes::{HISTORY_LEVEL, Nodes};
 use crate::offsets::Offsets;
 use crate::partitions::{Partition, Partitions, TailPlan};
 use crate::quotas::Quotas;
@@ -191,7 +191,7 @@ impl Shard {
             }
             Input::Quotas(command) => self.quotas.step(command, out),
             Input::Nodes(command) => self.nodes.step(command, self.catalog.settings().node_id, out),
-            Input::Registry(command) => self.registry.step(command, self.nodes.allows(REGISTRY_LEVEL), out),
+            Input::Registry(command) => self.registry.step(command, &self.nodes, out),
             Input::DelegationTokens(command) => {
                 let wall = self.wall(now);
                 self.delegation_tokens.step(wall, command, self.catalog.settings(), out);

@@ -3,7 +3,7 @@
 use crate::failure::ImportFailure;
 use ottla_core::config::Protections;
 use ottla_core::import::{FinishImport, ImportError, ImportRecords, ImportReply};
-use ottla_core::nodes::HISTORY_LEVEL;
+use ottla_core::nodes::CONTRACTS_LEVEL;
 use ottla_core::{Command, Shard};
 use ottla_node::{Config, OfflineLog, StartError};
 use ottla_types::record::{
@@ -59,8 +59,8 @@ impl Target {
         let caught_up = self.wall().await?;
         let state = ImportUpdated { stage: ImportStage::Copying, topics, caught_up, late_topics: Vec::new() };
         let mut records = vec![state.clone().into()];
-        if is_cluster && self.read(|shard| shard.nodes().level()).await? < HISTORY_LEVEL {
-            records.push(LevelRaised { level: HISTORY_LEVEL }.into());
+        if is_cluster && self.read(|shard| shard.nodes().level()).await? < CONTRACTS_LEVEL {
+            records.push(LevelRaised { level: CONTRACTS_LEVEL }.into());
         }
         records.push(ClusterCreated { cluster_id: cluster_id.to_owned() }.into());
         self.append(records).await?;

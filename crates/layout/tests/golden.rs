@@ -537,12 +537,21 @@ fn registry() -> Vec<LogRecord> {
         alias: Some("a".to_owned()),
         mode: Some(Mode::Import),
     };
+    let contract = Contract {
+        compatibility_group: Some("g".to_owned()),
+        default_metadata: Some("d".to_owned()),
+        override_metadata: None,
+        default_rule_set: None,
+        override_rule_set: Some("o".to_owned()),
+        validate_fields: Some(true),
+    };
     vec![
         VersionRegistered { subject: subject(), version: 2, id, is_deleted: false, schema: Some(schema()) }
             .into(),
         VersionsDeleted { subject: subject(), first: 1, last: 2 }.into(),
         VersionsRemoved { subject: subject(), versions: vec![1, 2], ids: vec![id] }.into(),
         SubjectConfigured { scope: subject(), settings }.into(),
+        ContractConfigured { scope: subject(), contract: Arc::new(contract) }.into(),
     ]
 }
 

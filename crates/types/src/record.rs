@@ -53,8 +53,9 @@ pub use partition::{
 };
 pub use quota::{QuotaRecord, QuotasChanged};
 pub use registry::{
-    ContextRestored, RegistryRecord, SchemaContent, SchemaDigest, SchemaRestored, StoredSchema,
-    SubjectConfigured, SubjectSettings, VersionRegistered, VersionsDeleted, VersionsRemoved,
+    ContextRestored, Contract, ContractConfigured, RegistryRecord, SchemaContent, SchemaDigest,
+    SchemaRestored, StoredSchema, SubjectConfigured, SubjectSettings, VersionRegistered, VersionsDeleted,
+    VersionsRemoved,
 };
 pub use share_group::{
     DeliveriesUpdated, Delivery, DeliveryRange, PartitionDeliveries, RecordState, ShareGroupUpdated,
@@ -209,6 +210,7 @@ records! {
         VersionsDeleted(VersionsDeleted),
         VersionsRemoved(VersionsRemoved),
         SubjectConfigured(SubjectConfigured),
+        ContractConfigured(ContractConfigured),
         SchemaRestored(SchemaRestored),
         ContextRestored(ContextRestored),
     }

@@ -1,6 +1,7 @@
 //! Requests through the whole broker: connection, dispatch, API, core, log, and the response.
 
 mod consumer_group;
+mod validation;
 
 use super::wire::batch;
 use bytes::Bytes;
@@ -55,7 +56,9 @@ pub(crate) fn run(name: &str, times: usize, most: usize) -> Result<(), String> {
                 ..ContextOptions::new(advertised, "memory")
             };
             let context = Context::new(host, reader, options).await;
-            let mut server = StreamServer::new(context.map_err(|e| e.to_string())?);
+            let context = context.map_err(|e| e.to_string())?;
+            let topics = validation::prepare(&context, name).await?;
+            let mut server = StreamServer::new(context);
             let (near, far) = tokio::io::duplex(PIPE);
             let (source, sink) = tokio::io::split(far);
             let serving = server.serve(SocketAddr::from((Ipv4Addr::LOCALHOST, 1)), source, sink);
@@ -63,7 +66,9 @@ pub(crate) fn run(name: &str, times: usize, most: usize) -> Result<(), String> {
             // Without `biased`, the order of polling is random, and so is the count.
             tokio::select! {
                 biased;
-                outcome = client.case(name, times, most) => outcome,
+                outcome = async {
+                    if topics > 0 { client.validated(topics, times).await } else { client.case(name, times, most).await }
+                } => outcome,
                 why = serving => Err(format!("the connection ended: {why}")),
             }
         };

@@ -11,7 +11,7 @@ mod wire;
 use std::process::ExitCode;
 
 /// A case, and the most times it can run.
-const CASES: [(&str, usize); 16] = [
+const CASES: [(&str, usize); 18] = [
     ("produce-1k", 300),
     ("produce-16k", 150),
     ("produce-1m", 12),
@@ -21,6 +21,8 @@ const CASES: [(&str, usize); 16] = [
     ("fetch-100-transactional", 60),
     ("fetch-nothing", 300),
     ("transaction", 100),
+    ("validate-20-topics", 600),
+    ("validate-200-topics", 600),
     ("consumer-heartbeat", 9000),
     ("consumer-rebalance", 3),
     ("wire-decode-produce", 300),

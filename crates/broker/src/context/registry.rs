@@ -4,10 +4,15 @@ use ottla_formats::{Schema, SchemaError};
 use ottla_sync::Mutex;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
-use tokio::sync::{OwnedMutexGuard, Semaphore, SemaphorePermit};
+use tokio::sync::{MutexGuard, OwnedMutexGuard, Semaphore, SemaphorePermit};
 
-/// The size of the cache of parsed schemas under a large memory limit, in bytes.
-pub(super) const CACHE_BYTES: usize = 32 << 20;
+/// The cache of parsed schemas takes this fraction of the memory limit, up to [`MAX_CACHE_BYTES`].
+const CACHE_SHARE: usize = 8;
+const MAX_CACHE_BYTES: usize = 512 << 20;
+/// Parsing or compiling one schema may take this fraction of the memory limit.
+const LARGE_SCHEMA_SHARE: usize = 4;
+/// A schema that takes at most this fraction is small, and need not wait for others.
+const SMALL_SCHEMA_SHARE: usize = 64;
 /// The memory of an entry of the cache without its texts and its schema, in bytes.
 const ENTRY_BYTES: usize = 256;
 /// The most schemas of requests that are parsed or compared at a time.
@@ -21,19 +26,52 @@ pub(crate) type ParseOutcome = Result<Arc<Schema>, SchemaError>;
 #[derive(Debug)]
 pub(crate) struct RegistryResources {
     pub(crate) cache: SchemaCache,
+    memory_limit: usize,
+    /// Each lets one large schema through: of a request, out of the store, and into a validator. A task may hold the
+    /// first or the last while it waits for the second.
+    large_candidate: Arc<tokio::sync::Mutex<()>>,
+    large_stored: tokio::sync::Mutex<()>,
+    large_validator: tokio::sync::Mutex<()>,
     examinations: Semaphore,
     forwarded: Semaphore,
     subjects: Mutex<BTreeMap<String, Weak<tokio::sync::Mutex<()>>>>,
 }
 
 impl RegistryResources {
-    pub(super) fn new(cache_bytes: usize) -> RegistryResources {
+    pub(super) fn new(memory_limit: u64) -> RegistryResources {
+        let memory_limit = usize::try_from(memory_limit).unwrap_or(usize::MAX);
         RegistryResources {
-            cache: SchemaCache { max_bytes: cache_bytes, entries: Mutex::default() },
+            cache: SchemaCache::new(MAX_CACHE_BYTES.min(memory_limit / CACHE_SHARE)),
+            memory_limit,
+            large_candidate: Arc::default(),
+            large_stored: tokio::sync::Mutex::default(),
+            large_validator: tokio::sync::Mutex::default(),
             examinations: Semaphore::new(MAX_EXAMINATIONS),
             forwarded: Semaphore::new(MAX_FORWARDED),
             subjects: Mutex::default(),
         }
+    }
+
+    /// The memory that a schema may take without waiting for its turn, in bytes.
+    pub(crate) fn small_schema_bytes(&self) -> usize {
+        self.memory_limit / SMALL_SCHEMA_SHARE
+    }
+
+    /// The memory that a schema may take in its turn, in bytes.
+    pub(crate) fn large_schema_bytes(&self) -> usize {
+        self.memory_limit / LARGE_SCHEMA_SHARE
+    }
+
+    pub(crate) async fn large_candidate_turn(&self) -> OwnedMutexGuard<()> {
+        Arc::clone(&self.large_candidate).lock_owned().await
+    }
+
+    pub(crate) async fn large_stored_turn(&self) -> MutexGuard<'_, ()> {
+        self.large_stored.lock().await
+    }
+
+    pub(crate) async fn large_validator_turn(&self) -> MutexGuard<'_, ()> {
+        self.large_validator.lock().await
     }
 
     /// Waits until the call may parse the schema of its request.
@@ -59,7 +97,8 @@ impl RegistryResources {
     }
 }
 
-/// The stored schemas that were parsed last. It keeps the newest one even if that alone exceeds its size.
+/// The stored schemas that were parsed last. One that would fill more than half of it has a place of its own, so that
+/// it does not push out the schemas of all other topics.
 ///
 /// The key is the address of the stored text. Each stored schema has its own, and the entry keeps it allocated. So a
 /// schema that is imported under the id of a deleted one never finds that one's entry.
@@ -77,6 +116,8 @@ struct CacheEntries {
     /// Counts the uses.
     time: u64,
     bytes: usize,
+    /// With its address. It does not count towards `bytes`.
+    oversized: Option<(usize, CacheEntry)>,
 }
 
 #[derive(Debug)]
@@ -88,9 +129,26 @@ struct CacheEntry {
 }
 
 impl SchemaCache {
+    fn new(max_bytes: usize) -> SchemaCache {
+        SchemaCache { max_bytes, entries: Mutex::default() }
+    }
+
+    pub(crate) fn max_bytes(&self) -> usize {
+        self.max_bytes
+    }
+
+    /// Makes room for parsing another large schema.
+    pub(crate) fn drop_oversized(&self) {
+        let oversized = self.entries.lock().oversized.take();
+        drop(oversized);
+    }
+
     pub(crate) fn get(&self, text: &Arc<str>) -> Option<ParseOutcome> {
         let address = text.as_ptr().addr();
-        let CacheEntries { by_address, by_use, time, .. } = &mut *self.entries.lock();
+        let CacheEntries { by_address, by_use, time, oversized, .. } = &mut *self.entries.lock();
+        if let Some((_, entry)) = oversized.as_ref().filter(|(own, _)| *own == address) {
+            return Some(entry.outcome.clone());
+        }
         let entry = by_address.get_mut(&address)?;
         if entry.last_use != *time {
             *time += 1;
@@ -108,6 +166,11 @@ impl SchemaCache {
         let mut evicted = Vec::new();
         let mut entries = self.entries.lock();
         if entries.by_address.contains_key(&address) {
+            return;
+        }
+        if bytes > self.max_bytes / 2 {
+            let entry = CacheEntry { _text: Arc::clone(text), outcome, bytes, last_use: 0 };
+            evicted.extend(entries.oversized.replace((address, entry)).map(|(_, entry)| entry));
             return;
         }
         while entries.bytes + bytes > self.max_bytes
@@ -131,7 +194,7 @@ mod tests {
 
     #[test]
     fn the_cache_forgets_the_least_recently_used_schema_and_tells_equal_texts_apart() {
-        let cache = RegistryResources::new(2 * (ENTRY_BYTES + 100)).cache;
+        let cache = SchemaCache::new(2 * (ENTRY_BYTES + 100));
         let texts: [Arc<str>; 4] = [100, 100, 100, 5000].map(|bytes| "x".repeat(bytes).into());
         let insert = |index: usize| cache.insert(&texts[index], Err(SchemaError::Invalid(String::new())));
         let kept = || texts.each_ref().map(|text| cache.get(text).is_some());
@@ -141,6 +204,8 @@ mod tests {
         insert(2);
         assert_eq!(kept(), [true, false, true, false]);
         insert(3);
-        assert_eq!(kept(), [false, false, false, true]);
+        assert_eq!(kept(), [true, false, true, true]);
+        cache.drop_oversized();
+        assert_eq!(kept(), [true, false, true, false]);
     }
 }

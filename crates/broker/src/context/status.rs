@@ -31,6 +31,11 @@ impl Context {
         &self.open_connections
     }
 
+    /// The latest destructive changes since this node began to serve, newest first. Empty without a history.
+    pub fn recent_changes(&self) -> Vec<ottla_types::record::ChangeNoted> {
+        self.host.settings().recent_changes.newest_first()
+    }
+
     /// The metrics that clients push.
     pub fn telemetry(&self) -> &Telemetry {
         self.host.settings().telemetry()

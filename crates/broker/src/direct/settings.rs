@@ -17,6 +17,8 @@ pub struct ConsoleSettings {
     pub allows_cleartext_login: bool,
     /// `ottla.http.host.names`, and the names that the listeners advertise.
     pub host_names: Vec<String>,
+    /// `ottla.http.path.prefix`: empty, or a path that begins with a slash and does not end with one.
+    pub path_prefix: String,
     /// No listener of the broker has SASL or names clients by their certificates.
     pub has_only_anonymous_clients: bool,
     /// The listeners of `ottla.http.login.listeners`.
@@ -36,6 +38,7 @@ impl ConsoleSettings {
             allows_anonymous_read: is_true(&given, "ottla.http.anonymous.read"),
             allows_cleartext_login: is_true(&given, "ottla.http.allow.cleartext.login"),
             host_names,
+            path_prefix: path_prefix(&given).unwrap_or_default(),
             has_only_anonymous_clients: false,
             listeners: chosen(&given, &ctx.listeners).unwrap_or_default(),
             given,
@@ -50,8 +53,9 @@ impl ConsoleSettings {
     /// Checks the settings before a start.
     ///
     /// # Errors
-    /// `ottla.http.login.listeners` names no listener.
+    /// `ottla.http.login.listeners` names no listener, or `ottla.http.path.prefix` is not a plain path.
     pub fn check(settings: &Settings, listeners: &[ServedListener]) -> Result<(), String> {
+        path_prefix(settings)?;
         chosen(settings, listeners).map(drop)
     }
 
@@ -104,6 +108,26 @@ fn chosen(settings: &Settings, listeners: &[ServedListener]) -> Result<Vec<Serve
         })
     };
     names.iter().map(find).collect()
+}
+
+/// It becomes part of pages and headers, so it has only characters that need no escape there.
+fn path_prefix(settings: &Settings) -> Result<String, String> {
+    const KEY: &str = "ottla.http.path.prefix";
+    let given = settings.value(KEY).unwrap_or_default();
+    let path = given.trim().trim_matches('/');
+    let is_plain = |segment: &str| {
+        !segment.trim_matches('.').is_empty()
+            && segment.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte))
+    };
+    if path.is_empty() {
+        Ok(String::new())
+    } else if path.split('/').all(is_plain) {
+        Ok(format!("/{path}"))
+    } else {
+        Err(format!(
+            "{KEY}: {given:?} is not a plain path; use letters, digits, -, _, . and ~, as in /tools/ottla"
+        ))
+    }
 }
 
 fn list(settings: &Settings, key: &str) -> Vec<String> {

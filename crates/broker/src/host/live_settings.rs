@@ -10,6 +10,7 @@ pub(crate) use batch_rules::BatchRule;
 use super::doctor::Doctor;
 use super::former_leaders::FormerLeaders;
 use super::live_access::LiveAccess;
+use super::recent_changes::RecentChanges;
 use crate::observe::telemetry::Telemetry;
 use crate::quota::{ClientQuotas, ConnectionLimits};
 use batch_rules::BatchRules;
@@ -43,6 +44,7 @@ pub(crate) struct LiveSettings {
     all_nodes: Mutex<Arc<[Node]>>,
     pub(crate) former_leaders: FormerLeaders,
     pub(crate) doctor: Doctor,
+    pub(crate) recent_changes: RecentChanges,
     level: AtomicI16,
     /// Notified when records of a share group are due for its dead-letter queue.
     pub(crate) dead_letters_due: Notify,
@@ -67,6 +69,7 @@ impl LiveSettings {
             all_nodes: Mutex::new(shard.nodes().all().cloned().collect()),
             former_leaders: FormerLeaders::default(),
             doctor: Doctor::default(),
+            recent_changes: RecentChanges::default(),
             level: shard.nodes().level().into(),
             quotas: ClientQuotas::new(shard.quotas(), shard.catalog().settings()),
         };
@@ -90,6 +93,9 @@ impl LiveSettings {
         }
         if let LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) = record {
             self.doctor.ended(self.now(), &self.access, shard, ended);
+        }
+        if let LogRecord::ChangeNoted(note) = record {
+            self.recent_changes.add(note);
         }
         if let LogRecord::Nodes(_) = record {
             self.doctor.nodes_changed(self.now(), shard);

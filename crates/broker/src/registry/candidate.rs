@@ -1,14 +1,16 @@
 //! The schema of a request: finds it in its subject, as it is given or as it is printed again, and checks it.
 
+use super::contract::{Basis, GivenParts, PartsFilter, field_reasons};
 use super::errors::refused;
 use super::parsing::{digest, guarded, imports, parse};
 use super::terms::{Registration, RegistryCode, RegistryError, VersionChoice, Visibility};
 use super::{Registry, validation};
 use crate::work::WorkClock;
-use ottla_core::registry::{Closure, Policy, RegistryRefusal, Version, names};
+use ottla_core::registry::{Closure, Policy, RegistryRefusal, Schemas, Version, names};
 use ottla_formats::{Schema, SchemaError, Strictness};
 use ottla_types::record::{SchemaContent, SchemaDigest};
 use std::sync::Arc;
+use tokio::sync::OwnedMutexGuard;
 
 /// A text of up to this many bytes is hashed on the thread of its connection.
 const MAX_INLINE_BYTES: usize = 32 << 10;
@@ -21,7 +23,7 @@ pub(super) struct SchemaForm {
 }
 
 impl SchemaForm {
-    fn new(content: SchemaContent) -> SchemaForm {
+    pub(super) fn new(content: SchemaContent) -> SchemaForm {
         SchemaForm { digest: digest(&content), content }
     }
 }
@@ -32,6 +34,8 @@ pub(super) struct Candidate {
     /// After the alias.
     pub(super) subject: String,
     pub(super) given: Arc<SchemaForm>,
+    pub(super) parts: GivenParts,
+    filter: PartsFilter,
     /// Whether the request asks for normalization.
     normalize: bool,
 }
@@ -43,25 +47,41 @@ pub(super) struct ParsedCandidate {
     pub(super) forms: Arc<[SchemaForm]>,
     /// Why it is refused as a new schema. A subject may have it from an import all the same.
     pub(super) objection: Option<SchemaError>,
+    /// All that it uses.
+    pub(super) closure: Closure,
+    /// Held while a large schema is in memory.
+    _turn: Option<OwnedMutexGuard<()>>,
 }
 
 impl Candidate {
-    pub(super) fn parse(
+    /// Parses it within the memory for a small schema, or else waits for the turn of a large one.
+    pub(super) async fn parse(
         &self,
-        closure: &Closure,
+        registry: &Registry,
         policy: Policy,
         strictness: Strictness,
         clock: &mut WorkClock,
-    ) -> Result<ParsedCandidate, SchemaError> {
+    ) -> Result<ParsedCandidate, RegistryError> {
+        let resources = &registry.ctx.registry;
+        let closure = registry.closure(names::context_of(&self.subject), &self.given.content).await?;
         let given = &self.given.content;
-        let imports = imports(given, closure)?;
-        let (schema, objection) = match parse(given, &imports, strictness, clock) {
-            Ok(schema) => (schema, None),
-            Err(error) if strictness == Strictness::Accepted => return Err(error),
-            Err(error) => match parse(given, &imports, Strictness::Accepted, clock) {
-                Ok(schema) => (schema, Some(error)),
-                Err(_) => return Err(error),
+        let imports = imports(given, &closure)?;
+        let mut attempt = |max_bytes| match parse(given, &imports, strictness, max_bytes, clock) {
+            Ok(schema) => Ok((schema, None)),
+            Err(error @ SchemaError::NoRoom { .. }) => Err(error),
+            Err(error) if strictness == Strictness::Accepted => Err(error),
+            Err(error) => match parse(given, &imports, Strictness::Accepted, max_bytes, clock) {
+                Ok(schema) => Ok((schema, Some(error))),
+                Err(_) => Err(error),
             },
+        };
+        let mut turn = None;
+        let (schema, objection) = match attempt(resources.small_schema_bytes()) {
+            Err(SchemaError::NoRoom { .. }) => {
+                turn = Some(resources.large_candidate_turn().await);
+                attempt(resources.large_schema_bytes())?
+            }
+            outcome => outcome?,
         };
         let forms = guarded(clock, || {
             let printed = SchemaForm::new(SchemaContent { text: schema.text().into(), ..given.clone() });
@@ -73,7 +93,18 @@ impl Candidate {
             normalized.references.dedup();
             Arc::from([SchemaForm::new(normalized), printed])
         })?;
-        Ok(ParsedCandidate { schema, forms, objection })
+        drop(imports);
+        Ok(ParsedCandidate { schema, forms, objection, closure, _turn: turn })
+    }
+
+    /// The version of its subject that has this form of it.
+    fn find(&self, schemas: &Schemas, form: &SchemaForm, visibility: Visibility) -> Option<Version> {
+        let exact = schemas.find(&self.subject, form.digest, &form.content, visibility);
+        let by_text = || {
+            schemas
+                .find_by_text(&self.subject, &form.content, visibility, |stored| self.filter.accepts(stored))
+        };
+        exact.clone().filter(|version| !version.is_deleted).or_else(by_text).or(exact)
     }
 }
 
@@ -87,19 +118,42 @@ impl Registry {
     ) -> Result<(Arc<Candidate>, Option<Version>), RegistryError> {
         let subject = validation::subject(subject)?;
         validation::body(&request.body)?;
-        let content = self.with_numbered_references(&subject, request.body.clone().into()).await?;
+        let mut content = self.with_numbered_references(&subject, request.body.clone().into()).await?;
+        let parts = GivenParts::of(&mut content);
+        let (contract, subject) = self
+            .read(move |schemas| {
+                let subject = schemas.resolve(&subject);
+                (schemas.contract_in_force(&subject), subject)
+            })
+            .await?;
+        let has_parts = request.body.metadata.is_some() || request.body.rule_set.is_some();
+        if content.text.is_empty() && has_parts {
+            content = self.with_latest_text(&subject, content).await?;
+        }
+        let filter = parts.filter(&contract);
         let given = Arc::new(if content.text.len() > MAX_INLINE_BYTES {
             self.in_pool(async { SchemaForm::new(content) }).await
         } else {
             SchemaForm::new(content)
         });
-        let normalize = request.normalize;
-        self.read(move |schemas| {
-            let subject = schemas.resolve(&subject);
-            let known = schemas.find(&subject, given.digest, &given.content, visibility);
-            (Arc::new(Candidate { subject, given, normalize }), known)
-        })
-        .await
+        let candidate = Arc::new(Candidate { subject, given, parts, filter, normalize: request.normalize });
+        let found = self.peek(move |schemas| {
+            let known = candidate.find(schemas, &candidate.given, visibility);
+            (candidate, known)
+        });
+        let found = found.await?;
+        self.settle().await.map(|()| found)
+    }
+
+    /// A request with only metadata or rules changes those of the latest version.
+    async fn with_latest_text(
+        &self,
+        subject: &str,
+        parts: SchemaContent,
+    ) -> Result<SchemaContent, RegistryError> {
+        let latest = self.find_version(subject, VersionChoice::Latest, Visibility::Live).await?;
+        let SchemaContent { metadata, rule_set, .. } = parts;
+        Ok(SchemaContent { metadata, rule_set, ..latest.schema.content.clone() })
     }
 
     /// Gives each reference to the latest version its number.
@@ -130,16 +184,14 @@ impl Registry {
     /// The version of a subject that has one of the forms. It is peeked at.
     pub(super) async fn find_forms(
         &self,
-        subject: &str,
+        candidate: &Arc<Candidate>,
         forms: &Arc<[SchemaForm]>,
         visibility: Visibility,
     ) -> Result<Option<Version>, RegistryError> {
-        let subject = subject.to_owned();
+        let candidate = Arc::clone(candidate);
         let forms = Arc::clone(forms);
-        self.peek(move |schemas| {
-            forms.iter().find_map(|form| schemas.find(&subject, form.digest, &form.content, visibility))
-        })
-        .await
+        self.peek(move |schemas| forms.iter().find_map(|form| candidate.find(schemas, form, visibility)))
+            .await
     }
 
     /// Runs work on the schema of a request in the pool. Returns when all that it has peeked at is durable.
@@ -169,9 +221,8 @@ impl Registry {
         if let Err(refusal @ RegistryRefusal::NoSubject) = latest {
             return Err(refused(subject, refusal));
         }
-        let closure = self.closure(names::context_of(subject), &candidate.given.content).await?;
-        let parsed = candidate.parse(&closure, policy, Strictness::Accepted, &mut self.ctx.work.clock())?;
-        let found = self.find_forms(subject, &parsed.forms, visibility).await?;
+        let parsed = candidate.parse(&self, policy, Strictness::Accepted, &mut self.ctx.work.clock()).await?;
+        let found = self.find_forms(&candidate, &parsed.forms, visibility).await?;
         found
             .ok_or_else(|| RegistryCode::NoSchema.because(format!("schema not found in subject '{subject}'")))
     }
@@ -183,31 +234,34 @@ impl Registry {
         choice: Option<VersionChoice>,
     ) -> Result<Vec<String>, RegistryError> {
         let subject = candidate.subject.clone();
-        let (policy, chosen) = self
+        let (policy, basis, chosen) = self
             .peek(move |schemas| {
                 (
                     schemas.policy(&subject),
+                    Basis::of(schemas, &subject),
                     choice.map(|choice| schemas.version(&subject, choice, Visibility::Live)),
                 )
             })
             .await?;
         let subject = &candidate.subject;
+        let content = candidate.parts.complete(&candidate.given.content, &basis);
         let versions = match (choice, chosen) {
             (_, Some(Ok(version))) => vec![version],
             (Some(choice @ VersionChoice::Number(_)), _) => {
                 return Err(refused(subject, RegistryRefusal::NoVersion(choice)));
             }
             (Some(VersionChoice::Latest), _) => Vec::new(),
-            (None, _) => self.predecessors(subject, policy.compatibility).await?,
+            (None, _) => self.predecessors(subject, policy.compatibility, &content, &basis).await?,
         };
         let clock = &mut self.ctx.work.clock();
-        let closure = self.closure(names::context_of(subject), &candidate.given.content).await?;
-        let parsed = candidate.parse(&closure, policy, Strictness::New, clock)?;
+        let parsed = candidate.parse(&self, policy, Strictness::New, clock).await?;
         if let Some(objection) = parsed.objection
-            && self.find_forms(subject, &parsed.forms, Visibility::Live).await?.is_none()
+            && self.find_forms(&candidate, &parsed.forms, Visibility::Live).await?.is_none()
         {
             return Err(objection.into());
         }
-        self.compare(&parsed.schema, &versions, policy.compatibility, clock).await
+        let mut reasons = field_reasons(&parsed.schema, &content, &basis);
+        reasons.extend(self.compare(&parsed.schema, &versions, policy.compatibility, clock).await?);
+        Ok(reasons)
     }
 }

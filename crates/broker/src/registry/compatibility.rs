@@ -1,11 +1,13 @@
 //! Compares a new schema with the versions of its subject.
 
 use super::Registry;
+use super::contract::{Basis, property};
 use super::parsing::guarded;
 use super::terms::{RegistryError, VersionChoice, Visibility};
 use crate::work::WorkClock;
 use ottla_core::registry::Version;
 use ottla_formats::{Incompatibility, Schema};
+use ottla_types::record::SchemaContent;
 use ottla_types::registry::Compatibility;
 
 /// Whether the new schema must read old data, and whether old schemas must read new data.
@@ -45,23 +47,35 @@ impl Registry {
         &self,
         subject: &str,
         level: Compatibility,
+        content: &SchemaContent,
+        basis: &Basis,
     ) -> Result<Vec<Version>, RegistryError> {
         let subject = subject.to_owned();
-        match level {
-            Compatibility::None => Ok(Vec::new()),
-            Compatibility::Backward | Compatibility::Forward | Compatibility::Full => {
-                let latest = self
-                    .peek(move |schemas| schemas.version(&subject, VersionChoice::Latest, Visibility::Live));
-                Ok(latest.await?.into_iter().collect())
-            }
+        let is_transitive = match level {
+            Compatibility::None => return Ok(Vec::new()),
+            Compatibility::Backward | Compatibility::Forward | Compatibility::Full => false,
             Compatibility::BackwardTransitive
             | Compatibility::ForwardTransitive
-            | Compatibility::FullTransitive => {
-                self.unsettled()
-                    .scan(move |schemas, after| schemas.list_versions(&subject, Visibility::Live, after))
-                    .await
-            }
+            | Compatibility::FullTransitive => true,
+        };
+        // A schema without the property belongs to no group, and so gets no exemption.
+        let group = basis.contract.compatibility_group.as_deref();
+        let group = group.and_then(|name| Some((name, property(content, name)?)));
+        if !is_transitive && group.is_none() {
+            let latest =
+                self.peek(move |schemas| schemas.version(&subject, VersionChoice::Latest, Visibility::Live));
+            return Ok(latest.await?.into_iter().collect());
         }
+        let unsettled = self.unsettled();
+        let all =
+            unsettled.scan(move |schemas, after| schemas.list_versions(&subject, Visibility::Live, after));
+        let is_in_group = |version: &Version| {
+            group
+                .as_ref()
+                .is_none_or(|(name, own)| property(&version.schema.content, name).as_ref() == Some(own))
+        };
+        let mut versions = all.await?.into_iter().filter(is_in_group);
+        Ok(if is_transitive { versions.collect() } else { versions.next_back().into_iter().collect() })
     }
 
     /// Why a schema is not compatible with the highest of these versions that it is not compatible with. Runs in the

@@ -1,7 +1,7 @@
 //! The code and the words for each refusal of the state machine.
 
 use super::terms::{RegistryCode, RegistryError, VersionChoice};
-use ottla_core::nodes::REGISTRY_LEVEL;
+use ottla_core::nodes::{CONTRACTS_LEVEL, REGISTRY_LEVEL};
 use ottla_core::registry::{MAX_CONTEXTS, RegistryRefusal, Version};
 use ottla_formats::SchemaError;
 
@@ -48,6 +48,9 @@ impl From<SchemaError> for RegistryError {
                 RegistryCode::InvalidSchema.because(format!("invalid schema: {why}"))
             }
             SchemaError::TooLarge(why) => RegistryCode::TooLarge.because(why),
+            SchemaError::NoRoom { .. } => RegistryCode::TooLarge.because(format!(
+                "{error}, a quarter of ottla.memory.limit.bytes; raise that limit, or make the schema smaller"
+            )),
         }
     }
 }
@@ -83,8 +86,10 @@ fn code_of(refusal: &RegistryRefusal) -> RegistryCode {
         Referenced(..) => RegistryCode::Referenced,
         DeletedReference(_) | NotNextVersion(_) => RegistryCode::InvalidSchema,
         OtherId(_) => RegistryCode::IdMismatch,
-        ClusterLevel | NoMemory | ReadOnly(_) | IdRequired | IdNotAllowed | NotEmpty | IdTaken(_)
-        | GuidTaken(_) | VersionTaken(_) | NumbersExhausted | TooManyContexts => RegistryCode::NotPermitted,
+        ClusterLevel | ContractsLevel | NoMemory | ReadOnly(_) | IdRequired | IdNotAllowed | NotEmpty
+        | IdTaken(_) | GuidTaken(_) | VersionTaken(_) | NumbersExhausted | TooManyContexts => {
+            RegistryCode::NotPermitted
+        }
     }
 }
 
@@ -94,6 +99,9 @@ fn message(scope: &str, refusal: RegistryRefusal) -> String {
         Outdated => format!("{scope} keeps changing; nothing was stored, try again"),
         ClusterLevel => format!(
             "the schema registry needs cluster level {REGISTRY_LEVEL}: upgrade all nodes, then run `ottla cluster level {REGISTRY_LEVEL}`"
+        ),
+        ContractsLevel => format!(
+            "this setting needs cluster level {CONTRACTS_LEVEL}: upgrade all nodes, then run `ottla cluster level {CONTRACTS_LEVEL}`"
         ),
         NoMemory => format!("{}; deleting subjects permanently makes room too", ottla_core::NoMemory),
         NoSubject => format!("{scope} not found"),

@@ -2,8 +2,8 @@
 //! names in the REST API.
 
 use super::terms::{
-    Deletion, RegisteredSchema, Registration, RegistryCode, RegistryError, SchemaBody, SubjectVersion,
-    VersionChoice,
+    Contract, Deletion, RegisteredSchema, Registration, RegistryCode, RegistryError, SchemaBody,
+    SubjectVersion, VersionChoice,
 };
 use ottla_core::Author;
 use ottla_core::registry::{ConfigureSubject, DeleteVersions, SettingsChange};
@@ -22,7 +22,7 @@ pub(super) enum Change {
 pub(super) struct ChangeRequest {
     #[prost(string, tag = "1")]
     subject: String,
-    #[prost(oneof = "ChangeKind", tags = "2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "ChangeKind", tags = "2, 3, 4, 5, 6, 7, 9")]
     kind: Option<ChangeKind>,
     #[prost(message, optional, tag = "8")]
     author: Option<AuthorMessage>,
@@ -50,6 +50,9 @@ enum ChangeKind {
     SetMode(ModeMessage),
     #[prost(message, tag = "7")]
     RemoveMode(()),
+    /// A kind of its own, so that a leader which does not know contracts refuses it.
+    #[prost(message, boxed, tag = "9")]
+    SetContract(Box<ContractMessage>),
 }
 
 /// A registration, or the version that it has led to.
@@ -105,6 +108,66 @@ struct ConfigMessage {
     normalize: Option<bool>,
     #[prost(string, optional, tag = "3")]
     alias: Option<String>,
+}
+
+impl From<SubjectSettings> for ConfigMessage {
+    fn from(SubjectSettings { compatibility, normalize, alias, .. }: SubjectSettings) -> ConfigMessage {
+        ConfigMessage { compatibility: compatibility.map(|level| level.to_string()), normalize, alias }
+    }
+}
+
+impl ConfigMessage {
+    fn into_settings(self) -> Option<SubjectSettings> {
+        let compatibility = match self.compatibility {
+            Some(name) => Some(Compatibility::from_name(&name)?),
+            None => None,
+        };
+        Some(SubjectSettings { compatibility, normalize: self.normalize, alias: self.alias, mode: None })
+    }
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct ContractMessage {
+    #[prost(message, required, tag = "1")]
+    config: ConfigMessage,
+    #[prost(string, optional, tag = "2")]
+    compatibility_group: Option<String>,
+    #[prost(string, optional, tag = "3")]
+    default_metadata: Option<String>,
+    #[prost(string, optional, tag = "4")]
+    override_metadata: Option<String>,
+    #[prost(string, optional, tag = "5")]
+    default_rule_set: Option<String>,
+    #[prost(string, optional, tag = "6")]
+    override_rule_set: Option<String>,
+    #[prost(bool, optional, tag = "7")]
+    validate_fields: Option<bool>,
+}
+
+impl ContractMessage {
+    fn new(settings: SubjectSettings, contract: Contract) -> ContractMessage {
+        ContractMessage {
+            config: settings.into(),
+            compatibility_group: contract.compatibility_group,
+            default_metadata: contract.default_metadata,
+            override_metadata: contract.override_metadata,
+            default_rule_set: contract.default_rule_set,
+            override_rule_set: contract.override_rule_set,
+            validate_fields: contract.validate_fields,
+        }
+    }
+
+    fn into_change(self) -> Option<SettingsChange> {
+        let contract = Contract {
+            compatibility_group: self.compatibility_group,
+            default_metadata: self.default_metadata,
+            override_metadata: self.override_metadata,
+            default_rule_set: self.default_rule_set,
+            override_rule_set: self.override_rule_set,
+            validate_fields: self.validate_fields,
+        };
+        Some(SettingsChange::SetContract(self.config.into_settings()?, Box::new(contract)))
+    }
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -202,9 +265,9 @@ impl From<DeleteVersions> for ChangeRequest {
 impl From<ConfigureSubject> for ChangeRequest {
     fn from(ConfigureSubject { scope, change }: ConfigureSubject) -> ChangeRequest {
         let kind = match change {
-            SettingsChange::SetConfig(SubjectSettings { compatibility, normalize, alias, .. }) => {
-                let compatibility = compatibility.map(|level| level.to_string());
-                ChangeKind::SetConfig(ConfigMessage { compatibility, normalize, alias })
+            SettingsChange::SetConfig(settings) => ChangeKind::SetConfig(settings.into()),
+            SettingsChange::SetContract(settings, contract) => {
+                ChangeKind::SetContract(Box::new(ContractMessage::new(settings, *contract)))
             }
             SettingsChange::RemoveConfig => ChangeKind::RemoveConfig(()),
             SettingsChange::SetMode { mode, force } => {
@@ -251,13 +314,8 @@ impl ChangeRequest {
                     deletion,
                 }));
             }
-            ChangeKind::SetConfig(ConfigMessage { compatibility, normalize, alias }) => {
-                let compatibility = match compatibility {
-                    Some(name) => Some(Compatibility::from_name(&name)?),
-                    None => None,
-                };
-                SettingsChange::SetConfig(SubjectSettings { compatibility, normalize, alias, mode: None })
-            }
+            ChangeKind::SetConfig(config) => SettingsChange::SetConfig(config.into_settings()?),
+            ChangeKind::SetContract(contract) => contract.into_change()?,
             ChangeKind::RemoveConfig(()) => SettingsChange::RemoveConfig,
             ChangeKind::SetMode(ModeMessage { mode, force }) => {
                 SettingsChange::SetMode { mode: Mode::from_name(&mode)?, force }

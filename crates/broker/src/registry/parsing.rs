@@ -73,10 +73,11 @@ pub(super) fn parse(
     content: &SchemaContent,
     imports: &[Import<'_>],
     strictness: Strictness,
+    max_bytes: usize,
     clock: &mut WorkClock,
 ) -> Result<Schema, SchemaError> {
     let source = Source { text: &content.text, imports, strictness };
-    guarded(clock, || Schema::parse(content.schema_type, source))?
+    guarded(clock, || Schema::parse_within(content.schema_type, source, max_bytes))?
 }
 
 impl Registry {
@@ -125,9 +126,44 @@ impl Registry {
             Ok(imports) => imports,
             Err(error) => return Ok(Err(error)),
         };
-        let outcome = parse(content, &imports, Strictness::Accepted, clock).map(Arc::new);
+        let resources = &self.ctx.registry;
+        let mut outcome =
+            parse(content, &imports, Strictness::Accepted, resources.small_schema_bytes(), clock);
+        let mut _turn = None;
+        if let Err(SchemaError::NoRoom { .. }) = outcome {
+            _turn = Some(resources.large_stored_turn().await);
+            if let Some(outcome) = cache.get(&content.text) {
+                return Ok(outcome);
+            }
+            cache.drop_oversized();
+            outcome = parse(content, &imports, Strictness::Accepted, resources.large_schema_bytes(), clock);
+        }
+        let outcome = outcome.map(Arc::new);
         cache.insert(&content.text, outcome.clone());
         Ok(outcome)
+    }
+
+    /// Parses a stored schema, and compiles what it needs to validate. Runs in the pool.
+    pub(super) async fn prepare(
+        self,
+        context: String,
+        content: SchemaContent,
+    ) -> Result<Arc<Schema>, RegistryError> {
+        let resources = &self.ctx.registry;
+        let clock = &mut self.ctx.work.clock();
+        let mut schema = self.parse_stored(&context, &content, clock).await??;
+        if schema.preparation_bytes() > resources.large_schema_bytes() {
+            return Err(SchemaError::NoRoom { allowed_bytes: resources.large_schema_bytes() }.into());
+        }
+        let mut _turn = None;
+        if schema.preparation_bytes() > resources.small_schema_bytes() {
+            // A waiting task must not keep a schema in memory that the cache has dropped.
+            drop(schema);
+            _turn = Some(resources.large_validator_turn().await);
+            schema = self.parse_stored(&context, &content, clock).await??;
+        }
+        guarded(clock, || schema.prepare())?;
+        Ok(schema)
     }
 
     /// Fails if a call has used all its time.

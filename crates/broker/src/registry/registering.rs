@@ -8,7 +8,8 @@
 //! The state machine checks the precondition. The lock of the subject only saves repetitions.
 
 use super::Registry;
-use super::candidate::{Candidate, ParsedCandidate, SchemaForm};
+use super::candidate::{Candidate, SchemaForm};
+use super::contract::{Basis, field_reasons};
 use super::errors::refused;
 use super::terms::{Registration, RegistryCode, RegistryError, Visibility};
 use crate::host::is_disk_full;
@@ -86,32 +87,41 @@ impl Registry {
     /// Runs in the pool.
     async fn judge(self, candidate: Arc<Candidate>, given: GivenNames) -> Result<Verdict, RegistryError> {
         let subject = candidate.subject.clone();
-        let (policy, revision) =
-            self.peek(move |schemas| (schemas.policy(&subject), schemas.revision(&subject))).await?;
+        let (policy, revision, basis) = self
+            .peek(move |schemas| {
+                (schemas.policy(&subject), schemas.revision(&subject), Basis::of(schemas, &subject))
+            })
+            .await?;
         let subject = &candidate.subject;
         let admission = policy.admit(given.id.is_some()).map_err(|refusal| refused(subject, refusal));
-        let closure = self.closure(names::context_of(subject), &candidate.given.content).await?;
         if given.id.is_some() {
             admission?;
+            let closure = self.closure(names::context_of(subject), &candidate.given.content).await?;
             let form = self.imported_form(&candidate, &closure, policy, given).await?;
-            return self.new_version(subject, form, given, precondition(policy, None, closure));
+            return self.new_version(subject, form, given, precondition(policy, closure));
         }
         let clock = &mut self.ctx.work.clock();
-        let ParsedCandidate { schema, forms, objection } =
-            candidate.parse(&closure, policy, Strictness::New, clock)?;
-        if let Some(version) = self.find_forms(subject, &forms, Visibility::Live).await? {
+        let parsed = candidate.parse(&self, policy, Strictness::New, clock).await?;
+        if let Some(version) = self.find_forms(&candidate, &parsed.forms, Visibility::Live).await? {
             return Ok(Verdict::Known(version));
         }
         admission?;
-        objection.map_or(Ok(()), Err)?;
+        parsed.objection.map_or(Ok(()), Err)?;
+        let content = candidate.parts.complete(&parsed.forms[0].content, &basis);
         let level = policy.compatibility;
-        let versions = self.predecessors(subject, level).await?;
-        let reasons = self.compare(&schema, &versions, level, clock).await?;
+        let versions = self.predecessors(subject, level, &content, &basis).await?;
+        let mut reasons = field_reasons(&parsed.schema, &content, &basis);
+        reasons.extend(self.compare(&parsed.schema, &versions, level, clock).await?);
         if !reasons.is_empty() {
             return Err(incompatible(subject, level, &reasons));
         }
-        let revision = (level != Compatibility::None).then_some(revision);
-        self.new_version(subject, forms[0].clone(), given, precondition(policy, revision, closure))
+        // The latest version matters at every level, because the new one inherits from it.
+        let seen = Precondition {
+            revision: Some(revision),
+            contract: Some(basis.contract),
+            ..precondition(policy, parsed.closure)
+        };
+        self.new_version(subject, SchemaForm::new(content), given, seen)
     }
 
     /// Whether an earlier import has stored the text as it is given, perhaps because a reference was still missing.
@@ -145,7 +155,7 @@ impl Registry {
         if let Some(id) = given.id
             && !self.has_as_given(candidate, id).await?
             && let Ok(parsed) =
-                candidate.parse(closure, policy, Strictness::Accepted, &mut self.ctx.work.clock())
+                candidate.parse(self, policy, Strictness::Accepted, &mut self.ctx.work.clock()).await
         {
             return Ok(parsed.forms[0].clone());
         }
@@ -191,18 +201,18 @@ impl Registry {
     }
 }
 
-fn precondition(policy: Policy, revision: Option<u64>, closure: Closure) -> Precondition {
+fn precondition(policy: Policy, closure: Closure) -> Precondition {
     let references = closure.references.into_iter().map(|ResolvedReference { reference, schema }| {
         (reference.subject, reference.version, schema.map(|schema| schema.guid))
     });
-    Precondition { policy, revision, references: references.collect() }
+    Precondition { policy, contract: None, revision: None, references: references.collect() }
 }
 
 fn incompatible(subject: &str, level: Compatibility, reasons: &[String]) -> RegistryError {
     let (shown, rest) = reasons.split_at(reasons.len().min(MAX_REASONS));
     let more = if rest.is_empty() { String::new() } else { format!("; and {} more", rest.len()) };
     RegistryCode::Incompatible.because(format!(
-        "the schema is incompatible with an earlier schema of subject '{subject}', whose level is {level}: {}{more}",
+        "schema being registered is incompatible with an earlier schema of subject '{subject}', whose level is {level}: {}{more}",
         shown.join("; ")
     ))
 }

@@ -2,16 +2,20 @@
 //! registry, which always has a configuration and a mode.
 
 use super::errors::scope_name;
-use super::terms::{RegistryCode, RegistryError, SubjectConfig};
+use super::terms::{Contract, RegistryCode, RegistryError, SubjectConfig};
 use super::{Registry, validation};
 use ottla_core::registry::{SettingsChange, names};
 use ottla_types::record::SubjectSettings;
 use ottla_types::registry::Mode;
 
-fn own_config(scope: &str, settings: SubjectSettings) -> Result<SubjectConfig, RegistryError> {
+fn own_config(
+    scope: &str,
+    settings: SubjectSettings,
+    contract: Contract,
+) -> Result<SubjectConfig, RegistryError> {
     let SubjectSettings { compatibility, normalize, alias, .. } = settings;
     let compatibility = compatibility.or(scope.is_empty().then(Default::default));
-    let config = Some(SubjectConfig { compatibility, normalize, alias });
+    let config = Some(SubjectConfig { compatibility, normalize, alias, contract });
     config.filter(|config| *config != SubjectConfig::default()).ok_or_else(|| {
         RegistryCode::NoConfig.because(format!("{} has no configuration of its own", scope_name(scope)))
     })
@@ -30,19 +34,21 @@ impl Registry {
         self.read(move |schemas| {
             let settings = schemas.settings(&scope);
             if !inherits {
-                return own_config(&scope, settings);
+                return own_config(&scope, settings, schemas.contract(&scope));
             }
             let policy = schemas.policy(&scope);
             let compatibility = Some(policy.compatibility);
-            Ok(SubjectConfig { compatibility, normalize: policy.normalize, alias: settings.alias })
+            let contract = schemas.contract_in_force(&scope);
+            Ok(SubjectConfig { compatibility, normalize: policy.normalize, alias: settings.alias, contract })
         })
         .await?
     }
 
-    /// Sets the fields that are given, and keeps the others. An empty alias removes the alias.
+    /// Sets the fields that are given, and keeps the others. An empty text or object removes its field.
     pub async fn set_config(&self, subject: &str, config: SubjectConfig) -> Result<(), RegistryError> {
         let scope = validation::scope(subject)?;
-        let SubjectConfig { compatibility, normalize, alias } = config;
+        let SubjectConfig { compatibility, normalize, alias, contract } = config;
+        validation::contract(&contract)?;
         if let Some(alias) = alias.as_deref().filter(|alias| !alias.is_empty()) {
             if names::split(&scope).1.is_empty() {
                 let why = format!("{} cannot have an alias; set it for a subject", scope_name(&scope));
@@ -51,13 +57,21 @@ impl Registry {
             validation::subject(alias)?;
         }
         let settings = SubjectSettings { compatibility, normalize, alias, mode: None };
-        self.change_settings(&scope, SettingsChange::SetConfig(settings)).await.map(drop)
+        // A leader of an earlier version knows only the first.
+        let change = if contract == Contract::default() {
+            SettingsChange::SetConfig(settings)
+        } else {
+            SettingsChange::SetContract(settings, Box::new(contract))
+        };
+        self.change_settings(&scope, change).await.map(drop)
     }
 
     /// Removes a configuration, and returns it.
     pub async fn delete_config(&self, subject: &str) -> Result<SubjectConfig, RegistryError> {
         let scope = validation::scope(subject)?;
-        own_config(&scope, self.change_settings(&scope, SettingsChange::RemoveConfig).await?)
+        let name = scope.clone();
+        let contract = self.read(move |schemas| schemas.contract(&name)).await?;
+        own_config(&scope, self.change_settings(&scope, SettingsChange::RemoveConfig).await?, contract)
     }
 
     /// The mode of a subject, of a context, or of the registry. With `inherits`, the one in force.

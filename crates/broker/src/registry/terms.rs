@@ -1,6 +1,7 @@
 //! What the calls of the registry take and give.
 
 pub use ottla_core::registry::{Deletion, VersionChoice, Visibility};
+pub use ottla_types::record::Contract;
 
 use crate::host::HostError;
 use ottla_core::registry::Version;
@@ -17,7 +18,8 @@ pub struct SchemaBody {
     pub text: Arc<str>,
     /// The versions that it uses.
     pub references: Vec<SchemaReference>,
-    /// The field `metadata` as compact JSON. It is kept, and is part of the schema's identity.
+    /// The field `metadata` as compact JSON. It is part of the schema's identity. A registration without it inherits
+    /// that of the latest version, and one with `{}` does not.
     pub metadata: Option<String>,
     /// The field `ruleSet`, in the same way. Clients execute the rules.
     pub rule_set: Option<String>,
@@ -107,6 +109,8 @@ pub struct SubjectConfig {
     pub normalize: Option<bool>,
     /// The subject that this name stands for.
     pub alias: Option<String>,
+    /// The settings for metadata and rules.
+    pub contract: Contract,
 }
 
 /// Why the registry refuses or fails.

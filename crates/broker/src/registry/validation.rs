@@ -1,6 +1,6 @@
 //! Checks the names, the numbers and the sizes in a call, before the state is read.
 
-use super::terms::{RegistryCode, RegistryError, SchemaBody, VersionChoice};
+use super::terms::{Contract, RegistryCode, RegistryError, SchemaBody, VersionChoice};
 use ottla_core::registry::names;
 use ottla_formats::limits::{MAX_IMPORTS, MAX_SCHEMA_BYTES};
 
@@ -9,6 +9,8 @@ use ottla_formats::limits::{MAX_IMPORTS, MAX_SCHEMA_BYTES};
 const MAX_NAME_BYTES: usize = 1024;
 /// The longest `metadata` and `ruleSet` together, in bytes.
 const MAX_EXTRA_BYTES: usize = 1 << 20;
+/// The longest default and override metadata and rules of one scope together, in bytes.
+const MAX_CONTRACT_BYTES: usize = 64 << 10;
 /// The version of a reference that stands for the latest one at the time of the call.
 pub(super) const LATEST: i32 = -1;
 
@@ -57,6 +59,17 @@ pub(super) fn version(choice: VersionChoice) -> Result<VersionChoice, RegistryEr
             .because(format!("{number} is no version; give a number from 1, or latest"))),
         choice => Ok(choice),
     }
+}
+
+pub(super) fn contract(contract: &Contract) -> Result<(), RegistryError> {
+    let bytes: usize = contract.texts().map(String::len).sum();
+    if bytes <= MAX_CONTRACT_BYTES {
+        return Ok(());
+    }
+    Err(RegistryCode::TooLarge.because(format!(
+        "the configuration has {bytes} bytes of metadata and rules, and the limit is {MAX_CONTRACT_BYTES}; register \
+         some of them with the schemas"
+    )))
 }
 
 pub(super) fn body(body: &SchemaBody) -> Result<(), RegistryError> {

@@ -253,8 +253,8 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     ),
     fixed(
         "ottla.cluster.level.max",
-        Kind::Int(1, 5),
-        "5",
+        Kind::Int(1, 6),
+        "6",
         "the highest level of a cluster that this node joins, and the level of a cluster that it creates",
     ),
     fixed(

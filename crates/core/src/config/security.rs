@@ -118,6 +118,12 @@ pub const SECURITY_KEYS: &[BrokerKey] = &[
         "the listeners whose users and certificate the console takes; the default is all",
     ),
     key(
+        "ottla.http.path.prefix",
+        Kind::Text,
+        "",
+        "the path below which a proxy serves the console, such as /ottla",
+    ),
+    key(
         "ottla.sasl.close.revoked",
         Kind::Boolean,
         "false",

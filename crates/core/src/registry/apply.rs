@@ -1,13 +1,15 @@
 //! Applies the records of the registry. A record may name what does not exist: a snapshot has not reached it, or
 //! salvage has lost it.
 
-use super::memory::{VERSION_BYTES, context_bytes, schema_bytes, settings_bytes, subject_bytes};
+use super::memory::{
+    VERSION_BYTES, context_bytes, contract_bytes, schema_bytes, settings_bytes, subject_bytes,
+};
 use super::subject::Subject;
 use super::{SchemaContext, Schemas, names};
 use crate::reach::Reach;
 use ottla_types::record::{
-    RegistryRecord, SnapshotUnit, StoredSchema, SubjectConfigured, SubjectSettings, VersionRegistered,
-    VersionsDeleted, VersionsRemoved,
+    Contract, ContractConfigured, RegistryRecord, SnapshotUnit, StoredSchema, SubjectConfigured,
+    SubjectSettings, VersionRegistered, VersionsDeleted, VersionsRemoved,
 };
 use ottla_types::registry::SchemaId;
 use std::sync::Arc;
@@ -20,6 +22,7 @@ impl Schemas {
             RegistryRecord::VersionsDeleted(deleted) => self.apply_deleted(deleted),
             RegistryRecord::VersionsRemoved(removed) => self.apply_removed(removed),
             RegistryRecord::SubjectConfigured(configured) => self.apply_configured(configured, reach),
+            RegistryRecord::ContractConfigured(configured) => self.apply_contract(configured, reach),
             RegistryRecord::SchemaRestored(row) => self.insert_schema(&row.schema),
             RegistryRecord::ContextRestored(row) => self.note_id(&row.context, row.max_id),
         }
@@ -84,6 +87,19 @@ impl Schemas {
         };
         self.counts.bytes += settings_bytes(scope, settings);
         self.counts.bytes -= old.map_or(0, |old| settings_bytes(scope, &old));
+    }
+
+    fn apply_contract(&mut self, ContractConfigured { scope, contract }: &ContractConfigured, reach: &Reach) {
+        if !reach.covers(|| SnapshotUnit::SubjectSettings(scope.clone())) {
+            return;
+        }
+        let old = if **contract == Contract::default() {
+            self.contracts.remove(scope)
+        } else {
+            self.contracts.insert(scope.clone(), Arc::clone(contract))
+        };
+        self.counts.bytes += contract_bytes(scope, contract);
+        self.counts.bytes -= old.map_or(0, |old| contract_bytes(scope, &old));
     }
 
     /// Changes the versions of a subject that exists, and keeps the counts right. A subject without versions ends.

@@ -4,7 +4,7 @@ use super::policy::Policy;
 use super::refusal::RegistryRefusal;
 use super::subject::{Version, VersionChoice};
 use crate::effect::Ticket;
-use ottla_types::record::{SchemaContent, SchemaDigest, SubjectSettings};
+use ottla_types::record::{Contract, SchemaContent, SchemaDigest, SubjectSettings};
 use ottla_types::registry::{Mode, SchemaGuid, SchemaId};
 
 /// Adds a version to a subject, unless it has a live one with this content.
@@ -35,6 +35,8 @@ pub struct NewVersion {
 pub struct Precondition {
     /// The policy of the subject.
     pub policy: Policy,
+    /// The contract in force for the subject; none if it did not matter.
+    pub contract: Option<Contract>,
     /// The [revision](super::Schemas::revision) of the subject; none if its versions did not matter.
     pub revision: Option<u64>,
     /// The subject and the number of each version that the schema uses, with its GUID if it exists.
@@ -90,6 +92,8 @@ pub struct ConfigureSubject {
 pub enum SettingsChange {
     /// Sets the given fields except the mode, and keeps the others. An empty alias removes the alias.
     SetConfig(SubjectSettings),
+    /// The same, and also sets the given fields of the contract. An empty text removes its field.
+    SetContract(SubjectSettings, Box<Contract>),
     /// Removes all but the mode.
     RemoveConfig,
     /// Sets the mode.

@@ -1,21 +1,35 @@
 //! Changes the configuration and the mode of a subject, a context or the registry.
 
 use super::command::{ConfigureSubject, ConfigureSubjectReply, SettingsChange};
-use super::memory::settings_bytes;
+use super::memory::{contract_bytes, settings_bytes};
 use super::refusal::RegistryRefusal;
 use super::{Schemas, names};
 use crate::effect::Effects;
 use crate::memory::Growth;
-use ottla_types::record::{SubjectConfigured, SubjectSettings};
+use ottla_types::record::{Contract, ContractConfigured, SubjectConfigured, SubjectSettings};
 use ottla_types::registry::Mode;
 
 impl Schemas {
-    pub(super) fn configure(&self, command: ConfigureSubject, out: &mut Effects) -> ConfigureSubjectReply {
+    pub(super) fn configure(
+        &self,
+        command: ConfigureSubject,
+        allows_contracts: bool,
+        out: &mut Effects,
+    ) -> ConfigureSubjectReply {
         let ConfigureSubject { scope, change } = command;
         let old = self.settings(&scope);
         let policy = self.policy(&scope);
+        let old_contract = self.contract(&scope);
+        let contract = match &change {
+            SettingsChange::SetContract(_, given) => given.as_ref().clone().or(&old_contract).without_empty(),
+            SettingsChange::RemoveConfig => Contract::default(),
+            _ => old_contract.clone(),
+        };
+        if contract != old_contract && !allows_contracts {
+            return Err(RegistryRefusal::ContractsLevel);
+        }
         let settings = match change {
-            SettingsChange::SetConfig(given) => {
+            SettingsChange::SetConfig(given) | SettingsChange::SetContract(given, _) => {
                 policy.check_writable()?;
                 SubjectSettings {
                     compatibility: given.compatibility.or(old.compatibility),
@@ -36,11 +50,17 @@ impl Schemas {
             SettingsChange::SetMode { mode, .. } => SubjectSettings { mode: Some(mode), ..old.clone() },
             SettingsChange::RemoveMode => SubjectSettings { mode: None, ..old.clone() },
         };
-        if settings != old {
-            let bytes = settings_bytes(&scope, &settings).saturating_sub(settings_bytes(&scope, &old));
+        let bytes = (settings_bytes(&scope, &settings) + contract_bytes(&scope, &contract))
+            .saturating_sub(settings_bytes(&scope, &old) + contract_bytes(&scope, &old_contract));
+        if settings != old || contract != old_contract {
             let exists = scope.is_empty() || self.has_live(&scope);
             let growth = if exists { Growth::Existing } else { Growth::New };
             out.room.take(growth, bytes).map_err(|_| RegistryRefusal::NoMemory)?;
+        }
+        if contract != old_contract {
+            out.append(ContractConfigured { scope: scope.clone(), contract: contract.into() });
+        }
+        if settings != old {
             out.append(SubjectConfigured { scope, settings });
         }
         Ok(old)

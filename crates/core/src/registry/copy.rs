@@ -3,11 +3,11 @@
 use super::command::{NewVersion, Precondition};
 use super::register::stored;
 use super::subject::Version;
-use super::{Policy, Schemas, names};
+use super::{Schemas, names};
 use crate::reach::Reach;
 use ottla_types::record::{
-    ContextRestored, LogRecord, RegistryRecord, SchemaContent, SchemaDigest, SubjectConfigured,
-    VersionRegistered, VersionsRemoved,
+    ContextRestored, ContractConfigured, LogRecord, RegistryRecord, SchemaContent, SchemaDigest,
+    SubjectConfigured, VersionRegistered, VersionsRemoved,
 };
 use ottla_types::registry::{SchemaGuid, SchemaId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,9 +58,17 @@ impl Schemas {
         state
     }
 
+    /// The same state with these contracts.
+    pub fn with_contracts(mut self, contracts: impl IntoIterator<Item = ContractConfigured>) -> Schemas {
+        for record in contracts {
+            self.apply(&RegistryRecord::ContractConfigured(record), &Reach::ALL);
+        }
+        self
+    }
+
     fn add_foreign(&mut self, ForeignSchema { id, guid, content, digest, versions }: ForeignSchema) {
         let Some(subject) = versions.first().map(|version| version.subject.clone()) else { return };
-        let precondition = Precondition { policy: Policy::default(), revision: None, references: Vec::new() };
+        let precondition = Precondition::default();
         let new = NewVersion { subject, content, digest, id: Some(id), version: None, guid, precondition };
         let mut schema = Some(stored(&new, id, guid.unwrap_or_else(|| self.free_guid(&new))));
         for ForeignVersion { subject, number, is_deleted } in versions {
@@ -113,6 +121,10 @@ impl Schemas {
         let scopes: BTreeSet<&String> = self.settings.keys().chain(goal.settings.keys()).collect();
         let changed = scopes.into_iter().filter(|scope| self.settings(scope) != goal.settings(scope));
         records.extend(changed.map(|scope| goal.settings_row(scope)));
+        let scopes: BTreeSet<&String> = self.contracts.keys().chain(goal.contracts.keys()).collect();
+        let changed =
+            scopes.into_iter().filter(|scope| self.contracts.get(*scope) != goal.contracts.get(*scope));
+        records.extend(changed.map(|scope| goal.contract_row(scope)));
         records
     }
 

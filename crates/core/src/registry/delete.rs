@@ -5,7 +5,9 @@ use super::refusal::RegistryRefusal;
 use super::subject::{Subject, VersionChoice, Visibility};
 use super::{Schemas, names};
 use crate::effect::Effects;
-use ottla_types::record::{SubjectConfigured, SubjectSettings, VersionsDeleted, VersionsRemoved};
+use ottla_types::record::{
+    ContractConfigured, SubjectConfigured, SubjectSettings, VersionsDeleted, VersionsRemoved,
+};
 use ottla_types::registry::SchemaId;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -90,9 +92,13 @@ impl Schemas {
         let name = subject.name.to_string();
         let ids = ids.into_iter().filter(is_unused).collect();
         out.append(VersionsRemoved { subject: name.clone(), versions: numbers.clone(), ids });
-        if subject.is_deleted() && numbers.len() == subject.deleted.len() && self.settings.contains_key(&name)
-        {
-            out.append(SubjectConfigured { scope: name, settings: SubjectSettings::default() });
+        if subject.is_deleted() && numbers.len() == subject.deleted.len() {
+            if self.contracts.contains_key(&name) {
+                out.append(ContractConfigured { scope: name.clone(), contract: Arc::default() });
+            }
+            if self.settings.contains_key(&name) {
+                out.append(SubjectConfigured { scope: name, settings: SubjectSettings::default() });
+            }
         }
         DeletedVersions { numbers, has_more: remaining.next().is_some() }
     }

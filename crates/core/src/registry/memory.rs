@@ -1,7 +1,7 @@
 //! The memory of each part of the registry, with its entries in the indexes.
 
 use crate::memory::text_bytes;
-use ottla_types::record::{SchemaContent, SubjectSettings};
+use ottla_types::record::{Contract, SchemaContent, SubjectSettings};
 
 /// The memory of a version without its schema, in bytes.
 pub(super) const VERSION_BYTES: usize = 96;
@@ -23,4 +23,8 @@ pub(super) fn schema_bytes(context: &str, content: &SchemaContent) -> usize {
 
 pub(super) fn settings_bytes(scope: &str, settings: &SubjectSettings) -> usize {
     if *settings == SubjectSettings::default() { 0 } else { 160 + scope.len() + text_bytes(&settings.alias) }
+}
+
+pub(super) fn contract_bytes(scope: &str, contract: &Contract) -> usize {
+    if *contract == Contract::default() { 0 } else { 256 + scope.len() + text_bytes(contract.texts()) }
 }

@@ -10,6 +10,8 @@ pub enum RegistryRefusal {
     Outdated,
     /// The cluster is below [`crate::nodes::REGISTRY_LEVEL`].
     ClusterLevel,
+    /// The cluster is below [`crate::nodes::CONTRACTS_LEVEL`].
+    ContractsLevel,
     /// The stored state has no room.
     NoMemory,
     /// There is no such subject.

@@ -36,6 +36,10 @@ impl Schemas {
             self.numbered(subject, *number).map(|version| version.schema.guid) == *guid
         };
         precondition.revision.is_none_or(|revision| revision == self.revision(subject))
+            && precondition
+                .contract
+                .as_ref()
+                .is_none_or(|contract| *contract == self.contract_in_force(subject))
             && precondition.references.iter().all(is_unchanged)
     }
 

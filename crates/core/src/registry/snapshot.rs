@@ -4,7 +4,8 @@
 use super::Schemas;
 use super::subject::Visibility;
 use ottla_types::record::{
-    ContextRestored, LogRecord, SchemaRestored, SnapshotUnit, SubjectConfigured, VersionRegistered,
+    ContextRestored, ContractConfigured, LogRecord, SchemaRestored, SnapshotUnit, SubjectConfigured,
+    VersionRegistered,
 };
 use ottla_types::registry::SchemaId;
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -19,8 +20,11 @@ impl Schemas {
 
     /// The unit after the settings of a scope, or the first unit of the registry.
     pub(crate) fn unit_after_settings(&self, scope: Option<&str>) -> SnapshotUnit {
-        match self.settings.range::<str, _>((scope.map_or(Unbounded, Excluded), Unbounded)).next() {
-            Some((scope, _)) => SnapshotUnit::SubjectSettings(scope.clone()),
+        let later = (scope.map_or(Unbounded, Excluded), Unbounded);
+        let with_settings = self.settings.range::<str, _>(later).map(|(scope, _)| scope).next();
+        let with_contract = self.contracts.range::<str, _>(later).map(|(scope, _)| scope).next();
+        match with_settings.into_iter().chain(with_contract).min() {
+            Some(scope) => SnapshotUnit::SubjectSettings(scope.clone()),
             None => self.unit_after_schema("", SchemaId(0)),
         }
     }
@@ -42,7 +46,17 @@ impl Schemas {
         next.unwrap_or(SnapshotUnit::All)
     }
 
-    pub(crate) fn settings_row(&self, scope: &str) -> LogRecord {
+    /// A scope without a contract has no row for it, so that nodes of earlier levels can read the snapshot.
+    pub(crate) fn settings_rows(&self, scope: &str) -> impl Iterator<Item = LogRecord> {
+        let contract = self.contracts.contains_key(scope).then(|| self.contract_row(scope));
+        std::iter::once(self.settings_row(scope)).chain(contract)
+    }
+
+    pub(super) fn contract_row(&self, scope: &str) -> LogRecord {
+        ContractConfigured { scope: scope.to_owned(), contract: self.contract(scope).into() }.into()
+    }
+
+    pub(super) fn settings_row(&self, scope: &str) -> LogRecord {
         SubjectConfigured { scope: scope.to_owned(), settings: self.settings(scope) }.into()
     }
 

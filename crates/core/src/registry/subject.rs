@@ -57,7 +57,10 @@ pub(super) struct Subject {
 }
 
 impl Subject {
-    fn maps(&self, visibility: Visibility) -> impl Iterator<Item = &BTreeMap<i32, Arc<StoredSchema>>> {
+    pub(super) fn maps(
+        &self,
+        visibility: Visibility,
+    ) -> impl Iterator<Item = &BTreeMap<i32, Arc<StoredSchema>>> {
         let live = visibility.shows(false).then_some(&self.live);
         live.into_iter().chain(visibility.shows(true).then_some(&self.deleted))
     }

@@ -5,9 +5,12 @@ use super::names::{self, DEFAULT_CONTEXT};
 use super::policy::Policy;
 use super::refusal::RegistryRefusal;
 use super::subject::{Version, VersionChoice, Visibility};
-use ottla_types::record::{SchemaContent, SchemaDigest, StoredSchema, SubjectSettings};
+use ottla_types::record::{Contract, SchemaContent, SchemaDigest, StoredSchema, SubjectSettings};
 use ottla_types::registry::{Mode, SchemaGuid, SchemaId};
 use std::sync::Arc;
+
+/// How many of the newest versions of a subject are compared with a text one by one.
+const MAX_SEARCHED_VERSIONS: usize = 10_000;
 
 /// The size of the registry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,6 +60,18 @@ impl Schemas {
             normalize: layers().find_map(|settings| settings.normalize),
             mode: modes().find(|mode| *mode == Mode::ReadOnlyOverride).or(modes().next()).unwrap_or_default(),
         }
+    }
+
+    /// The contract of exactly this scope.
+    pub fn contract(&self, scope: &str) -> Contract {
+        self.contracts.get(scope).map(|contract| Contract::clone(contract)).unwrap_or_default()
+    }
+
+    /// Each setting of the scope's own contract, else that of its context, else that of the registry.
+    pub fn contract_in_force(&self, scope: &str) -> Contract {
+        let context = names::join(names::context_of(scope), "");
+        let layers = [scope, &context, ""].into_iter().filter_map(|scope| self.contracts.get(scope));
+        layers.fold(Contract::default(), |contract, fallback| contract.or(fallback))
     }
 
     /// The subject that a name stands for: its alias, or itself. The alias of an alias is not followed.
@@ -176,5 +191,27 @@ impl Schemas {
         let versions = schemas.flat_map(|schema| self.uses_in(schema, subject));
         let versions = versions.filter(|version| visibility.shows(version.is_deleted));
         versions.max_by_key(|version| (!version.is_deleted, version.number))
+    }
+
+    /// As [`Schemas::find`], but for a version with any metadata and rules that `accepts`.
+    pub fn find_by_text(
+        &self,
+        subject: &str,
+        content: &SchemaContent,
+        visibility: Visibility,
+        accepts: impl Fn(&SchemaContent) -> bool,
+    ) -> Option<Version> {
+        let subject = self.subjects.get(subject)?;
+        let mut newest =
+            subject.maps(visibility).flat_map(|map| map.iter().rev().take(MAX_SEARCHED_VERSIONS));
+        let (number, _) = newest.find(|(_, schema)| {
+            let stored = &schema.content;
+            (stored.metadata.is_some() || stored.rule_set.is_some())
+                && stored.schema_type == content.schema_type
+                && stored.text == content.text
+                && stored.references == content.references
+                && accepts(stored)
+        })?;
+        subject.get(*number)
     }
 }

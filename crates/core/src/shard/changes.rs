@@ -268,6 +268,9 @@ impl<'a> Changes<'a> {
             {
                 self.add("schema settings changed", &new.scope, "");
             }
+            RegistryRecord::ContractConfigured(new) => {
+                self.add("schema settings changed", &new.scope, "contract")
+            }
             _ => {}
         }
     }

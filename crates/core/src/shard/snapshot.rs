@@ -178,7 +178,7 @@ impl Shard {
             SnapshotUnit::TransactionalId(id) => self.transactions.snapshot_of(id, rows),
             SnapshotUnit::Group(id) => self.groups.snapshot_of(id, rows),
             SnapshotUnit::Offsets(id) => self.offsets.snapshot_of(id, rows),
-            SnapshotUnit::SubjectSettings(scope) => rows.push(self.registry.settings_row(scope)),
+            SnapshotUnit::SubjectSettings(scope) => rows.extend(self.registry.settings_rows(scope)),
             SnapshotUnit::Schema(context, id) => rows.extend(self.registry.schema_row(context, *id)),
             SnapshotUnit::SubjectVersion(subject, number) => {
                 rows.extend(self.registry.version_row(subject, *number))

@@ -27,9 +27,17 @@ enum Step {
 
 fn any_step() -> impl Strategy<Value = Step> {
     let alias = |alias: &str| SubjectSettings { alias: Some(alias.to_owned()), ..Default::default() };
+    let group = |name: &str| {
+        Box::new(ottla_types::record::Contract {
+            compatibility_group: Some(name.to_owned()),
+            ..Default::default()
+        })
+    };
     let changes = vec![
         SettingsChange::SetConfig(alias("c")),
         SettingsChange::SetConfig(SubjectSettings { normalize: Some(true), ..alias("") }),
+        SettingsChange::SetContract(SubjectSettings::default(), group("major")),
+        SettingsChange::SetContract(alias("c"), group("")),
         SettingsChange::RemoveConfig,
         SettingsChange::RemoveMode,
     ];

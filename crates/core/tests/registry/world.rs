@@ -72,7 +72,7 @@ impl World {
             id: None,
             version: None,
             guid: None,
-            precondition: Precondition { policy, revision, references: Vec::new() },
+            precondition: Precondition { policy, revision, ..Precondition::default() },
         }
     }
 

@@ -3,8 +3,8 @@
 use super::field::{DecodeError, Field, Reader, fields};
 use crate::span::FieldValue;
 use ottla_types::record::{
-    ContextRestored, SchemaContent, SchemaDigest, SchemaRestored, StoredSchema, SubjectConfigured,
-    SubjectSettings, VersionRegistered, VersionsDeleted, VersionsRemoved,
+    ContextRestored, Contract, ContractConfigured, SchemaContent, SchemaDigest, SchemaRestored, StoredSchema,
+    SubjectConfigured, SubjectSettings, VersionRegistered, VersionsDeleted, VersionsRemoved,
 };
 use ottla_types::registry::{Compatibility, Mode, SchemaGuid, SchemaId, SchemaReference, SchemaType};
 
@@ -17,6 +17,10 @@ fields! {
     VersionsRemoved { subject, versions, ids }
     SubjectSettings { compatibility, normalize, alias, mode }
     SubjectConfigured { scope, settings }
+    Contract {
+        compatibility_group, default_metadata, override_metadata, default_rule_set, override_rule_set, validate_fields
+    }
+    ContractConfigured { scope, contract }
     SchemaRestored { schema }
     ContextRestored { context, max_id }
 }
@@ -123,6 +127,28 @@ pub(crate) mod tests {
         )
     }
 
+    fn any_contract() -> impl Strategy<Value = Arc<Contract>> {
+        (std::array::from_fn::<_, 5, _>(|_| option::of(TEXT)), any::<Option<bool>>()).prop_map(
+            |(texts, validate_fields)| {
+                let [
+                    compatibility_group,
+                    default_metadata,
+                    override_metadata,
+                    default_rule_set,
+                    override_rule_set,
+                ] = texts;
+                Arc::new(Contract {
+                    compatibility_group,
+                    default_metadata,
+                    override_metadata,
+                    default_rule_set,
+                    override_rule_set,
+                    validate_fields,
+                })
+            },
+        )
+    }
+
     pub(crate) fn any_record() -> impl Strategy<Value = LogRecord> {
         prop_oneof![
             (TEXT, any::<i32>(), any_id(), any::<bool>(), option::of(any_schema())).prop_map(
@@ -143,6 +169,8 @@ pub(crate) mod tests {
             }
             .into()),
             (TEXT, any_settings()).prop_map(|(scope, settings)| SubjectConfigured { scope, settings }.into()),
+            (TEXT, any_contract())
+                .prop_map(|(scope, contract)| ContractConfigured { scope, contract }.into()),
             any_schema().prop_map(|schema| SchemaRestored { schema }.into()),
             (TEXT, any_id()).prop_map(|(context, max_id)| ContextRestored { context, max_id }.into()),
         ]

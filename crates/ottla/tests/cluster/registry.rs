@@ -34,6 +34,11 @@ async fn every_change_passes_through_a_replica_and_every_node_sees_it_at_once() 
         compatibility: Some(Compatibility::Full),
         normalize: Some(false),
         alias: Some(":.x:user".to_owned()),
+        contract: ottla_broker::registry::Contract {
+            default_metadata: Some(r#"{"properties":{"owner":"shop"}}"#.to_owned()),
+            validate_fields: Some(true),
+            ..Default::default()
+        },
     };
     writer.set_config("short", config.clone()).await.unwrap();
     assert_eq!(reader.config("short", false).await.unwrap(), config);
@@ -46,7 +51,7 @@ async fn every_change_passes_through_a_replica_and_every_node_sees_it_at_once() 
     let mut user = record("User", r#"{"name": "a", "type": "Base"}"#);
     user.body.references =
         vec![SchemaReference { name: "Base".to_owned(), subject: "base".to_owned(), version: 1 }];
-    user.body.metadata = Some("{}".to_owned());
+    user.body.metadata = Some(r#"{"sensitive":["a"]}"#.to_owned());
     user.body.rule_set = Some("[]".to_owned());
     let guid = SchemaGuid([7; 16]);
     let user = Registration { id: Some(SchemaId(9)), version: Some(4), guid: Some(guid), ..user };

@@ -17,5 +17,6 @@ mod memory;
 mod one_client;
 mod peers;
 mod rot;
+mod schemas;
 mod syscalls;
 mod work;

@@ -14,6 +14,8 @@ pub enum RegistryRecord {
     VersionsRemoved(VersionsRemoved),
     /// The configuration and the mode of a subject, a context or the registry were replaced.
     SubjectConfigured(SubjectConfigured),
+    /// See [`ContractConfigured`].
+    ContractConfigured(ContractConfigured),
     /// Snapshot row: a schema.
     SchemaRestored(SchemaRestored),
     /// Snapshot row: a context.
@@ -111,6 +113,67 @@ pub struct SubjectConfigured {
     pub scope: String,
     /// Nothing remains of the scope if none is set.
     pub settings: SubjectSettings,
+}
+
+/// The settings for the metadata and the rules of new versions. Metadata and rule sets are compact JSON.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Contract {
+    /// A property of the metadata. Only versions with the same value of it must be compatible.
+    pub compatibility_group: Option<String>,
+    /// What a version's own metadata is merged into.
+    pub default_metadata: Option<String>,
+    /// What is merged into a version's own metadata.
+    pub override_metadata: Option<String>,
+    /// What a version's own rules are merged into.
+    pub default_rule_set: Option<String>,
+    /// What is merged into a version's own rules.
+    pub override_rule_set: Option<String>,
+    /// Whether the names that the metadata reserves are refused as fields.
+    pub validate_fields: Option<bool>,
+}
+
+impl Contract {
+    /// Its own settings, and those of `fallback` where it has none.
+    pub fn or(self, fallback: &Contract) -> Contract {
+        let or = |own: Option<String>, other: &Option<String>| own.or_else(|| other.clone());
+        Contract {
+            compatibility_group: or(self.compatibility_group, &fallback.compatibility_group),
+            default_metadata: or(self.default_metadata, &fallback.default_metadata),
+            override_metadata: or(self.override_metadata, &fallback.override_metadata),
+            default_rule_set: or(self.default_rule_set, &fallback.default_rule_set),
+            override_rule_set: or(self.override_rule_set, &fallback.override_rule_set),
+            validate_fields: self.validate_fields.or(fallback.validate_fields),
+        }
+    }
+
+    /// The settings that are text.
+    pub fn texts(&self) -> impl Iterator<Item = &String> {
+        let metadata = [&self.default_metadata, &self.override_metadata];
+        let rule_sets = [&self.default_rule_set, &self.override_rule_set];
+        self.compatibility_group.iter().chain(metadata.into_iter().chain(rule_sets).flatten())
+    }
+
+    /// The same without empty texts, with which a change removes a setting.
+    pub fn without_empty(self) -> Contract {
+        let kept = |text: Option<String>| text.filter(|text| !text.is_empty() && text != "{}");
+        Contract {
+            compatibility_group: kept(self.compatibility_group),
+            default_metadata: kept(self.default_metadata),
+            override_metadata: kept(self.override_metadata),
+            default_rule_set: kept(self.default_rule_set),
+            override_rule_set: kept(self.override_rule_set),
+            validate_fields: self.validate_fields,
+        }
+    }
+}
+
+/// The contract of one scope, replaced whole.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ContractConfigured {
+    /// As in [`SubjectConfigured`].
+    pub scope: String,
+    /// Nothing remains of it if none of its settings is set.
+    pub contract: Arc<Contract>,
 }
 
 /// A schema in a snapshot. Its versions follow in later rows.

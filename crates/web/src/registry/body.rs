@@ -1,12 +1,12 @@
-//! The body of a request: read within the budget, and then taken apart. A field that is null counts as absent, and
-//! an unknown field is ignored.
+//! The body of a request: read within the budget, and then taken apart. A field that is null counts as absent. An
+//! unknown field is ignored, unless it seems to be a setting.
 
 use super::error::ApiError;
 use super::memory::{Budget, MAX_BODY_BYTES, Pace, Reservation, SMALL_BYTES};
 use axum::body::{Body, BodyDataStream, Bytes, HttpBody};
 use axum::http::{HeaderMap, StatusCode, header};
 use futures_util::StreamExt;
-use ottla_broker::registry::{Registration, RegistryCode, SchemaBody, SubjectConfig};
+use ottla_broker::registry::{Contract, Registration, RegistryCode, SchemaBody, SubjectConfig};
 use ottla_types::registry::{Compatibility, Mode, SchemaGuid, SchemaId, SchemaReference, SchemaType};
 use serde_json::Value;
 use std::fmt::Display;
@@ -17,9 +17,21 @@ use tokio::time::timeout_at;
 const MAX_JSON_TOKENS: usize = 50_000;
 /// The most bytes that are read and dropped, so that the client of a refused request gets to read the answer.
 const MAX_DISCARDED_BYTES: usize = 128 << 20;
-/// Fields of Confluent's configuration that change what is registered. Ignoring one could leave data unencrypted.
-const UNSUPPORTED_CONFIG: [&str; 5] =
-    ["compatibilityGroup", "defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet"];
+/// How the names of Confluent's settings begin. One that Ottla lacks is refused, because ignoring it could leave data
+/// unencrypted.
+const SETTING_PREFIXES: [&str; 6] = ["compat", "normali", "alias", "default", "override", "validat"];
+const CONFIG_FIELDS: [&str; 10] = [
+    "compatibility",
+    "compatibilityLevel",
+    "normalize",
+    "alias",
+    "compatibilityGroup",
+    "defaultMetadata",
+    "overrideMetadata",
+    "defaultRuleSet",
+    "overrideRuleSet",
+    "validateFields",
+];
 
 /// A body that may not have been read to its end.
 pub(super) struct RequestBody {
@@ -185,9 +197,9 @@ impl<'a> Fields<'a> {
         })
     }
 
-    /// The order of names is fixed, because the text is part of a schema's identity. An empty object counts as none.
+    /// The order of names is fixed, because the text is part of a schema's identity.
     fn json(&self, name: &str) -> Result<Option<String>, ApiError> {
-        let object = self.get(name, "an object", Value::as_object)?.filter(|object| !object.is_empty());
+        let object = self.get(name, "an object", Value::as_object)?;
         Ok(object.map(|object| {
             let mut value = Value::Object(object.clone());
             value.sort_all_objects();
@@ -210,12 +222,16 @@ pub(super) fn registration(body: &Value, normalize: bool) -> Result<Registration
             name => SchemaType::from_name(name),
         })?;
     let references = fields.get("references", "an array", Value::as_array)?;
+    let metadata = fields.json("metadata")?;
+    let rule_set = fields.json("ruleSet")?;
+    // Without a schema, they are meant for that of the latest version.
+    let text = text.or((metadata.is_some() || rule_set.is_some()).then_some(""));
     let body = SchemaBody {
         schema_type: schema_type.unwrap_or_default(),
         text: text.ok_or_else(|| fields.refusal("the body needs the field schema"))?.into(),
         references: references.into_iter().flatten().map(reference).collect::<Result<_, _>>()?,
-        metadata: fields.json("metadata")?,
-        rule_set: fields.json("ruleSet")?,
+        metadata,
+        rule_set,
     };
     // Clients send -1 or 0 for no id and no version.
     Ok(Registration {
@@ -243,29 +259,47 @@ fn reference(object: &Value) -> Result<SchemaReference, ApiError> {
 }
 
 /// A change of a configuration. A client may send back the field `compatibilityLevel` that it has read.
-pub(super) fn config(body: &Value) -> Result<SubjectConfig, ApiError> {
-    let is_set = |name: &&str| match &body[*name] {
-        Value::Null => false,
+/// A field that asks for something that Ottla would not do.
+fn unsupported_setting(body: &Value) -> Option<&str> {
+    let is_set = |value: &Value| match value {
+        Value::Null | Value::Bool(false) => false,
         Value::String(text) => !text.is_empty(),
         Value::Object(object) => !object.is_empty(),
         _ => true,
     };
-    if let Some(name) = UNSUPPORTED_CONFIG.into_iter().find(is_set) {
-        let why = format!("{name} is not supported; the fields are compatibility, normalize and alias");
+    let has_known_field = CONFIG_FIELDS.iter().any(|name| !body[name].is_null());
+    let is_setting = |name: &str| {
+        let name = name.to_ascii_lowercase();
+        !has_known_field || SETTING_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+    };
+    let mut given =
+        body.as_object()?.iter().filter(|(_, value)| is_set(value)).map(|(name, _)| name.as_str());
+    given.find(|name| !CONFIG_FIELDS.contains(name) && is_setting(name))
+}
+
+pub(super) fn config(body: &Value) -> Result<SubjectConfig, ApiError> {
+    if let Some(name) = unsupported_setting(body) {
+        let why =
+            format!("the setting {name:?} is not supported; the fields are {}", CONFIG_FIELDS.join(", "));
         return Err(ApiError::of(RegistryCode::NotPermitted, why));
     }
     let fields = Fields { object: body, code: RegistryCode::InvalidCompatibility };
     let levels = one_of(Compatibility::ALL);
     let level = |name| fields.get(name, &levels, |value| Compatibility::from_name(value.as_str()?));
-    let config = SubjectConfig {
+    let contract = Contract {
+        compatibility_group: fields.get("compatibilityGroup", "a string", Value::as_str)?.map(str::to_owned),
+        default_metadata: fields.json("defaultMetadata")?,
+        override_metadata: fields.json("overrideMetadata")?,
+        default_rule_set: fields.json("defaultRuleSet")?,
+        override_rule_set: fields.json("overrideRuleSet")?,
+        validate_fields: fields.get("validateFields", "true or false", Value::as_bool)?,
+    };
+    Ok(SubjectConfig {
         compatibility: level("compatibility")?.or(level("compatibilityLevel")?),
         normalize: fields.get("normalize", "true or false", Value::as_bool)?,
         alias: fields.get("alias", "a string", Value::as_str)?.map(str::to_owned),
-    };
-    if config == SubjectConfig::default() {
-        return Err(fields.refusal(format!("the body needs the field compatibility: {levels}")));
-    }
-    Ok(config)
+        contract,
+    })
 }
 
 pub(super) fn mode(body: &Value) -> Result<Mode, ApiError> {

@@ -92,6 +92,10 @@ impl IntoResponse for ApiError {
             message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES));
             message.push('…');
         }
+        // Programs match on the sentences of Confluent's registry, such as "Subject 'a' not found".
+        if let Some(first) = message.get_mut(..1) {
+            first.make_ascii_uppercase();
+        }
         let mut response =
             Response::new(Body::from(json!({"error_code": code, "message": message}).to_string()));
         *response.status_mut() = status(code);

@@ -57,6 +57,7 @@ const ROUTES: &[Route] = routes! {
     DELETE ["mode" "{subject}"] settings::delete_mode,
     GET ["contexts"] schemas::contexts,
     DELETE ["contexts" "{context}"] schemas::delete_context,
+    GET ["v1" "metadata" "id"] schemas::cluster_id,
     GET [] schemas::root,
     POST [] schemas::root,
 };

@@ -19,6 +19,13 @@ pub(super) async fn root(_: Call) -> Outcome {
     Ok(answer::small(&json!({})))
 }
 
+/// Confluent's tools ask for this to tell registries apart.
+pub(super) async fn cluster_id(call: Call) -> Outcome {
+    let cluster_id = call.service.app.broker.cluster_id();
+    let clusters = json!({"kafka-cluster": cluster_id, "schema-registry-cluster": "schema-registry"});
+    Ok(answer::small(&json!({"scope": {"path": [], "clusters": clusters}})))
+}
+
 pub(super) async fn types(_: Call) -> Outcome {
     Ok(answer::small(&SchemaType::ALL.iter().map(|one| one.name()).collect()))
 }

@@ -4,7 +4,7 @@ use super::call::{Call, Outcome};
 use super::error::ApiError;
 use super::{answer, body};
 use ottla_broker::SubjectRight;
-use ottla_broker::registry::SubjectConfig;
+use ottla_broker::registry::{Contract, RegistryCode, SubjectConfig};
 use ottla_types::registry::Mode;
 use serde_json::{Value, json};
 
@@ -23,10 +23,18 @@ fn audited_name(call: &Call) -> &str {
 
 /// `level_field` is `compatibility` in the answer to a change, and `compatibilityLevel` in all others.
 fn config_json(config: &SubjectConfig, level_field: &str) -> Value {
+    let contract = &config.contract;
+    let object = |text: &Option<String>| serde_json::from_str(text.as_deref()?).ok();
     let fields = [
         (level_field, config.compatibility.map(|level| json!(level.name()))),
         ("normalize", config.normalize.map(Value::Bool)),
         ("alias", config.alias.as_ref().map(|alias| json!(alias))),
+        ("compatibilityGroup", contract.compatibility_group.as_ref().map(|name| json!(name))),
+        ("defaultMetadata", object(&contract.default_metadata)),
+        ("overrideMetadata", object(&contract.override_metadata)),
+        ("defaultRuleSet", object(&contract.default_rule_set)),
+        ("overrideRuleSet", object(&contract.override_rule_set)),
+        ("validateFields", contract.validate_fields.map(Value::Bool)),
     ];
     fields.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }
@@ -61,12 +69,20 @@ async fn confirms_level(call: &Call, config: &SubjectConfig) -> Result<bool, Api
     Ok(is_producer
         && config.normalize.is_none()
         && config.alias.is_none()
+        && config.contract == Contract::default()
         && call.registry().config(subject, true).await?.compatibility == config.compatibility)
 }
 
 pub(super) async fn delete_config(call: Call) -> Outcome {
     call.require(SubjectRight::Configure, call.subject())?;
-    let config = call.registry_as_user().delete_config(call.subject()).await?;
+    let config = match call.registry_as_user().delete_config(call.subject()).await {
+        // Confluent's registry has another code here than for reading.
+        Err(error) if error.code == RegistryCode::NoConfig => {
+            let why = format!("subject '{}' not found among those with a configuration", call.subject());
+            return Err(ApiError::of(RegistryCode::NoSubject, why));
+        }
+        deleted => deleted?,
+    };
     call.audit("schema configuration deleted", audited_name(&call));
     Ok(answer::small(&config_json(&config, "compatibilityLevel")))
 }

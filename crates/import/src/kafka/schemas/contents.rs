@@ -3,7 +3,10 @@
 use crate::failure::ImportFailure;
 use ottla_broker::registry::{digest, reprint};
 use ottla_core::registry::{ForeignSchema, ForeignVersion, Schemas, names};
-use ottla_types::record::{ContextRestored, SchemaContent, SchemaDigest, SubjectConfigured, SubjectSettings};
+use ottla_types::record::{
+    ContextRestored, Contract, ContractConfigured, SchemaContent, SchemaDigest, SubjectConfigured,
+    SubjectSettings,
+};
 use ottla_types::registry::{Compatibility, Mode, SchemaGuid, SchemaId, SchemaReference, SchemaType};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +16,19 @@ const MAX_MEBIBYTES: usize = 512;
 const ENTRY_BYTES: usize = 256;
 const MAX_WARNINGS: usize = 100;
 const MAX_WARNING_CHARS: usize = 400;
-const CONFIG_FIELDS: [&str; 5] = ["subject", "compatibilityLevel", "compatibility", "normalize", "alias"];
+const CONFIG_FIELDS: [&str; 11] = [
+    "subject",
+    "compatibilityLevel",
+    "compatibility",
+    "normalize",
+    "alias",
+    "compatibilityGroup",
+    "defaultMetadata",
+    "overrideMetadata",
+    "defaultRuleSet",
+    "overrideRuleSet",
+    "validateFields",
+];
 /// Fields that say where a record of the topic is, and configure nothing.
 const RECORD_FIELDS: [&str; 3] = ["offset", "ts", "timestamp"];
 
@@ -25,6 +40,7 @@ pub(super) struct RegistryContents {
     /// By id and context, so that a schema usually follows its references. Their lists of versions are empty.
     schemas: BTreeMap<(SchemaId, String), ForeignSchema>,
     settings: BTreeMap<String, SubjectSettings>,
+    contracts: BTreeMap<String, Contract>,
     /// By scope.
     unsupported_settings: BTreeMap<String, Vec<String>>,
     max_ids: BTreeMap<String, SchemaId>,
@@ -122,6 +138,15 @@ impl RegistryContents {
             .chain(level.filter(|_| compatibility.is_none()));
         self.unsupported_settings.insert(scope.to_owned(), unsupported.map(str::to_owned).collect());
         self.bytes += config.to_string().len();
+        let contract = Contract {
+            compatibility_group: config["compatibilityGroup"].as_str().map(str::to_owned),
+            default_metadata: sorted_json(&config["defaultMetadata"]),
+            override_metadata: sorted_json(&config["overrideMetadata"]),
+            default_rule_set: sorted_json(&config["defaultRuleSet"]),
+            override_rule_set: sorted_json(&config["overrideRuleSet"]),
+            validate_fields: config["validateFields"].as_bool(),
+        };
+        self.contracts.insert(scope.to_owned(), contract.without_empty());
         let settings = self.settings_mut(scope);
         settings.compatibility = compatibility;
         settings.normalize = config["normalize"].as_bool();
@@ -160,7 +185,10 @@ impl RegistryContents {
                 ));
             }
         }
-        let state = self.state_with(schemas);
+        let contracts = std::mem::take(&mut self.contracts).into_iter();
+        let contracts =
+            contracts.map(|(scope, contract)| ContractConfigured { scope, contract: contract.into() });
+        let state = self.state_with(schemas).with_contracts(contracts);
         self.warn_of_equal_versions(&state);
         (state, self.warnings.into_iter().collect())
     }

@@ -146,7 +146,7 @@ fn a_second_run_follows_the_deletions_and_settings_in_the_topic() {
         keyed("DELETE_SUBJECT", Some("d"), json!({"version": 1})),
         keyed("CLEAR_SUBJECT", Some("d"), json!({"subject": "d"})),
         keyed("CONFIG", Some("a"), Value::Null),
-        keyed("CONFIG", None, json!({"compatibilityLevel": "NONE", "compatibilityGroup": "major"})),
+        keyed("CONFIG", None, json!({"compatibilityLevel": "NONE", "compatibilityGroup": "major", "odd": 1})),
         keyed("MODE", Some("c"), json!({"mode": "READONLY"})),
         version("xml", 1, 40, json!({"schemaType": "XML", "schema": "<a/>"})),
         keyed("NEW\u{1b}", None, json!({})),
@@ -154,7 +154,7 @@ fn a_second_run_follows_the_deletions_and_settings_in_the_topic() {
     ];
     source.append("_schemas", &second);
     let report = source.import("--finish");
-    for warning in ["\"compatibilityGroup\"", "\"XML\"", "type \"NEW", "offset 18"] {
+    for warning in ["\"odd\"", "\"XML\"", "type \"NEW", "offset 18"] {
         assert!(report.contains(warning) && !report.contains('\u{1b}'), "{warning}: {report}");
     }
     let copy = source.serve_copy();
@@ -165,6 +165,7 @@ fn a_second_run_follows_the_deletions_and_settings_in_the_topic() {
     }
     assert_eq!(copy.get("/schemas/ids/4")["error_code"], 40403);
     assert_eq!(copy.get("/config/a?defaultToGlobal=true")["compatibilityLevel"], "NONE");
+    assert_eq!(copy.get("/config")["compatibilityGroup"], "major");
     assert_eq!(copy.get("/mode/c")["mode"], "READONLY");
     assert_eq!(copy.call("POST /subjects/a/versions", &avro("string"))["id"], 41);
 }

@@ -9,7 +9,10 @@ use ottla_wire::batch::Record;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
+
+/// One batch may parse schemas again that the cache has dropped, up to this multiple of the cache's size.
+const MAX_RELOADS_PER_CACHE_SIZE: usize = 4;
 
 /// The keys or the values.
 #[derive(Clone, Copy)]
@@ -41,7 +44,42 @@ struct AcceptedVersion {
     subject: String,
     number: i32,
     /// None if payloads are not checked.
-    schema: Option<Arc<Schema>>,
+    schema: Option<SchemaHandle>,
+}
+
+/// A schema that a batch uses. Only the cache keeps it parsed, because a batch may name more than the memory holds.
+struct SchemaHandle {
+    registered: RegisteredSchema,
+    /// Whether it checks payloads, and does not only name records.
+    validates: bool,
+    parsed: Option<Weak<Schema>>,
+}
+
+impl SchemaHandle {
+    fn new(registered: RegisteredSchema, validates: bool) -> SchemaHandle {
+        SchemaHandle { registered, validates, parsed: None }
+    }
+
+    /// `reloaded_bytes` counts the schemas that were parsed more than once for the batch.
+    async fn get(&mut self, registry: &Registry, reloaded_bytes: &mut usize) -> Result<Arc<Schema>, Fault> {
+        if let Some(schema) = self.parsed.as_ref().and_then(Weak::upgrade) {
+            return Ok(schema);
+        }
+        if self.parsed.is_some() && *reloaded_bytes > MAX_RELOADS_PER_CACHE_SIZE * registry.cache_bytes() {
+            let message = "the batch alternates between more schemas than the memory holds; send smaller batches, \
+                           or raise ottla.memory.limit.bytes";
+            return Err(RegistryError { code: RegistryCode::Store, message: message.to_owned() }.into());
+        }
+        let schema = if self.validates {
+            registry.validator(&self.registered).await?
+        } else {
+            registry.parsed(&self.registered).await?
+        };
+        if self.parsed.replace(Arc::downgrade(&schema)).is_some() {
+            *reloaded_bytes += schema.memory();
+        }
+        Ok(schema)
+    }
 }
 
 /// The check of one side. It asks the registry once for each schema.
@@ -51,7 +89,8 @@ pub(super) struct SideCheck<'a> {
     strategy: SubjectStrategy,
     checks_payloads: bool,
     /// The schemas that give the names of records.
-    named: BTreeMap<SchemaKey, Result<Arc<Schema>, Fault>>,
+    named: BTreeMap<SchemaKey, Result<SchemaHandle, Fault>>,
+    reloaded_bytes: usize,
     /// By schema, and by the name of the record if the strategy uses it.
     versions: BTreeMap<(SchemaKey, String), Result<AcceptedVersion, Fault>>,
 }
@@ -79,6 +118,7 @@ impl<'a> SideCheck<'a> {
             strategy,
             checks_payloads,
             named: BTreeMap::new(),
+            reloaded_bytes: 0,
             versions: BTreeMap::new(),
         })
     }
@@ -135,8 +175,9 @@ impl<'a> SideCheck<'a> {
                 entry.insert(version)
             }
         };
-        let AcceptedVersion { subject, number, schema } = version.as_ref().map_err(Fault::clone)?;
+        let AcceptedVersion { subject, number, schema } = version.as_mut().map_err(|fault| fault.clone())?;
         let Some(schema) = schema else { return Ok(()) };
+        let schema = schema.get(registry, &mut self.reloaded_bytes).await?;
         guarded(clock, || schema.validate(&framed.payload))?.map_err(|error| {
             Fault::Invalid(format!("does not fit version {number} of subject '{subject}': {error}"))
         })
@@ -152,14 +193,15 @@ impl<'a> SideCheck<'a> {
         let schema = match self.named.entry(key) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => entry.insert(match registry.schema(key, "").await {
-                Ok(schema) => parsed(registry, &schema).await,
+                Ok(schema) => Ok(SchemaHandle::new(schema, false)),
                 Err(error) if error.code == RegistryCode::NoSchema => Err(Fault::Invalid(format!(
                     "names the schema with {key}, which the registry does not have"
                 ))),
                 Err(error) => Err(error.into()),
             }),
         };
-        let schema = schema.as_ref().map_err(Fault::clone)?;
+        let schema =
+            schema.as_mut().map_err(|fault| fault.clone())?.get(registry, &mut self.reloaded_bytes).await?;
         guarded(clock, || schema.record_name(&framed.payload))?.ok_or_else(|| {
             Fault::Invalid(format!("is of no named type of the schema with {key}, so it has no subject"))
         })
@@ -174,17 +216,13 @@ async fn accepted_version(
 ) -> Result<AcceptedVersion, Fault> {
     let why = match registry.version_with(key, &subject).await? {
         Some(version) if !version.is_deleted => {
-            let schema = if is_parsed { Some(parsed(registry, &version.schema).await?) } else { None };
+            let schema = is_parsed.then(|| SchemaHandle::new(version.schema, true));
             return Ok(AcceptedVersion { subject, number: version.version, schema });
         }
         Some(version) => format!("is the deleted version {} of subject '{subject}'", version.version),
         None => format!("is no version of subject '{subject}'"),
     };
     Err(Fault::Invalid(format!("names the schema with {key}, which {why}: register it there")))
-}
-
-async fn parsed(registry: &Registry, schema: &RegisteredSchema) -> Result<Arc<Schema>, Fault> {
-    Ok(registry.parsed(schema).await?)
 }
 
 /// Calls the code of a language and counts its time. A panic refuses the record.
