@@ -5,7 +5,7 @@ pub(crate) mod console;
 pub(crate) mod metrics_page;
 pub(crate) mod security;
 
-use crate::failure::Failure;
+use crate::failure::{Failure, name_principal};
 use crate::output::out::OutputFlags;
 use crate::output::terminal::say;
 use clap::Args;
@@ -53,7 +53,18 @@ impl Connect {
 
     pub(crate) fn access(&self) -> Result<ClusterAccess, Failure> {
         let mut properties = self.security.properties()?;
+        let has_servers = self.bootstrap_server.is_some() || properties.contains_key("bootstrap.servers");
+        let file_without_servers = self.security.command_config().filter(|_| !has_servers);
+        if let Some(path) = file_without_servers {
+            bootstrap::check_file_without_servers(path, &properties)?;
+        }
         let addresses = bootstrap::addresses(self.bootstrap_server.as_deref(), &mut properties)?;
+        if let Some(path) = file_without_servers {
+            say(format!("{} has no bootstrap.servers, so the broker is {addresses}", path.display()));
+        }
+        if let Some(principal) = security::principal(&properties) {
+            name_principal(principal);
+        }
         Ok(ClusterAccess { addresses, properties, timeout_seconds: self.timeout })
     }
 

@@ -6,6 +6,7 @@ use ottla_salvage::{OpenError, SalvageError};
 use ottla_wire::ErrorCode;
 use std::fmt;
 use std::io;
+use std::sync::OnceLock;
 
 /// Why a command failed.
 #[derive(Debug)]
@@ -218,9 +219,52 @@ impl From<ClientError> for Failure {
     }
 }
 
+/// The user of this process, for the refusals that a broker gives without any text.
+static PRINCIPAL: OnceLock<String> = OnceLock::new();
+
+/// Lets refusals name the user that the command logs in as.
+pub(crate) fn name_principal(principal: String) {
+    PRINCIPAL.get_or_init(|| principal);
+}
+
+/// The operation that an ACL must grant for a request that was refused with this code.
+fn needed_operation(code: ErrorCode, api: &str) -> Option<&'static str> {
+    let kinds = [
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+        ErrorCode::GROUP_AUTHORIZATION_FAILED,
+        ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+    ];
+    if !kinds.contains(&code) {
+        return None;
+    }
+    Some(match api {
+        "OffsetDelete" if code == ErrorCode::TOPIC_AUTHORIZATION_FAILED => "READ",
+        "Fetch" | "OffsetCommit" | "JoinGroup" | "SyncGroup" | "Heartbeat" | "ConsumerGroupHeartbeat" => {
+            "READ"
+        }
+        "AlterShareGroupOffsets" | "DescribeProducers" => "READ",
+        "Produce" | "InitProducerId" | "AddPartitionsToTxn" | "EndTxn" => "WRITE",
+        "CreateTopics" => "CREATE",
+        "DeleteTopics" | "DeleteRecords" | "DeleteGroups" | "OffsetDelete" => "DELETE",
+        "CreatePartitions" => "ALTER",
+        "DescribeConfigs" => "DESCRIBE_CONFIGS",
+        "IncrementalAlterConfigs" => "ALTER_CONFIGS",
+        "Metadata" | "ListOffsets" | "OffsetFetch" | "FindCoordinator" | "DescribeGroups" => "DESCRIBE",
+        "ConsumerGroupDescribe" | "DescribeTransactions" => "DESCRIBE",
+        _ => return None,
+    })
+}
+
 /// States a refusal once: in the broker's words if it sent any, else by the meaning of the code.
 fn sentence(error: &ClientError) -> String {
-    let ClientError::Kafka { code, about, message, .. } = error else { return error.to_string() };
+    let ClientError::Kafka { code, api, about, message } = error else { return error.to_string() };
+    if let Some(operation) = needed_operation(*code, api) {
+        let principal = PRINCIPAL.get().map_or("this client", String::as_str);
+        let kind = code.name().trim_end_matches("_AUTHORIZATION_FAILED").replace('_', " ").to_lowercase();
+        return format!(
+            "{about}: {principal} lacks the permission {operation} on the {kind}; an ACL can grant it"
+        );
+    }
     let missing = [
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
         ErrorCode::GROUP_ID_NOT_FOUND,
@@ -243,7 +287,9 @@ fn remedy(error: &ClientError) -> Option<&'static str> {
         ClientError::ConnectionLost { peer, .. } if peer.contains("where broker") => {
             Some("Set the broker's advertised address to one that this machine can reach.")
         }
-        ClientError::ConnectionLost { .. } => Some("Check the log of the broker, then try again."),
+        ClientError::ConnectionLost { .. } => Some(
+            "If the listener requires a login, give --sasl-user and --sasl-password-file, or --command-config. Otherwise check the log of the broker.",
+        ),
         ClientError::Timeout { last: Some(last), .. } => {
             remedy(last).or(Some("Try again, or wait longer with --timeout."))
         }

@@ -4,6 +4,7 @@ mod config;
 mod description;
 mod lag;
 mod reset;
+mod saved_offsets;
 mod share_offsets;
 
 use super::configs::Resource;

@@ -6,6 +6,7 @@ use crate::arguments::wal::WalFlags;
 use crate::connection::Connect;
 use crate::failure::Failure;
 use crate::output::out::Out;
+use crate::output::terminal::HiddenInput;
 use clap::{Args, Subcommand, ValueEnum};
 use ottla_admin::users;
 use ottla_auth::scram::Mechanism;
@@ -148,9 +149,11 @@ impl Add {
                 ottla_text::first_line(&name, BufReader::new(file))
             }
             None => {
-                if std::io::stdin().is_terminal() {
-                    eprintln!("Password, then Enter (it is shown; use --password-file to avoid that):");
-                }
+                let _hidden = std::io::stdin().is_terminal().then(|| {
+                    let hidden = HiddenInput::begin();
+                    eprintln!("Password, then Enter:");
+                    hidden
+                });
                 ottla_text::first_line("standard input", std::io::stdin().lock())
             }
         };

@@ -4,6 +4,7 @@ use crate::failure::Failure;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
+use ottla_admin::times::{as_recent_time, check_milliseconds};
 use ottla_client::{Client, Isolation, Start};
 use std::str::FromStr;
 
@@ -44,6 +45,7 @@ impl FromStr for Position {
             (_, Ok(number)) if text.starts_with('-') => Ok(Position::BeforeEnd(number.unsigned_abs())),
             // `+5` reads as a shift, so it must not mean offset 5.
             (_, Ok(offset)) if !text.starts_with('+') => Ok(Position::Offset(offset)),
+            _ if text.starts_with('@') => parse_time(text).map(|time| Position::Query(Start::Time(time))),
             _ => parse_time(text).map(|time| Position::Query(Start::Time(time))).map_err(|_| {
                 format!(
                     "expected beginning, end, an offset, -N for N offsets before the end, or {TIME_FORMS}"
@@ -71,6 +73,16 @@ impl Position {
         };
         let beginnings = query(Start::Earliest).await?;
         let ends = query(Start::Latest).await?;
+        // rpk takes such a number for a time. As an offset it would skip to the end.
+        if let Position::Offset(offset) = self
+            && let Some((unit, millis)) = as_recent_time(offset)
+            && ends.values().all(|end| offset > *end)
+        {
+            return Err(Failure::usage(format!(
+                "offset {offset} is after the end of topic {topic:?}, and looks like a time in {unit}"
+            ))
+            .remedy(format!("Write that time as @{millis}.")));
+        }
         let resolve = |partition: &i32| {
             let earliest = *beginnings.get(partition)?;
             let end = *ends.get(partition)?;
@@ -92,9 +104,9 @@ impl Position {
 
 /// Parses a time into milliseconds since the Unix epoch. A time without a zone is UTC.
 pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
-    time_at(text, Timestamp::now())
-        .filter(|millis| *millis >= 0)
-        .ok_or_else(|| format!("expected {TIME_FORMS}"))
+    let millis = time_at(text, Timestamp::now()).filter(|millis| *millis >= 0);
+    let millis = millis.ok_or_else(|| format!("expected {TIME_FORMS}"))?;
+    if text.starts_with('@') { check_milliseconds(millis) } else { Ok(millis) }
 }
 
 fn time_at(text: &str, now: Timestamp) -> Option<i64> {
@@ -184,6 +196,7 @@ mod tests {
             "+5",
             "15m",
             "@-1",
+            "@1769860800",
             "1969-12-31",
             "2026-02-30",
             "-19000y",

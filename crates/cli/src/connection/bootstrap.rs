@@ -2,8 +2,30 @@
 
 use crate::failure::Failure;
 use ottla_client::{Properties, Security};
+use std::path::Path;
 
 const DEFAULT_ADDRESS: &str = "127.0.0.1:9092";
+
+/// The beginnings of the keys that the commands read.
+const KNOWN_KEYS: [&str; 7] =
+    ["security.protocol", "sasl.", "ssl.", "client.id", "schema.registry.", "basic.auth.", "bearer.auth."];
+
+/// Checks a client config file that names no broker, before the default address stands in for one.
+pub(crate) fn check_file_without_servers(path: &Path, properties: &Properties) -> Result<(), Failure> {
+    let names_servers = |key: &&String| {
+        let key = key.to_ascii_lowercase();
+        let is_typo = strsim::osa_distance(&key, "bootstrap.servers") <= 4;
+        is_typo || key.contains("bootstrap") || key.contains("broker.list") || key.ends_with("brokers")
+    };
+    let is_known = |key: &String| KNOWN_KEYS.iter().any(|known| key.starts_with(known));
+    let problem = match properties.keys().find(names_servers) {
+        Some(key) => format!("has the key {key:?}, but not bootstrap.servers"),
+        None if !properties.keys().any(is_known) => "has no client property that Ottla knows".to_owned(),
+        None => return Ok(()),
+    };
+    Err(Failure::usage(format!("{} {problem}, so it names no cluster", path.display()))
+        .remedy("Write bootstrap.servers=HOST:PORT in it, or give --bootstrap-server."))
+}
 
 /// The addresses of the flag, else of the properties, without the names of listeners.
 ///

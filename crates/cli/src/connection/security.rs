@@ -93,6 +93,10 @@ impl TlsFlags {
 }
 
 impl SecurityFlags {
+    pub(crate) fn command_config(&self) -> Option<&Path> {
+        self.tls.command_config.as_deref()
+    }
+
     /// TLS and SASL of the file, overridden by the other flags. A flag never turns off the file's TLS or SASL.
     pub(crate) fn properties(&self) -> Result<Properties, Failure> {
         let mut properties = self.tls.properties()?;
@@ -118,6 +122,18 @@ impl SecurityFlags {
         Security::warnings(&properties).iter().for_each(say);
         Ok(properties)
     }
+}
+
+/// How a broker's ACLs name the client with these properties, as far as they tell.
+pub(crate) fn principal(properties: &Properties) -> Option<String> {
+    let (has_tls, has_sasl) = Security::protocol(properties).ok()?;
+    if !has_sasl {
+        let has_certificate =
+            properties.keys().any(|key| key.starts_with("ssl.key") || key.starts_with("ssl.certificate"));
+        return (!has_tls || !has_certificate).then(|| "User:ANONYMOUS".to_owned());
+    }
+    let in_jaas = || properties.get("sasl.jaas.config")?.split_once("username=\"")?.1.split('"').next();
+    Some(format!("User:{}", properties.get("sasl.username").map(String::as_str).or_else(in_jaas)?))
 }
 
 fn remove(properties: &mut Properties, keys: &[&str]) {

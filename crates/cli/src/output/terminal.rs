@@ -1,6 +1,7 @@
 //! Output on standard error, and escaping for terminals. All output goes through this module or `out`.
 
 use ottla_wire::explain::{escape_line, escape_lines, is_unprintable};
+use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 use std::io::{self, Write};
 use std::sync::mpsc;
 use std::time::Duration;
@@ -68,6 +69,29 @@ fn colour(text: &str) -> usize {
     match end {
         Some(end) if parameters[end..].starts_with('m') => 2 + end + 1,
         _ => 0,
+    }
+}
+
+/// While it exists, the terminal does not show what is typed.
+pub(crate) struct HiddenInput(Option<Termios>);
+
+impl HiddenInput {
+    pub(crate) fn begin() -> HiddenInput {
+        let original = tcgetattr(std::io::stdin()).ok();
+        if let Some(mut hidden) = original.clone() {
+            hidden.local_modes.remove(LocalModes::ECHO);
+            hidden.local_modes.insert(LocalModes::ECHONL);
+            let _ = tcsetattr(std::io::stdin(), OptionalActions::Now, &hidden);
+        }
+        HiddenInput(original)
+    }
+}
+
+impl Drop for HiddenInput {
+    fn drop(&mut self) {
+        if let Some(original) = &self.0 {
+            let _ = tcsetattr(std::io::stdin(), OptionalActions::Now, original);
+        }
     }
 }
 

@@ -130,6 +130,9 @@ impl Consume {
         if let Some(name) = self.console.topic.as_ref().or(self.console.include.as_ref()) {
             self.selection = TopicSelection::one(name, self.console.include.is_some());
         }
+        if self.format.prints_schema(RecordPart::Value) && !self.format.prints(RecordPart::Value) {
+            say("%v prints the subject and version of the value, unlike in rpk; %s prints the value");
+        }
         let cluster = self.connect.access()?;
         let mut selector = self.selector(&cluster)?;
         let client = cluster.client().await?;
@@ -282,6 +285,7 @@ impl Consume {
                 last_arrival = Instant::now();
             }
             if at_end && remaining > 0 && std::mem::take(&mut announce_end) {
+                self.filter.warn_of_unseen_paths();
                 self.announce_end(client, reader, ends).await;
             }
             if at_end && (ends || last_arrival.elapsed() >= idle_limit) {

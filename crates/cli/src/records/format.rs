@@ -59,20 +59,28 @@ impl std::str::FromStr for Pattern {
 
     /// `%t %p %o %k %s %h %T %d %K %S %v %V %%`, and `\n \t \r \\ \0 \xNN`.
     fn from_str(text: &str) -> Result<Pattern, String> {
+        if text == "json" {
+            return Err("this pattern would print the word json for each record; use -o json".to_owned());
+        }
         let mut parts = Vec::new();
         let mut plain = Vec::new();
         let mut rest = text.chars();
         while let Some(c) = rest.next() {
             match c {
-                '%' => match part(rest.next())? {
-                    Part::Text(percent) => plain.extend(percent),
-                    part => {
-                        if !plain.is_empty() {
-                            parts.push(Part::Text(std::mem::take(&mut plain)));
+                '%' => {
+                    match part(rest.next())? {
+                        Part::Text(percent) => plain.extend(percent),
+                        _ if has_modifier(rest.as_str()) => {
+                            return Err("rpk's modifiers, such as {hex}, are not supported; use --hex, or %d for a date".to_owned());
                         }
-                        parts.push(part);
+                        part => {
+                            if !plain.is_empty() {
+                                parts.push(Part::Text(std::mem::take(&mut plain)));
+                            }
+                            parts.push(part);
+                        }
                     }
-                },
+                }
                 '\\' => plain.push(escaped(&mut rest)?),
                 other => plain.extend(other.encode_utf8(&mut [0; 4]).as_bytes()),
             }
@@ -82,6 +90,13 @@ impl std::str::FromStr for Pattern {
         }
         Ok(Pattern(parts))
     }
+}
+
+/// Whether the text after a placeholder is one of rpk's modifiers, which would otherwise be printed as it is.
+fn has_modifier(rest: &str) -> bool {
+    const MODIFIERS: [&str; 10] =
+        ["hex", "base64", "ascii", "big", "little", "unpack", "unix", "go[", "strftime", "%k"];
+    rest.strip_prefix('{').is_some_and(|inside| MODIFIERS.iter().any(|modifier| inside.starts_with(modifier)))
 }
 
 fn part(letter: Option<char>) -> Result<Part, String> {
@@ -130,7 +145,9 @@ fn escaped(rest: &mut std::str::Chars<'_>) -> Result<u8, String> {
         Some('\\') => b'\\',
         Some('x') => {
             let digits: String = rest.by_ref().take(2).collect();
-            let number = u8::from_str_radix(&digits, 16).ok().filter(|_| digits.len() == 2);
+            let number = u8::from_str_radix(&digits, 16)
+                .ok()
+                .filter(|_| digits.len() == 2 && !digits.starts_with('+'));
             number.ok_or_else(|| format!("\\x{digits} is not a byte; write two hexadecimal digits"))?
         }
         other => {
@@ -326,8 +343,12 @@ mod tests {
         let print = |value: &[u8], json: Option<Result<&str, &str>>| {
             let record = ConsumedRecord { value: Some(value.to_vec().into()), ..record() };
             let json = json.map(|json| json.map(str::to_owned).map_err(str::to_owned));
-            let value =
-                json.map(|json| DecodedPart { label: "t\u{1b}:2".to_owned(), schema: Value::Null, json });
+            let value = json.map(|json| DecodedPart {
+                label: "t\u{1b}:2".to_owned(),
+                schema: Value::Null,
+                json,
+                plain_json: None,
+            });
             let decoded = DecodedRecord { key: None, value };
             String::from_utf8(DEFAULT.parse::<Pattern>().unwrap().print(&record, &decoded, terminal)).unwrap()
         };

@@ -9,13 +9,12 @@ mod requests;
 use super::client::{ErrorKind, RegistryClient};
 use super::locator::{Locator, Need};
 use crate::failure::Failure;
-use crate::json_text::{compact, with_member};
+use crate::json_text::with_member;
 use crate::output::terminal::say;
 use cache::{CachedSchema, Lookup, Lookups, SchemaCache};
 use ottla_formats::framing::{self, SchemaKey};
-use ottla_types::registry::{SchemaId, SchemaType};
+use ottla_types::registry::SchemaId;
 use requests::{fetch, keys_of_topic};
-use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -40,6 +39,8 @@ pub(crate) struct DecodedPart {
     pub(crate) schema: Value,
     /// JSON text on one line, or why the bytes are no value of the schema.
     pub(crate) json: Result<String, String>,
+    /// The same without the names of branches, if it has any. Filters see both.
+    pub(crate) plain_json: Option<String>,
 }
 
 /// What the schemas say about a record.
@@ -101,6 +102,12 @@ impl DecodedRecord {
         self.part(part)?.json.as_deref().ok()
     }
 
+    /// The forms of a part that filters see.
+    pub(crate) fn views(&self, part: RecordPart) -> Vec<&[u8]> {
+        let plain = self.part(part).and_then(|decoded| decoded.plain_json.as_deref());
+        plain.into_iter().chain(self.json(part)).map(str::as_bytes).collect()
+    }
+
     /// The text of `object` with `value_schema`, `value_decoded` or `value_error`, and the same for the key.
     pub(crate) fn add_to(&self, object: &Value) -> String {
         let mut text = object.to_string();
@@ -152,7 +159,9 @@ impl Decoder {
         let usage = cached.usage(topic, part.name());
         let label =
             usage.map_or_else(|| framed.key.to_string(), |(subject, version)| format!("{subject}:{version}"));
-        let json = to_json(&cached, &framed.payload);
+        let decoded = cached.schema.decode_text(&framed.payload).map_err(|error| error.to_string());
+        let plain_json = decoded.as_ref().ok().and_then(|decoded| decoded.plain_text.clone());
+        let json = decoded.map(|decoded| decoded.text);
         if let Err(why) = &json {
             let name = part.name();
             self.report(Problem::Payload, || {
@@ -165,7 +174,7 @@ impl Decoder {
             "id": cached.id,
             "type": cached.schema.schema_type().name(),
         });
-        Ok(Some(DecodedPart { label, schema, json }))
+        Ok(Some(DecodedPart { label, schema, json, plain_json }))
     }
 
     async fn look_up(
@@ -236,15 +245,4 @@ impl Decoder {
             say(format!("{}. Such records are not decoded, and are not reported again.", sentence()));
         }
     }
-}
-
-fn to_json(cached: &CachedSchema, payload: &[u8]) -> Result<String, String> {
-    // JSON stays as it is written, because a parser would round large numbers.
-    if cached.schema.schema_type() == SchemaType::Json
-        && serde_json::from_slice::<IgnoredAny>(payload).is_ok()
-        && let Ok(text) = String::from_utf8(compact(payload))
-    {
-        return Ok(text);
-    }
-    cached.schema.decode(payload).map(|value| value.to_string()).map_err(|error| error.to_string())
 }

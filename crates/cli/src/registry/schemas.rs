@@ -18,6 +18,9 @@ pub(crate) struct SchemaBody {
     #[serde(rename = "schemaType")]
     type_name: Option<String>,
     references: Option<Vec<Reference>>,
+    pub(crate) metadata: Option<Value>,
+    #[serde(rename = "ruleSet")]
+    pub(crate) rule_set: Option<Value>,
 }
 
 /// A version that a schema uses.
@@ -52,7 +55,13 @@ enum Step {
 
 impl SchemaBody {
     pub(crate) fn new(schema_type: SchemaType, text: String, references: Vec<Reference>) -> SchemaBody {
-        SchemaBody { text, type_name: Some(schema_type.name().to_owned()), references: Some(references) }
+        SchemaBody {
+            text,
+            type_name: Some(schema_type.name().to_owned()),
+            references: Some(references),
+            metadata: None,
+            rule_set: None,
+        }
     }
 
     pub(crate) fn type_name(&self) -> &str {

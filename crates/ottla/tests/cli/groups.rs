@@ -117,3 +117,37 @@ async fn a_group_of_2000_members_is_described_in_short_lines() {
     let first = group["members"].as_array().unwrap().iter().find(|one| one["member"] == "m0000").unwrap();
     assert_eq!(first["assignment"]["t"].as_array().unwrap().len(), 2000);
 }
+
+#[test]
+fn saved_offsets_are_restored_exactly_even_where_there_was_none() {
+    let broker = TestBroker::with_digits("t", 2);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let restore = |text: &str| {
+        std::fs::write(&file, text).unwrap();
+        broker.run(&format!("group reset g --create --from-file {}", file.path().display()), "")
+    };
+    restore(r#"[{"topic":"t","partition":0,"committed":4,"metadata":"kept"}]"#);
+    let saved = broker.out("group offsets g -o json", "");
+    assert_eq!(broker.column("group list", "lag"), "16", "the console counts the second partition too");
+    assert!(broker.run("group reset g --all-topics --to end", "").err.contains("t[1] has no offset"));
+    assert_eq!(broker.column("group offsets g", "lag"), "0 10");
+    broker.out("group reset g -t t --to end", "");
+    assert_eq!(restore(&saved).err, "");
+    assert_eq!(broker.out("group offsets g -o json", ""), saved);
+    assert!(saved.contains("kept"));
+
+    assert_eq!(restore("t,0,1\nt,1,2\n").err, "");
+    assert!(restore("t,0,3\n").err.contains("does not name t[1]"));
+    assert_eq!(broker.column("group offsets g", "committed"), "3 2");
+}
+
+#[test]
+fn a_time_is_not_taken_for_an_offset() {
+    let broker = TestBroker::with_digits("t", 1);
+    broker.out("group reset g -t t --to 1 --create", "");
+    for time in ["1769860800000", "1769860800", "@1769860800"] {
+        let ended = broker.run(&format!("group seek g -t t --to {time}"), "");
+        assert!(ended.status == 2 && ended.err.contains("1769860800000"), "{ended:?}");
+    }
+    assert_eq!(broker.column("group offsets g", "committed"), "1");
+}

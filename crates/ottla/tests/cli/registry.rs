@@ -1,6 +1,7 @@
 //! The commands with a schema registry: that of a broker in this process, or a stand-in for another vendor's.
 
 mod access;
+mod lossless;
 mod moving;
 mod records;
 mod schemas;

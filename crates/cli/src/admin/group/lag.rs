@@ -1,11 +1,11 @@
-//! The lag of a group in each partition that it has an offset for or is assigned.
+//! The lag of a group in each partition of the topics in which it has an offset or an assignment.
 
 use crate::arguments::position::Position;
 use crate::failure::Failure;
 use crate::output::out::Out;
 use ottla_client::{Client, CommittedOffset, Isolation, Start};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub(super) struct PartitionLag {
@@ -48,10 +48,18 @@ impl EndOffsets {
         topic: &str,
         partition: i32,
     ) -> Result<Option<PartitionBounds>, Failure> {
+        Ok(self.of_topic(client, topic).await?.get(&partition).copied())
+    }
+
+    async fn of_topic(
+        &mut self,
+        client: &Client,
+        topic: &str,
+    ) -> Result<&BTreeMap<i32, PartitionBounds>, Failure> {
         if !self.0.contains_key(topic) {
             self.0.insert(topic.to_owned(), bounds_of(client, topic).await?);
         }
-        Ok(self.0.get(topic).and_then(|bounds| bounds.get(&partition)).copied())
+        Ok(&self.0[topic])
     }
 }
 
@@ -86,7 +94,14 @@ pub(super) async fn of_group(
     }
     for CommittedOffset { offset: at, metadata } in client.committed_so_far(group).await? {
         let row = rows.entry((at.topic, at.partition)).or_default();
-        (row.offset, row.metadata) = (Some(at.offset), metadata);
+        row.offset = Some(at.offset);
+        row.metadata = metadata;
+    }
+    let topics: BTreeSet<String> = rows.keys().map(|(topic, _)| topic.clone()).collect();
+    for topic in topics {
+        for partition in ends.of_topic(client, &topic).await?.keys() {
+            rows.entry((topic.clone(), *partition)).or_default();
+        }
     }
     let mut lags = Vec::new();
     for ((topic, partition), row) in rows {

@@ -1,6 +1,7 @@
 //! `ottla group reset` and `ottla group delete-offsets`.
 
 use super::lag::EndOffsets;
+use super::saved_offsets::{self, SavedOffset, SavedOffsets};
 use super::{find, inspect, is_share, quoted, share_offsets};
 use crate::arguments::lookup::{self, PartitionFlag};
 use crate::arguments::position::Position;
@@ -8,13 +9,14 @@ use crate::failure::{Failure, refused};
 use crate::output::out::{Out, numbers};
 use crate::output::terminal::say;
 use clap::{ArgGroup, Args};
-use ottla_client::{Client, Coordinator, GroupOffset, Isolation, Membership};
+use ottla_client::{Client, ClientError, Coordinator, GroupOffset, Isolation};
 use ottla_wire::ErrorCode;
-use ottla_wire::messages::OffsetDeleteRequest;
+use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_wire::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
-use serde_json::{Value, json};
+use ottla_wire::messages::{OffsetCommitRequest, OffsetDeleteRequest};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Offsets by topic and partition.
 type OffsetMap = BTreeMap<String, BTreeMap<i32, i64>>;
@@ -30,7 +32,7 @@ pub(super) struct Reset {
     /// Topics whose offsets are set, separated by commas.
     #[arg(short, long, value_delimiter = ',', group = "scope")]
     topic: Vec<String>,
-    /// All topics in which the group has an offset.
+    /// All partitions in which the group has an offset.
     #[arg(long, group = "scope")]
     all_topics: bool,
     #[command(flatten)]
@@ -42,7 +44,7 @@ pub(super) struct Reset {
     /// Move the group's offsets by N, backwards if N is negative. Partitions without an offset are skipped.
     #[arg(long, value_name = "N", allow_negative_numbers = true, group = "target")]
     shift: Option<i64>,
-    /// Restore offsets that were saved with `ottla group offsets -o json`.
+    /// Restore offsets that were saved with `ottla group offsets -o json`, or as CSV by kafka-consumer-groups.
     #[arg(long, value_name = "FILE", groups = ["scope", "target"], conflicts_with = "partition")]
     from_file: Option<PathBuf>,
     /// Show the new offsets, and change nothing.
@@ -71,23 +73,69 @@ pub(super) struct DeleteOffsets {
 impl Reset {
     pub(super) async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
         let (current, is_share) = self.current_offsets(client).await?;
-        let offsets = self.plan(client, &current).await?;
-        if offsets.is_empty() {
+        let saved =
+            self.from_file.as_deref().map(|path| saved_offsets::read(path, &self.group)).transpose()?;
+        let changes = self.plan(client, &current, saved.as_ref()).await?;
+        if changes.is_empty() {
             return Err(Failure::new(format!("there are no offsets to change for {}", quoted(&self.group)))
                 .remedy("Name them with --topic and --to."));
+        }
+        if saved.is_some() {
+            warn_of_unsaved(&current, &changes);
         }
         if self.dry_run {
             say("dry run: nothing is changed");
         } else if is_share {
-            share_offsets::reset(client, &self.group, &offsets).await?;
+            share_offsets::reset(client, &self.group, &start_offsets(&current, &changes)).await?;
         } else {
-            client.commit_offsets(&Membership::outside(&self.group), &offsets).await?;
+            self.apply(client, &current, &changes).await?;
         }
-        let rows = offsets.iter().map(|at| {
-            let previous = current.get(&at.topic).and_then(|offsets| offsets.get(&at.partition));
-            json!({ "topic": at.topic, "partition": at.partition, "previous": previous, "offset": at.offset })
+        let rows = rows(&changes).map(|(topic, partition, new)| {
+            let previous = offset_in(&current, topic, partition);
+            let offset = if is_share { new.offset.or(previous) } else { new.offset };
+            json!({ "topic": topic, "partition": partition, "previous": previous, "offset": offset })
         });
         Ok(out.objects(json, &["topic", "partition", "previous", "offset"], &rows.collect::<Vec<_>>())?)
+    }
+
+    /// Commits the new offsets with their metadata, and then deletes those that are to be absent.
+    async fn apply(
+        &self,
+        client: &Client,
+        current: &OffsetMap,
+        changes: &SavedOffsets,
+    ) -> Result<(), Failure> {
+        let mut topics = Vec::new();
+        for (name, partitions) in changes {
+            let partitions = partitions.iter().filter_map(|(partition, new)| {
+                Some(OffsetCommitRequestPartition {
+                    partition_index: *partition,
+                    committed_offset: new.offset?,
+                    committed_metadata: Some(new.metadata.as_str().into()),
+                    ..Default::default()
+                })
+            });
+            topics.push(OffsetCommitRequestTopic {
+                name: name.as_str().into(),
+                topic_id: client.topic(name, false).await?.id,
+                partitions: partitions.collect(),
+                ..Default::default()
+            });
+        }
+        topics.retain(|topic| !topic.partitions.is_empty());
+        let request =
+            OffsetCommitRequest { group_id: self.group.as_str().into(), topics, ..Default::default() };
+        client.retrying("the offsets to be committed", || commit(client, request.clone())).await?;
+        for (topic, partitions) in changes {
+            let is_removed = |partition: &i32| {
+                partitions[partition].offset.is_none() && offset_in(current, topic, *partition).is_some()
+            };
+            let removed: Vec<i32> = partitions.keys().copied().filter(is_removed).collect();
+            if !removed.is_empty() {
+                delete_committed(client, &self.group, topic, &removed).await?;
+            }
+        }
+        Ok(())
     }
 
     /// The group's offsets, and whether it is a share group. Fails if the group cannot be reset.
@@ -123,24 +171,41 @@ impl Reset {
         Ok((offsets, is_share(&group)))
     }
 
-    /// The new offsets, sorted, each within its partition.
-    async fn plan(&self, client: &Client, current: &OffsetMap) -> Result<Vec<GroupOffset>, Failure> {
-        let saved = self.from_file.as_deref().map(read_offsets).transpose()?;
-        let base = saved.as_ref().unwrap_or(current);
-        let names: BTreeSet<&String> =
-            if self.topic.is_empty() { base.keys().collect() } else { self.topic.iter().collect() };
-        let mut offsets = Vec::new();
+    /// The new offsets, each within its partition.
+    async fn plan(
+        &self,
+        client: &Client,
+        current: &OffsetMap,
+        saved: Option<&SavedOffsets>,
+    ) -> Result<SavedOffsets, Failure> {
+        let names: BTreeSet<&String> = match saved {
+            Some(saved) => saved.keys().collect(),
+            None if self.all_topics => current.keys().collect(),
+            None => self.topic.iter().collect(),
+        };
+        let mut changes = saved.cloned().unwrap_or_default();
         for name in names {
             let topic = lookup::topic(client, name).await?;
-            let base = base.get(name).cloned().unwrap_or_default();
+            let base = |partition: i32| match saved {
+                Some(saved) => saved[name].get(&partition)?.offset,
+                None => offset_in(current, name, partition),
+            };
             let mut partitions = match saved {
-                Some(_) => base.keys().copied().collect(),
+                Some(saved) => saved[name].keys().copied().collect(),
                 None => self.partitions.resolve(&topic)?,
             };
-            partitions.retain(|partition| self.to.is_some() || base.contains_key(partition));
+            let takes_all = self.to.is_some() && (!self.all_topics || self.partitions.is_set());
+            let skipped: Vec<i32> =
+                partitions.extract_if(.., |one| !takes_all && base(*one).is_none()).collect();
+            if saved.is_none() && self.all_topics && !skipped.is_empty() {
+                say(format!(
+                    "{name}[{}] has no offset, and gets none; --topic sets all partitions",
+                    numbers(&skipped)
+                ));
+            }
             let position = self.to.unwrap_or(Position::END);
             for mut at in position.resolve(client, name, &partitions, Isolation::ReadUncommitted).await? {
-                if let (None, Some(offset)) = (self.to, base.get(&at.partition)) {
+                if let (None, Some(offset)) = (self.to, base(at.partition)) {
                     at.offset = offset.saturating_add(self.shift.unwrap_or(0));
                 }
                 let partition = at.partition;
@@ -149,37 +214,61 @@ impl Reset {
                     let side = if offset < at.offset { "after the end" } else { "before the beginning" };
                     say(format!("offset {} is {side} of {name}[{partition}]; using {offset}", at.offset));
                 }
-                offsets.push(GroupOffset { topic: name.clone(), partition, offset });
+                changes.entry(name.clone()).or_default().entry(partition).or_default().offset = Some(offset);
             }
         }
-        Ok(offsets)
+        Ok(changes)
     }
 }
 
-fn read_offsets(path: &Path) -> Result<OffsetMap, Failure> {
-    let wrong = |why: String| {
-        Failure::new(format!("{}: {why}", path.display()))
-            .remedy("Give the output of `ottla group offsets GROUP -o json`.")
-    };
-    let name = path.display().to_string();
-    let bytes = std::fs::read(path).map_err(|error| Failure::new(format!("{name}: {error}")))?;
-    let text = ottla_text::decode(&name, &bytes).map_err(|error| Failure::new(error.to_string()))?;
-    let rows: Vec<Value> = serde_json::from_str(&text).map_err(|error| wrong(error.to_string()))?;
-    let mut offsets = OffsetMap::new();
-    for (number, row) in (1..).zip(&rows) {
-        let offset = row.get("committed").or(row.get("start"));
-        if offset.is_some_and(Value::is_null) {
-            continue;
+fn offset_in(offsets: &OffsetMap, topic: &str, partition: i32) -> Option<i64> {
+    offsets.get(topic)?.get(&partition).copied()
+}
+
+fn rows(offsets: &SavedOffsets) -> impl Iterator<Item = (&str, i32, &SavedOffset)> {
+    offsets
+        .iter()
+        .flat_map(|(topic, all)| all.iter().map(move |(partition, one)| (topic.as_str(), *partition, one)))
+}
+
+/// A file may be meant for only some partitions, so the others keep their offsets.
+fn warn_of_unsaved(current: &OffsetMap, saved: &SavedOffsets) {
+    for (topic, offsets) in current {
+        let is_unsaved =
+            |partition: &i32| saved.get(topic).is_none_or(|saved| !saved.contains_key(partition));
+        let unsaved: Vec<i32> = offsets.keys().copied().filter(is_unsaved).collect();
+        if !unsaved.is_empty() {
+            say(format!(
+                "the file does not name {topic}[{}], so those offsets stay; `ottla group delete-offsets` removes them",
+                numbers(&unsaved)
+            ));
         }
-        let partition = row["partition"].as_i64().and_then(|number| i32::try_from(number).ok());
-        let (Some(topic), Some(partition), Some(offset)) =
-            (row["topic"].as_str(), partition, offset.and_then(Value::as_i64))
-        else {
-            return Err(wrong(format!("entry {number} needs the fields topic, partition and committed")));
-        };
-        offsets.entry(topic.to_owned()).or_default().insert(partition, offset);
     }
-    Ok(offsets)
+}
+
+/// The start offset of a share group can be deleted only with those of its whole topic.
+fn start_offsets(current: &OffsetMap, changes: &SavedOffsets) -> Vec<GroupOffset> {
+    let offsets = rows(changes).filter_map(|(topic, partition, new)| {
+        if new.offset.is_none() && offset_in(current, topic, partition).is_some() {
+            say(format!(
+                "{topic}[{partition}] had no start offset, but a share group keeps the one that it has"
+            ));
+        }
+        Some(GroupOffset { topic: topic.to_owned(), partition, offset: new.offset? })
+    });
+    offsets.collect()
+}
+
+async fn commit(client: &Client, request: OffsetCommitRequest) -> Result<(), ClientError> {
+    let group = request.group_id.clone();
+    let response = client.call(client.coordinator(Coordinator::Group, &group).await?, request).await?;
+    let Some(failed) =
+        response.topics.iter().flat_map(|topic| &topic.partitions).find(|one| one.error_code != 0)
+    else {
+        return Ok(());
+    };
+    let about = format!("{}, partition {}", quoted(&group), failed.partition_index);
+    Err(ClientError::Kafka { code: ErrorCode(failed.error_code), api: "OffsetCommit", about, message: None })
 }
 
 impl DeleteOffsets {
@@ -187,7 +276,7 @@ impl DeleteOffsets {
         let DeleteOffsets { group, topic, .. } = &self;
         let partitions = self.partitions.resolve(&lookup::topic(client, topic).await?)?;
         if !is_share(&find(client, group).await?) {
-            self.delete_committed(client, &partitions).await?;
+            delete_committed(client, group, topic, &partitions).await?;
         } else if self.partitions.is_set() {
             return Err(Failure::new("the offsets of a share group are deleted for a whole topic")
                 .remedy("Leave out --partition."));
@@ -202,25 +291,26 @@ impl DeleteOffsets {
             }
         }
     }
+}
 
-    async fn delete_committed(&self, client: &Client, partitions: &[i32]) -> Result<(), Failure> {
-        let partition =
-            |number: &i32| OffsetDeleteRequestPartition { partition_index: *number, ..Default::default() };
-        let topic = OffsetDeleteRequestTopic {
-            name: self.topic.as_str().into(),
-            partitions: partitions.iter().map(partition).collect(),
-            ..Default::default()
-        };
-        let request = OffsetDeleteRequest {
-            group_id: self.group.as_str().into(),
-            topics: vec![topic],
-            ..Default::default()
-        };
-        let answer = client.call(client.coordinator(Coordinator::Group, &self.group).await?, request).await?;
-        refused(answer.error_code, "OffsetDelete", || quoted(&self.group), None)?;
-        let mut results = answer.topics.iter().flat_map(|topic| &topic.partitions);
-        results.try_for_each(|result| {
-            refused(result.error_code, "OffsetDelete", || format!("topic {:?}", self.topic), None)
-        })
-    }
+async fn delete_committed(
+    client: &Client,
+    group: &str,
+    topic: &str,
+    partitions: &[i32],
+) -> Result<(), Failure> {
+    let partition =
+        |number: &i32| OffsetDeleteRequestPartition { partition_index: *number, ..Default::default() };
+    let topics = vec![OffsetDeleteRequestTopic {
+        name: topic.into(),
+        partitions: partitions.iter().map(partition).collect(),
+        ..Default::default()
+    }];
+    let request = OffsetDeleteRequest { group_id: group.into(), topics, ..Default::default() };
+    let answer = client.call(client.coordinator(Coordinator::Group, group).await?, request).await?;
+    refused(answer.error_code, "OffsetDelete", || quoted(group), None)?;
+    let mut results = answer.topics.iter().flat_map(|topic| &topic.partitions);
+    results.try_for_each(|result| {
+        refused(result.error_code, "OffsetDelete", || format!("topic {topic:?}"), None)
+    })
 }

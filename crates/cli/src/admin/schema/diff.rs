@@ -1,7 +1,7 @@
 //! `ottla schema diff`: the lines in which two schemas differ, and whether each can read the data of the other.
 
 use super::file::FileFlags;
-use super::show::{lines, reference_line};
+use super::show::lines;
 use crate::failure::Failure;
 use crate::output::out::{Out, wants_colour};
 use crate::output::pretty;
@@ -11,12 +11,10 @@ use crate::registry::schemas::{SchemaBody, SubjectVersion};
 use crate::registry::subject::{Version, VersionName};
 use clap::Args;
 use clap::builder::styling::{AnsiColor, Style};
+use ottla_admin::schema_diff::{comparable_text, hunks, unified};
 use ottla_formats::{Incompatibility, Schema};
 use ottla_wire::explain::{escape_line, escape_lines};
-use serde_json::json;
-use similar::algorithms::{Capture, Compact, Replace, myers};
-use similar::udiff::UnifiedHunkHeader;
-use similar::{DiffOp, DiffableStr, group_diff_ops};
+use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -47,7 +45,7 @@ pub(super) struct Diff {
 /// One of the two schemas.
 struct Side {
     label: String,
-    /// Its references and its text, as they are compared.
+    /// Its references, its text, its metadata and its rules, as they are compared.
     text: String,
     /// None if it cannot be parsed.
     schema: Option<Schema>,
@@ -92,7 +90,10 @@ impl Diff {
             (Some(second), _) => (first, client.named_version(second, false).await?),
             (None, None) => (previous(client, &first).await?, first),
             (None, Some(path)) => {
-                let file = self.flags.load(Some(path), client).await?;
+                let mut file = self.flags.load(Some(path), client).await?;
+                // A registration of the file would inherit them.
+                file.body.metadata.clone_from(&first.body.metadata);
+                file.body.rule_set.clone_from(&first.body.rule_set);
                 let new = Side::new(client, file.name, &file.body, &first.subject).await?;
                 return Ok((Side::of_version(client, &first).await?, new));
             }
@@ -123,11 +124,14 @@ impl Side {
         };
         let text = schema.as_ref().map_or_else(|| body.text.clone(), Schema::text);
         let text = lines(&pretty::indent(text.as_bytes(), false).unwrap_or(text));
-        let references = body
-            .references()
-            .iter()
-            .map(|reference| format!("{}\n", escape_line(&reference_line(reference))));
-        Ok(Side { label, text: references.chain([text]).collect(), schema })
+        let references = body.references().iter().map(|one| (&*one.name, &*one.subject, one.version));
+        let [metadata, rule_set] =
+            [&body.metadata, &body.rule_set].map(|part| part.as_ref().map(Value::to_string));
+        Ok(Side {
+            label,
+            text: comparable_text(&text, references, metadata.as_deref(), rule_set.as_deref()),
+            schema,
+        })
     }
 
     /// Why it cannot read all data of `writer`; none if that is unknown.
@@ -159,27 +163,11 @@ async fn previous(client: &RegistryClient, version: &SubjectVersion) -> Result<S
 
 /// It is empty for equal texts.
 fn unified_diff(old: &Side, new: &Side) -> String {
-    let old_lines = old.text.tokenize_lines();
-    let new_lines = new.text.tokenize_lines();
-    let hunks = group_diff_ops(line_operations(&old_lines, &new_lines), CONTEXT_LINES);
+    let hunks = hunks(&old.text, &new.text, CONTEXT_LINES, Some(Instant::now() + DIFF_TIMEOUT));
     if hunks.is_empty() {
         return String::new();
     }
-    let mut diff = format!("--- {}\n+++ {}\n", escape_line(&old.label), escape_line(&new.label));
-    for hunk in hunks {
-        diff += &format!("{}\n", UnifiedHunkHeader::new(&hunk));
-        let changes = hunk.iter().flat_map(|operation| operation.iter_changes(&old_lines, &new_lines));
-        diff.extend(changes.map(|change| format!("{}{}", change.tag(), change.value())));
-    }
-    diff
-}
-
-/// `similar::TextDiff` would compile every algorithm of the library several times.
-fn line_operations(old: &[&str], new: &[&str]) -> Vec<DiffOp> {
-    let mut hook = Compact::new(Replace::new(Capture::new()), old, new);
-    let deadline = Some(Instant::now() + DIFF_TIMEOUT);
-    let Ok(()) = myers::diff_deadline(&mut hook, old, 0..old.len(), new, 0..new.len(), deadline);
-    hook.into_inner().into_inner().into_ops()
+    format!("--- {}\n+++ {}\n{}", escape_line(&old.label), escape_line(&new.label), unified(&hunks))
 }
 
 fn print_diff(diff: &str, out: &mut Out) -> Result<(), Failure> {
@@ -194,23 +182,4 @@ fn print_diff(diff: &str, out: &mut Out) -> Result<(), Failure> {
         out.coloured(&format!("{style}{line}{style:#}\n"))?;
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_difference_is_that_of_the_library() {
-        let numbers: String = (0..300).map(|number| format!("{number}\n")).collect();
-        let texts = [String::new(), "a\rb\n".to_owned(), numbers.replace("7\n", "seven\n\n"), numbers];
-        let side = |label: &str, text: &str| Side { label: label.into(), text: text.into(), schema: None };
-        for old in &texts {
-            for new in &texts {
-                let expected =
-                    similar::TextDiff::from_lines(old, new).unified_diff().header("a", "b").to_string();
-                assert_eq!(unified_diff(&side("a", old), &side("b", new)), expected);
-            }
-        }
-    }
 }

@@ -62,7 +62,7 @@ impl Show {
     }
 }
 
-pub(super) fn reference_line(reference: &Reference) -> String {
+fn reference_line(reference: &Reference) -> String {
     format!("reference {}={}:{}", reference.name, reference.subject, reference.version)
 }
 

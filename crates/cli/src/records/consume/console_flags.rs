@@ -48,7 +48,11 @@ impl ConsoleFlags {
         };
         for (name, value) in &self.property {
             match (name.as_str(), FIELDS.iter().position(|field| field == name)) {
-                (_, Some(index)) => format.prints[index] = value.trim().eq_ignore_ascii_case("true"),
+                (_, Some(index)) => {
+                    let no_flag =
+                        |_| Failure::usage(format!("--property {name} must be true or false, not {value:?}"));
+                    format.prints[index] = value.trim().to_ascii_lowercase().parse().map_err(no_flag)?;
+                }
                 ("key.separator", _) => format.key_separator.clone_from(value),
                 ("line.separator", _) => format.line_separator.clone_from(value),
                 _ => {

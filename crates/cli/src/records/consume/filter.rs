@@ -1,13 +1,15 @@
 //! The filters of `ottla consume`. A record is printed if it passes all of them.
 
-use crate::arguments::name_and_value;
+use crate::output::terminal::say;
 use crate::registry::decoder::{DecodedRecord, RecordPart};
 use bytes::Bytes;
 use clap::Args;
+use ottla_admin::filter::Filter;
 use ottla_client::ConsumedRecord;
 use ottla_text::unescape_json;
 use regex_lite::Regex;
-use serde_json::Value;
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 
 #[derive(Args)]
 pub(super) struct RecordFilter {
@@ -20,9 +22,13 @@ pub(super) struct RecordFilter {
     /// Only records with a header that contains a match, written as NAME=VALUE.
     #[arg(long, value_name = "REGEX", help_heading = "Filters")]
     grep_header: Vec<Regex>,
-    /// Only records whose value, as JSON, has this field, such as customer.country=CZ or items.0.count=2.
-    #[arg(long = "where", value_name = "PATH=VALUE", value_parser = name_and_value, help_heading = "Filters")]
-    fields: Vec<(String, String)>,
+    /// Only records whose value, as JSON, meets a condition, such as customer.country=CZ or 'items[0].count>=2'. The
+    /// operators are =, !=, <, <=, > and >=; join conditions with `and` and `or`.
+    #[arg(long = "where", value_name = "CONDITION", help_heading = "Filters")]
+    fields: Vec<Filter>,
+    /// The paths of `fields` that no record has had; none before the first record.
+    #[arg(skip)]
+    unseen_paths: RefCell<Option<BTreeSet<String>>>,
 }
 
 impl RecordFilter {
@@ -35,42 +41,50 @@ impl RecordFilter {
     }
 
     pub(super) fn accepts(&self, record: &ConsumedRecord, decoded: &DecodedRecord) -> bool {
-        let json = |part| decoded.json(part).map(str::as_bytes);
         let has_header = |pattern: &Regex| {
             record.headers.iter().any(|(name, value)| {
                 let value = String::from_utf8_lossy(value.as_deref().unwrap_or_default());
                 pattern.is_match(&format!("{name}={value}"))
             })
         };
-        let value = json(RecordPart::Value).or(record.value.as_deref());
-        all_match(&self.grep_key, record.key.as_ref(), json(RecordPart::Key))
-            && all_match(&self.grep, record.value.as_ref(), json(RecordPart::Value))
+        all_match(&self.grep_key, record.key.as_ref(), &decoded.views(RecordPart::Key))
+            && all_match(&self.grep, record.value.as_ref(), &decoded.views(RecordPart::Value))
             && self.grep_header.iter().all(has_header)
-            && (self.fields.is_empty() || self.has_fields(value.unwrap_or_default()))
+            && (self.fields.is_empty() || self.meets_conditions(record, decoded))
     }
 
-    fn has_fields(&self, value: &[u8]) -> bool {
-        let Ok(document) = serde_json::from_slice::<Value>(value) else { return false };
-        self.fields.iter().all(|(path, expected)| {
-            let field = path.split('.').try_fold(&document, |value, step| {
-                value.get(step).or_else(|| value.get(step.parse::<usize>().ok()?))
-            });
-            field.is_some_and(|field| {
-                // A schema turns the 2 of a floating-point field into 2.0.
-                let is_same =
-                    |value: Value| value == *field || (field.is_f64() && value.as_f64() == field.as_f64());
-                field == expected || expected.parse().is_ok_and(is_same)
-            })
-        })
+    fn meets_conditions(&self, record: &ConsumedRecord, decoded: &DecodedRecord) -> bool {
+        let mut views = decoded.views(RecordPart::Value);
+        if views.is_empty() {
+            views.extend(record.value.as_deref());
+        }
+        let mut unseen = self.unseen_paths.borrow_mut();
+        let all_paths = || self.fields.iter().flat_map(Filter::paths).map(str::to_owned).collect();
+        let unseen = unseen.get_or_insert_with(all_paths);
+        if !unseen.is_empty() {
+            for path in self.fields.iter().flat_map(|filter| filter.paths_in(&views)) {
+                unseen.remove(path);
+            }
+        }
+        self.fields.iter().all(|filter| filter.matches(&views))
+    }
+
+    /// Warns once of each path that none of the records so far has had.
+    pub(super) fn warn_of_unseen_paths(&self) {
+        for path in self.unseen_paths.borrow_mut().iter_mut().flat_map(std::mem::take) {
+            say(format!(
+                "no record has the field {path:?} of --where; check its spelling, and that the values are JSON"
+            ));
+        }
     }
 }
 
 /// A null key or value matches no pattern. JSON matches as it is written, and with its escapes resolved. Bytes with
 /// a schema also match as their JSON.
-fn all_match(patterns: &[Regex], bytes: Option<&Bytes>, json: Option<&[u8]>) -> bool {
+fn all_match(patterns: &[Regex], bytes: Option<&Bytes>, views: &[&[u8]]) -> bool {
     let matches = |pattern: &Regex, bytes: &[u8]| pattern.is_match(&String::from_utf8_lossy(bytes));
     patterns.iter().all(|pattern| {
-        bytes.map(|bytes| &bytes[..]).into_iter().chain(json).any(|bytes| {
+        bytes.map(|bytes| &bytes[..]).into_iter().chain(views.iter().copied()).any(|bytes| {
             matches(pattern, bytes) || unescape_json(bytes).is_some_and(|text| matches(pattern, &text))
         })
     })

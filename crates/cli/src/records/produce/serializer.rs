@@ -2,7 +2,6 @@
 
 use crate::connection::ClusterAccess;
 use crate::failure::Failure;
-use crate::json_text::compact;
 use crate::output::terminal::say;
 use crate::registry::client::RegistryClient;
 use crate::registry::decoder::RecordPart;
@@ -14,10 +13,8 @@ use ottla_client::Record;
 use ottla_formats::Schema;
 use ottla_formats::framing::frame;
 use ottla_types::registry::{SchemaId, SchemaType};
+use serde::de::IgnoredAny;
 use serde_json::Value;
-
-/// From here on, a double may be the result of rounding another whole number.
-const EXACT_DOUBLES_END: f64 = (1_u64 << 53) as f64;
 
 #[derive(Args)]
 pub(super) struct SchemaFlags {
@@ -145,38 +142,20 @@ impl Serializer {
 
     fn payload(&self, json: &[u8]) -> Result<Vec<u8>, String> {
         let name = self.part.name();
-        let value: Value = serde_json::from_slice(json).map_err(|error| not_json(name, json, &error))?;
-        let payload = match self.schema.schema_type() {
-            // JSON is sent as it is written, because the parser has rounded large numbers.
-            SchemaType::Json => self.schema.validate(json).map(|()| compact(json)),
-            SchemaType::Avro | SchemaType::Protobuf => {
-                let encode = |value: &Value| self.schema.encode(value, self.message.as_deref());
-                // pandas and spreadsheets write 12 as 12.0. The first attempt keeps that a double in a union.
-                encode(&value).or_else(|_| encode(&with_whole_numbers(value)))
-            }
-        };
+        serde_json::from_slice::<IgnoredAny>(json).map_err(|error| not_json(name, json, &error))?;
+        let text = str::from_utf8(json).map_err(|_| not_utf8(name))?;
+        let payload = self.schema.encode_text(text, self.message.as_deref());
         payload.map_err(|error| format!("the {name} does not fit {}: {error}", self.label))
     }
 }
 
-fn with_whole_numbers(value: Value) -> Value {
-    match value {
-        Value::Array(elements) => elements.into_iter().map(with_whole_numbers).collect(),
-        Value::Object(members) => {
-            members.into_iter().map(|(name, value)| (name, with_whole_numbers(value))).collect()
-        }
-        other => match other.as_f64() {
-            Some(number) if number.fract() == 0.0 && number.abs() < EXACT_DOUBLES_END => {
-                Value::from(number as i64)
-            }
-            _ => other,
-        },
-    }
+fn not_utf8(name: &str) -> String {
+    format!("the {name} is not UTF-8; save the input as UTF-8")
 }
 
 fn not_json(name: &str, json: &[u8], error: &serde_json::Error) -> String {
     if str::from_utf8(json).is_err() {
-        return format!("the {name} is not UTF-8; save the input as UTF-8");
+        return not_utf8(name);
     }
     // The parser counts lines from the start of the key or value.
     let text = error.to_string();

@@ -36,7 +36,8 @@ fn json_lines_are_encoded_and_decoded_in_each_format_with_references() {
         world.out("produce t --schema t-value:1", &format!("\u{feff}{first}\r\n\r\n{second}\r\n"));
         assert_eq!(world.out("consume t -c 1 --hex", ""), format!("0000000002{payload}\n"));
         assert_eq!(world.out("consume t -e --decode", ""), format!("{first}\n{second}\n"));
-        assert_eq!(world.out("consume t -e --where to.city=Žilina -f %o@%v", ""), "1@t-value:1");
+        let found = world.run("consume t -e --where to.city=Žilina -f %o@%v", "");
+        assert!(found.out == "1@t-value:1" && found.err.contains("%s prints the value"), "{found:?}");
         assert_eq!(world.out("consume t -e -n 1 --grep \"id\":1 -f %o", ""), "0");
 
         let wrong = format!("{first}\n{}\n{second}\n", second.replace("\"Žilina\"", "[]"));
@@ -81,14 +82,16 @@ fn values_may_be_indented_in_an_array_or_have_a_decimal_point() {
     let world = World::with_order();
     world.out("produce t --schema t-value", "{\n\"id\": 2}\n[\n  {\"id\": 3.0},\n  {\"id\": 4}\n]\n");
     world.out("produce t --schema t-value -i whole", "\u{feff}{\n\"id\": 5}");
-    for wrong in ["6.5", "9007199254740993.0"] {
+    for wrong in ["6.5", "9007199254740993.5"] {
         let error = world.err("produce t --schema t-value", &format!("\n{{\"id\":{wrong}}}"));
         assert!(error.contains("line 2") && error.contains("field id"), "{error}");
     }
+    // No double has this value.
+    world.out("produce t --schema t-value", r#"{"id": 9007199254740993.0}"#);
     world.out("schema register list -t avro", r#"{"type":"array","items":["long","double"]}"#);
     world.out("produce t --schema list", "[1, 2.0]\n\n[]\n");
     assert!(world.err("produce t --schema list", "[\n1]").contains("--input whole"));
-    let values = r#"{"id":1}{"id":2}{"id":3}{"id":4}{"id":5}[1,2.0][]"#;
+    let values = r#"{"id":1}{"id":2}{"id":3}{"id":4}{"id":5}{"id":9007199254740993}[1,2.0][]"#;
     assert_eq!(world.out("consume t -e --decode -f %s", ""), values);
 }
 

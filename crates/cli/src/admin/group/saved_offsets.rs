@@ -1,0 +1,149 @@
+//! Reads a file of offsets: the JSON of `ottla group offsets`, or the CSV of `kafka-consumer-groups --export`.
+
+use crate::failure::Failure;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// What a group has in a partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct SavedOffset {
+    /// None if nothing is committed.
+    pub(super) offset: Option<i64>,
+    pub(super) metadata: String,
+}
+
+/// By topic and partition.
+pub(super) type SavedOffsets = BTreeMap<String, BTreeMap<i32, SavedOffset>>;
+
+struct Entry {
+    topic: String,
+    partition: i32,
+    saved: SavedOffset,
+}
+
+pub(super) fn read(path: &Path, group: &str) -> Result<SavedOffsets, Failure> {
+    let name = path.display().to_string();
+    let bytes = std::fs::read(path).map_err(|error| Failure::new(format!("{name}: {error}")))?;
+    let text = ottla_text::decode(&name, &bytes).map_err(|error| Failure::new(error.to_string()))?;
+    parse(&text, group).map_err(|why| {
+        Failure::new(format!("{name}: {why}")).remedy(
+            "Give the output of `ottla group offsets GROUP -o json`, or lines of TOPIC,PARTITION,OFFSET.",
+        )
+    })
+}
+
+fn parse(text: &str, group: &str) -> Result<SavedOffsets, String> {
+    let entries =
+        if text.trim_start().starts_with(['[', '{']) { from_json(text)? } else { from_csv(text, group)? };
+    let mut offsets = SavedOffsets::new();
+    for Entry { topic, partition, saved } in entries {
+        let earlier = offsets.entry(topic.clone()).or_default().insert(partition, saved.clone());
+        if earlier.is_some_and(|earlier| earlier != saved) {
+            return Err(format!("it has two different offsets for {topic}[{partition}]"));
+        }
+    }
+    Ok(offsets)
+}
+
+fn from_json(text: &str) -> Result<Vec<Entry>, String> {
+    let document: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    // `ottla group describe` has them in a field.
+    let rows =
+        document.get("offsets").unwrap_or(&document).as_array().ok_or("it is not a list of offsets")?;
+    let entry = |row: &Value| {
+        let offset = row.get("committed").or(row.get("start"));
+        let (Some(topic), Some(partition), Some(offset)) =
+            (row["topic"].as_str(), row.get("partition"), offset)
+        else {
+            return Err("needs the fields topic, partition and committed".to_owned());
+        };
+        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let offset = if offset.is_null() { None } else { Some(whole_number("offset", &text(offset))?) };
+        let metadata = row["metadata"].as_str().unwrap_or_default().to_owned();
+        let partition = whole_number("partition", &text(partition))?;
+        Ok(Entry { topic: topic.to_owned(), partition, saved: SavedOffset { offset, metadata } })
+    };
+    (1..).zip(rows).map(|(number, row)| entry(row).map_err(|why| format!("entry {number} {why}"))).collect()
+}
+
+/// For several groups, Kafka puts the group in front. Only its name can contain a comma.
+fn from_csv(text: &str, group: &str) -> Result<Vec<Entry>, String> {
+    let mut entries = Vec::new();
+    let mut has_other_groups = false;
+    for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
+        let wrong = |why: String| format!("line {number} {why}");
+        let fields: Vec<String> = line.rsplitn(4, ',').map(unquoted).collect();
+        let [offset, partition, topic, own_group @ ..] = &fields[..] else {
+            return Err(wrong("is neither JSON nor TOPIC,PARTITION,OFFSET".to_owned()));
+        };
+        if partition.eq_ignore_ascii_case("partition") {
+            continue;
+        }
+        if own_group.iter().any(|own| own != group) {
+            has_other_groups = true;
+            continue;
+        }
+        let offset = Some(whole_number("offset", offset).map_err(wrong)?);
+        let partition = whole_number("partition", partition).map_err(wrong)?;
+        entries.push(Entry {
+            topic: topic.clone(),
+            partition,
+            saved: SavedOffset { offset, ..Default::default() },
+        });
+    }
+    match (entries.is_empty(), has_other_groups) {
+        (true, true) => Err(format!("it has only the offsets of other groups than {group:?}")),
+        (true, false) => Err("it has no offsets".to_owned()),
+        (false, _) => Ok(entries),
+    }
+}
+
+fn unquoted(field: &str) -> String {
+    let field = field.trim();
+    let inside = field.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    inside.map_or_else(|| field.to_owned(), |inside| inside.replace("\"\"", "\""))
+}
+
+/// Spreadsheets and pandas write 9 as `9.0`, which is exact only below 2^53.
+fn whole_number<T: TryFrom<i64>>(name: &str, text: &str) -> Result<T, String> {
+    let of_float = || text.strip_suffix(".0")?.parse().ok().filter(|number| *number < 1 << 53);
+    let number: Option<i64> = text.parse().ok().or_else(of_float).filter(|number| *number >= 0);
+    number
+        .and_then(|number| number.try_into().ok())
+        .ok_or_else(|| format!("has the {name} {text:?}, which is not a whole number from 0 on"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_and_csv_give_the_same_offsets() {
+        let expected = parse(r#"[{"topic":"t","partition":1,"committed":9}]"#, "g,1").unwrap();
+        assert_eq!(expected["t"][&1].offset, Some(9));
+        for text in [
+            r#"{"offsets":[{"topic":"t","partition":"1","committed":9.0}]}"#,
+            "t,1,9\r\n\r\n",
+            "topic,partition,offset\n\"t\", 1, 9\n",
+            "other,t,1,5\n\"g,1\",t,1,9\n",
+        ] {
+            assert_eq!(parse(text, "g,1").as_ref(), Ok(&expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_doubtful_file_is_refused() {
+        for (text, reason) in [
+            ("", "no offsets"),
+            ("t,1", "line 1 is neither"),
+            ("t,1,9\nt,1,8", "two different offsets"),
+            ("t,1,-1", "the offset \"-1\""),
+            ("t,1,9.5", "the offset \"9.5\""),
+            ("other,t,1,9", "other groups"),
+            (r#"[{"topic":"t","committed":null}]"#, "entry 1 needs"),
+        ] {
+            assert!(parse(text, "g").unwrap_err().contains(reason), "{text}");
+        }
+    }
+}
