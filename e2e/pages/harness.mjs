@@ -24,14 +24,14 @@ export function writeSite() {
   return (path) => `file://${folder}/site/${path}`;
 }
 
-// Starts a broker in memory on free ports.
+// Starts a broker on free ports, in memory unless the flags have `--data`.
 export async function startBroker(...flags) {
-  const words = ["serve", "--memory", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--log", "error", ...flags];
+  const words = ["serve", ...(flags.includes("--data") ? [] : ["--memory"]), "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--log", "error", ...flags];
   const broker = spawn(ottla, words, { stdio: ["ignore", "pipe", "inherit"] });
   brokers.push(broker);
   for await (const line of createInterface({ input: broker.stdout })) {
     const [, bootstrap, url] = line.match(/(127\.0\.0\.1:\d+).*(http:\/\/[\d.]+:\d+)/) ?? [];
-    if (url) return { bootstrap, url };
+    if (url) return { bootstrap, url, process: broker };
   }
   throw new Error("the broker ended before it printed its addresses");
 }

@@ -6,4 +6,5 @@ await import("./console.mjs");
 await import("./schemas.mjs");
 await import("./logins.mjs");
 await import("./administration.mjs");
+await import("./daily.mjs");
 await finish();

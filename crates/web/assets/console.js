@@ -3,30 +3,60 @@
 "use strict";
 (() => {
   const REFRESH_MS = 2000;
+  const ANSWER_TIMEOUT_MS = 8000;
   const SHORTCUTS = { o: "Overview", t: "Topics", s: "Schemas", g: "Groups", x: "Transactions", c: "Configuration", f: "Frames", d: "Decode", a: "APIs" };
 
   // The view is not replaced while the user types, selects text or reads an opened message.
   const isInUse = (view) =>
-    view.querySelector(":focus-visible, details[open]:not(:only-of-type)") ||
+    view.querySelector(":focus-visible, details[open]:not(:only-of-type), .pick:checked") ||
     [...view.querySelectorAll("input:not([type=checkbox])")].some((input) => input.value !== input.defaultValue) ||
     !getSelection().isCollapsed;
 
+  let lastAnswer = new Date();
+
+  // The timeout covers only the start of the response, because a search may send its results for a long time.
+  async function fetchPage() {
+    const controller = new AbortController();
+    const timer = setTimeout(() => controller.abort(), ANSWER_TIMEOUT_MS);
+    return fetch(location.href, { signal: controller.signal }).finally(() => clearTimeout(timer));
+  }
+
   async function refresh(box) {
     const view = document.getElementById("view");
+    const stale = document.getElementById("stale");
     try {
       if (box.checked && !document.hidden && !isInUse(view)) {
-        const response = await fetch(location.href);
+        const response = await fetchPage();
         // The session has ended.
         if (response.redirected) return location.reload();
         const text = await response.text();
         const fresh = new DOMParser().parseFromString(text, "text/html").getElementById("view");
-        if (fresh && !isInUse(view)) view.replaceWith(fresh);
+        if (!fresh) throw new Error("a proxy has answered in place of the broker");
+        if (!isInUse(view)) view.replaceWith(fresh);
+        showScriptedButtons();
+        lastAnswer = new Date();
+        stale.hidden = true;
       }
     } catch {
       // The broker may be restarting: the next refresh tries again.
+      const notice = `The broker has not answered since ${lastAnswer.toLocaleTimeString()}. This page shows its state at that time.`;
+      if (stale.textContent !== notice) stale.textContent = notice;
+      stale.hidden = false;
     }
     setTimeout(refresh, REFRESH_MS, box);
   }
+
+  function showScriptedButtons() {
+    document.querySelector("[data-select-all]")?.removeAttribute("hidden");
+  }
+
+  addEventListener("DOMContentLoaded", showScriptedButtons);
+  addEventListener("click", ({ target }) => {
+    if (!target.matches("[data-select-all]")) return;
+    const boxes = [...document.querySelectorAll(".pick")];
+    const isAll = boxes.every((box) => box.checked);
+    for (const box of boxes) box.checked = !isAll;
+  });
 
   addEventListener("DOMContentLoaded", () => {
     const box = document.getElementById("refresh");

@@ -13,6 +13,9 @@ mod admin;
 mod change;
 mod field;
 mod forms;
+mod input;
+mod publish;
+mod republish;
 mod review;
 
 use crate::error::HttpError;
@@ -46,6 +49,7 @@ struct ConfirmPage<'a> {
     token: &'a str,
     back: String,
     action: Action,
+    consequence: &'static str,
     proposal: Proposal,
     /// The change as JSON.
     change: String,
@@ -111,6 +115,14 @@ async fn confirmation(request: &PageRequest, action: Action, form: &Form) -> Res
     proposal.change.validate(&request.user.local).await?;
     let change = serde_json::to_string(&proposal.change)
         .map_err(|error| HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
-    let (layout, back) = (action.layout(request), action.back(request));
-    Ok(html(&ConfirmPage { layout, token: &request.user.token, back, action, proposal, change }))
+    let has_history = request.app.broker.host().peek(|shard, _, _| shard.undelete_window().is_some()).await?;
+    Ok(html(&ConfirmPage {
+        layout: action.layout(request),
+        token: &request.user.token,
+        back: action.back(request),
+        action,
+        consequence: action.consequence(has_history),
+        proposal,
+        change,
+    }))
 }

@@ -10,7 +10,7 @@ use crate::user::User;
 use lookup::{SchemaLookup, TopicSchema};
 use ottla_broker::registry::Registry;
 use ottla_formats::framing::{FramedValue, KEY_HEADER, SchemaKey, VALUE_HEADER, unframe};
-use ottla_formats::{FieldSpan, Schema};
+use ottla_formats::{DecodedValue, FieldSpan, Schema};
 use ottla_types::registry::SchemaType;
 use ottla_wire::batch::Record;
 use serde::Serialize;
@@ -116,9 +116,11 @@ impl RecordDecoder {
         };
         let label = Some(schema.label.clone());
         match schema.parsed.clone().and_then(|parsed| json_text(&parsed, &framed.payload)) {
-            Ok(json) => {
-                Some(Decoding { schema: label, json: Some(ByteText::of_text(&json, shown)), fault: None })
-            }
+            Ok(json) => Some(Decoding {
+                schema: label,
+                json: Some(ByteText::of_text(&json.text, shown)),
+                fault: None,
+            }),
             Err(_) if !is_in_header && size == LONG_BYTES && !schema.belongs_to_topic => None,
             Err(fault) => {
                 let fault = fault.chars().take(MAX_FAULT_CHARS).collect();
@@ -128,10 +130,15 @@ impl RecordDecoder {
     }
 
     /// The whole JSON of a key or a value.
-    pub(crate) fn json(&mut self, record: &Record<'_>, part: RecordPart) -> Option<String> {
+    pub(crate) fn json(&mut self, record: &Record<'_>, part: RecordPart) -> Option<DecodedValue> {
         let framed = part.unframe(record)?;
         let schema = self.schema_of(&framed, part, part.bytes(record)?.len())?;
         json_text(schema.parsed.as_ref().ok()?, &framed.payload).ok()
+    }
+
+    /// The version that a key or a value names.
+    pub(crate) fn label(&mut self, record: &Record<'_>, part: RecordPart) -> Option<SchemaLabel> {
+        Some(self.schema_of(&part.unframe(record)?, part, part.bytes(record)?.len())?.label.clone())
     }
 
     /// Which bytes belong to which field, up to the first fault. None for JSON Schema, whose payload is text.
@@ -161,11 +168,6 @@ impl RecordDecoder {
     }
 }
 
-fn json_text(schema: &Schema, payload: &[u8]) -> Result<String, String> {
-    let value = schema.decode(payload).map_err(|error| error.to_string())?;
-    match str::from_utf8(payload) {
-        // Printing JSON again would round large numbers and drop repeated keys.
-        Ok(text) if schema.schema_type() == SchemaType::Json => Ok(text.to_owned()),
-        _ => Ok(value.to_string()),
-    }
+fn json_text(schema: &Schema, payload: &[u8]) -> Result<DecodedValue, String> {
+    schema.decode_text(payload).map_err(|error| error.to_string())
 }

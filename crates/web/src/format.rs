@@ -111,7 +111,8 @@ pub(crate) fn parse_moment(text: &str) -> Result<i64, String> {
     let text = text.trim();
     let forms = [text.to_owned(), format!("{text}Z"), format!("{text}T00:00Z")];
     let date = || forms.iter().find_map(|form| form.parse().ok()).map(Timestamp::as_millisecond);
-    let millis = text.parse().ok().or_else(date).filter(|millis| *millis >= 0);
+    let number = text.parse().ok().map(ottla_admin::times::check_milliseconds).transpose()?;
+    let millis = number.or_else(date).filter(|millis| *millis >= 0);
     millis.ok_or_else(|| {
         format!("{text:?} is not a time: write 2026-11-30 05:20 in UTC, or milliseconds since 1970")
     })

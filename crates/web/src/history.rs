@@ -13,6 +13,7 @@ use ottla_wire::ApiKey;
 use series::SeriesTable;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
+use std::mem::{Discriminant, discriminant};
 use std::time::{Duration, Instant};
 
 /// The time between two samples.
@@ -42,6 +43,37 @@ pub(crate) enum Measure {
     FetchP99Ms,
 }
 
+impl Measure {
+    const ALL: [Measure; 10] = [
+        Measure::RecordsIn,
+        Measure::RecordsOut,
+        Measure::BytesIn,
+        Measure::BytesOut,
+        Measure::Commits,
+        Measure::Aborts,
+        Measure::Progress,
+        Measure::Lag,
+        Measure::ProduceP99Ms,
+        Measure::FetchP99Ms,
+    ];
+}
+
+/// Series compete for room only with those of the same kind of subject and the same measure.
+type TableKey = (Discriminant<Subject<'static>>, Measure);
+
+impl Subject<'_> {
+    const KINDS: [Subject<'static>; 3] = [Subject::Broker, Subject::Topic(""), Subject::Group("")];
+
+    fn table(self, measure: Measure) -> TableKey {
+        let kind = match self {
+            Subject::Broker => Subject::Broker,
+            Subject::Topic(_) => Subject::Topic(""),
+            Subject::Group(_) => Subject::Group(""),
+        };
+        (discriminant(&kind), measure)
+    }
+}
+
 type Sample<'a> = HashMap<(Subject<'a>, Measure), f64>;
 
 #[derive(Default)]
@@ -53,7 +85,7 @@ pub(crate) struct History {
 
 #[derive(Default)]
 struct State {
-    table: SeriesTable,
+    tables: HashMap<TableKey, SeriesTable>,
     /// The time, the counters and the histograms of the previous sample.
     sampled: Option<Instant>,
     counters: HashMap<u64, u64>,
@@ -86,9 +118,18 @@ impl History {
             sample.insert((Subject::Broker, measure), p99.unwrap_or(f64::NAN));
         }
         if elapsed.is_some() {
-            state.table.begin_sample(Timestamp::now().as_millisecond());
+            let mut values: HashMap<TableKey, HashMap<u64, f32>> = HashMap::new();
             for ((subject, measure), value) in sample {
-                state.table.set(self.key(subject, measure), value as f32, subject == Subject::Broker);
+                values
+                    .entry(subject.table(measure))
+                    .or_default()
+                    .insert(self.key(subject, measure), value as f32);
+            }
+            let now_ms = Timestamp::now().as_millisecond();
+            for table in
+                Subject::KINDS.into_iter().flat_map(|kind| Measure::ALL.map(|measure| kind.table(measure)))
+            {
+                state.tables.entry(table).or_default().add(now_ms, values.remove(&table).unwrap_or_default());
             }
         }
         Ok(())
@@ -96,11 +137,13 @@ impl History {
 
     /// The samples of a series, oldest first: milliseconds since 1970, and the value if it is known.
     pub(crate) fn points(&self, subject: Subject<'_>, measure: Measure) -> Vec<(i64, Option<f64>)> {
-        self.lock().table.points(self.key(subject, measure)).collect()
+        let state = self.lock();
+        let table = state.tables.get(&subject.table(measure));
+        table.into_iter().flat_map(|table| table.points(self.key(subject, measure))).collect()
     }
 
     pub(crate) fn latest(&self, subject: Subject<'_>, measure: Measure) -> Option<f64> {
-        self.lock().table.points(self.key(subject, measure)).next_back()?.1
+        self.lock().tables.get(&subject.table(measure))?.latest(self.key(subject, measure))
     }
 
     fn key(&self, subject: Subject<'_>, measure: Measure) -> u64 {

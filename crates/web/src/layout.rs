@@ -30,6 +30,7 @@ const BROKER_NAVIGATION: &[NavSection] = &[
             ("Groups", "/groups"),
             ("Transactions", "/transactions"),
             ("Findings", "/findings"),
+            ("History", "/history"),
             ("Clients", "/clients"),
             ("Configuration", "/config"),
         ],

@@ -31,6 +31,7 @@ mod maintenance;
 mod metrics;
 mod pages;
 mod peer;
+mod prefix;
 mod record;
 mod reference;
 pub mod registry;

@@ -184,6 +184,17 @@ impl RecordRow {
         }
     }
 
+    /// The type of the schema with which the value was decoded.
+    pub(crate) fn value_format(&self) -> Option<&'static str> {
+        let decoding = self.decoded_value.as_ref().filter(|decoding| decoding.json.is_some())?;
+        Some(decoding.schema.as_ref()?.schema_type)
+    }
+
+    /// Whether a read_committed consumer receives it.
+    pub(crate) fn can_be_republished(&self) -> bool {
+        self.fault.is_none() && self.control.is_none() && self.fate.is_visible()
+    }
+
     pub(crate) fn class(&self) -> &'static str {
         match (self.control.is_some(), self.fate) {
             (true, _) => "control",

@@ -46,6 +46,11 @@ impl PageRequest {
         self.query_param(name).unwrap_or_default().to_owned()
     }
 
+    /// All values of a query parameter.
+    pub(crate) fn query_params(&self, name: &str) -> impl Iterator<Item = &str> {
+        self.pairs.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
+    }
+
     /// The query with another value of one parameter, from its `?` on.
     pub(crate) fn query_with(&self, name: &str, value: &str) -> String {
         let others = self.pairs.iter().filter(|(key, _)| key != name);

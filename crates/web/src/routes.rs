@@ -6,7 +6,7 @@ use crate::request::JSON;
 use crate::respond::with_type;
 use crate::route_table::{Route, RouteTable};
 use crate::user::Right;
-use crate::{actions, guard, health, layout, metrics, pages, reference, registry};
+use crate::{actions, guard, health, layout, metrics, pages, prefix, reference, registry};
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::handler::Handler;
@@ -22,7 +22,8 @@ use std::sync::Arc;
 pub fn routes(app: Arc<App>) -> Router {
     let address = app.address;
     let registry = registry::routes_at_console(&app);
-    router(table(), guard::Listener { app, address }).merge(registry)
+    let prefix = app.authenticator.settings.path_prefix.clone();
+    prefix::serve_under(prefix, router(table(), guard::Listener { app, address }).merge(registry))
 }
 
 /// The routes of the address that serves only metrics and health.
@@ -91,6 +92,8 @@ fn broker_pages(table: &mut RouteTable) {
     table.get("/topics/{topic}/{partition}/{offset}/{field}", read, pages::record::download_field);
     table.get("/topics/{topic}/messages", read, pages::messages::as_html);
     table.get(&format!("{JSON}/topics/{{topic}}/messages"), read, pages::messages::as_json);
+    table.get("/topics/{topic}/export", read, pages::export::export);
+    table.page("/history", Right::Filtered, pages::history::history);
     table.page("/schemas", Right::Filtered, pages::schemas::list::subjects);
     table.page("/schema", Right::Subject, pages::schemas::version::version);
     table.page("/schema/diff", Right::Subject, pages::schemas::diff::diff);
@@ -114,6 +117,8 @@ fn changes(table: &mut RouteTable) {
         ("/actions/configure-topic", Right::Topic(&[AlterConfigs, DescribeConfigs])),
         ("/actions/add-partitions", Right::Topic(&[Alter, Describe])),
         ("/actions/publish", Right::Topic(&[Write, Describe])),
+        ("/actions/republish", Right::Topic(&[Read, Describe])),
+        ("/actions/undelete-topic", Right::CreateTopics),
         ("/actions/delete-records", Right::Topic(&[Delete, Describe])),
         ("/actions/delete-topic", Right::Topic(&[Delete, Describe])),
         ("/actions/reset-offsets", Right::Group("group", &[Read, Describe])),

@@ -14,7 +14,7 @@ use crate::decoder::RecordDecoder;
 use crate::error::HttpError;
 use crate::record::{DEFAULT_SHOWN, MAX_DECOMPRESSED, RecordRow, http_error, offset_of, unreadable};
 use crate::request::PageRequest;
-use crate::shard::records::{self, RecordRange, SearchRange};
+use crate::shard::records::{self, ReadError, RecordRange, SearchRange};
 use ottla_wire::batch::{Batch, BatchError, split};
 use read_ahead::ReadAhead;
 use std::collections::VecDeque;
@@ -55,6 +55,28 @@ pub(crate) enum Step {
     /// A window was read.
     Progress,
     End,
+}
+
+/// The offsets of each partition that the query of a request asks for.
+pub(crate) async fn requested_ranges(
+    request: &PageRequest,
+    filter: &RecordFilter,
+) -> Result<Vec<SearchRange>, HttpError> {
+    let topic = request.path_param("topic");
+    let ranges = records::search_ranges(&request.app.broker, topic.to_owned(), filter.from_ms).await?;
+    let mut ranges = ranges.ok_or_else(|| HttpError::no_topic(topic))?;
+    if let Some(partition) = request.number::<i32>("partition")? {
+        ranges.retain(|range| range.partition == partition);
+        if ranges.is_empty() {
+            return Err(http_error(ReadError::NoPartition, topic, partition));
+        }
+    }
+    for (range, end) in ranges.iter_mut().zip(request.text("before").split_terminator('.')) {
+        let not_offsets =
+            |_| HttpError::bad_request("before needs an offset for each partition, with dots between");
+        range.offsets.end = end.parse::<i64>().map_err(not_offsets)?.clamp(0, range.offsets.end);
+    }
+    Ok(ranges)
 }
 
 impl Search {

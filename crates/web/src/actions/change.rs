@@ -1,6 +1,8 @@
 //! A confirmed change, and the Kafka request that makes it. The broker checks that request like any client's.
 
 use super::admin::AdminChange;
+use super::publish::NewMessage;
+use super::republish::Selection;
 use crate::error::HttpError;
 use crate::format::url_encode;
 use crate::guard::Form;
@@ -9,11 +11,9 @@ use crate::request::PageRequest;
 use crate::shard::topics;
 use crate::user::Right;
 use axum::http::StatusCode;
-use jiff::Timestamp;
 use ottla_broker::LocalUser;
 use ottla_types::acl::Operation;
-use ottla_wire::batch::{BatchBuilder, Header, NewRecord};
-use ottla_wire::codec::Compression;
+use ottla_types::undelete::UNDELETE_KEY;
 use ottla_wire::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -24,11 +24,10 @@ use ottla_wire::messages::delete_topics_request::DeleteTopicState;
 use ottla_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_wire::messages::{
     AlterShareGroupOffsetsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteGroupsRequest,
     DeleteRecordsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest, ListOffsetsRequest,
-    OffsetCommitRequest, ProduceRequest,
+    OffsetCommitRequest,
 };
 use ottla_wire::{Text, Uuid};
 use serde::{Deserialize, Serialize};
@@ -47,20 +46,13 @@ pub(super) enum Change {
     ConfigureTopic { topic: String, key: String, value: Option<String> },
     AddPartitions { topic: String, total: i32 },
     Publish(NewMessage),
+    Republish(Selection),
+    UndeleteTopic { topic: String, id: String },
     DeleteRecords { topic: String, id: String, starts: Vec<(i32, i64)> },
     DeleteTopic { topic: String, id: String },
     ResetOffsets { group: String, is_share: bool, offsets: Vec<NewOffset> },
     DeleteGroup { group: String },
     Admin(AdminChange),
-}
-
-#[derive(Deserialize, Serialize)]
-pub(super) struct NewMessage {
-    pub(super) topic: String,
-    pub(super) partition: i32,
-    pub(super) key: Option<String>,
-    pub(super) value: Option<String>,
-    pub(super) headers: Vec<(String, String)>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -78,6 +70,8 @@ impl Change {
             Change::ConfigureTopic { topic, .. } => ("configure-topic", topic),
             Change::AddPartitions { topic, .. } => ("add-partitions", topic),
             Change::Publish(message) => ("publish", &message.topic),
+            Change::Republish(selection) => ("republish", &selection.topic),
+            Change::UndeleteTopic { topic, .. } => ("undelete-topic", topic),
             Change::DeleteRecords { topic, .. } => ("delete-records", topic),
             Change::DeleteTopic { topic, .. } => ("delete-topic", topic),
             Change::ResetOffsets { group, .. } => ("reset-offsets", group),
@@ -101,6 +95,8 @@ impl Change {
                 configure(user, topic, key, value.as_deref(), true).await
             }
             Change::AddPartitions { topic, total } => add_partitions(user, topic, *total, true).await,
+            // An undeletion has no dry run, but it needs the same right and free name as a creation.
+            Change::UndeleteTopic { topic, .. } => create_topic(user, topic, None, &[], true).await,
             Change::Admin(change) => change.validate(user).await,
             _ => Ok(()),
         }
@@ -117,7 +113,11 @@ impl Change {
                 configure(user, topic, key, value.as_deref(), false).await
             }
             Change::AddPartitions { topic, total } => add_partitions(user, topic, *total, false).await,
-            Change::Publish(message) => publish(user, message).await,
+            Change::Publish(message) => message.publish(user).await,
+            Change::Republish(selection) => return selection.republish(request).await,
+            Change::UndeleteTopic { topic, id } => {
+                create_topic(user, topic, None, &[(UNDELETE_KEY.to_owned(), id.clone())], false).await
+            }
             Change::DeleteRecords { topic, id, starts } => {
                 confirmed_id(request, topic, id).await?;
                 delete_records(user, topic, starts).await
@@ -209,31 +209,6 @@ async fn add_partitions(
     let request =
         CreatePartitionsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only, ..Default::default() };
     send(user, request, 3, |response| response.results.first()?.error_message.as_ref()).await.map(drop)
-}
-
-async fn publish(user: &LocalUser, message: &NewMessage) -> Result<(), HttpError> {
-    let headers: Vec<_> = message
-        .headers
-        .iter()
-        .map(|(name, value)| Header { key: name.as_bytes(), value: Some(value.as_bytes()) })
-        .collect();
-    let mut batch = BatchBuilder::new(Compression::None);
-    batch.push(&NewRecord {
-        timestamp: Timestamp::now().as_millisecond(),
-        key: message.key.as_deref().map(str::as_bytes),
-        value: message.value.as_deref().map(str::as_bytes),
-        headers: &headers,
-    });
-    let records = Some(batch.build().map_err(|error| HttpError::bad_request(error.to_string()))?.into());
-    let partition_data =
-        vec![PartitionProduceData { index: message.partition, records, ..Default::default() }];
-    let topic_data =
-        vec![TopicProduceData { name: message.topic.as_str().into(), partition_data, ..Default::default() }];
-    let request = ProduceRequest { acks: -1, timeout_ms: TIMEOUT_MS, topic_data, ..Default::default() };
-    let sent = send(user, request, 12, |response| {
-        response.responses.first()?.partition_responses.first()?.error_message.as_ref()
-    });
-    sent.await.map(drop)
 }
 
 /// The id of the topic, if it is still the one that the confirmation showed.

@@ -2,6 +2,7 @@
 
 use super::admin::AdminAction;
 use super::field::{Control, Field};
+use super::{publish, republish};
 use crate::error::HttpError;
 use crate::format::{sentence, url_encode};
 use crate::layout::Layout;
@@ -17,8 +18,10 @@ pub(super) enum Action {
     ConfigureTopic,
     AddPartitions,
     Publish,
+    Republish,
     DeleteRecords,
     DeleteTopic,
+    UndeleteTopic,
     ResetOffsets,
     DeleteGroup,
     Admin(AdminAction),
@@ -39,6 +42,8 @@ impl Action {
             "configure-topic" => Action::ConfigureTopic,
             "add-partitions" => Action::AddPartitions,
             "publish" => Action::Publish,
+            "republish" => Action::Republish,
+            "undelete-topic" => Action::UndeleteTopic,
             "delete-records" => Action::DeleteRecords,
             "delete-topic" => Action::DeleteTopic,
             "reset-offsets" => Action::ResetOffsets,
@@ -56,6 +61,8 @@ impl Action {
             Action::ConfigureTopic => "Change configuration",
             Action::AddPartitions => "Add partitions",
             Action::Publish => "Publish message",
+            Action::Republish => "Republish messages",
+            Action::UndeleteTopic => "Undelete topic",
             Action::DeleteRecords => "Delete records",
             Action::DeleteTopic => "Delete topic",
             Action::ResetOffsets => "Reset offsets",
@@ -65,8 +72,23 @@ impl Action {
     }
 
     /// What the confirmation warns of.
-    pub(super) fn consequence(self) -> &'static str {
+    pub(super) fn consequence(self, has_history: bool) -> &'static str {
         match self {
+            Action::DeleteTopic if has_history => {
+                "The topic and all its records will be deleted. The History page can undelete it for as long as ottla.history.ms."
+            }
+            Action::DeleteRecords if has_history => {
+                "The records before the new start will be deleted. Only a restore of the whole broker from its history brings them back."
+            }
+            Action::DeleteGroup if has_history => {
+                "The group and its offsets will be deleted. Only a restore of the whole broker from its history brings them back."
+            }
+            Action::Republish => {
+                "Consumers of the target will receive these messages as new ones. The originals remain."
+            }
+            Action::UndeleteTopic => {
+                "The topic returns with its records, its configuration and the offsets of its groups."
+            }
             Action::CreateTopic => "Partitions can be added later, but not removed.",
             Action::ConfigureTopic => {
                 "The value applies at once. A lower retention or another cleanup policy can delete records."
@@ -105,6 +127,7 @@ impl Action {
     pub(super) fn back(self, request: &PageRequest) -> String {
         match self {
             Action::CreateTopic => "/topics".to_owned(),
+            Action::UndeleteTopic => "/history".to_owned(),
             Action::ResetOffsets | Action::DeleteGroup => {
                 format!("/group?id={}", url_encode(&request.text("group")))
             }
@@ -140,18 +163,12 @@ impl Action {
                 let hint = format!("The topic has {} now.", find_topic(request).await?.partitions.len());
                 vec![field("partitions", "Partitions in total", Line, &hint)]
             }
-            Action::Publish => vec![
-                field("key", "Key", Line, "Empty for no key."),
-                field("value", "Value", Lines, ""),
-                field("tombstone", "Send a tombstone instead", Checkbox, ""),
-                field("headers", "Headers", Lines, "One name=value a line."),
-                field(
-                    "partition",
-                    "Partition",
-                    Line,
-                    "Empty to choose by the key as Java clients do; 0 without a key.",
-                ),
-            ],
+            Action::Publish => publish::fields(request).await?,
+            Action::Republish => republish::fields(request).await?,
+            Action::UndeleteTopic => {
+                let hint = "Choose another name if a producer has created the topic again.";
+                vec![Field { value: request.text("topic"), ..field("name", "Name", Line, hint) }]
+            }
             Action::DeleteRecords => {
                 vec![partition(), field("offset", "Before offset", Line, "Empty for all records.")]
             }

@@ -1,8 +1,10 @@
 //! Resolves the input of a form into an exact change, with a table that describes it. Nothing is changed here.
 
-use super::change::{Change, NewMessage, NewOffset, offset_at_time};
+use super::change::{Change, NewOffset, offset_at_time};
 use super::field::ChangeTable;
 use super::forms::{Action, find_idle_group, find_key, find_topic};
+use super::input::{lines, optional, pairs};
+use super::{publish, republish};
 use crate::error::HttpError;
 use crate::format::{number, parse_moment, size};
 use crate::guard::Form;
@@ -10,7 +12,6 @@ use crate::request::PageRequest;
 use crate::shard::lag::Position;
 use crate::user::Right;
 use ottla_types::acl::Operation;
-use std::str::FromStr;
 
 pub(super) struct Proposal {
     pub(super) change: Change,
@@ -19,6 +20,10 @@ pub(super) struct Proposal {
 }
 
 impl Proposal {
+    fn described(change: Change, ChangeTable { columns, rows }: ChangeTable) -> Proposal {
+        Proposal { change, columns, rows }
+    }
+
     fn new<const N: usize>(change: Change, columns: [&'static str; N], rows: Vec<[String; N]>) -> Proposal {
         Proposal { change, columns: columns.into(), rows: rows.into_iter().map(Vec::from).collect() }
     }
@@ -30,37 +35,9 @@ pub(super) async fn propose(
     form: &Form,
 ) -> Result<Proposal, HttpError> {
     let topic = request.text("topic");
-    let broker_default = || "the broker's default".to_owned();
-    let without_unit = request.app.without_unit;
     Ok(match action {
-        Action::CreateTopic => {
-            let topic = form.text("name")?.trim().to_owned();
-            let (partitions, mut configs) = (optional(form, "partitions")?, pairs(form, "configs")?);
-            for (name, value) in &mut configs {
-                *value = without_unit(name, value);
-            }
-            let row = [topic.clone(), partitions.map_or_else(broker_default, number), lines(&configs)];
-            Proposal::new(
-                Change::CreateTopic { topic, partitions, configs },
-                ["Name", "Partitions", "Configuration"],
-                vec![row],
-            )
-        }
-        Action::ConfigureTopic => {
-            let key = find_key(request).await?;
-            let value = Some(without_unit(&key.name, form.text("value")?.trim()))
-                .filter(|_| form.text("inherit").is_err());
-            let row = [
-                key.name.clone(),
-                key.value.unwrap_or_default(),
-                value.clone().unwrap_or_else(broker_default),
-            ];
-            Proposal::new(
-                Change::ConfigureTopic { topic, key: key.name, value },
-                ["Key", "Value now", "New value"],
-                vec![row],
-            )
-        }
+        Action::CreateTopic => create_topic(request, form)?,
+        Action::ConfigureTopic => configure_topic(request, form).await?,
         Action::AddPartitions => {
             let total = form.number("partitions")?;
             let row = [number(find_topic(request).await?.partitions.len()), number(total)];
@@ -82,34 +59,60 @@ pub(super) async fn propose(
             let row = [group.clone(), number(find_idle_group(request).await?.partitions.len())];
             Proposal::new(Change::DeleteGroup { group }, ["Group", "Partitions"], vec![row])
         }
-        Action::Publish => publish(request, form).await?,
+        Action::UndeleteTopic => {
+            let name = form.text("name")?.trim().to_owned();
+            let id = request.text("id");
+            let row = [topic, id.clone(), name.clone()];
+            Proposal::new(
+                Change::UndeleteTopic { topic: name, id },
+                ["Deleted topic", "Id", "New name"],
+                vec![row],
+            )
+        }
+        Action::Publish => {
+            let (message, table) = publish::propose(request, form, partition_count(request).await?).await?;
+            Proposal::described(Change::Publish(message), table)
+        }
+        Action::Republish => {
+            let (selection, table) = republish::propose(request, form).await?;
+            Proposal::described(Change::Republish(selection), table)
+        }
         Action::DeleteRecords => delete_records(request, form).await?,
         Action::ResetOffsets => reset_offsets(request, form).await?,
         Action::Admin(action) => {
-            let (change, ChangeTable { columns, rows }) = action.propose(request, form).await?;
-            Proposal { change: Change::Admin(change), columns, rows }
+            let (change, table) = action.propose(request, form).await?;
+            Proposal::described(Change::Admin(change), table)
         }
     })
 }
 
-async fn publish(request: &PageRequest, form: &Form) -> Result<Proposal, HttpError> {
-    let count = i32::try_from(find_topic(request).await?.partitions.len()).unwrap_or(i32::MAX);
-    let key = Some(form.text("key")?.to_owned()).filter(|key| !key.is_empty());
-    // Browsers send every line end of a text area as CR LF.
-    let value = Some(form.text("value")?.replace("\r\n", "\n")).filter(|_| form.text("tombstone").is_err());
-    let by_key = key.as_ref().map_or(0, |key| ottla_client::partition_of(key.as_bytes(), count));
-    let partition = optional(form, "partition")?.unwrap_or(by_key);
-    if !(0..count).contains(&partition) {
-        return Err(HttpError::bad_request(format!(
-            "the topic has partitions 0 to {}, not {partition}",
-            count - 1
-        )));
+fn broker_default() -> String {
+    "the broker's default".to_owned()
+}
+
+fn create_topic(request: &PageRequest, form: &Form) -> Result<Proposal, HttpError> {
+    let topic = form.text("name")?.trim().to_owned();
+    let partitions = optional(form, "partitions")?;
+    let mut configs = pairs(form, "configs")?;
+    for (name, value) in &mut configs {
+        *value = (request.app.without_unit)(name, value);
     }
-    let headers = pairs(form, "headers")?;
-    let show = |text: &Option<String>| text.clone().unwrap_or_else(|| "(null)".to_owned());
-    let row = [partition.to_string(), show(&key), show(&value), lines(&headers)];
-    let message = NewMessage { topic: request.text("topic"), partition, key, value, headers };
-    Ok(Proposal::new(Change::Publish(message), ["Partition", "Key", "Value", "Headers"], vec![row]))
+    let row = [topic.clone(), partitions.map_or_else(broker_default, number), lines(&configs)];
+    let change = Change::CreateTopic { topic, partitions, configs };
+    Ok(Proposal::new(change, ["Name", "Partitions", "Configuration"], vec![row]))
+}
+
+async fn configure_topic(request: &PageRequest, form: &Form) -> Result<Proposal, HttpError> {
+    let key = find_key(request).await?;
+    let value = (request.app.without_unit)(&key.name, form.text("value")?.trim());
+    let value = Some(value).filter(|_| form.text("inherit").is_err());
+    let row = [key.name.clone(), key.value.unwrap_or_default(), value.clone().unwrap_or_else(broker_default)];
+    let change = Change::ConfigureTopic { topic: request.text("topic"), key: key.name, value };
+    Ok(Proposal::new(change, ["Key", "Value now", "New value"], vec![row]))
+}
+
+async fn partition_count(request: &PageRequest) -> Result<i32, HttpError> {
+    Ok(i32::try_from(find_topic(request).await?.partitions.len()).unwrap_or(i32::MAX))
 }
 
 async fn delete_records(request: &PageRequest, form: &Form) -> Result<Proposal, HttpError> {
@@ -186,21 +189,4 @@ async fn target(request: &PageRequest, form: &Form, position: &Position) -> Resu
             Err(HttpError::bad_request(format!("{other:?} is not earliest, latest, offset, time or shift")))
         }
     }
-}
-
-fn optional<T: FromStr>(form: &Form, name: &str) -> Result<Option<T>, HttpError> {
-    form.text(name).is_ok_and(|text| !text.trim().is_empty()).then(|| form.number(name)).transpose()
-}
-
-/// A field with one `name=value` a line.
-fn pairs(form: &Form, name: &str) -> Result<Vec<(String, String)>, HttpError> {
-    let pair = |line: &str| match line.split_once('=') {
-        Some((name, value)) => Ok((name.trim().to_owned(), value.trim().to_owned())),
-        None => Err(HttpError::bad_request(format!("the line {line:?} is not name=value"))),
-    };
-    form.text(name).unwrap_or_default().lines().filter(|line| !line.trim().is_empty()).map(pair).collect()
-}
-
-fn lines(pairs: &[(String, String)]) -> String {
-    pairs.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("\n")
 }

@@ -1,10 +1,15 @@
-//! A bounded table of time series with common sample times. It takes about 3 MB when it is full.
+//! Time series of one measure with common sample times. Only the busiest have a past; all have their latest value.
 
 use std::collections::{HashMap, VecDeque};
 
 /// An hour of samples.
 const MAX_SAMPLES: usize = 720;
-const MAX_SERIES: usize = 1000;
+/// They take about 0.7 MB.
+const MAX_SERIES: usize = 250;
+/// The weight of a new sample in a series' level. A sample counts half after about a minute.
+const SMOOTHING: f32 = 0.05;
+/// A newcomer must exceed a level by this factor, so that similar series do not keep replacing each other.
+const REPLACEMENT_FACTOR: f32 = 2.0;
 
 /// A series that is zero throughout takes no room.
 #[derive(Default)]
@@ -12,47 +17,67 @@ pub(super) struct SeriesTable {
     /// The time of each sample, and the value of the series that are not in the table: 0, or NaN for unknown if the
     /// table had no room for a value of that sample.
     samples: VecDeque<(i64, f32)>,
-    series: HashMap<u64, VecDeque<f32>>,
+    series: HashMap<u64, Series>,
+    /// The values of the last sample that are not zero.
+    latest: HashMap<u64, f32>,
+}
+
+struct Series {
+    values: VecDeque<f32>,
+    /// A moving average of the values.
+    level: f32,
 }
 
 impl SeriesTable {
-    /// Adds a sample in which every series is zero.
-    pub(super) fn begin_sample(&mut self, at_ms: i64) {
+    /// Adds a sample. A series without a value is zero, and NaN is unknown.
+    pub(super) fn add(&mut self, at_ms: i64, mut values: HashMap<u64, f32>) {
+        values.retain(|_, value| *value != 0.0);
         let expired = usize::from(self.samples.len() == MAX_SAMPLES);
         self.samples.drain(..expired);
-        self.samples.push_back((at_ms, 0.0));
-        self.series.retain(|_, values| {
-            values.drain(..expired);
-            values.push_back(0.0);
-            values.iter().any(|value| *value != 0.0)
+        self.series.retain(|key, series| {
+            let value = values.get(key).copied().unwrap_or(0.0);
+            series.values.drain(..expired);
+            series.values.push_back(value);
+            series.level += SMOOTHING * (value.max(0.0) - series.level);
+            series.values.iter().any(|value| *value != 0.0)
         });
+        let mut newcomers: Vec<_> = values.iter().filter(|(key, _)| !self.series.contains_key(key)).collect();
+        newcomers.sort_by(|(_, left), (_, right)| right.total_cmp(left));
+        let is_complete = newcomers.into_iter().all(|(key, value)| self.admit(*key, *value));
+        self.samples.push_back((at_ms, if is_complete { 0.0 } else { f32::NAN }));
+        self.latest = values;
     }
 
-    /// Sets a value of the latest sample; NaN is unknown. An essential series is kept even if the table is full.
-    pub(super) fn set(&mut self, key: u64, value: f32, is_essential: bool) {
-        if value == 0.0 {
-            return;
+    /// Begins a series, unless the table is full of others that are about as busy.
+    fn admit(&mut self, key: u64, value: f32) -> bool {
+        if self.series.len() >= MAX_SERIES {
+            let quietest =
+                self.series.iter().min_by(|(_, left), (_, right)| left.level.total_cmp(&right.level));
+            let quietest = quietest.filter(|(_, series)| value > REPLACEMENT_FACTOR * series.level);
+            let Some(replaced) = quietest.map(|(key, _)| *key) else { return false };
+            self.series.remove(&replaced);
+            // The past of that series is unknown from here on, and was not zero.
+            self.samples.iter_mut().for_each(|(_, absent)| *absent = f32::NAN);
         }
-        if !is_essential && self.series.len() >= MAX_SERIES && !self.series.contains_key(&key) {
-            if let Some((_, absent)) = self.samples.back_mut() {
-                *absent = f32::NAN;
-            }
-            return;
-        }
-        let values = self.series.entry(key).or_insert_with(|| {
-            let mut values = VecDeque::with_capacity(MAX_SAMPLES);
-            values.extend(self.samples.iter().map(|(_, absent)| *absent));
-            values
-        });
-        if let Some(latest) = values.back_mut() {
-            *latest = value;
-        }
+        let mut values = VecDeque::with_capacity(MAX_SAMPLES);
+        values.extend(self.samples.iter().map(|(_, absent)| *absent).chain([value]));
+        self.series.insert(key, Series { values, level: value.max(0.0) });
+        true
     }
 
-    pub(super) fn points(&self, key: u64) -> impl DoubleEndedIterator<Item = (i64, Option<f64>)> {
-        let values = self.series.get(&key);
+    /// None before the first sample, and if the value is unknown.
+    pub(super) fn latest(&self, key: u64) -> Option<f64> {
+        let value = self.latest.get(&key).copied().unwrap_or(0.0);
+        (!self.samples.is_empty() && value.is_finite()).then_some(value.into())
+    }
+
+    pub(super) fn points(&self, key: u64) -> impl Iterator<Item = (i64, Option<f64>)> {
+        let series = self.series.get(&key);
         self.samples.iter().enumerate().map(move |(index, (at_ms, absent))| {
-            let value = *values.and_then(|values| values.get(index)).unwrap_or(absent);
+            if index + 1 == self.samples.len() {
+                return (*at_ms, self.latest(key));
+            }
+            let value = *series.and_then(|series| series.values.get(index)).unwrap_or(absent);
             (*at_ms, value.is_finite().then_some(value.into()))
         })
     }
@@ -62,19 +87,31 @@ impl SeriesTable {
 mod tests {
     use super::*;
 
+    fn values(table: &SeriesTable, key: u64) -> Vec<Option<f64>> {
+        table.points(key).map(|(_, value)| value).collect()
+    }
+
     #[test]
-    fn a_full_table_reports_unknown_values_and_has_room_again_after_an_idle_hour() {
+    fn a_busy_series_replaces_a_quiet_one_and_every_series_has_its_latest_value() {
         let mut table = SeriesTable::default();
-        table.begin_sample(0);
-        (0..2000).for_each(|key| table.set(key, 1.0, key == 1999));
-        assert_eq!(table.series.len(), MAX_SERIES + 1);
-        assert_eq!(
-            [0, 1500, 1999].map(|key| table.points(key).next().unwrap().1),
-            [Some(1.0), None, Some(1.0)]
-        );
-        (1..=720).for_each(|at_ms| table.begin_sample(at_ms));
-        table.set(1500, 2.0, false);
-        let points: Vec<_> = table.points(1500).collect();
+        let quiet = || (0..2000).map(|key| (key, 1.0));
+        table.add(0, quiet().collect());
+        for at_ms in [1, 2] {
+            table.add(at_ms, quiet().chain([(5000, 900.0)]).collect());
+        }
+        assert_eq!(table.series.len(), MAX_SERIES);
+        assert_eq!(values(&table, 5000), [None, Some(900.0), Some(900.0)]);
+        assert!((0..2000).all(|key| table.latest(key) == Some(1.0)));
+        assert_eq!(table.latest(6000), Some(0.0));
+    }
+
+    #[test]
+    fn a_full_table_has_room_again_after_an_idle_hour() {
+        let mut table = SeriesTable::default();
+        table.add(0, (0..2000).map(|key| (key, 1.0)).collect());
+        (1..720).for_each(|at_ms| table.add(at_ms, HashMap::new()));
+        table.add(720, [(5000, 2.0)].into());
+        let points: Vec<_> = table.points(5000).collect();
         assert_eq!((table.series.len(), points.len()), (1, MAX_SAMPLES));
         assert_eq!((points[0], points[719]), ((1, Some(0.0)), (720, Some(2.0))));
     }

@@ -19,16 +19,32 @@ pub(crate) struct GroupsPage {
     layout: Layout,
     #[serde(skip)]
     filter: String,
+    #[serde(skip)]
+    sort: String,
     groups: Vec<GroupRow>,
     /// Groups beyond the rows that are shown.
     left_out: usize,
+    /// The query of the page with those groups.
+    next: Option<String>,
 }
 
 pub(crate) async fn groups(request: PageRequest) -> Result<GroupsPage, HttpError> {
     let filter = request.query_param("q").unwrap_or_default().to_owned();
-    let rows = groups::list(&request.app.broker, request.user.clone(), filter.clone()).await?;
-    let (groups, left_out) = super::truncate(rows);
-    Ok(GroupsPage { layout: request.layout("Groups", "Groups"), filter, groups, left_out })
+    let sort = request.text("sort");
+    let rank: fn(&GroupRow) -> i64 = match sort.as_str() {
+        "" | "name" => |_| 0,
+        "members" => |group| group.members as i64,
+        "partitions" => |group| group.partitions as i64,
+        "lag" => |group| group.lag,
+        "held_back" => |group| group.held_back,
+        _ => return Err(HttpError::bad_request("sort by name, members, partitions, lag or held_back")),
+    };
+    let mut rows = groups::list(&request.app.broker, request.user.clone(), filter.clone()).await?;
+    rows.sort_by_key(|group| std::cmp::Reverse(rank(group)));
+    let skip = request.number("skip")?.unwrap_or(0).min(rows.len());
+    let (groups, left_out) = super::truncate(rows.split_off(skip));
+    let next = (left_out > 0).then(|| request.query_with("skip", &(skip + groups.len()).to_string()));
+    Ok(GroupsPage { layout: request.layout("Groups", "Groups"), filter, sort, groups, left_out, next })
 }
 
 /// One group.

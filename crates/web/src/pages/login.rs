@@ -64,7 +64,7 @@ pub(crate) async fn log_in(request: PageRequest, parts: Parts, body: Body) -> Re
     match authenticator.begin_session(&request.user.local, credentials, channel).await {
         Ok(id) => {
             authenticator.end_sessions(&parts.headers);
-            Ok(with_cookie(&parts, Some(id), own_path(next)))
+            Ok(with_cookie(&request, &parts, Some(id), own_path(next)))
         }
         Err(refusal) => {
             Ok((refusal.status, page(&request, next, user, Some(sentence(&refusal.error)))).into_response())
@@ -79,7 +79,7 @@ pub(crate) async fn log_out(request: PageRequest, parts: Parts, body: String) ->
     }
     request.app.authenticator.end_sessions(&parts.headers);
     request.user.local.audit("logged out of the console", "session");
-    Ok(with_cookie(&parts, None, "/login"))
+    Ok(with_cookie(&request, &parts, None, "/login"))
 }
 
 fn page(request: &PageRequest, next: Option<&str>, user: &str, error: Option<String>) -> Response {
@@ -95,12 +95,13 @@ fn page(request: &PageRequest, next: Option<&str>, user: &str, error: Option<Str
     })
 }
 
-fn with_cookie(parts: &Parts, id: Option<u128>, location: &str) -> Response {
+fn with_cookie(request: &PageRequest, parts: &Parts, id: Option<u128>, location: &str) -> Response {
     // Behind a proxy, only the browser knows that it uses TLS.
     let origin = parts.headers.get(header::ORIGIN);
     let is_secure =
         Peer::of(parts).has_tls || origin.is_some_and(|url| url.as_bytes().starts_with(b"https://"));
-    ([(header::SET_COOKIE, set_cookie(&parts.headers, id, is_secure))], see_other(location)).into_response()
+    let cookie = set_cookie(&parts.headers, id, is_secure, &request.app.authenticator.settings.path_prefix);
+    ([(header::SET_COOKIE, cookie)], see_other(location)).into_response()
 }
 
 /// The path, unless a browser could read it as the address of another site.

@@ -4,13 +4,12 @@
 //! is being read, so it ends when the browser stops loading.
 
 use crate::error::HttpError;
-use crate::format::{moment, parse_moment};
+use crate::format::moment;
 use crate::layout::Layout;
-use crate::record::{RecordRow, http_error, unreadable};
+use crate::record::{RecordRow, unreadable};
 use crate::request::PageRequest;
 use crate::respond::{json, with_type};
-use crate::search::{RecordFilter, Search, Step};
-use crate::shard::records::{ReadError, search_ranges};
+use crate::search::{RecordFilter, Search, Step, requested_ranges};
 use askama::Template;
 use axum::body::Body;
 use axum::response::Response;
@@ -35,6 +34,19 @@ struct MessagesPage<'a> {
     topic: &'a str,
 }
 
+impl MessagesPage<'_> {
+    /// The query for all matches, whichever page of them is shown.
+    fn export_query(&self, format: &str) -> String {
+        let names = ["value", "where", "key", "header", "from", "until", "partition"];
+        let given = names.into_iter().filter_map(|name| Some((name, self.request.query_param(name)?)));
+        let mut query = form_urlencoded::Serializer::for_suffix("?".to_owned(), 1);
+        query
+            .extend_pairs(given.filter(|(_, value)| !value.is_empty()))
+            .append_pair("format", format)
+            .finish()
+    }
+}
+
 /// Matches, and the state of the search after them.
 #[derive(Default, Template, Serialize)]
 #[template(path = "search_results.html")]
@@ -51,6 +63,9 @@ struct Results {
     registry_failure: Option<String>,
     #[serde(skip)]
     is_last: bool,
+    /// Whether the rows have a box with which they are selected for republishing.
+    #[serde(skip)]
+    is_selectable: bool,
     #[serde(skip)]
     error: Option<String>,
 }
@@ -89,25 +104,8 @@ pub(crate) async fn as_json(request: PageRequest) -> Response {
 impl RunningSearch {
     async fn start(request: PageRequest) -> Result<RunningSearch, HttpError> {
         let topic = request.path_param("topic").to_owned();
-        let time = |name| {
-            let text = request.query_param(name).filter(|text| !text.is_empty());
-            text.map(parse_moment).transpose().map_err(HttpError::bad_request)
-        };
-        let [key, value, header] = ["key", "value", "header"].map(|name| request.text(name));
-        let filter = RecordFilter { key, value, header, from_ms: time("from")?, until_ms: time("until")? };
-        let ranges = search_ranges(&request.app.broker, topic.clone(), filter.from_ms).await?;
-        let mut ranges = ranges.ok_or_else(|| HttpError::no_topic(&topic))?;
-        if let Some(partition) = request.number::<i32>("partition")? {
-            ranges.retain(|range| range.partition == partition);
-            if ranges.is_empty() {
-                return Err(http_error(ReadError::NoPartition, &topic, partition));
-            }
-        }
-        for (range, end) in ranges.iter_mut().zip(request.text("before").split_terminator('.')) {
-            let not_offsets =
-                |_| HttpError::bad_request("before needs an offset for each partition, with dots between");
-            range.offsets.end = end.parse::<i64>().map_err(not_offsets)?.clamp(0, range.offsets.end);
-        }
+        let filter = RecordFilter::of(&request)?;
+        let ranges = requested_ranges(&request, &filter).await?;
         let count = request.number("count")?.unwrap_or(DEFAULT_ROWS).clamp(1, MAX_ROWS);
         let search = Search::new(&request, topic, filter, ranges, count);
         Ok(RunningSearch { request, search, deadline: Instant::now() + MAX_TIME, found: 0 })
@@ -136,6 +134,7 @@ impl RunningSearch {
             next: before.map(|ends| self.request.query_with("before", &ends.join("."))),
             registry_failure: self.search.decoder.failure().map(str::to_owned),
             is_last,
+            is_selectable: self.request.check_writable().is_ok(),
             error: None,
         })
     }

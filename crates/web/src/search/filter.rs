@@ -1,26 +1,46 @@
 //! Which records a search finds.
 
 use crate::decoder::{RecordDecoder, RecordPart};
-use crate::format::{ByteText, from_hex, hex};
+use crate::error::HttpError;
+use crate::format::{ByteText, from_hex, hex, parse_moment};
 use crate::record::DEFAULT_SHOWN;
+use crate::request::PageRequest;
 use memchr::memmem;
+use ottla_admin::filter::Filter;
+use ottla_formats::DecodedValue;
 use ottla_text::unescape_json;
 use ottla_wire::batch::{BatchHeader, Record};
 
 /// What a record must contain, as it is stored or as a page shows it. An empty text matches every record.
 pub(crate) struct RecordFilter {
-    pub(crate) key: String,
-    pub(crate) value: String,
+    key: String,
+    value: String,
     /// A part of `name=value`.
-    pub(crate) header: String,
+    header: String,
+    /// The conditions on the value's JSON.
+    fields: Option<Filter>,
     /// Both times are included.
     pub(crate) from_ms: Option<i64>,
-    pub(crate) until_ms: Option<i64>,
+    until_ms: Option<i64>,
 }
 
 impl RecordFilter {
+    /// The filter in the query of a request.
+    pub(crate) fn of(request: &PageRequest) -> Result<RecordFilter, HttpError> {
+        let given = |name| request.query_param(name).filter(|text| !text.trim().is_empty());
+        let time = |name| given(name).map(parse_moment).transpose().map_err(HttpError::bad_request);
+        Ok(RecordFilter {
+            key: request.text("key"),
+            value: request.text("value"),
+            header: request.text("header"),
+            fields: given("where").map(str::parse::<Filter>).transpose().map_err(HttpError::bad_request)?,
+            from_ms: time("from")?,
+            until_ms: time("until")?,
+        })
+    }
+
     /// Whether the record matches, or may match once it is decoded.
-    pub(super) fn is_candidate(&self, batch: &BatchHeader, record: &Record<'_>) -> bool {
+    pub(crate) fn is_candidate(&self, batch: &BatchHeader, record: &Record<'_>) -> bool {
         let times = self.from_ms.unwrap_or(i64::MIN)..=self.until_ms.unwrap_or(i64::MAX);
         let has_header = |name: &[u8], value: &[u8]| {
             let line_has = |value: &[u8]| has_bytes(&[name, b"=", value].concat(), self.header.as_bytes());
@@ -38,11 +58,20 @@ impl RecordFilter {
     }
 
     /// Whether a candidate matches.
-    pub(super) fn matches(&self, record: &Record<'_>, decoder: &mut RecordDecoder) -> bool {
-        RecordPart::ALL.into_iter().all(|part| {
+    pub(crate) fn matches(&self, record: &Record<'_>, decoder: &mut RecordDecoder) -> bool {
+        let has_texts = RecordPart::ALL.into_iter().all(|part| {
             self.is_in_bytes(record, part)
-                || decoder.json(record, part).is_some_and(|json| has_text(json.as_bytes(), self.text(part)))
-        })
+                || decoder
+                    .json(record, part)
+                    .iter()
+                    .flat_map(views)
+                    .any(|json| has_text(json, self.text(part)))
+        });
+        has_texts
+            && self.fields.as_ref().is_none_or(|fields| match decoder.json(record, RecordPart::Value) {
+                Some(decoded) => fields.matches(&views(&decoded)),
+                None => fields.matches(record.value.as_slice()),
+            })
     }
 
     fn text(&self, part: RecordPart) -> &str {
@@ -61,10 +90,20 @@ impl RecordFilter {
     }
 }
 
+/// The forms of a decoded value, the plain one first.
+fn views(decoded: &DecodedValue) -> Vec<&[u8]> {
+    decoded.plain_text.iter().chain([&decoded.text]).map(String::as_bytes).collect()
+}
+
 /// Whether `text` occurs in the bytes, or in their JSON with its escapes resolved.
 fn has_text(bytes: &[u8], text: &str) -> bool {
-    has_bytes(bytes, text.as_bytes())
-        || unescape_json(bytes).is_some_and(|unescaped| has_bytes(&unescaped, text.as_bytes()))
+    // A page shows JSON with a space after each name, whether or not the record has one.
+    let tightened = |text: &str| text.replace("\": ", "\":");
+    let has = |bytes: &[u8]| {
+        has_bytes(bytes, text.as_bytes())
+            || (text.contains("\":") && tightened(&String::from_utf8_lossy(bytes)).contains(&tightened(text)))
+    };
+    has(bytes) || unescape_json(bytes).is_some_and(|unescaped| has(&unescaped))
 }
 
 fn has_bytes(bytes: &[u8], wanted: &[u8]) -> bool {

@@ -8,7 +8,7 @@ use ottla_core::Shard;
 use ottla_core::partitions::{Isolation, Partition, ReadPlan};
 use ottla_types::record::AbortedTransaction;
 use ottla_types::{Millis, Offset, ProducerId};
-use ottla_wire::batch::split;
+use ottla_wire::batch::{BatchHeader, split};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::io;
@@ -59,6 +59,13 @@ pub(crate) enum Fate {
     Aborted,
     /// read_committed readers wait.
     Open,
+}
+
+impl Fate {
+    /// Whether read_committed readers receive the record.
+    pub(crate) fn is_visible(self) -> bool {
+        matches!(self, Fate::Plain | Fate::Committed)
+    }
 }
 
 /// Why records cannot be read.
@@ -187,6 +194,12 @@ fn plan(shard: &Shard, query: &RecordQuery) -> Option<(RecordRange, ReadPlan)> {
 }
 
 impl RecordRange {
+    /// Whether read_committed readers receive the records of a batch.
+    pub(crate) fn is_visible(&self, batch: &BatchHeader) -> bool {
+        !batch.is_control()
+            && (!batch.is_transactional() || self.fate(batch.producer_id, batch.base_offset).is_visible())
+    }
+
     /// The outcome of the transaction of a producer at an offset.
     pub(crate) fn fate(&self, producer_id: i64, offset: i64) -> Fate {
         let producer = ProducerId(producer_id);

@@ -22,7 +22,7 @@ pub(crate) async fn review(world: &World, action: &str, input: &[(&str, &str)]) 
     answer
 }
 
-async fn confirm(world: &World, confirmation: &Answer) -> StatusCode {
+pub(crate) async fn confirm(world: &World, confirmation: &Answer) -> StatusCode {
     assert_eq!(confirmation.status, StatusCode::OK, "{}", confirmation.text);
     post(world, "/actions/apply", &fields(&confirmation.text), &[]).await.status
 }

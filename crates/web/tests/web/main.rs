@@ -6,6 +6,7 @@ mod aborts;
 mod actions;
 mod codes;
 mod config;
+mod daily;
 mod decode;
 mod decoded;
 mod figures;

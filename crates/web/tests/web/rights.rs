@@ -119,6 +119,8 @@ async fn forms(admin: &Visitor<'_>, route: &Route) -> Vec<Vec<(String, String)>>
         json!({"configure_topic": {"topic": HIDDEN, "key": "retention.ms", "value": "1"}}),
         json!({"add_partitions": {"topic": HIDDEN, "total": 2}}),
         json!({"publish": {"topic": HIDDEN, "partition": 0, "headers": []}}),
+        json!({"republish": {"topic": HIDDEN, "id": id, "records": [[0, 0]], "to": HIDDEN}}),
+        json!({"undelete_topic": {"topic": "new", "id": id}}),
         json!({"delete_records": {"topic": HIDDEN, "id": id, "starts": [[0, 1]]}}),
         json!({"delete_topic": {"topic": HIDDEN, "id": id}}),
         json!({"delete_topic": {"topic": "absent", "id": id}}),
@@ -158,7 +160,7 @@ fn these_routes_and_no_others_need_no_right() {
     );
     assert_eq!(
         paths(|right| right == Right::Filtered),
-        "/ /api/v1/ /topics /api/v1/topics /schemas /api/v1/schemas /groups /api/v1/groups /transactions /api/v1/transactions \
+        "/ /api/v1/ /topics /api/v1/topics /history /api/v1/history /schemas /api/v1/schemas /groups /api/v1/groups /transactions /api/v1/transactions \
          /findings /api/v1/findings"
     );
 }

@@ -6,12 +6,11 @@ use crate::layout::Layout;
 use crate::request::PageRequest;
 use crate::subject;
 use askama::Template;
+use ottla_admin::schema_diff;
 use ottla_broker::registry::{RegistryError, SchemaBody, SubjectVersion, VersionChoice, Visibility};
 use ottla_formats::Schema;
 use ottla_types::registry::Compatibility;
 use serde::Serialize;
-use similar::algorithms::{Capture, Compact, Replace, myers};
-use similar::{ChangeTag, DiffOp, DiffableStr, group_diff_ops};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -107,52 +106,36 @@ async fn older_version(request: &PageRequest, to: &SubjectVersion) -> Result<Sub
     Ok(registry.version(&to.subject, VersionChoice::Number(number), Visibility::All).await?)
 }
 
-/// The indented schema, and a line for each other thing in which versions may differ.
 fn comparable_text(body: &SchemaBody) -> String {
-    let mut lines: Vec<String> = vec![indent(body).into_iter().map(|token| token.text).collect()];
-    lines.extend(body.references.iter().map(|reference| {
-        format!("reference {}: {}, version {}", reference.name, reference.subject, reference.version)
-    }));
-    lines.extend(body.metadata.iter().map(|json| format!("metadata: {json}")));
-    lines.extend(body.rule_set.iter().map(|json| format!("ruleSet: {json}")));
-    lines.join("\n") + "\n"
+    let schema: String = indent(body).into_iter().map(|token| token.text).collect();
+    let references = body.references.iter().map(|one| (&*one.name, &*one.subject, one.version));
+    schema_diff::comparable_text(&schema, references, body.metadata.as_deref(), body.rule_set.as_deref())
 }
 
 /// The first [`MAX_LINES`] lines of the difference, and the number of the others.
 fn hunks(old: &str, new: &str) -> (Vec<Vec<DiffLine>>, usize) {
-    let old = old.tokenize_lines();
-    let new = new.tokenize_lines();
     let mut hunks = Vec::new();
     let mut remaining = MAX_LINES;
     let mut left_out = 0;
-    for group in group_diff_ops(line_operations(&old, &new), CONTEXT_LINES) {
-        let mut changes = group.iter().flat_map(|operation| operation.iter_changes(&old, &new));
-        let lines = changes.by_ref().take(remaining).map(|change| DiffLine {
-            change: match change.tag() {
-                ChangeTag::Equal => "same",
-                ChangeTag::Delete => "removed",
-                ChangeTag::Insert => "added",
+    for hunk in schema_diff::hunks(old, new, CONTEXT_LINES, Some(Instant::now() + DIFF_TIME)) {
+        let lines = hunk.lines.iter().take(remaining).map(|line| DiffLine {
+            change: match line.sign() {
+                '+' => "added",
+                '-' => "removed",
+                _ => "same",
             },
-            from_line: change.old_index().map(|index| index + 1),
-            to_line: change.new_index().map(|index| index + 1),
-            text: change.value().trim_end_matches(['\r', '\n']).to_owned(),
+            from_line: line.old_number,
+            to_line: line.new_number,
+            text: line.text.trim_end_matches(['\r', '\n']).to_owned(),
         });
         let lines: Vec<_> = lines.collect();
         remaining -= lines.len();
-        left_out += changes.count();
+        left_out += hunk.lines.len() - lines.len();
         if !lines.is_empty() {
             hunks.push(lines);
         }
     }
     (hunks, left_out)
-}
-
-/// `similar::TextDiff` would compile every algorithm of the library several times.
-fn line_operations(old: &[&str], new: &[&str]) -> Vec<DiffOp> {
-    let mut hook = Compact::new(Replace::new(Capture::new()), old, new);
-    let deadline = Some(Instant::now() + DIFF_TIME);
-    let Ok(()) = myers::diff_deadline(&mut hook, old, 0..old.len(), new, 0..new.len(), deadline);
-    hook.into_inner().into_inner().into_ops()
 }
 
 impl Verdict {

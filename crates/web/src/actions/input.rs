@@ -1,0 +1,22 @@
+//! Reads the fields of a form.
+
+use crate::error::HttpError;
+use crate::guard::Form;
+use std::str::FromStr;
+
+pub(super) fn optional<T: FromStr>(form: &Form, name: &str) -> Result<Option<T>, HttpError> {
+    form.text(name).is_ok_and(|text| !text.trim().is_empty()).then(|| form.number(name)).transpose()
+}
+
+/// A field with one `name=value` a line.
+pub(super) fn pairs(form: &Form, name: &str) -> Result<Vec<(String, String)>, HttpError> {
+    let pair = |line: &str| match line.split_once('=') {
+        Some((name, value)) => Ok((name.trim().to_owned(), value.trim().to_owned())),
+        None => Err(HttpError::bad_request(format!("the line {line:?} is not name=value"))),
+    };
+    form.text(name).unwrap_or_default().lines().filter(|line| !line.trim().is_empty()).map(pair).collect()
+}
+
+pub(super) fn lines(pairs: &[(String, String)]) -> String {
+    pairs.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("\n")
+}
