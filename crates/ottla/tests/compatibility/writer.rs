@@ -73,6 +73,7 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     // Level 2 has data objects, and still lets the next servers have other settings.
     write_state(storage, &program, first, "2");
     if matches!(storage, Storage::Folder(_)) {
+        write_section(storage, &program, first, "contracts");
         write_section(storage, &program, first, "schemas");
         program.settings.push(HISTORY);
         write_section(storage, &program, first, "deletions");
@@ -96,6 +97,7 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     drop(server);
     write_runs(storage, &program, second);
     write_state(storage, &program, second, &highest_level(&program));
+    write_section(storage, &program, second, "contracts");
     write_section(storage, &program, second, "schemas");
     if matches!(storage, Storage::Folder(_)) {
         write_section(storage, &program, second, "deletions");
