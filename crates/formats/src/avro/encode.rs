@@ -179,7 +179,7 @@ impl Encoder<'_> {
         }
         let start = self.out.len();
         let choices = choices(self.types, branches, value, form);
-        let mut deepest: Option<Fault> = None;
+        let mut deepest: Option<(usize, Fault)> = None;
         for choice in &choices {
             write_size(choice.index, &mut self.out);
             match self.value(branches[choice.index], choice.value, form) {
@@ -188,13 +188,15 @@ impl Encoder<'_> {
                 Err(fault) => {
                     self.out.truncate(start);
                     self.steps += STEPS_PER_FAILURE;
-                    if deepest.as_ref().is_none_or(|other| fault.depth() > other.depth()) {
-                        deepest = Some(fault);
+                    // The content of a wrapper lies one level deeper in the input than its path says.
+                    let depth = fault.depth() + usize::from(!std::ptr::eq(choice.value, value));
+                    if deepest.as_ref().is_none_or(|(other, _)| depth > *other) {
+                        deepest = Some((depth, fault));
                     }
                 }
             }
         }
-        Err(deepest.unwrap_or_else(|| {
+        Err(deepest.map(|(_, fault)| fault).unwrap_or_else(|| {
             Fault::expected(&format!("a value of the {}", self.types.describe(id)), value)
         }))
     }

@@ -146,9 +146,10 @@ fn real<T: FromStr + Copy + Into<f64> + LowerExp>(value: &Value) -> Option<T> {
 fn bytes_from_json(value: &Value, logical: Option<Logical>, size: Option<usize>) -> Result<Vec<u8>, Fault> {
     let raw =
         || value.as_str()?.chars().map(|character| u8::try_from(character).ok()).collect::<Option<Vec<u8>>>();
-    // A mistyped UUID of 16 characters must not be taken for the bytes of another one.
     let is_binary = |bytes: &[u8]| bytes.iter().any(|byte| is_untypeable(*byte));
-    let raw_of_size = || raw().filter(|bytes| Some(bytes.len()) == size && is_binary(bytes));
+    // A mistyped UUID or duration of the right length must not be taken for the bytes of another one.
+    let raw_of_size =
+        || raw().filter(|bytes| Some(bytes.len()) == size && (is_binary(bytes) || !bytes.is_ascii()));
     let raw_decimal = || {
         raw().filter(|bytes| (is_binary(bytes) && !looks_like_number(bytes)) || is_far_from_a_number(bytes))
     };
@@ -189,6 +190,10 @@ fn is_untypeable(byte: u8) -> bool {
 
 /// Whether bytes are a typed number with stray characters around it, such as a wrongly decoded currency sign.
 fn looks_like_number(bytes: &[u8]) -> bool {
+    // Small numbers begin with such a byte, and text does not.
+    if bytes.first().is_some_and(|byte| byte.is_ascii() && is_untypeable(*byte)) {
+        return false;
+    }
     let text = String::from_utf8_lossy(bytes);
     Decimal::parse(text.trim_matches(|character: char| !character.is_ascii_graphic())).is_some()
 }

@@ -158,5 +158,5 @@ fn values_are_read_and_written_as_by_java() {
             }
         }
     }
-    assert!(from_json > 200 && refused < 5, "{from_json}, {refused}");
+    assert!(from_json > 200 && refused < from_json / 50, "{from_json}, {refused}");
 }

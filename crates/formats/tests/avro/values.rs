@@ -30,6 +30,7 @@ fn a_logical_type_takes_several_forms() {
         (DECIMAL, json!("1.2000e1"), json!("12.00")),
         (DECIMAL, json!("\u{4}\u{d2}"), json!("12.34")),
         (DECIMAL, json!("ä"), json!("-0.28")),
+        (DECIMAL, json!("\u{1}0"), json!("3.04")),
         (r#"{"type":"bytes","logicalType":"big-decimal"}"#, json!("15e3"), json!("15E+3")),
         (TIMESTAMP, json!(-1), json!("1969-12-31T23:59:59.999Z")),
         (TIMESTAMP, json!("2026-01-31T12:30:00-02:30"), json!("2026-01-31T15:00:00.000Z")),
