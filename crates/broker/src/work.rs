@@ -46,6 +46,8 @@ pub(crate) enum Pool {
     Patterns,
     /// Parses and compares schemas.
     Schemas,
+    /// Parses and compiles the schemas that take much memory.
+    LargeSchemas,
 }
 
 impl Pool {
@@ -55,8 +57,9 @@ impl Pool {
             Pool::Batches => ("ottla-batches", io_threads),
             // The memory limit counts one match.
             Pool::Patterns => ("ottla-patterns", 1),
-            // Large schemas take turns and occupy at most three threads, so a small one never waits for them.
             Pool::Schemas => ("ottla-schemas", 4),
+            // An allocator keeps freed memory for the thread that took it, so each further thread would multiply it.
+            Pool::LargeSchemas => ("ottla-compiler", 1),
         };
         let runtime = Builder::new_multi_thread()
             .worker_threads(threads)
@@ -77,7 +80,7 @@ pub(crate) struct Work(Arc<Resources>);
 #[derive(Debug)]
 struct Resources {
     /// None in a simulation.
-    runtimes: Option<[OnceLock<Option<Runtime>>; 4]>,
+    runtimes: Option<[OnceLock<Option<Runtime>>; 5]>,
     io_threads: usize,
     answers: AnswerBudget,
     waiting_batches: Semaphore,

@@ -2,7 +2,7 @@
 
 use super::contract::{Basis, GivenParts, PartsFilter, field_reasons};
 use super::errors::refused;
-use super::parsing::{digest, guarded, imports, parse};
+use super::parsing::{as_large, digest, guarded, imports, parse};
 use super::terms::{Registration, RegistryCode, RegistryError, VersionChoice, Visibility};
 use super::{Registry, validation};
 use crate::work::WorkClock;
@@ -79,7 +79,7 @@ impl Candidate {
         let (schema, objection) = match attempt(resources.small_schema_bytes()) {
             Err(SchemaError::NoRoom { .. }) => {
                 turn = Some(resources.large_candidate_turn().await);
-                attempt(resources.large_schema_bytes())?
+                as_large(|| attempt(resources.large_schema_bytes())).await?
             }
             outcome => outcome?,
         };

@@ -80,6 +80,14 @@ pub(super) fn parse(
     guarded(clock, || Schema::parse_within(content.schema_type, source, max_bytes))?
 }
 
+/// Leaves [`Pool::Schemas`] for work that takes much memory, and then returns to it.
+pub(super) async fn as_large<T>(work: impl FnOnce() -> T) -> T {
+    move_to(Pool::LargeSchemas).await;
+    let output = work();
+    move_to(Pool::Schemas).await;
+    output
+}
+
 impl Registry {
     /// Runs work in the pool, where it must pause between its parts. Dropping the future ends it.
     pub(super) async fn in_pool<T: Send + 'static>(
@@ -136,7 +144,8 @@ impl Registry {
                 return Ok(outcome);
             }
             cache.drop_oversized();
-            outcome = parse(content, &imports, Strictness::Accepted, resources.large_schema_bytes(), clock);
+            let max_bytes = resources.large_schema_bytes();
+            outcome = as_large(|| parse(content, &imports, Strictness::Accepted, max_bytes, clock)).await;
         }
         let outcome = outcome.map(Arc::new);
         cache.insert(&content.text, outcome.clone());
@@ -151,18 +160,19 @@ impl Registry {
     ) -> Result<Arc<Schema>, RegistryError> {
         let resources = &self.ctx.registry;
         let clock = &mut self.ctx.work.clock();
-        let mut schema = self.parse_stored(&context, &content, clock).await??;
+        let schema = self.parse_stored(&context, &content, clock).await??;
         if schema.preparation_bytes() > resources.large_schema_bytes() {
             return Err(SchemaError::NoRoom { allowed_bytes: resources.large_schema_bytes() }.into());
         }
-        let mut _turn = None;
-        if schema.preparation_bytes() > resources.small_schema_bytes() {
-            // A waiting task must not keep a schema in memory that the cache has dropped.
-            drop(schema);
-            _turn = Some(resources.large_validator_turn().await);
-            schema = self.parse_stored(&context, &content, clock).await??;
+        if schema.preparation_bytes() <= resources.small_schema_bytes() {
+            guarded(clock, || schema.prepare())?;
+            return Ok(schema);
         }
-        guarded(clock, || schema.prepare())?;
+        // A waiting task must not keep a schema in memory that the cache has dropped.
+        drop(schema);
+        let _turn = resources.large_validator_turn().await;
+        let schema = self.parse_stored(&context, &content, clock).await??;
+        as_large(|| guarded(clock, || schema.prepare())).await?;
         Ok(schema)
     }
 

@@ -133,3 +133,14 @@ async fn large_schemas_validate_within_the_limit_or_say_why_not() {
         broker.assert_within_limit(&format!("{versions} versions of {properties} properties, {outcome}"));
     }
 }
+
+#[tokio::test]
+#[ignore = "takes minutes without optimization"]
+async fn large_schemas_that_displace_each_other_stay_within_the_limit() {
+    let broker = Broker::start().await;
+    let ids = [0, 1].map(|version| broker.register("JSON", &with_properties(18_000, version)).unwrap());
+    for id in ids.into_iter().cycle().take(30) {
+        assert_eq!(broker.produce(&[id]).await, None);
+    }
+    broker.assert_within_limit("two schemas of 18,000 properties in turn");
+}
