@@ -1,6 +1,6 @@
 //! Writes the `match` over message names with which the targets reach the typed codec.
 
-use ottla_schema::{Glossary, Message, generate, parse};
+use ottla_wire_schema::{Glossary, Message, generate, parse};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 

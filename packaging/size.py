@@ -15,7 +15,7 @@ PARTS = {
     "TLS and signed tokens": r"rustls|aws_lc|webpki|x509|p12_|pkcs|asn1|der_parser|\bder::",
     "bucket": r"ottla_bucket|object_store|reqwest|quick_xml|\bh2::|\burl::|idna|icu_|chrono",
     "pages": r"ottla_web|axum|askama|hyper|prometheus|\bhttp::",
-    "microscope and tap": r"ottla_microscope|ottla_schema|ottla_tap|ottla_wire::(explain|tables)|pcap|etherparse",
+    "microscope and tap": r"ottla_microscope|ottla_wire_schema|ottla_tap|ottla_wire::(explain|tables)|pcap|etherparse",
     "commands": r"ottla_cli|ottla_client|ottla_import|ottla_salvage|clap|ratatui|crossterm|indicatif|ureq|\bzip::",
     "compression": r"ZSTD|HUF_|FSE_|zstd|zlib|flate|lz4|\bsnap::",
     "broker": r"\bottla|tokio",

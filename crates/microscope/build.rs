@@ -10,7 +10,7 @@
 
 use flate2::Compression;
 use flate2::write::DeflateEncoder;
-use ottla_schema::{Glossary, Message, generate, parse};
+use ottla_wire_schema::{Glossary, Message, generate, parse};
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};

@@ -6,7 +6,7 @@
     reason = "a build script reads files and talks to cargo"
 )]
 
-use ottla_schema::{Glossary, Message, generate, parse};
+use ottla_wire_schema::{Glossary, Message, generate, parse};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 

@@ -40,7 +40,11 @@ fn main() {
     logins();
     tokens();
     names();
-    put("json_schema", "order", include_bytes!("../../crates/formats/tests/json/data/pydantic-1.json"));
+    put(
+        "json_schema",
+        "order",
+        include_bytes!("../../crates/registry-formats/tests/json/data/pydantic-1.json"),
+    );
     for codec in Compression::ALL {
         let mut batch = BatchBuilder::new(codec).producer(7, 1, 0).transactional(true);
         for value in [&b"one"[..], &[b'x'; 300]] {

@@ -3,18 +3,19 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use ottla_layout::{peek_group, seal_group};
+use ottla_disk_format::{peek_group, seal_group};
 use ottla_store::inspect::{Folder, LogItem, SalvageItem};
 use ottla_store::testing::FaultMedium;
 use ottla_store::{Callbacks, Log, Medium, OpenError, Options, ReplayItem};
-use ottla_types::record::{GroupRecord, GroupDeleted, LogRecord};
+use ottla_types::record::{GroupDeleted, GroupRecord, LogRecord};
 use std::sync::{Arc, LazyLock};
 
 /// A folder with three openings, several segments, two snapshots and a clean end.
 static WHOLE: LazyLock<FaultMedium> = LazyLock::new(|| {
     let medium = FaultMedium::new(1);
     for opening in 0..3 {
-        let mut log = Log::open(Arc::new(medium.clone()), options(), Callbacks::none(), &mut |_| {}).unwrap().log;
+        let mut log =
+            Log::open(Arc::new(medium.clone()), options(), Callbacks::none(), &mut |_| {}).unwrap().log;
         for number in 0..9 {
             let length = if number % 3 == 0 { 9000 } else { 300 };
             log.append(&record(opening * 10 + number, length)).unwrap();
@@ -104,15 +105,16 @@ fn look(medium: &FaultMedium) {
                 Ok(())
             });
             walked.unwrap();
-            folder.replay(&mut |one| match one {
-                SalvageItem::Replayed(replayed) => past.push(replayed),
-                SalvageItem::Damage { from, to } => {
-                    folder.fragments(from, to).unwrap();
-                    damaged = true;
-                }
-                SalvageItem::Unreadable(_) => damaged = true,
-            })
-            .unwrap();
+            folder
+                .replay(&mut |one| match one {
+                    SalvageItem::Replayed(replayed) => past.push(replayed),
+                    SalvageItem::Damage { from, to } => {
+                        folder.fragments(from, to).unwrap();
+                        damaged = true;
+                    }
+                    SalvageItem::Unreadable(_) => damaged = true,
+                })
+                .unwrap();
             folder.start(&mut |one| looked.push(one))
         }
     };

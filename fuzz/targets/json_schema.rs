@@ -3,7 +3,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use ottla_formats::{Schema, Source, Strictness};
+use ottla_registry_formats::{Schema, Source, Strictness};
 use ottla_types::registry::SchemaType;
 
 fn parse(text: &str) -> Option<Schema> {

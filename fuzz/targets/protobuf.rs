@@ -5,12 +5,12 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use libfuzzer_sys::fuzz_target;
-use ottla_formats::{Schema, Source, SpanRole, Strictness};
+use ottla_registry_formats::{Schema, Source, SpanRole, Strictness};
 use ottla_types::registry::SchemaType;
 use std::sync::LazyLock;
 
 static SCHEMA: LazyLock<Schema> = LazyLock::new(|| {
-    parse(include_str!("../../crates/formats/tests/protobuf/fixtures/legacy.proto")).unwrap()
+    parse(include_str!("../../crates/registry-formats/tests/protobuf/fixtures/legacy.proto")).unwrap()
 });
 
 fuzz_target!(|data: &[u8]| {

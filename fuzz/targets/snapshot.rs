@@ -3,8 +3,8 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use ottla_layout::snapshot::{ChunkWriter, SNAPSHOT_FORMAT, SnapshotHeader};
-use ottla_layout::{Geometry, Identity};
+use ottla_disk_format::snapshot::{ChunkWriter, SNAPSHOT_FORMAT, SnapshotHeader};
+use ottla_disk_format::{Geometry, Identity};
 use ottla_store::inspect::{Folder, SnapshotItem};
 use ottla_store::{Medium, MemoryMedium, OpenError};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Generates the list that leads from a message's name to its typed codec, for chores that send every frame through it.
 
-use ottla_schema::{Glossary, Message, generate, parse};
+use ottla_wire_schema::{Glossary, Message, generate, parse};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 

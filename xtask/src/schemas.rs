@@ -1,7 +1,7 @@
 //! The facts of Kafka's messages: imported from Kafka's own files, and checked against them.
 
 use clap::Subcommand;
-use ottla_schema::{Field, Glossary, Schema, parse, print};
+use ottla_wire_schema::{Field, Glossary, Schema, parse, print};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read;

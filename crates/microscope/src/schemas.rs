@@ -1,9 +1,9 @@
 //! Tables of other schemas than the built-in ones, made at run time; and the texts of schemas, for pages.
 
 use flate2::read::DeflateDecoder;
-use ottla_schema::{Default, FieldType, Kind, Member, Message, SchemaError, Versions as Range, parse};
 use ottla_wire::tables::{self, FieldTable, MessageKind, MessageTable, StructTable, TableSet, Type};
 use ottla_wire::{ApiInfo, ApiKey, Uuid, Versions};
+use ottla_wire_schema::{Default, FieldType, Kind, Member, Message, SchemaError, Versions as Range, parse};
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::sync::OnceLock;

@@ -2,9 +2,9 @@
 
 use crate::{Damage, Location};
 use bytes::Bytes;
-use ottla_layout::explain::{self, FieldSpan};
-use ottla_layout::record::{DecodeError, DecodedRecord, decode};
-use ottla_layout::{Group, GroupHeader, Identity};
+use ottla_disk_format::explain::{self, FieldSpan};
+use ottla_disk_format::record::{DecodeError, DecodedRecord, decode};
+use ottla_disk_format::{Group, GroupHeader, Identity};
 use ottla_store::OpenError;
 use ottla_store::inspect::{Folder, LogItem, SnapshotItem};
 

@@ -1,7 +1,7 @@
 //! Locations in the files of a folder, and damage found there.
 
 use crate::SalvageError;
-use ottla_layout::Geometry;
+use ottla_disk_format::Geometry;
 use ottla_store::RunError;
 use ottla_store::inspect::{self, Folder};
 use std::fmt;

@@ -2,7 +2,7 @@
 
 use crate::remaining::state;
 use crate::{Damage, SalvageError};
-use ottla_layout::run::RunRow;
+use ottla_disk_format::run::RunRow;
 use ottla_store::inspect::Folder;
 use ottla_store::{PartBatch, PartScan};
 use ottla_types::record::RunPart;

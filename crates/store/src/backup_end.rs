@@ -4,7 +4,7 @@
 use crate::error::OpenError;
 use crate::medium::Medium;
 use crate::names::{BACKUP_END, Listing, manifest_name, run_name, segment_name, snapshot_name, temporary};
-use ottla_layout::backup::BackupEnd;
+use ottla_disk_format::backup::BackupEnd;
 use ottla_types::Millis;
 use std::io::{self, ErrorKind};
 

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use memmap2::MmapMut;
-use ottla_layout::{BLOCK, align_up};
+use ottla_disk_format::{BLOCK, align_up};
 use ottla_sync::{Mutex, MutexGuard};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

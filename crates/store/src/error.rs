@@ -1,8 +1,8 @@
 //! Errors: one enum for each operation.
 
 use ottla_bucket::{LostWrites, WalOutage};
-use ottla_layout::record::DecodeError;
-use ottla_layout::{GeometryError, IdentityError};
+use ottla_disk_format::record::DecodeError;
+use ottla_disk_format::{GeometryError, IdentityError};
 use std::io;
 
 /// Why a log could not be opened. Nothing was changed unless it says so.

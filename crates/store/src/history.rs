@@ -11,7 +11,7 @@
 use crate::blob::BlobStore;
 use crate::error::OpenError;
 use crate::names::{Listing, manifest_name};
-use ottla_layout::history::{Checkpoint, Manifest, Release, StorageUnit};
+use ottla_disk_format::history::{Checkpoint, Manifest, Release, StorageUnit};
 use ottla_types::{Millis, NeededObjects};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};

@@ -20,7 +20,7 @@ use crate::read_ahead::ReadAhead;
 use crate::recovery::{RecoveryReport, ReplayItem, dry_run, list, read_identity, replay_past_damage};
 use crate::runs::{PartBatch, RunError, RunFiles, Runs, salvage_part};
 use crate::segments::SegmentFiles;
-use ottla_layout::{BLOCK, Geometry, Identity, SegmentHeader};
+use ottla_disk_format::{BLOCK, Geometry, Identity, SegmentHeader};
 use ottla_types::Offset;
 use ottla_types::record::RunPart;
 use std::io;

@@ -1,4 +1,4 @@
-//! The log of a shard: appends, group commit, recovery, snapshots, runs, reads. It executes the plans of ottla-layout.
+//! The log of a shard: appends, group commit, recovery, snapshots, runs, reads. It executes the plans of ottla-disk-format.
 //! It must not know what a record means, who waits for it, or what Kafka is.
 //!
 //! ```text
@@ -67,10 +67,10 @@ pub use log_core::{Assembler, CallerWriter};
 pub use medium::DiskMedium;
 pub use medium::{FreeingPermit, Medium, MediumFile, MemoryMedium, ReadMode};
 pub use options::{BucketOptions, Callbacks, Durability, Location, Options};
-pub use ottla_layout::data_object::CAPACITY as OBJECT_CAPACITY;
-pub use ottla_layout::history::Checkpoint;
-pub use ottla_layout::record::{decode as decode_record, encode as encode_record};
-pub use ottla_layout::run::{BatchHead, CutBatch, PartCutter};
+pub use ottla_disk_format::data_object::CAPACITY as OBJECT_CAPACITY;
+pub use ottla_disk_format::history::Checkpoint;
+pub use ottla_disk_format::record::{decode as decode_record, encode as encode_record};
+pub use ottla_disk_format::run::{BatchHead, CutBatch, PartCutter};
 pub use prefetch::{Prefetch, Urgency, WantedRead};
 pub use range_cache::ReadCacheStats;
 pub use reader::LogReader;

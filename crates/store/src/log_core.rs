@@ -36,7 +36,7 @@ use crate::remote::Remote;
 use crate::runs::{RunFiles, Runs};
 use crate::stats::LogStats;
 use in_flight::InFlight;
-use ottla_layout::Identity;
+use ottla_disk_format::Identity;
 use ottla_sync::{Condvar, Mutex, MutexGuard};
 use ottla_types::LogPosition;
 use state::PendingFree;

@@ -3,7 +3,7 @@
 use crate::LogFailure;
 use crate::medium::Medium;
 use ottla_bucket::Client;
-use ottla_layout::slots::Timing;
+use ottla_disk_format::slots::Timing;
 use ottla_types::LogPosition;
 use std::sync::Arc;
 use std::time::Duration;

@@ -13,7 +13,7 @@ use crate::range_cache::{File, Key, Lack, MIN_WEIGHT, Pins, RangeCache, Ranges};
 use crate::runs::{PartRange, WHOLE_PART_BYTES};
 use coalesce::{Request, coalesce};
 use download::Download;
-use ottla_layout::run::PAGE;
+use ottla_disk_format::run::PAGE;
 use ottla_types::record::{BatchPlace, RunPart, StoredBatch};
 use ottla_types::{Millis, Offset};
 use std::ops::Range;

@@ -13,7 +13,7 @@ use crate::group_store::GroupStore;
 use crate::medium::ReadMode;
 use crate::stats::Histogram;
 use bytes::Bytes;
-use ottla_layout::{BLOCK, align_up};
+use ottla_disk_format::{BLOCK, align_up};
 use ottla_sync::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::ops::Range;

@@ -11,7 +11,7 @@ use crate::runs::Runs;
 use crate::space_reserve::ReserveLoan;
 use crate::stats::LogStats;
 use bytes::{Bytes, BytesMut};
-use ottla_layout::{BLOCK, align_up};
+use ottla_disk_format::{BLOCK, align_up};
 use ottla_types::LogPosition;
 use ottla_types::record::{BatchPlace, StoredBatch};
 use std::io;
@@ -453,7 +453,7 @@ mod tests {
 
     #[test]
     fn ranges_are_near_as_long_as_little_lies_between_them() {
-        let geometry = ottla_layout::Geometry::new(1 << 20).unwrap();
+        let geometry = ottla_disk_format::Geometry::new(1 << 20).unwrap();
         let count = |ranges: &[_]| near(|position| geometry.segment_of(position), ranges).len();
         assert_eq!(count(&[at(5000, 100)]), 1);
         assert_eq!(count(&[at(5000, 100), at(5100, 50), at(5000 + MOST_GAP, 9), at(90_000, 1)]), 3);

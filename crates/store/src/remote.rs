@@ -8,7 +8,7 @@
 //!                      ├── data_objects batches that bypass the log
 //!                      └── blobs        snapshots and runs, in both cases
 //! ```
-//! The protocol is in [`ottla_layout::slots`]. These modules send its requests.
+//! The protocol is in [`ottla_disk_format::slots`]. These modules send its requests.
 
 mod archive;
 mod blobs;

@@ -40,7 +40,7 @@ use crate::medium::ReadMode;
 use crate::names::run_name;
 use bulk::{BulkReader, Requests};
 use files::OpenFailure;
-use ottla_layout::run::RunRow;
+use ottla_disk_format::run::RunRow;
 use ottla_types::record::RunPart;
 use ottla_types::{Millis, Offset};
 use part::PartView;

@@ -10,7 +10,7 @@
 //!                            └ everything before is durable
 //! ```
 //! One group is in flight: one write, one sync. Recovery needs that: a group says up to where the log was durable when
-//! it was written, and a later group that calls a damaged place durable proves damage (see [`ottla_layout::recover`]).
+//! it was written, and a later group that calls a damaged place durable proves damage (see [`ottla_disk_format::recover`]).
 //!
 //! Space is reserved before a group is accepted: [`GroupStore::maintain`] prepares the next segment, with space
 //! allocated for all of it, while the log is in the current one. So a full medium is noticed before a record is
@@ -36,7 +36,7 @@ use crate::options::{Durability, Options};
 use crate::space_reserve::Reserves;
 use crate::stalls::StallTimer;
 use crate::stats::LogStats;
-use ottla_layout::{GROUP_CAP, Geometry, align_up};
+use ottla_disk_format::{GROUP_CAP, Geometry, align_up};
 use ottla_sync::{Condvar, Mutex, MutexGuard};
 use remnants::Remnants;
 use reserve::{Preparation, Reserver};

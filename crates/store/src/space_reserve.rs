@@ -5,7 +5,7 @@
 
 use crate::medium::Medium;
 use crate::names::{FLUSH_RESERVE, RESERVE};
-use ottla_layout::BLOCK;
+use ottla_disk_format::BLOCK;
 use ottla_sync::Mutex;
 use std::io;
 use std::sync::Arc;

@@ -20,7 +20,7 @@ pub use remains::BucketRemains;
 use crate::error::OpenError;
 use bytes::Bytes;
 use ottla_bucket::{Client, SplitBucket, WalStore};
-use ottla_layout::slots::{Fence, LOG_FOLDER, Slot, WAL_KEY};
+use ottla_disk_format::slots::{Fence, LOG_FOLDER, Slot, WAL_KEY};
 use std::io;
 use std::sync::Arc;
 

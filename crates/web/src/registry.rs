@@ -96,7 +96,7 @@ async fn run(
     body: &mut RequestBody,
 ) -> Result<Response, ApiError> {
     let user = admission::admit(&service.app, service.entrance, parts).await?;
-    if !ottla_formats::HAS_PARSERS {
+    if !ottla_registry_formats::HAS_PARSERS {
         let why = "this build has no schema registry: turn on the cargo feature `registry`";
         return Err(ApiError::http(StatusCode::NOT_IMPLEMENTED, why));
     }

@@ -8,7 +8,7 @@ use ottla_broker::registry::{
     Deletion, Registration, Registry, RegistryCode, RegistryError, SchemaBody, SubjectVersion, VersionChoice,
     Visibility,
 };
-use ottla_formats::framing::SchemaKey;
+use ottla_registry_formats::framing::SchemaKey;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};

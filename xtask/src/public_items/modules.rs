@@ -1,7 +1,7 @@
 //! The modules of the crates, and what a path in one of them refers to.
 
 use super::read;
-use ottla_schema::{Glossary, Message, generate, parse};
+use ottla_wire_schema::{Glossary, Message, generate, parse};
 use std::collections::BTreeMap;
 use std::path::Path;
 use syn::{Item, UseTree};

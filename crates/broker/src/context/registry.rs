@@ -1,6 +1,6 @@
 //! What the calls of the schema registry share. It takes no memory until it is used.
 
-use ottla_formats::{Schema, SchemaError};
+use ottla_registry_formats::{Schema, SchemaError};
 use ottla_sync::Mutex;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

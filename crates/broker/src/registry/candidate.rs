@@ -7,7 +7,7 @@ use super::terms::{Registration, RegistryCode, RegistryError, VersionChoice, Vis
 use super::{Registry, validation};
 use crate::work::WorkClock;
 use ottla_core::registry::{Closure, Policy, RegistryRefusal, Schemas, Version, names};
-use ottla_formats::{Schema, SchemaError, Strictness};
+use ottla_registry_formats::{Schema, SchemaError, Strictness};
 use ottla_types::record::{SchemaContent, SchemaDigest};
 use std::sync::Arc;
 use tokio::sync::OwnedMutexGuard;

@@ -6,7 +6,7 @@ use super::parsing::guarded;
 use super::terms::{RegistryError, VersionChoice, Visibility};
 use crate::work::WorkClock;
 use ottla_core::registry::Version;
-use ottla_formats::{Incompatibility, Schema};
+use ottla_registry_formats::{Incompatibility, Schema};
 use ottla_types::record::SchemaContent;
 use ottla_types::registry::Compatibility;
 

@@ -5,7 +5,7 @@
 //! An empty object asks for none.
 
 use ottla_core::registry::{Schemas, Version, VersionChoice, Visibility};
-use ottla_formats::Schema;
+use ottla_registry_formats::Schema;
 use ottla_types::record::{Contract, SchemaContent};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 use super::terms::{RegistryCode, RegistryError, VersionChoice};
 use ottla_core::nodes::{CONTRACTS_LEVEL, REGISTRY_LEVEL};
 use ottla_core::registry::{MAX_CONTEXTS, RegistryRefusal, Version};
-use ottla_formats::SchemaError;
+use ottla_registry_formats::SchemaError;
 
 impl RegistryCode {
     /// Every code.

@@ -2,8 +2,8 @@
 
 use super::parsing::{digest, imports, without_panic};
 use ottla_core::registry::{ForeignSchema, Schemas, names};
-use ottla_formats::limits::MAX_IMPORTS;
-use ottla_formats::{Schema, SchemaError, Source, Strictness};
+use ottla_registry_formats::limits::MAX_IMPORTS;
+use ottla_registry_formats::{Schema, SchemaError, Source, Strictness};
 
 /// Prints a schema again, normalized if all its subjects are set so. `registry` has its references and those settings.
 ///

@@ -17,7 +17,7 @@ use ottla_core::registry::{
     Closure, NewVersion, Policy, Precondition, RegisterSchema, RegistryRefusal, ResolvedReference, Version,
     names,
 };
-use ottla_formats::Strictness;
+use ottla_registry_formats::Strictness;
 use ottla_types::record::SchemaContent;
 use ottla_types::registry::{Compatibility, SchemaGuid, SchemaId};
 use std::sync::Arc;
@@ -186,7 +186,7 @@ impl Registry {
             RECORD_BYTES + 2 * subject.len() + content.text.len() + references.chain(extras).sum::<usize>();
         let largest_record = usize::try_from(self.ctx.reader.largest_record()).unwrap_or(usize::MAX);
         for (size, limit) in
-            [(bytes, largest_record), (content.text.len(), ottla_formats::limits::MAX_SCHEMA_BYTES)]
+            [(bytes, largest_record), (content.text.len(), ottla_registry_formats::limits::MAX_SCHEMA_BYTES)]
         {
             if size > limit {
                 return Err(RegistryCode::TooLarge.because(format!(

@@ -2,7 +2,7 @@
 
 use super::terms::{Contract, RegistryCode, RegistryError, SchemaBody, VersionChoice};
 use ottla_core::registry::names;
-use ottla_formats::limits::{MAX_IMPORTS, MAX_SCHEMA_BYTES};
+use ottla_registry_formats::limits::{MAX_IMPORTS, MAX_SCHEMA_BYTES};
 
 /// The longest subject with its context, and the longest name of a reference, in bytes. A topic and the full name of a
 /// record fit.

@@ -5,7 +5,7 @@ use crate::data::{batches, create, fetch_request, only, produce_request};
 use crate::world::{Peer, broker};
 use ottla_broker::Server;
 use ottla_broker::registry::{Deletion, Registration, Registry, SchemaBody, SubjectVersion};
-use ottla_formats::framing::{VALUE_HEADER, frame};
+use ottla_registry_formats::framing::{VALUE_HEADER, frame};
 use ottla_types::registry::{SchemaId, SchemaType};
 use ottla_wire::batch::{BatchBuilder, Header, NewRecord};
 use ottla_wire::codec::Compression;

@@ -5,7 +5,7 @@ use ottla_broker::registry::RegistryCode::{IdMismatch, Incompatible, InvalidSche
 use ottla_broker::registry::VersionChoice::Number;
 use ottla_broker::registry::Visibility::Live;
 use ottla_broker::registry::{Deletion, Registration};
-use ottla_formats::framing::SchemaKey;
+use ottla_registry_formats::framing::SchemaKey;
 use ottla_types::registry::{Mode, SchemaGuid};
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@ use ottla_broker::registry::RegistryCode::{
 use ottla_broker::registry::VersionChoice::{Latest, Number};
 use ottla_broker::registry::Visibility::{All, Live};
 use ottla_broker::registry::{Deletion, Registration, SubjectConfig, SubjectFilter};
-use ottla_formats::framing::SchemaKey;
+use ottla_registry_formats::framing::SchemaKey;
 use ottla_store::MemoryMedium;
 use ottla_types::registry::{Compatibility, SchemaId};
 use std::sync::Arc;

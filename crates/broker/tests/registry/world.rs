@@ -7,7 +7,7 @@ use ottla_broker::registry::{
 };
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Limits};
 use ottla_core::config::Settings;
-use ottla_formats::framing::SchemaKey;
+use ottla_registry_formats::framing::SchemaKey;
 use ottla_store::{Medium, MemoryMedium, Options};
 use ottla_types::registry::{Compatibility, SchemaId, SchemaReference};
 use std::fmt::Debug;

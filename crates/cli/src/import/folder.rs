@@ -11,7 +11,7 @@ use ottla_bucket::{Client, Probe};
 use ottla_core::Shard;
 use ottla_core::config::Settings;
 use ottla_core::nodes::MAX_LEVEL;
-use ottla_layout::run::RunRow;
+use ottla_disk_format::run::RunRow;
 use ottla_store::{BucketImport, DiskMedium, OpenError, StoppedLog, WalAccess};
 use ottla_types::record::{LevelRaised, LogRecord, SnapshotUnit};
 use serde::Serialize;

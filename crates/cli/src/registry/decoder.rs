@@ -12,7 +12,7 @@ use crate::failure::Failure;
 use crate::json_text::with_member;
 use crate::output::terminal::say;
 use cache::{CachedSchema, Lookup, Lookups, SchemaCache};
-use ottla_formats::framing::{self, SchemaKey};
+use ottla_registry_formats::framing::{self, SchemaKey};
 use ottla_types::registry::SchemaId;
 use requests::{fetch, keys_of_topic};
 use serde_json::{Value, json};

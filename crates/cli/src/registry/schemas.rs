@@ -3,8 +3,8 @@
 use super::client::{ErrorKind, RegistryClient, RegistryError, Request, code};
 use super::subject::{Version, VersionName, context_of};
 use crate::failure::Failure;
-use ottla_formats::limits::{MAX_IMPORTS, MAX_TOTAL_BYTES};
-use ottla_formats::{Import, Schema, Source, Strictness};
+use ottla_registry_formats::limits::{MAX_IMPORTS, MAX_TOTAL_BYTES};
+use ottla_registry_formats::{Import, Schema, Source, Strictness};
 use ottla_types::registry::SchemaType;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -133,7 +133,7 @@ fn snapshot_bytes(host: &Host) -> usize {
     let mut buffer = Vec::new();
     let size = |row| {
         buffer.clear();
-        ottla_layout::record::encode(&row, &mut buffer);
+        ottla_disk_format::record::encode(&row, &mut buffer);
         buffer.len()
     };
     host.shard.snapshot().into_iter().map(size).sum()

@@ -3,7 +3,7 @@
 use ottla_core::compaction::Compactable;
 use ottla_core::maintenance::{DeadRanges, JobReport, PartPlace, RunSize, Task};
 use ottla_core::partitions::{Install, PartLimits, RetentionClass};
-use ottla_layout::run::{PAGE, PAGE_ENTRIES, SMALL_DIRECTORY, SMALL_PART, STRETCH};
+use ottla_disk_format::run::{PAGE, PAGE_ENTRIES, SMALL_DIRECTORY, SMALL_PART, STRETCH};
 use ottla_types::record::{BatchPlace, RunPart, StoredBatch};
 use ottla_types::{Millis, Offset, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};

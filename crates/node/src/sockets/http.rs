@@ -7,7 +7,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpListener};
 
 const LOG_TARGET: &str = "ottla::sockets::http";
-const HAS_REGISTRY: bool = cfg!(feature = "http") && ottla_formats::HAS_PARSERS;
+const HAS_REGISTRY: bool = cfg!(feature = "http") && ottla_registry_formats::HAS_PARSERS;
 
 #[derive(Debug, Default)]
 pub(crate) struct HttpSockets {

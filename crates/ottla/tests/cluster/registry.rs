@@ -6,7 +6,7 @@ use ottla_broker::registry::{
     Deletion, Registration, Registry, RegistryCode, SchemaBody, SubjectConfig, VersionChoice, Visibility,
 };
 use ottla_core::nodes::REGISTRY_LEVEL;
-use ottla_formats::framing::SchemaKey;
+use ottla_registry_formats::framing::SchemaKey;
 use ottla_types::registry::{Compatibility, Mode, SchemaGuid, SchemaId, SchemaReference};
 use tokio::task::JoinSet;
 use tokio::time::timeout;

@@ -1,7 +1,7 @@
 //! The content of a data folder or a bucket, and the kinds of record in it.
 
-use ottla_layout::snapshot::{ChunkReader, ChunkStep, SNAPSHOT_HEADER, SnapshotHeader};
-use ottla_layout::{IDENTITY_LEN, Identity, open_group};
+use ottla_disk_format::snapshot::{ChunkReader, ChunkStep, SNAPSHOT_HEADER, SnapshotHeader};
+use ottla_disk_format::{IDENTITY_LEN, Identity, open_group};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{Read, Write};

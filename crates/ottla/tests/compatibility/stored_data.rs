@@ -64,6 +64,7 @@ fn the_fixtures_have_every_kind_of_record_and_file() {
         assert!(["log/", "snap/", "run/", "data/"].iter().all(|prefix| files::has(&bucket, prefix)));
         tags.extend([folder, bucket].iter().flat_map(files::replayed_tags));
     }
-    let missing: Vec<_> = ottla_layout::record::KINDS.iter().filter(|(tag, _)| !tags.contains(tag)).collect();
+    let missing: Vec<_> =
+        ottla_disk_format::record::KINDS.iter().filter(|(tag, _)| !tags.contains(tag)).collect();
     assert!(missing.is_empty(), "no fixture has {missing:?}; CONTRIBUTING.md says how to add one");
 }

@@ -9,7 +9,7 @@ use crate::program::{HISTORY, Program, Server};
 use crate::script::Player;
 use crate::session::Session;
 use crate::{here, wait_for};
-use ottla_layout::{Geometry, Identity};
+use ottla_disk_format::{Geometry, Identity};
 use serde_json::{Value, json};
 use std::path::Path;
 

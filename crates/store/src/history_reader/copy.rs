@@ -9,7 +9,7 @@ use crate::medium::Medium;
 use crate::names::{run_name, segment_name};
 use crate::recovery::{continue_copy, write_identity};
 use crate::restore::BlobCopy;
-use ottla_layout::{BLOCK, GROUP_HEADER, Group, GroupHeader, Identity, SegmentHeader, seal_group};
+use ottla_disk_format::{BLOCK, GROUP_HEADER, Group, GroupHeader, Identity, SegmentHeader, seal_group};
 use ottla_types::LogPosition;
 use ottla_types::record::LogRecord;
 use std::collections::BTreeSet;

@@ -3,9 +3,9 @@
 use crate::error::OpenError;
 use crate::segments::{SegmentFiles, SegmentReader};
 use ottla_bucket::Client;
-use ottla_layout::recover::Chain;
-use ottla_layout::slots::SlotObject;
-use ottla_layout::{GROUP_HEADER, Group, Identity, open_group, peek_group};
+use ottla_disk_format::recover::Chain;
+use ottla_disk_format::slots::SlotObject;
+use ottla_disk_format::{GROUP_HEADER, Group, Identity, open_group, peek_group};
 use std::ops::Range;
 
 /// Slots are downloaded in parallel, for this many bytes of log at a time.

@@ -2,7 +2,7 @@
 
 use super::Folder;
 use crate::error::OpenError;
-use ottla_layout::{BLOCK, GROUP_HEADER, peek_group};
+use ottla_disk_format::{BLOCK, GROUP_HEADER, peek_group};
 
 pub(super) fn between(folder: &Folder, from: u64, to: u64) -> Result<Vec<(u64, Vec<u8>)>, OpenError> {
     let geometry = folder.identity().geometry;

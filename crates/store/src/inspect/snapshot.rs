@@ -2,8 +2,8 @@
 
 use crate::blob::Blob;
 use crate::error::OpenError;
-use ottla_layout::Identity;
-use ottla_layout::snapshot::{ChunkReader, ChunkStep, SNAPSHOT_HEADER, SnapshotError, SnapshotHeader};
+use ottla_disk_format::Identity;
+use ottla_disk_format::snapshot::{ChunkReader, ChunkStep, SNAPSHOT_HEADER, SnapshotError, SnapshotHeader};
 
 /// An item of a snapshot. Offsets are those in the file.
 #[derive(Debug)]

@@ -3,8 +3,8 @@
 use crate::error::OpenError;
 use crate::names::segment_name;
 use crate::segments::{SegmentFiles, SegmentReader};
-use ottla_layout::recover::{Chain, ChainBreak};
-use ottla_layout::{
+use ottla_disk_format::recover::{Chain, ChainBreak};
+use ottla_disk_format::{
     BLOCK, GROUP_HEADER, Group, GroupError, GroupHeader, SegmentHeader, open_group, peek_group,
 };
 

@@ -4,7 +4,7 @@
 use super::Log;
 use crate::free::{FreeQueue, FreeTarget};
 use crate::group_store::{Reservation, SpaceLevel};
-use ottla_layout::GROUP_HEADER;
+use ottla_disk_format::GROUP_HEADER;
 use ottla_types::record::{LogRecord, ProducersExpired};
 use ottla_types::{LogPosition, ProducerId, TopicId, TopicPartition};
 

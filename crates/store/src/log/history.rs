@@ -1,7 +1,7 @@
 //! How the host directs the history of a log. Without these calls, a history that exists neither grows nor expires.
 
 use super::Log;
-use ottla_layout::history::Checkpoint;
+use ottla_disk_format::history::Checkpoint;
 use ottla_types::Millis;
 
 impl Log {

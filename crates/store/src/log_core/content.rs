@@ -6,8 +6,8 @@
 //! writer copies what is still queued, so it never depends on another thread coming back.
 
 use crate::buffer::Buffer;
-use ottla_layout::record::patch_batch;
-use ottla_layout::{GROUP_HEADER, PartialChecksum};
+use ottla_disk_format::record::patch_batch;
+use ottla_disk_format::{GROUP_HEADER, PartialChecksum};
 use ottla_sync::Mutex;
 use ottla_types::record::BatchAppended;
 use std::sync::Arc;

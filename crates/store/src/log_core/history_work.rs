@@ -5,7 +5,7 @@ use crate::error::LogFailure;
 use crate::free::FreeTarget;
 use crate::history::HistoryTask;
 use crate::names::{manifest_name, snapshot_name};
-use ottla_layout::history::StorageUnit;
+use ottla_disk_format::history::StorageUnit;
 use std::io::ErrorKind;
 use std::sync::atomic::Ordering;
 

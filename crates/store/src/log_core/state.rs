@@ -13,7 +13,7 @@ use crate::buffer::{Buffer, Pool};
 use crate::error::LogFailure;
 use crate::free::FreeTarget;
 use crate::group_store::{GroupSlot, GroupStore};
-use ottla_layout::GROUP_HEADER;
+use ottla_disk_format::GROUP_HEADER;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@ use super::{InFlight, LogCore};
 use crate::error::LogFailure;
 use crate::group_store::{GroupObserver, SealedGroup};
 use crate::remote::SlotStore;
-use ottla_layout::{GROUP_HEADER, GroupHeader, seal_group_from};
+use ottla_disk_format::{GROUP_HEADER, GroupHeader, seal_group_from};
 use ottla_sync::{Condvar, Mutex, MutexGuard};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -4,7 +4,7 @@
 use super::{FreeingPermit, Medium, MediumFile, is_shortage};
 use crate::error::OpenError;
 use crate::names::IDENTITY;
-use ottla_layout::BLOCK;
+use ottla_disk_format::BLOCK;
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};

@@ -12,8 +12,8 @@ use crate::remote::{BucketBlobs, BucketIdentity, Epoch, Usage};
 use crate::segments::SegmentFiles;
 use crate::snapshot::find_newest;
 use ottla_bucket::Client;
-use ottla_layout::Identity;
-use ottla_layout::slots::Event;
+use ottla_disk_format::Identity;
+use ottla_disk_format::slots::Event;
 use std::io::ErrorKind;
 use std::sync::Arc;
 

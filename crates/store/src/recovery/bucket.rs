@@ -14,8 +14,8 @@ use crate::remote::{
 };
 use crate::stats::LogStats;
 use ottla_bucket::Object;
-use ottla_layout::Identity;
-use ottla_layout::slots::{Event, Seal, Slot, SlotObject, Timing};
+use ottla_disk_format::Identity;
+use ottla_disk_format::slots::{Event, Seal, Slot, SlotObject, Timing};
 use ottla_types::LogPosition;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -9,11 +9,11 @@ use crate::names::Listing;
 use crate::remote::{BucketBlobs, BucketIdentity, Usage, check_claims, execute, list_slots, read_reached};
 use crate::snapshot::{SnapshotSearch, find_newest};
 use ottla_bucket::{Client, LostWrites};
-use ottla_layout::slots::{
+use ottla_disk_format::slots::{
     Event, Fence, Follower, LOG_FOLDER, MAX_IN_FLIGHT, Request, Response, Slot, SlotError, SlotObject,
     groups_of,
 };
-use ottla_layout::{GROUP_HEADER, Identity, peek_group};
+use ottla_disk_format::{GROUP_HEADER, Identity, peek_group};
 
 /// The object before a snapshot is first looked for within this many bytes of log, which one page of a listing covers.
 const NEAR_SNAPSHOT_BYTES: u64 = 1 << 20;

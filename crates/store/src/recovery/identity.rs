@@ -4,7 +4,7 @@ use crate::error::OpenError;
 use crate::medium::Medium;
 use crate::names::{IDENTITY, Listing, temporary};
 use crate::options::Options;
-use ottla_layout::{Geometry, IDENTITY_LEN, Identity};
+use ottla_disk_format::{Geometry, IDENTITY_LEN, Identity};
 use std::io;
 
 /// Reads the identity, or makes one for an empty folder.

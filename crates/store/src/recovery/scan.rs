@@ -7,8 +7,8 @@ use crate::names::segment_name;
 use crate::recovery::{ReplayItem, TornGroup};
 use crate::segments::{FileWindow, SegmentFiles, SegmentReader};
 use crate::snapshot::{NEXT_SIZES, SnapshotPieces};
-use ottla_layout::recover::{Chain, ChainBreak};
-use ottla_layout::{
+use ottla_disk_format::recover::{Chain, ChainBreak};
+use ottla_disk_format::{
     BLOCK, GROUP_HEADER, Geometry, GroupError, GroupHeader, SegmentHeader, open_group, peek_group,
 };
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 use crate::remote::{execute, list_slots};
 use bytes::Bytes;
 use ottla_bucket::{Client, Object, ObjectRead};
-use ottla_layout::slots::{LOG_FOLDER, Request, Response, Slot, SlotObject};
+use ottla_disk_format::slots::{LOG_FOLDER, Request, Response, Slot, SlotObject};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 

@@ -13,8 +13,8 @@ use crate::segments::{SegmentFiles, SegmentStore};
 use crate::snapshot::find_newest;
 use crate::stats::LogStats;
 use ottla_bucket::Client;
-use ottla_layout::Identity;
-use ottla_layout::recover::Chain;
+use ottla_disk_format::Identity;
+use ottla_disk_format::recover::Chain;
 use std::sync::Arc;
 use std::time::Duration;
 

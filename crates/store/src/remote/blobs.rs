@@ -10,7 +10,7 @@ use crate::names::{
 };
 use bytes::Bytes;
 use ottla_bucket::{Client, Creation, Object, Upload};
-use ottla_layout::slots::{Claim, SNAPSHOT_FOLDER};
+use ottla_disk_format::slots::{Claim, SNAPSHOT_FOLDER};
 use ottla_sync::Mutex;
 use std::collections::BTreeMap;
 use std::io;

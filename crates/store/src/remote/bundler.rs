@@ -8,7 +8,7 @@ use super::claims::is_last_claim;
 use super::epoch::{Epoch, WriteError};
 use crate::error::LogFailure;
 use crate::recent::RecentGroups;
-use ottla_layout::slots::{BundleName, Slot, SlotObject, Timing, next_bundle};
+use ottla_disk_format::slots::{BundleName, Slot, SlotObject, Timing, next_bundle};
 use ottla_sync::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

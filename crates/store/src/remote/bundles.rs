@@ -3,8 +3,8 @@
 use super::requests::list_slots;
 use bytes::Bytes;
 use ottla_bucket::{Client, Creation, ObjectRead};
-use ottla_layout::Geometry;
-use ottla_layout::slots::{
+use ottla_disk_format::Geometry;
+use ottla_disk_format::slots::{
     BUNDLE_FOLDER, BundleName, Claim, Inventory, LOG_FOLDER, Slot, SlotObject, encode_bundle, next_bundle,
 };
 use std::io;

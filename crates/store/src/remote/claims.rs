@@ -4,7 +4,7 @@
 use crate::error::OpenError;
 use bytes::Bytes;
 use ottla_bucket::Client;
-use ottla_layout::slots::{CLAIM_FOLDER, Claim, Seal};
+use ottla_disk_format::slots::{CLAIM_FOLDER, Claim, Seal};
 use std::io;
 
 /// The seals that have begun the claimed epochs, oldest first.

@@ -6,9 +6,9 @@
 use crate::medium::{ReadMode, not_found};
 use bytes::Bytes;
 use ottla_bucket::{Client, Creation};
-use ottla_layout::data_object::{encode, key};
-use ottla_layout::record::patch_header;
-use ottla_layout::run::BatchHead;
+use ottla_disk_format::data_object::{encode, key};
+use ottla_disk_format::record::patch_header;
+use ottla_disk_format::run::BatchHead;
 use ottla_sync::Mutex;
 use ottla_types::ObjectAddress;
 use ottla_types::record::{BatchPlace, StoredBatch};

@@ -8,11 +8,11 @@ use crate::options::BucketOptions;
 use crate::recent::RecentGroups;
 use bytes::Bytes;
 use ottla_bucket::{Client, LostWrites, ObjectRead};
-use ottla_layout::data_object::{DATA_FOLDER, parse_key};
-use ottla_layout::slots::{
+use ottla_disk_format::data_object::{DATA_FOLDER, parse_key};
+use ottla_disk_format::slots::{
     Inventory, LOG_FOLDER, Response, Seal, Slot, SlotObject, SlotWriter, WriteOutcome,
 };
-use ottla_layout::{Identity, peek_group};
+use ottla_disk_format::{Identity, peek_group};
 use ottla_sync::Mutex;
 use ottla_types::NeededObjects;
 use std::collections::{BTreeMap, VecDeque};

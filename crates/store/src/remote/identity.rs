@@ -5,8 +5,8 @@ use crate::error::OpenError;
 use crate::names::IDENTITY;
 use crate::options::BucketOptions;
 use ottla_bucket::Client;
-use ottla_layout::slots::{LOG_FOLDER, Seal, Slot};
-use ottla_layout::{Identity, IdentityError};
+use ottla_disk_format::slots::{LOG_FOLDER, Seal, Slot};
+use ottla_disk_format::{Identity, IdentityError};
 use std::io;
 
 const SECRET: &str = "secret";

@@ -3,7 +3,7 @@
 //! Slots that begin together also end together, and the next group would then wait for a whole write. So overlapping
 //! slots are spread evenly over the duration of a write.
 
-use ottla_layout::slots::PutBudget;
+use ottla_disk_format::slots::PutBudget;
 use std::time::Duration;
 
 /// How many slots begin during one write, at most. A group then waits for at most this fraction of a write.

@@ -4,7 +4,7 @@
 use super::bundles::bundled_end;
 use bytes::Bytes;
 use ottla_bucket::Client;
-use ottla_layout::slots::REACHED_FOLDER;
+use ottla_disk_format::slots::REACHED_FOLDER;
 use std::io;
 
 /// The highest position that a note or a bundle shows. It is at least `known`, which keeps the listing short.

@@ -1,7 +1,7 @@
-//! Sends the requests of the state machines in [`ottla_layout::slots`].
+//! Sends the requests of the state machines in [`ottla_disk_format::slots`].
 
 use ottla_bucket::{Bucket, Client, Creation};
-use ottla_layout::slots::{Claim, Request, Response, SNAPSHOT_FOLDER, Slot, SlotObject};
+use ottla_disk_format::slots::{Claim, Request, Response, SNAPSHOT_FOLDER, Slot, SlotObject};
 use std::io;
 
 /// Makes one attempt. Snapshots at the `damaged` positions are left out.

@@ -4,7 +4,7 @@ use crate::buffer::Pool;
 use crate::runs::error::RunError;
 use crate::runs::open_run::OpenRun;
 use bytes::Bytes;
-use ottla_layout::BLOCK;
+use ottla_disk_format::BLOCK;
 use ottla_sync::Mutex;
 use std::io;
 use std::ops::Range;

@@ -6,7 +6,7 @@ use super::part::PartView;
 use super::part_stream::directory_end;
 use crate::blob::Blob;
 use crate::range_cache::{File, RangeCache};
-use ottla_layout::run::Stretch;
+use ottla_disk_format::run::Stretch;
 use ottla_types::record::RunPart;
 use ottla_types::{Millis, Offset};
 use std::io;

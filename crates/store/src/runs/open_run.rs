@@ -3,7 +3,7 @@
 use crate::blob::{Blob, BlobStore};
 use crate::names::run_name;
 use crate::runs::error::RunError;
-use ottla_layout::run::{RunFooter, RunId};
+use ottla_disk_format::run::{RunFooter, RunId};
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;

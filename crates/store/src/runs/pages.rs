@@ -2,7 +2,7 @@
 
 use crate::runs::error::RunError;
 use crate::runs::open_run::OpenRun;
-use ottla_layout::run::{DirectoryPage, PAGE};
+use ottla_disk_format::run::{DirectoryPage, PAGE};
 use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::record::RunPart;
 use std::collections::BTreeMap;

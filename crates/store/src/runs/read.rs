@@ -3,7 +3,7 @@
 use crate::runs::error::RunError;
 use crate::runs::part::{Cursor, PartView, ReadPath, StretchWindow};
 use bytes::Bytes;
-use ottla_layout::run::BatchHead;
+use ottla_disk_format::run::BatchHead;
 use ottla_types::{Millis, Offset};
 
 /// Bytes that are searched at once when the directory does not show the place.
@@ -113,7 +113,7 @@ impl PartView {
         // Whole blocks around it then fit into a buffer of the size that was asked for.
         let margin = if wanted.max_bytes > MARGIN * 8 { MARGIN } else { 0 };
         let max = (wanted.max_bytes - margin) as u64;
-        let before_end = |stretch: &ottla_layout::run::Stretch| stretch.base_offset < wanted.to;
+        let before_end = |stretch: &ottla_disk_format::run::Stretch| stretch.base_offset < wanted.to;
         loop {
             let Some(window) = self.window(&mut cursor, max, ReadPath::Adaptive, before_end)? else {
                 return Ok(nothing);

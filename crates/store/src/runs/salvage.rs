@@ -6,7 +6,7 @@ use crate::runs::files::RunFiles;
 use crate::runs::part::{PartView, ReadPath};
 use crate::runs::read::PartBatch;
 use bytes::Bytes;
-use ottla_layout::run::{Batches, Stretch, walk_stretch};
+use ottla_disk_format::run::{Batches, Stretch, walk_stretch};
 use ottla_types::Offset;
 use ottla_types::record::RunPart;
 use std::ops::Range;

@@ -3,7 +3,7 @@
 use crate::runs::error::RunError;
 use crate::runs::part::{Cursor, PartView, ReadPath, StretchWindow};
 use crate::runs::read::PartBatch;
-use ottla_layout::run::BatchHead;
+use ottla_disk_format::run::BatchHead;
 use std::collections::VecDeque;
 
 /// Bytes that are read at once.

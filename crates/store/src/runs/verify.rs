@@ -7,7 +7,7 @@ use crate::runs::error::RunError;
 use crate::runs::files::RunFiles;
 use crate::runs::part::{PartView, extent};
 use crate::runs::scan::PartScan;
-use ottla_layout::run::RunRow;
+use ottla_disk_format::run::RunRow;
 use std::ops::Range;
 use std::sync::Arc;
 

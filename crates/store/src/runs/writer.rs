@@ -10,7 +10,7 @@ use crate::buffer::{Buffer, Pool};
 use crate::names::run_name;
 use crate::runs::error::RunError;
 use crate::runs::files::RunFiles;
-use ottla_layout::run::{BatchHead, DirectoryWriter, RunFooter, RunId, RunRow, SMALL_PART};
+use ottla_disk_format::run::{BatchHead, DirectoryWriter, RunFooter, RunId, RunRow, SMALL_PART};
 use ottla_types::record::RunPart;
 use ottla_types::{Millis, Offset, TopicPartition};
 use std::io;

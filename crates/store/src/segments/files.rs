@@ -12,7 +12,7 @@
 use crate::buffer::Pool;
 use crate::medium::{Medium, MediumFile, not_found};
 use crate::names::{Listing, segment_name, spare_name};
-use ottla_layout::{BLOCK, Identity, SegmentHeader};
+use ottla_disk_format::{BLOCK, Identity, SegmentHeader};
 use ottla_sync::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -313,7 +313,7 @@ impl SegmentFiles {
 mod tests {
     use super::*;
     use crate::MemoryMedium;
-    use ottla_layout::Geometry;
+    use ottla_disk_format::Geometry;
 
     fn files(medium: &MemoryMedium) -> SegmentFiles {
         let identity = Identity { log_id: 1, shard: 0, geometry: Geometry::new(64 << 10).unwrap() };

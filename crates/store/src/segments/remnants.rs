@@ -6,7 +6,7 @@ use super::{SegmentStore, failure};
 use crate::buffer::Pool;
 use crate::error::LogFailure;
 use crate::medium::is_shortage;
-use ottla_layout::align_up;
+use ottla_disk_format::align_up;
 use std::io;
 use std::ops::Range;
 

@@ -6,7 +6,7 @@ use crate::buffer::{Buffer, Pool};
 use crate::error::LogFailure;
 use crate::group_store::{LogProgress, MaintenanceStep, Reservation};
 use crate::medium::is_shortage;
-use ottla_layout::align_up;
+use ottla_disk_format::align_up;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;

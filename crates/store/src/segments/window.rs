@@ -11,7 +11,7 @@ use crate::buffer::{Buffer, Pool};
 use crate::error::OpenError;
 use crate::medium::MediumFile;
 use crate::names::segment_name;
-use ottla_layout::{BLOCK, GROUP_CAP};
+use ottla_disk_format::{BLOCK, GROUP_CAP};
 use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -127,7 +127,7 @@ impl FileWindow {
     }
 
     fn begin(&mut self, offset: u64) -> io::Result<()> {
-        let size = ottla_layout::align_up(self.file.size()?);
+        let size = ottla_disk_format::align_up(self.file.size()?);
         self.piece = usize::try_from(size).unwrap_or(PIECE).clamp(BLOCK as usize, PIECE);
         (self.start, self.end) = (offset, offset);
         self.source = Some(if self.threads {
@@ -189,7 +189,7 @@ impl FileWindow {
         if !self.outside.as_ref().is_some_and(known) {
             let rest = usize::try_from(self.file.size()?.saturating_sub(offset)).unwrap_or(usize::MAX);
             let mut buffer = self.pool.take(len);
-            buffer.resize_for_read(ottla_layout::align_up(len.min(rest) as u64) as usize);
+            buffer.resize_for_read(ottla_disk_format::align_up(len.min(rest) as u64) as usize);
             let found = self.file.read_at(buffer.as_mut(), offset)?;
             buffer.resize_for_read(found);
             self.outside = Some((offset, buffer));
@@ -220,7 +220,7 @@ fn read_ahead(
 /// Reads a piece of `size` bytes, or the rest of the file, into a buffer after `size` bytes of space.
 fn read_piece(file: &dyn MediumFile, offset: u64, size: usize, mut buffer: Buffer) -> io::Result<Piece> {
     let rest = usize::try_from(file.size()?.saturating_sub(offset)).unwrap_or(usize::MAX);
-    let want = ottla_layout::align_up(size.min(rest) as u64) as usize;
+    let want = ottla_disk_format::align_up(size.min(rest) as u64) as usize;
     buffer.resize_for_read(size + want);
     let bytes = buffer.as_mut();
     let found = if rest == 0 { 0 } else { file.read_at(&mut bytes[size..], offset)? };

@@ -3,9 +3,9 @@
 use crate::blob::{Blob, BlobStore};
 use crate::error::OpenError;
 use crate::names::snapshot_name;
-use ottla_layout::Identity;
-use ottla_layout::record::{DecodeError, decode};
-use ottla_layout::snapshot::{ChunkReader, ChunkStep, SNAPSHOT_HEADER, SnapshotError, SnapshotHeader};
+use ottla_disk_format::Identity;
+use ottla_disk_format::record::{DecodeError, decode};
+use ottla_disk_format::snapshot::{ChunkReader, ChunkStep, SNAPSHOT_HEADER, SnapshotError, SnapshotHeader};
 use ottla_types::record::LogRecord;
 use std::io;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use crate::error::OpenError;
 use bytes::Bytes;
 use ottla_bucket::{Bucket, Client, Creation, Object, Properties, Upload};
-use ottla_layout::slots::{BundleName, LOG_FOLDER, Slot, decode_bundle};
+use ottla_disk_format::slots::{BundleName, LOG_FOLDER, Slot, decode_bundle};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;

@@ -8,7 +8,7 @@ use crate::remote::{
     BucketIdentity, MAX_KEYS_PER_DELETE, Usage, bundle_stopped_log, bundled_end, list_slots,
 };
 use ottla_bucket::{Client, WalStore};
-use ottla_layout::slots::{BUNDLE_FOLDER, Fence, LOG_FOLDER, Slot, SlotObject, Timing, WAL_KEY};
+use ottla_disk_format::slots::{BUNDLE_FOLDER, Fence, LOG_FOLDER, Slot, SlotObject, Timing, WAL_KEY};
 
 pub(super) const IS_RUNNING: OpenError =
     OpenError::Refused("a node of the cluster is running: stop all nodes first");

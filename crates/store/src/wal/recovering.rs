@@ -18,7 +18,7 @@ use crate::remote::{
     BucketIdentity, bundle_stopped_log, bundled_end, delete_claims, list_claims, write_claim,
 };
 use ottla_bucket::{Client, WalStore};
-use ottla_layout::slots::{BUNDLE_FOLDER, REACHED_FOLDER, Seal, Slot, Timing, WAL_KEY};
+use ottla_disk_format::slots::{BUNDLE_FOLDER, REACHED_FOLDER, Seal, Slot, Timing, WAL_KEY};
 
 /// Most slots are small, so latency limits their upload. It uses this multiple of the client's threads.
 const THREAD_FACTOR: usize = 4;

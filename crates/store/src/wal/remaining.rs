@@ -10,8 +10,8 @@ use crate::remote::{
     BucketBlobs, RUNS_PER_EPOCH, check_claims, list_bundles, list_claims, list_slots, read_reached,
 };
 use ottla_bucket::{Client, WalStore};
-use ottla_layout::Identity;
-use ottla_layout::slots::LOG_FOLDER;
+use ottla_disk_format::Identity;
+use ottla_disk_format::slots::LOG_FOLDER;
 
 /// Where the log is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

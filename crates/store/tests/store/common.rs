@@ -61,7 +61,7 @@ pub(crate) fn stored(record: &LogRecord) -> Bytes {
         return Bytes::new();
     };
     let mut bytes = batch.payload.to_vec();
-    ottla_layout::record::patch_batch(batch, &mut bytes);
+    ottla_disk_format::record::patch_batch(batch, &mut bytes);
     bytes.into()
 }
 

@@ -174,9 +174,9 @@ fn t_255_a_record_of_an_unknown_kind_is_refused_with_its_place() {
     opened.log.close().unwrap();
     let name = "segment-000000000000";
     let mut group = medium.contents(name)[8192..12_288].to_vec();
-    let header = ottla_layout::peek_group(&group).unwrap();
+    let header = ottla_disk_format::peek_group(&group).unwrap();
     group[68] = 250;
-    ottla_layout::seal_group(&header, &mut group[..header.len() as usize]);
+    ottla_disk_format::seal_group(&header, &mut group[..header.len() as usize]);
     medium.damage(name, 8192, &group);
     let error = open(&medium, quiet()).unwrap_err().to_string();
     assert_eq!(

@@ -194,7 +194,7 @@ fn judge(read: Result<Vec<u8>, RunError>, whole: &[u8], what: &str) -> Outcome {
     }
     let mut at = 0;
     while at < whole.len() {
-        let head = ottla_layout::run::BatchHead::read(&whole[at..]);
+        let head = ottla_disk_format::run::BatchHead::read(&whole[at..]);
         let Ok(head) = head else {
             unreachable!("a batch of the undamaged part");
         };
@@ -208,7 +208,7 @@ fn judge(read: Result<Vec<u8>, RunError>, whole: &[u8], what: &str) -> Outcome {
 
 /// Base offset of the first batch with the largest timestamp.
 fn latest_of(whole: &[u8]) -> Offset {
-    let heads = ottla_layout::run::Batches::of(whole).filter_map(Result::ok).map(|(_, head, _)| head);
+    let heads = ottla_disk_format::run::Batches::of(whole).filter_map(Result::ok).map(|(_, head, _)| head);
     let latest = heads.reduce(|best, head| if head.max_timestamp > best.max_timestamp { head } else { best });
     latest.map_or(Offset(-1), |head| head.base_offset)
 }

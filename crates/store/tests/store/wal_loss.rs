@@ -4,7 +4,7 @@ use crate::common::{quiet, small};
 use crate::wal::{LOST, assert_refused, open, process, unique, write};
 use bytes::Bytes;
 use ottla_bucket::{BucketWal, Client, Clock, MemoryBucket, MemoryDatabase};
-use ottla_layout::slots::Timing;
+use ottla_disk_format::slots::Timing;
 use ottla_store::{
     BucketOptions, FollowStep, Log, LogFollower, OpenError, WalAccess, WalRecovery, attach_wal, recover_wal,
 };

@@ -12,7 +12,7 @@ use crate::user::Right;
 use jiff::Timestamp;
 use ottla_broker::LocalUser;
 use ottla_broker::registry::{RegistryCode, SubjectVersion, VersionChoice, Visibility};
-use ottla_formats::framing::frame;
+use ottla_registry_formats::framing::frame;
 use ottla_wire::batch::{BatchBuilder, Header, NewRecord};
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::ProduceRequest;

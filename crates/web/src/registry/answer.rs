@@ -7,7 +7,7 @@ use axum::body::{Body, Bytes};
 use axum::response::Response;
 use futures_util::stream;
 use ottla_broker::registry::{RegisteredSchema, SubjectVersion};
-use ottla_formats::Schema;
+use ottla_registry_formats::Schema;
 use ottla_types::registry::SchemaId;
 use serde::Serialize;
 use serde_json::{Value, json};

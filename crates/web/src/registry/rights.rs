@@ -9,8 +9,8 @@ use ottla_broker::registry::{
 };
 use ottla_broker::{LocalUser, Resource, SubjectRight};
 use ottla_core::registry::names::{context_of, relative_to, split};
-use ottla_formats::framing::SchemaKey;
-use ottla_formats::limits::MAX_IMPORTS;
+use ottla_registry_formats::framing::SchemaKey;
+use ottla_registry_formats::limits::MAX_IMPORTS;
 use ottla_types::acl::Operation;
 use ottla_types::registry::SchemaReference;
 use std::collections::BTreeSet;

@@ -9,7 +9,7 @@ use axum::response::IntoResponse;
 use ottla_broker::SubjectRight;
 use ottla_broker::registry::{RegistryCode, SubjectFilter, SubjectVersion, VersionChoice, Visibility};
 use ottla_core::registry::names::{DEFAULT_CONTEXT, context_of};
-use ottla_formats::framing::SchemaKey;
+use ottla_registry_formats::framing::SchemaKey;
 use ottla_types::registry::SchemaType;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

@@ -8,7 +8,7 @@ use ottla_broker::SubjectRight;
 use ottla_broker::registry::{
     Deletion, Registration, RegistryCode, SubjectVersion, VersionChoice, Visibility,
 };
-use ottla_formats::framing::SchemaKey;
+use ottla_registry_formats::framing::SchemaKey;
 use serde_json::{Value, json};
 
 /// Stands for the reasons of an incompatibility.

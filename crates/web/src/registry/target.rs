@@ -3,7 +3,7 @@
 use super::error::ApiError;
 use ottla_broker::registry::{Deletion, RegistryCode, SubjectFilter, VersionChoice, Visibility};
 use ottla_core::registry::names;
-use ottla_formats::framing::SchemaKey;
+use ottla_registry_formats::framing::SchemaKey;
 use ottla_types::registry::{SchemaGuid, SchemaId};
 use std::borrow::Cow;
 

@@ -7,7 +7,7 @@ use crate::record::DEFAULT_SHOWN;
 use crate::request::PageRequest;
 use memchr::memmem;
 use ottla_admin::filter::Filter;
-use ottla_formats::DecodedValue;
+use ottla_registry_formats::DecodedValue;
 use ottla_text::unescape_json;
 use ottla_wire::batch::{BatchHeader, Record};
 

@@ -24,7 +24,7 @@ import org.apache.avro.io.EncoderFactory;
 
 /**
  * Oracle SEED COUNT [FILE...]: prints what Java Avro says of the schemas in the files and of COUNT generated ones, one
- * line of JSON for each. crates/formats/tests/avro/java.rs describes the lines.
+ * line of JSON for each. crates/registry-formats/tests/avro/java.rs describes the lines.
  */
 public final class Oracle {
     private static final ObjectMapper MAPPER = new ObjectMapper();

@@ -73,7 +73,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", required=True)
     parser.add_argument("--pairs", type=int, required=True, help="for each draft")
-    parser.add_argument("command", nargs="+", help="runs the example json_verdicts of ottla-formats")
+    parser.add_argument("command", nargs="+", help="runs the example json_verdicts of ottla-registry-formats")
     arguments = parser.parse_args()
     print(f"seed {arguments.seed}", flush=True)
     results = [check(draft, arguments) for draft in DRAFTS]

@@ -15,7 +15,7 @@ from google import type as google_types
 from google.protobuf import json_format
 from google.protobuf.message import DecodeError
 
-FIXTURES = Path(__file__).parents[4] / "crates/formats/tests/protobuf/fixtures"
+FIXTURES = Path(__file__).parents[4] / "crates/registry-formats/tests/protobuf/fixtures"
 # For each fixture: its imports, its first message, and a payload.
 FIXTURE_FILES = {
     "common.proto": ([], "shop.common.Rule", b"\0"),
@@ -168,7 +168,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, required=True)
     parser.add_argument("--pairs", type=int, required=True)
-    parser.add_argument("--answers", required=True, help="the example protobuf_answers of ottla-formats")
+    parser.add_argument("--answers", required=True, help="the example protobuf_answers of ottla-registry-formats")
     parser.add_argument("--clients", required=True, help="clients.mjs, next to its node_modules")
     arguments = parser.parse_args()
     print(f"seed {arguments.seed}", flush=True)

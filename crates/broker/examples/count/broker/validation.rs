@@ -3,7 +3,7 @@
 use super::{Client, NOW, PRODUCE, produce, produced, whole};
 use ottla_broker::Context;
 use ottla_broker::registry::{Registration, Registry, SchemaBody};
-use ottla_formats::framing::frame;
+use ottla_registry_formats::framing::frame;
 use ottla_types::registry::{SchemaId, SchemaType};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;

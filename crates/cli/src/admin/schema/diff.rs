@@ -12,7 +12,7 @@ use crate::registry::subject::{Version, VersionName};
 use clap::Args;
 use clap::builder::styling::{AnsiColor, Style};
 use ottla_admin::schema_diff::{comparable_text, hunks, unified};
-use ottla_formats::{Incompatibility, Schema};
+use ottla_registry_formats::{Incompatibility, Schema};
 use ottla_wire::explain::{escape_line, escape_lines};
 use serde_json::{Value, json};
 use std::path::PathBuf;

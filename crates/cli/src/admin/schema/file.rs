@@ -6,7 +6,7 @@ use crate::registry::client::RegistryClient;
 use crate::registry::schemas::{Reference, SchemaBody};
 use crate::registry::subject::VersionName;
 use clap::{Args, ValueEnum};
-use ottla_formats::limits::MAX_TOTAL_BYTES;
+use ottla_registry_formats::limits::MAX_TOTAL_BYTES;
 use ottla_types::registry::SchemaType;
 use serde_json::Value;
 use std::fs::File;

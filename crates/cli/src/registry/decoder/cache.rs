@@ -1,7 +1,7 @@
 //! What a decoder remembers: the schemas, the ids that have none, and how many lookups have failed.
 
-use ottla_formats::Schema;
-use ottla_formats::framing::SchemaKey;
+use ottla_registry_formats::Schema;
+use ottla_registry_formats::framing::SchemaKey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::{Duration, Instant};

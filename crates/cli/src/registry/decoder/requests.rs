@@ -3,7 +3,7 @@
 use super::cache::{CachedSchema, Lookup};
 use crate::registry::client::{RegistryClient, RegistryError, Request};
 use crate::registry::schemas::SchemaBody;
-use ottla_formats::framing::SchemaKey;
+use ottla_registry_formats::framing::SchemaKey;
 use ottla_types::registry::SchemaId;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};

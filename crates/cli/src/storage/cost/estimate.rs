@@ -2,7 +2,7 @@
 //! evenly over the nodes. docs/guide/cluster.md compares this with measurements.
 
 use super::Requests;
-use ottla_layout::slots::Timing;
+use ottla_disk_format::slots::Timing;
 
 const MIB: f64 = (1 << 20) as f64;
 /// `ottla.cluster.inline.bytes.per.second`.

@@ -2,8 +2,8 @@
 
 use crate::failure::Failure;
 use clap::Args;
-use ottla_layout::explain::{FieldSpan, FieldValue};
-use ottla_layout::record::KINDS;
+use ottla_disk_format::explain::{FieldSpan, FieldValue};
+use ottla_disk_format::record::KINDS;
 use ottla_salvage::TopicNames;
 use ottla_types::record::{BatchReferenced, LogRecord, PartitionRecord};
 use ottla_types::{Offset, TopicId, TopicPartition};

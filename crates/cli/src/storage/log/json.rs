@@ -3,7 +3,7 @@
 use super::line::{CAP, children, siblings, topic_id};
 use crate::records::format;
 use bytes::Bytes;
-use ottla_layout::explain::{FieldSpan, FieldValue};
+use ottla_disk_format::explain::{FieldSpan, FieldValue};
 use ottla_salvage::TopicNames;
 use ottla_wire::batch::Batch;
 use serde_json::{Map, Value, json};

@@ -2,7 +2,7 @@
 
 use crate::output::out::counted;
 use bytes::Bytes;
-use ottla_layout::explain::{FieldSpan, FieldValue};
+use ottla_disk_format::explain::{FieldSpan, FieldValue};
 use ottla_salvage::TopicNames;
 use ottla_types::ProducerId;
 use ottla_types::record::BatchAppended;

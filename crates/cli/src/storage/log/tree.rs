@@ -4,7 +4,7 @@
 use super::line::said;
 use crate::output::out::counted;
 use bytes::Bytes;
-use ottla_layout::explain::FieldSpan;
+use ottla_disk_format::explain::FieldSpan;
 use ottla_salvage::TopicNames;
 use ottla_wire::explain::{self, Options, branches, columns};
 use std::fmt::Write;

@@ -13,7 +13,7 @@ use crate::options::{Callbacks, Options};
 use crate::read_ahead::ReadAhead;
 use crate::runs::RunFiles;
 use crate::stats::LogStats;
-use ottla_layout::{Geometry, Identity, open_group};
+use ottla_disk_format::{Geometry, Identity, open_group};
 use std::collections::BTreeSet;
 use std::io;
 

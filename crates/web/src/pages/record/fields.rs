@@ -2,8 +2,8 @@
 
 use crate::decoder::{PayloadFields, RecordPart};
 use crate::reference::frame_view::{ByteCell, FrameView, MAX_BYTES, MAX_NODES, NodeRow, byte_rows};
-use ottla_formats::framing::SchemaKey;
-use ottla_formats::{FieldSpan, SpanRole};
+use ottla_registry_formats::framing::SchemaKey;
+use ottla_registry_formats::{FieldSpan, SpanRole};
 use serde::Serialize;
 
 /// The most characters of the path, the type and the meaning of a span.

@@ -8,7 +8,7 @@ use crate::subject;
 use askama::Template;
 use ottla_admin::schema_diff;
 use ottla_broker::registry::{RegistryError, SchemaBody, SubjectVersion, VersionChoice, Visibility};
-use ottla_formats::Schema;
+use ottla_registry_formats::Schema;
 use ottla_types::registry::Compatibility;
 use serde::Serialize;
 use std::sync::Arc;

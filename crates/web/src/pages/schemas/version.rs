@@ -10,7 +10,7 @@ use crate::shard::topics;
 use crate::subject;
 use askama::Template;
 use ottla_broker::registry::{Registry, RegistryCode, SubjectVersion, VersionChoice, Visibility};
-use ottla_formats::framing::SchemaKey;
+use ottla_registry_formats::framing::SchemaKey;
 use ottla_types::registry::SchemaId;
 use serde::Serialize;
 use std::collections::BTreeSet;

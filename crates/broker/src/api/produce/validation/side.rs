@@ -3,8 +3,8 @@
 use crate::registry::{RegisteredSchema, Registry, RegistryCode, RegistryError};
 use crate::work::WorkClock;
 use ottla_core::config::{SchemaValidation, SubjectStrategy};
-use ottla_formats::Schema;
-use ottla_formats::framing::{self, FramedValue, KEY_HEADER, SchemaKey, VALUE_HEADER};
+use ottla_registry_formats::Schema;
+use ottla_registry_formats::framing::{self, FramedValue, KEY_HEADER, SchemaKey, VALUE_HEADER};
 use ottla_wire::batch::Record;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
