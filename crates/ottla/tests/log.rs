@@ -4,9 +4,7 @@
     reason = "helpers of tests; clippy.toml lets tests unwrap, but not their helpers"
 )]
 
-#[path = "log/folder.rs"]
 mod folder;
-#[path = "log/salvage.rs"]
 mod salvage;
 
 use folder::{CommandResult, copy, extents, make, ottla_log, ottla_log_once};

@@ -4,7 +4,6 @@
     reason = "helpers of tests; clippy.toml lets tests unwrap, but not their helpers"
 )]
 
-#[path = "operating/images.rs"]
 mod images;
 
 use ottla::Broker;

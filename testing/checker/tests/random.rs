@@ -1,8 +1,6 @@
 //! Random histories: right ones are clean, and a planted fault is always found.
 
-mod common;
-
-use common::{FAULTS, Fault, World};
+use crate::common::{FAULTS, Fault, World};
 use ottla_checker::{Class, check, lines};
 
 /// The classes of which a fault must show at least one.

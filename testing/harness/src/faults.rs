@@ -8,7 +8,7 @@ use clap::Args;
 /// Which faults.
 #[derive(Args)]
 pub struct Options {
-    /// Only tests whose names contain this.
+    /// Only the tests of this module, such as `memory`, or one test, as `MODULE::NAME`.
     only: Option<String>,
 }
 
@@ -17,8 +17,8 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     process::install_package("strace")?;
     let root = process::root();
     let binary = launch::ottla::build()?;
-    let test = "ulimit -n 20000 && exec cargo test --quiet --workspace --test faults -- --include-ignored --nocapture --test-threads 1";
-    let only = options.only.clone().unwrap_or_default();
+    let test = "ulimit -n 20000 && exec cargo test --quiet --workspace --test ottla_tests -- --include-ignored --nocapture --test-threads 1";
+    let only = format!("faults::{}", options.only.as_deref().unwrap_or_default());
     let binary = format!("OTTLA_BINARY={}", binary.display());
     let script = format!("{test} \"$0\"");
     process::run(&root, &["env", &binary, "sh", "-c", &script, &only])

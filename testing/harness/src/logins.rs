@@ -66,7 +66,9 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     live::compare(&sample, Program::ottla(options.binary.clone())?)?;
     let large = judge.write_tables("large", options.seed, options.factor)?;
     let variable = format!("OTTLA_VERDICTS={}", large.display());
-    let tests = "cargo test --quiet --no-fail-fast -p ottla-auth -p ottla-pattern --test verdicts".split(' ');
+    let tests =
+        "cargo test --quiet --no-fail-fast -p ottla-auth -p ottla-pattern --test auth_tests --test verdicts"
+            .split(' ');
     process::run(&root, &["env", &variable].into_iter().chain(tests).collect::<Vec<_>>())
 }
 

@@ -3,14 +3,12 @@
 //! The files are made anew by keytool and OpenSSL. Java's client plays each case to both brokers. Ottla's commands play
 //! it to Ottla in the test `tls_cases`, and here to Kafka if both brokers accept it.
 
-mod cases;
-
 use crate::access::AUTHORIZER;
 use crate::files;
 use crate::launch::{self, Node, Program, Storage, kafka};
 use crate::process::{self, Guard};
-use cases::{Case, Settings, properties};
 use clap::Args;
+use ottla_test_support::tls_cases::{self, Case, Settings, properties};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -45,7 +43,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     if !options.committed {
         make_files(&files)?;
     }
-    let mut cases = cases::read(&process::root().join("e2e/tls/cases.tsv"), &files)?;
+    let mut cases = tls_cases::read(&process::root().join("e2e/tls/cases.tsv"), &files)?;
     cases.retain(|case| case.name.contains(&options.only));
     if cases.is_empty() {
         return Err(format!("no case has {:?} in its name", options.only));

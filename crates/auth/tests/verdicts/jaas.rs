@@ -1,7 +1,7 @@
 //! JAAS lines and files.
 
-use crate::table::check_rows;
 use ottla_auth::jaas::{JaasConfig, JaasError, JaasFile, LoginModule};
+use ottla_test_support::verdicts::check_rows;
 use std::collections::BTreeMap;
 
 fn with_classes(text: &str) -> String {

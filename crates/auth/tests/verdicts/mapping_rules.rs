@@ -1,7 +1,7 @@
 //! `ssl.principal.mapping.rules`.
 
-use crate::table::check_rows;
 use ottla_auth::mapping_rules::MappingRules;
+use ottla_test_support::verdicts::check_rows;
 
 #[test]
 fn s_53_rules_map_names_as_kafka_maps_them() {

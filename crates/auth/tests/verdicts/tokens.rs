@@ -1,7 +1,7 @@
 //! Signed tokens.
 
-use crate::table::{self, check_rows};
 use ottla_auth::jwt::{self, KeySet, TokenRules};
+use ottla_test_support::verdicts::{self, check_rows};
 
 /// Tokens that only Kafka takes. docs/guide/differences.md has the reasons.
 const REFUSED_BY_OTTLA: [&str; 4] = [
@@ -37,7 +37,7 @@ fn rules(case: &str) -> TokenRules {
 
 #[test]
 fn s_157_s_158_s_160_a_token_has_the_verdict_that_it_has_in_kafka() {
-    let keys = KeySet::parse(table::read("token_keys.json").as_bytes()).unwrap();
+    let keys = KeySet::parse(verdicts::read("token_keys.json").as_bytes()).unwrap();
     check_rows("tokens.tsv", |row| {
         let [case, verdict, now, token] = row else { panic!("{row:?}") };
         let own = jwt::verify(token, &keys, &rules(case), now.parse().unwrap());

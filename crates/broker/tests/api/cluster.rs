@@ -1,6 +1,6 @@
 //! DescribeCluster, DescribeQuorum, DescribeAcls and DescribeLogDirs: the first requests of admin tools.
 
-use crate::world::{Peer, broker};
+use crate::api::world::{Peer, broker};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use ottla_wire::messages::describe_quorum_request::{PartitionData, TopicData};

@@ -1,6 +1,6 @@
 //! DescribeConfigs, AlterConfigs and IncrementalAlterConfigs.
 
-use crate::world::{Peer, broker};
+use crate::api::world::{Peer, broker};
 use ottla_core::config::{BROKER_KEYS, TOPIC_KEYS, broker_keys};
 use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_wire::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
@@ -81,7 +81,7 @@ async fn alter(peer: &mut Peer, resource: (i8, &str), ops: &[Op<'_>]) -> ErrorCo
 
 /// Sets a key of the topic that the tests use.
 pub(crate) async fn set_topic(peer: &mut Peer, key: &str, value: &str) {
-    set_topic_named(peer, crate::data::TOPIC, key, value).await;
+    set_topic_named(peer, crate::api::data::TOPIC, key, value).await;
 }
 
 pub(crate) async fn set_topic_named(peer: &mut Peer, name: &str, key: &str, value: &str) {
@@ -316,8 +316,8 @@ async fn defaults_without_a_key_of_their_own_have_no_synonym() {
 async fn a_key_that_kafka_lacks_is_described_only_where_it_is_set() {
     let server = broker(&[]).await;
     let mut peer = Peer::connect(&server).await;
-    crate::data::create(&mut peer, &[("ottla.payload.validation", "true")]).await;
-    let result = describe(&mut peer, (TOPIC, crate::data::TOPIC), None, 4).await;
+    crate::api::data::create(&mut peer, &[("ottla.payload.validation", "true")]).await;
+    let result = describe(&mut peer, (TOPIC, crate::api::data::TOPIC), None, 4).await;
     let names = result.configs.iter().map(|config| config.name.to_string());
     let added: Vec<_> =
         names.filter(|name| name.starts_with("ottla.") || name.starts_with("confluent.")).collect();

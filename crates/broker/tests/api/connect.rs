@@ -1,6 +1,6 @@
 //! The beginning of a connection: headers, ApiVersions, and frames that are not requests.
 
-use crate::world::{Peer, broker, header};
+use crate::api::world::{Peer, broker, header};
 use ottla_wire::messages::{ApiVersionsRequest, MetadataRequest};
 use ottla_wire::{ErrorCode, Text};
 

@@ -1,6 +1,6 @@
 //! Produce, Fetch, ListOffsets and DeleteRecords over a connection.
 
-use crate::world::{Peer, broker};
+use crate::api::world::{Peer, broker};
 use bytes::Bytes;
 use ottla_wire::batch::{Batch, BatchBuilder, NewRecord, split};
 use ottla_wire::codec::Compression;

@@ -1,6 +1,6 @@
 //! The APIs of groups and offsets, in all their versions.
 
-use crate::world::{Peer, broker};
+use crate::api::world::{Peer, broker};
 use ottla_broker::Server;
 use ottla_wire::messages::join_group_request::JoinGroupRequestProtocol;
 use ottla_wire::messages::leave_group_request::MemberIdentity;

@@ -1,6 +1,6 @@
 //! ListOffsets in all its versions.
 
-use crate::world::{Peer, broker};
+use crate::api::world::{Peer, broker};
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::metadata_request::MetadataRequestTopic;
 use ottla_wire::messages::{ListOffsetsRequest, MetadataRequest};

@@ -1,6 +1,6 @@
 //! The log line about a client that violates the protocol: it names the client, the field and the byte.
 
-use crate::world::{Peer, broker, header};
+use crate::api::world::{Peer, broker, header};
 use std::io;
 use std::sync::{Arc, Mutex};
 use tracing_subscriber::fmt::MakeWriter;

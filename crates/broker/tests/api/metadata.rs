@@ -1,6 +1,6 @@
 //! Metadata in all its versions.
 
-use crate::world::{Peer, broker, header};
+use crate::api::world::{Peer, broker, header};
 use ottla_wire::messages::metadata_request::MetadataRequestTopic;
 use ottla_wire::messages::{MetadataRequest, MetadataResponse};
 use ottla_wire::{ErrorCode, Uuid};

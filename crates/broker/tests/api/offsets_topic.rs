@@ -1,9 +1,9 @@
 //! `__consumer_offsets` follows the committed offsets.
 
-use crate::configs::set_topic_named;
-use crate::data::{TOPIC, create, fetch_request, only};
-use crate::topic_names::{delete, metadata};
-use crate::world::{Peer, broker};
+use crate::api::configs::set_topic_named;
+use crate::api::data::{TOPIC, create, fetch_request, only};
+use crate::api::topic_names::{delete, metadata};
+use crate::api::world::{Peer, broker};
 use ottla_broker::{Context, Server};
 use ottla_wire::Message;
 use ottla_wire::batch::Batch;

@@ -1,8 +1,8 @@
 //! Clients see no difference when the batches of a partition lie in runs.
 
-use crate::data::{TOPIC, batches, create, fetch_request, only, produce_request};
-use crate::transactions::{end, owner, write};
-use crate::world::{Peer, broker};
+use crate::api::data::{TOPIC, batches, create, fetch_request, only, produce_request};
+use crate::api::transactions::{end, owner, write};
+use crate::api::world::{Peer, broker};
 use bytes::Bytes;
 use ottla_broker::Server;
 use ottla_core::partitions::PartitionCommand;

@@ -1,7 +1,7 @@
 //! Share groups: fetches that wait, closed connections, and dead-letter topics that cannot be used.
 
-use crate::data::{TOPIC, create, fetch_request, only, produce_request, records};
-use crate::world::{Peer, broker};
+use crate::api::data::{TOPIC, create, fetch_request, only, produce_request, records};
+use crate::api::world::{Peer, broker};
 use ottla_broker::Server;
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};

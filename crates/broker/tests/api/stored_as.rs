@@ -1,9 +1,9 @@
 //! What a topic's settings make of a batch: the codec it is stored with, the sizes and timestamps it may have, the
 //! records that an answer names.
 
-use crate::configs::set_topic;
-use crate::data::{batches, create, fetch_request, only, produce_request};
-use crate::world::{Peer, broker};
+use crate::api::configs::set_topic;
+use crate::api::data::{batches, create, fetch_request, only, produce_request};
+use crate::api::world::{Peer, broker};
 use bytes::Bytes;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;

@@ -1,7 +1,7 @@
 //! Names that a topic may not have, internal topics, and a name that is used again.
 
-use crate::data::{fetch_request, only, produce_request};
-use crate::world::{Peer, broker};
+use crate::api::data::{fetch_request, only, produce_request};
+use crate::api::world::{Peer, broker};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
@@ -138,7 +138,7 @@ fn waiting(id: Uuid, version: i16, from: i64) -> FetchRequest {
 async fn a_fetch_that_waits_is_answered_when_its_topic_ends() {
     let server = broker(&[]).await;
     let (mut peer, mut reader) = (Peer::connect(&server).await, Peer::connect(&server).await);
-    let name = crate::data::TOPIC;
+    let name = crate::api::data::TOPIC;
     for version in [4, 11, 12, 13, 18] {
         for recreated in [false, true] {
             assert_eq!(create(&mut peer, &[name]).await, [ErrorCode::NONE]);
@@ -171,7 +171,7 @@ async fn a_fetch_that_waits_is_answered_when_its_topic_ends() {
 async fn a_fetch_that_waits_is_answered_when_its_offset_is_deleted() {
     let server = broker(&[]).await;
     let (mut peer, mut reader) = (Peer::connect(&server).await, Peer::connect(&server).await);
-    let id = crate::data::create(&mut peer, &[]).await;
+    let id = crate::api::data::create(&mut peer, &[]).await;
     let mut builder = BatchBuilder::new(Compression::None);
     for _ in 0..3 {
         builder.push(&NewRecord { timestamp: 1, key: None, value: Some(b"v"), headers: &[] });
@@ -184,7 +184,7 @@ async fn a_fetch_that_waits_is_answered_when_its_offset_is_deleted() {
     tokio::time::sleep(Duration::from_millis(50)).await;
     let partition = DeleteRecordsPartition { partition_index: 0, offset: 4, ..Default::default() };
     let topic = DeleteRecordsTopic {
-        name: crate::data::TOPIC.into(),
+        name: crate::api::data::TOPIC.into(),
         partitions: vec![partition],
         ..Default::default()
     };
@@ -200,7 +200,7 @@ async fn a_fetch_that_waits_is_answered_when_its_offset_is_deleted() {
 async fn a_fetch_that_waits_is_answered_when_the_broker_stops() {
     let server = broker(&[]).await;
     let mut peer = Peer::connect(&server).await;
-    let id = crate::data::create(&mut peer, &[]).await;
+    let id = crate::api::data::create(&mut peer, &[]).await;
     peer.tell(&waiting(id, 12, 0), 12).await;
     tokio::time::sleep(Duration::from_millis(50)).await;
     let stopping = tokio::spawn(server.stop());

@@ -1,6 +1,6 @@
 //! CreateTopics, DeleteTopics, CreatePartitions and DescribeTopicPartitions.
 
-use crate::world::{Peer, broker};
+use crate::api::world::{Peer, broker};
 use ottla_wire::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use ottla_wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,

@@ -1,8 +1,8 @@
 //! What the trace keeps of the exchanges of a connection.
 
-use crate::data::{create, fetch_request, produce_request};
-use crate::transactions::{batch, end, owner, write};
-use crate::world::{Peer, broker, header};
+use crate::api::data::{create, fetch_request, produce_request};
+use crate::api::transactions::{batch, end, owner, write};
+use crate::api::world::{Peer, broker, header};
 use ottla_broker::{Ending, Exchange, FRAME_CAP, Server, TraceFilter};
 use ottla_wire::explain::{self, Options};
 use ottla_wire::messages::{HeartbeatRequest, SaslAuthenticateRequest};

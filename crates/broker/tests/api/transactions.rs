@@ -1,7 +1,7 @@
 //! Transactions over a connection: the responses in each version.
 
-use crate::data::{TOPIC, batches, create, fetch_request, only, produce_request};
-use crate::world::{Peer, broker};
+use crate::api::data::{TOPIC, batches, create, fetch_request, only, produce_request};
+use crate::api::world::{Peer, broker};
 use bytes::Bytes;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;

@@ -1,8 +1,8 @@
 //! Topics that check keys and values against the schema registry.
 
-use crate::configs::set_topic;
-use crate::data::{batches, create, fetch_request, only, produce_request};
-use crate::world::{Peer, broker};
+use crate::api::configs::set_topic;
+use crate::api::data::{batches, create, fetch_request, only, produce_request};
+use crate::api::world::{Peer, broker};
 use ottla_broker::Server;
 use ottla_broker::registry::{Deletion, Registration, Registry, SchemaBody, SubjectVersion};
 use ottla_registry_formats::framing::{VALUE_HEADER, frame};

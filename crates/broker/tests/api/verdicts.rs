@@ -1,10 +1,10 @@
 //! Every verdict names the rule and the values that it was judged by.
 
-use crate::data::{TOPIC, fetch_request, produce_request};
-use crate::groups::{self, join, joining, leaving};
-use crate::trace::{kept, traced};
-use crate::transactions::{Owner, add, batch, end, init, owner, write};
-use crate::world::Peer;
+use crate::api::data::{TOPIC, fetch_request, produce_request};
+use crate::api::groups::{self, join, joining, leaving};
+use crate::api::trace::{kept, traced};
+use crate::api::transactions::{Owner, add, batch, end, init, owner, write};
+use crate::api::world::Peer;
 use bytes::Bytes;
 use ottla_broker::{Server, TraceFilter};
 use ottla_wire::batch::{BatchBuilder, NewRecord};

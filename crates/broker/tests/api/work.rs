@@ -1,7 +1,7 @@
 //! Expensive requests run in pools. The broker of these tests has one network thread, which such a request would block.
 
-use crate::data::{TOPIC, create, fetch_request, produce_request, records};
-use crate::world::{Peer, broker, broker_with_limits};
+use crate::api::data::{TOPIC, create, fetch_request, produce_request, records};
+use crate::api::world::{Peer, broker, broker_with_limits};
 use bytes::Bytes;
 use ottla_broker::{Limits, Server};
 use ottla_wire::batch::{BatchBuilder, NewRecord};

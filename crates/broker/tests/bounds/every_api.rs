@@ -2,12 +2,12 @@
 //! very long names, and as null.
 
 use self::Effect::{Changes, Deletes, DeletesTopics, Reads};
-use crate::requests::Value::{Empty, Int, Key, Null, Text};
-use crate::requests::{Recipe, Shape, Values, long_id};
-use crate::state::{
+use crate::bounds::requests::Value::{Empty, Int, Key, Null, Text};
+use crate::bounds::requests::{Recipe, Shape, Values, long_id};
+use crate::bounds::state::{
     self, ACL, CLASSIC_MEMBER, CONSUMER, NEW_TOPIC, QUOTA, SHARE_CONSUMER, STREAM_THREAD, USER,
 };
-use crate::world::{Cost, MIB, World};
+use crate::bounds::world::{Cost, MIB, World};
 use ottla_broker::served_versions;
 use ottla_wire::tables::{FieldTable, TableSet, Type};
 use ottla_wire::{ApiKey as K, Uuid};

@@ -1,9 +1,9 @@
 //! Large answers are complete, although they are read and encoded in pieces.
 
-use crate::requests::Value::{Empty, Int, Null, Text};
-use crate::requests::{Recipe, Shape, Values, long_id, topic};
-use crate::state::{self, METADATA_BYTES, NEW_TOPIC, PARTITIONS, THINGS};
-use crate::world::{MIB, World};
+use crate::bounds::requests::Value::{Empty, Int, Null, Text};
+use crate::bounds::requests::{Recipe, Shape, Values, long_id, topic};
+use crate::bounds::state::{self, METADATA_BYTES, NEW_TOPIC, PARTITIONS, THINGS};
+use crate::bounds::world::{MIB, World};
 use ottla_wire::messages::{
     CreateTopicsResponse, DeleteAclsResponse, DescribeAclsResponse, DescribeClientQuotasResponse,
     DescribeConfigsResponse, DescribeLogDirsResponse, DescribeProducersResponse,

@@ -1,6 +1,6 @@
 //! Builds requests of any API from the tables of the schemas. The name of a field decides which stored thing it names.
 
-use crate::world::NOW;
+use crate::bounds::world::NOW;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;
 use ottla_wire::tables::{Default as FieldDefault, FieldTable, MessageTable, StructTable, Type};

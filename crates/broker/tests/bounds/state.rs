@@ -1,8 +1,8 @@
 //! A large state: thousands of each kind of thing, of which the first is large itself.
 
-use crate::requests::Value::{Empty, Filler, Int, Key, Null, Text};
-use crate::requests::{Recipe, Shape, Values, long_id};
-use crate::world::{NOW, World};
+use crate::bounds::requests::Value::{Empty, Filler, Int, Key, Null, Text};
+use crate::bounds::requests::{Recipe, Shape, Values, long_id};
+use crate::bounds::world::{NOW, World};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -126,7 +126,7 @@ async fn add_producers(world: &mut World) {
         batch.push(&NewRecord { timestamp: NOW.0, key: None, value: None, headers: &[] });
         let partition =
             PartitionProduceData { records: Some(batch.build().unwrap().into()), ..Default::default() };
-        let name = crate::requests::topic(0).into();
+        let name = crate::bounds::requests::topic(0).into();
         let topic = TopicProduceData { name, partition_data: vec![partition], ..Default::default() };
         let request = ProduceRequest { acks: -1, topic_data: vec![topic], ..Default::default() };
         world.send(&frame::request(1, None, &request, 9).unwrap().to_bytes()).await.response.unwrap();

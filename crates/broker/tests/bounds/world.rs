@@ -1,11 +1,11 @@
 //! A broker without threads, and what each request costs it.
 
-use crate::allocations::Growth;
 use bytes::Bytes;
 use ottla_broker::host::{self, DrivenHost, HostOptions, Snapshots};
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Randomness, StreamServer};
 use ottla_core::config::Settings;
 use ottla_store::{MemoryMedium, Options};
+use ottla_test_support::allocations::Growth;
 use ottla_types::Millis;
 use ottla_wire::{Response, frame};
 use std::net::{Ipv4Addr, SocketAddr};

@@ -1,6 +1,6 @@
 //! Random events over few ids, so that a value that is stale for one client is current for another.
 
-use crate::life::{Ledger, Life, filling};
+use crate::crash::life::{Ledger, Life, filling};
 use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicRef};
 use ottla_core::groups::MemberRef;
 use ottla_core::offsets::{CommitOffsets, NewOffset, StageOffsets, TopicOffsets};

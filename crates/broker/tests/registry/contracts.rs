@@ -1,6 +1,6 @@
 //! Metadata and rules: what a version inherits, what finds it, and the settings for them.
 
-use crate::world::{Node, code, record, text};
+use crate::registry::world::{Node, code, record, text};
 use ottla_broker::registry::RegistryCode::{Incompatible, NoConfig, NoSchema};
 use ottla_broker::registry::{Contract, Registration, SubjectConfig, Visibility};
 

@@ -1,6 +1,6 @@
 //! Soft and permanent deletions.
 
-use crate::world::{Node, code, id, record};
+use crate::registry::world::{Node, code, id, record};
 use ottla_broker::registry::Deletion::{Permanent, Soft};
 use ottla_broker::registry::RegistryCode::{
     NoConfig, NoSchema, NoSubject, NoVersion, SubjectNotSoftDeleted, SubjectSoftDeleted,

@@ -1,6 +1,6 @@
 //! What was answered is there after a power failure, and in a backup.
 
-use crate::world::{Node, named, record, using};
+use crate::registry::world::{Node, named, record, using};
 use ottla_broker::Limits;
 use ottla_broker::registry::{Deletion, SubjectFilter, SubjectVersion, VersionChoice, Visibility};
 use ottla_store::testing::FaultMedium;

@@ -1,6 +1,6 @@
 //! The mode IMPORT.
 
-use crate::world::{Node, code, id, imported, named, record, text, using};
+use crate::registry::world::{Node, code, id, imported, named, record, text, using};
 use ottla_broker::registry::RegistryCode::{IdMismatch, Incompatible, InvalidSchema, NotPermitted};
 use ottla_broker::registry::VersionChoice::Number;
 use ottla_broker::registry::Visibility::Live;

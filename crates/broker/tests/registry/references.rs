@@ -1,6 +1,6 @@
 //! Schemas that use other schemas.
 
-use crate::world::{Node, code, id, imported, named, text, using};
+use crate::registry::world::{Node, code, id, imported, named, text, using};
 use ottla_broker::registry::Deletion::{Permanent, Soft};
 use ottla_broker::registry::RegistryCode::{InvalidSchema, Referenced, TooLarge};
 use ottla_broker::registry::VersionChoice::{Latest, Number};

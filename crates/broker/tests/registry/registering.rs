@@ -1,6 +1,6 @@
 //! Ids, identity, compatibility, contexts, limits, and registrations at the same time.
 
-use crate::world::{Node, code, id, record, text};
+use crate::registry::world::{Node, code, id, record, text};
 use ottla_broker::Limits;
 use ottla_broker::registry::RegistryCode::{
     Incompatible, InvalidSchema, InvalidSubject, InvalidVersion, NoSchema, NoSubject, NoVersion, TooLarge,

@@ -1,6 +1,6 @@
 //! Configurations, aliases and modes.
 
-use crate::world::{Node, code, imported, record, text};
+use crate::registry::world::{Node, code, imported, record, text};
 use ottla_broker::registry::RegistryCode::{InvalidSubject, NoConfig, NoMode, NoSubject, NotPermitted};
 use ottla_broker::registry::VersionChoice::Latest;
 use ottla_broker::registry::Visibility::Live;

@@ -1,6 +1,6 @@
 //! Large batches stay in their segments, and are rewritten only when that frees space or compaction needs it.
 
-use crate::world::{BOUND, SEGMENT, World, at, options};
+use crate::rewrite::world::{BOUND, SEGMENT, World, at, options};
 use ottla_broker::host::drive;
 use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp, ConfigTarget};
 use ottla_core::partitions::Isolation;

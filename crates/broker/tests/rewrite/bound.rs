@@ -1,7 +1,7 @@
 //! The bound on the tail of the log: it is never exceeded, producers are slowed down before it, and no other request
 //! waits.
 
-use crate::world::{BOUND, World, at, poll};
+use crate::rewrite::world::{BOUND, World, at, poll};
 use ottla_broker::host::NoRoom;
 use ottla_core::transactions::{AddPartitionsToTxn, TransactionCheck, TransactionClaim};
 use ottla_store::testing::Fault;

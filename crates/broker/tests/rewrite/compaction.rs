@@ -1,6 +1,6 @@
 //! Compaction in steps: each range is installed by itself, and a reader sees the same table after every one.
 
-use crate::world::{World, at};
+use crate::rewrite::world::{World, at};
 use ottla_core::maintenance::JobKind;
 use ottla_types::Offset;
 use ottla_wire::batch::Batch;

@@ -1,8 +1,8 @@
 //! A damaged run or a job that panics holds up nothing else.
 
-use crate::compaction::{create_compacted, records};
-use crate::erasure::values_in_files;
-use crate::world::{World, at, options};
+use crate::rewrite::compaction::{create_compacted, records};
+use crate::rewrite::erasure::values_in_files;
+use crate::rewrite::world::{World, at, options};
 use ottla_broker::host::drive;
 use ottla_store::testing::FaultMedium;
 use ottla_store::{Medium, MediumFile};

@@ -1,6 +1,6 @@
 //! Deleted records leave all files, and the records that shared those files stay.
 
-use crate::world::{World, at};
+use crate::rewrite::world::{World, at};
 use ottla_core::catalog::UndeleteTopic;
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! With `ottla.history.ms`, each instant of the window can be restored, and storage is freed after it.
 
-use crate::erasure::values_in_files;
-use crate::world::{SEGMENT, World, at, options, poll};
+use crate::rewrite::erasure::values_in_files;
+use crate::rewrite::world::{SEGMENT, World, at, options, poll};
 use ottla_broker::host::{self, PastState, RestorePoint, Timeline, TimelineError};
 use ottla_core::partitions::DeleteRecords;
 use ottla_core::transactions::InitProducerId;

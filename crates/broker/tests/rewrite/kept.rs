@@ -1,6 +1,6 @@
 //! Whatever is moved, every acknowledged batch can be read, once and in order.
 
-use crate::world::{BOUND, SEGMENT, World, at};
+use crate::rewrite::world::{BOUND, SEGMENT, World, at};
 use ottla_store::testing::Fault;
 
 /// Fills the topics in turn until the log has this many segments.
@@ -108,11 +108,11 @@ fn a_crash_at_any_call_of_a_job_loses_nothing() {
             }
             world.now = world.now.after(ottla_types::Millis(1000));
             let mut offer = world.offer(1, 2000, None);
-            let _ = crate::world::poll(&mut offer);
+            let _ = crate::rewrite::world::poll(&mut offer);
             world.driven.turn(world.now);
             world.driven.write();
             world.driven.turn(world.now);
-            if let Some(done) = crate::world::poll(&mut offer)
+            if let Some(done) = crate::rewrite::world::poll(&mut offer)
                 && world.medium.is_alive()
             {
                 world.answered(1, 2000, done).unwrap();

@@ -1,6 +1,6 @@
 //! A Fetch whose planned data is freed before it reads plans again, and responds as if nothing had been moved.
 
-use crate::world::{World, at, poll};
+use crate::rewrite::world::{World, at, poll};
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, StreamServer};
 use ottla_wire::batch::split as batches;
 use ottla_wire::messages::Request;

@@ -1,6 +1,6 @@
 //! Space is freed: deleted topics and records free their runs.
 
-use crate::world::{SEGMENT, World, at};
+use crate::rewrite::world::{SEGMENT, World, at};
 use ottla_broker::host::NoRoom;
 
 fn bytes(world: &World) -> u64 {

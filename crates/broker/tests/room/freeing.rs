@@ -1,6 +1,6 @@
 //! Segments that no reader needs are freed, without further writes.
 
-use crate::world::{World, until};
+use crate::room::world::{World, until};
 use ottla_store::testing::FaultMedium;
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! A broker with a full disk refuses data but nothing else, loses nothing, and accepts data again once there is space.
 
-use crate::world::{BATCH, SEGMENT, World, until};
+use crate::room::world::{BATCH, SEGMENT, World, until};
 use ottla_broker::host::{HostError, NoRoom};
 use ottla_store::Medium;
 use ottla_store::testing::FaultMedium;

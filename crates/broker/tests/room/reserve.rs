@@ -1,6 +1,6 @@
 //! Deleting a topic makes room on a disk that another program has filled to the last byte.
 
-use crate::world::{Setup, World, at, until};
+use crate::room::world::{Setup, World, at, until};
 use ottla_core::Shard;
 use ottla_store::testing::FaultMedium;
 

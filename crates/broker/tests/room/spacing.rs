@@ -1,6 +1,6 @@
 //! Large snapshots are rare under load, and still free segments when space is short.
 
-use crate::world::{Setup, World, until};
+use crate::room::world::{Setup, World, until};
 use ottla_store::testing::FaultMedium;
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Replaying the records, from the start or from a snapshot, gives the live state.
 
-use crate::rules::{acl, submit};
+use crate::access::rules::{acl, submit};
 use bytes::Bytes;
 use ottla_core::Shard;
 use ottla_core::acls::{AclFilter, CreateAcls, DeleteAcls, PatternFilter};

@@ -2,9 +2,9 @@
 //!
 //! The invariants are checked on what the clients believe that they own, not on the broker's own bookkeeping.
 
-use crate::consumers::{beat, join};
-use crate::ledger::{new_offset, p};
-use crate::world::{Joiner, TOPIC, World, me};
+use crate::groups::consumers::{beat, join};
+use crate::groups::ledger::{new_offset, p};
+use crate::groups::world::{Joiner, TOPIC, World, me};
 use bytes::{BufMut, Bytes};
 use ottla_core::Ticket;
 use ottla_core::groups::{

@@ -1,8 +1,8 @@
 //! Consumer groups (KIP-848): timers, limits, and the rules in which Ottla differs from Kafka. The conformance scripts
 //! compare the others with Kafka.
 
-use crate::ledger::p;
-use crate::world::{Joiner, TOPIC, World, kind, me};
+use crate::groups::ledger::p;
+use crate::groups::world::{Joiner, TOPIC, World, kind, me};
 use ottla_core::groups::{
     ConsumerGroupView, ConsumerHeartbeat, GroupState, HeartbeatError, HeartbeatOutcome, JoinError,
     MemberStatus, MembershipError,

@@ -1,6 +1,6 @@
 //! Deleting groups.
 
-use crate::world::{Joiner, World};
+use crate::groups::world::{Joiner, World};
 use ottla_core::groups::DeleteGroupError;
 
 #[test]

@@ -1,6 +1,6 @@
 //! The table of the group's state machine: every event in every state.
 
-use crate::world::{Joiner, World, me};
+use crate::groups::world::{Joiner, World, me};
 use ottla_core::groups::{GroupState, HeartbeatError, JoinError, MemberError, SyncError};
 
 const STATES: [GroupState; 4] =

@@ -1,6 +1,6 @@
 //! Offsets and transactions for the tests' world.
 
-use crate::world::{OTHER, TOPIC, World, kind, me};
+use crate::groups::world::{OTHER, TOPIC, World, kind, me};
 use ottla_core::catalog::TopicRef;
 use ottla_core::groups::MemberRef;
 use ottla_core::offsets::{

@@ -1,6 +1,6 @@
 //! Joining, syncing and leaving with several members.
 
-use crate::world::{Joiner, World, me, subscription};
+use crate::groups::world::{Joiner, World, me, subscription};
 use ottla_core::groups::{
     GroupState, HeartbeatError, JoinError, LeaveError, MemberError, SyncError, SyncGroup,
 };

@@ -1,7 +1,7 @@
 //! Committed and staged offsets (sections 13 and 15 of the rules).
 
-use crate::ledger::{new_offset, no_member, noted, p, q};
-use crate::world::{Joiner, OTHER, TOPIC, World, me};
+use crate::groups::ledger::{new_offset, no_member, noted, p, q};
+use crate::groups::world::{Joiner, OTHER, TOPIC, World, me};
 use ottla_core::groups::{CommitFencing, GroupState, HeartbeatError, MemberRef};
 use ottla_core::offsets::{DeleteOffsetsError, OffsetDeleteError, OffsetError, OffsetLookup};
 use ottla_core::transactions::TransactionError;

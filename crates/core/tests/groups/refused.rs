@@ -1,6 +1,6 @@
 //! What a group is after the log refused its record.
 
-use crate::world::{Joiner, World, me};
+use crate::groups::world::{Joiner, World, me};
 use ottla_core::groups::{GroupState, HeartbeatError};
 
 #[test]

@@ -1,8 +1,8 @@
 //! Random histories: replaying the log gives the live state, and so does a snapshot at any point plus the rest of the
 //! log.
 
-use crate::ledger::{Owner, new_offset, no_member, p};
-use crate::world::{Joiner, World, me};
+use crate::groups::ledger::{Owner, new_offset, no_member, p};
+use crate::groups::world::{Joiner, World, me};
 use ottla_types::TopicPartition;
 use proptest::prelude::*;
 use std::collections::BTreeMap;

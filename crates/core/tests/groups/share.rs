@@ -1,7 +1,7 @@
 //! Share groups: timers, restarts, and the rules that are free or differ from Kafka. Conformance scripts have the rest.
 
-use crate::ledger::p;
-use crate::world::{TOPIC, World, kind};
+use crate::groups::ledger::p;
+use crate::groups::world::{TOPIC, World, kind};
 use ottla_core::catalog::{DeleteTopics, TopicRef, UndeleteTopic};
 use ottla_core::groups::MembershipError;
 use ottla_core::groups::share::AcknowledgeType::{Accept, Reject, Release, Renew};

@@ -1,7 +1,7 @@
 //! Offsets in transactions: what the next one sees, which groups an add covers, what is compared and what is not.
 
-use crate::ledger::{Owner, new_offset, no_member, p};
-use crate::world::{World, kind, me};
+use crate::groups::ledger::{Owner, new_offset, no_member, p};
+use crate::groups::world::{World, kind, me};
 use ottla_core::groups::MemberRef;
 use ottla_core::offsets::{OffsetError, OffsetLookup, StageOffsets};
 use ottla_core::transactions::{AddOffsetsToTxn, EndTxn};

@@ -1,6 +1,6 @@
 //! Static members (KIP-345): they come back without their member id and keep their place.
 
-use crate::world::{Joiner, World, me};
+use crate::groups::world::{Joiner, World, me};
 use ottla_core::groups::{GroupState, HeartbeatError, JoinError, MemberRef, SyncError};
 
 fn returning(name: &str) -> Joiner {

@@ -1,6 +1,6 @@
 //! Streams groups: timers, restarts, and groups with several tasks. Conformance scripts have the rest.
 
-use crate::world::{World, kind};
+use crate::groups::world::{World, kind};
 use ottla_core::groups::{
     GroupState, MembershipError, OwnedTasks, StatusCode, StreamsHeartbeat, StreamsRequest, StreamsResponse,
 };

@@ -1,6 +1,6 @@
 //! Sessions, the join phase, the sync phase, and the first rebalance.
 
-use crate::world::{Joiner, World, me};
+use crate::groups::world::{Joiner, World, me};
 use ottla_core::groups::{GroupState, HeartbeatError, JoinError};
 
 #[test]

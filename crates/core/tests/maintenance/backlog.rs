@@ -1,7 +1,7 @@
 //! The order in which a consumer reads the runs that maintenance has written.
 
-use crate::host::{BUCKET, Host, MIB, MINUTE, at};
-use crate::rules::flushes;
+use crate::maintenance::host::{BUCKET, Host, MIB, MINUTE, at};
+use crate::maintenance::rules::flushes;
 use ottla_core::partitions::{BacklogRounds, Isolation, Source};
 use ottla_types::{Millis, Offset};
 

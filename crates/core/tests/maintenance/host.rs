@@ -1,6 +1,6 @@
 //! A model of the host: appends batches without bytes, polls the planner, and lets its jobs take time.
 
-use crate::store::Store;
+use crate::maintenance::store::Store;
 use bytes::Bytes;
 use ottla_core::catalog::{CreateTopics, NewTopic};
 use ottla_core::config::Settings;

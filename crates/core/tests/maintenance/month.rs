@@ -1,8 +1,8 @@
 //! Thirty days of mixed traffic. The large cases take over an hour in an optimized build:
 //!
-//!     cargo test --release -p ottla-core --test maintenance -- --ignored --nocapture
+//!     cargo test --release -p ottla-core --test core_tests maintenance:: -- --ignored --nocapture
 
-use crate::host::{BUCKET, DAY, DISK, Host, MIB, MINUTE, at};
+use crate::maintenance::host::{BUCKET, DAY, DISK, Host, MIB, MINUTE, at};
 use ottla_core::maintenance::{JobKind, MAX_JOB_PARTS, MAX_JOB_REQUESTS, Storage};
 
 const GIB: u64 = 1 << 30;

@@ -1,6 +1,6 @@
 //! One rule of the planner at a time.
 
-use crate::host::{BUCKET, DAY, DISK, HOUR, Host, MIB, MINUTE, at};
+use crate::maintenance::host::{BUCKET, DAY, DISK, HOUR, Host, MIB, MINUTE, at};
 use ottla_core::maintenance::JobKind::{Compaction, Erasure, Flush, Merge, Reclaim};
 use ottla_core::maintenance::{MAX_JOB_PARTS, PartPlace};
 

@@ -1,7 +1,8 @@
 //! Partitions with many parts, batches and aborted transactions.
 
-use crate::state::{Node, PARTITIONS, TOPIC, name};
-use crate::{SMALL, allocated, limit, used};
+use crate::memory::state::{Node, PARTITIONS, TOPIC, name};
+use crate::memory::{SMALL, limit, used};
+use ottla_test_support::allocations::retained_by;
 use ottla_types::record::{
     AbortedRestored, AbortedTransaction, BatchPlace, BatchesRestored, LogRecord, LogStartMoved,
     PartitionRecord, PartsInstalled, RunPart, StoredBatch,
@@ -72,7 +73,7 @@ fn the_estimate_covers_the_index_after_growth_retention_and_merges() {
         |node| (0..1000).for_each(|step| install(node, step * 100..(step + 1) * 100, 100)),
     ];
     for change in changes {
-        let (node, bytes) = allocated::by(|| {
+        let (node, bytes) = retained_by(|| {
             let mut node = Node::new(&[]).with_topic();
             install(&mut node, 0..100_000, 1);
             abort(&mut node, 0..100_000);
@@ -90,7 +91,7 @@ fn a_snapshot_piece_copies_no_long_list_and_misses_later_changes() {
     append(&mut node, 100_000..200_000);
     abort(&mut node, 0..200_000);
     let rows = node.shard.snapshot();
-    let (piece, bytes) = allocated::by(|| node.shard.capture_piece(None, usize::MAX));
+    let (piece, bytes) = retained_by(|| node.shard.capture_piece(None, usize::MAX));
     assert!(bytes < 20_000, "{bytes}");
     delete_before(&mut node, 500);
     install(&mut node, 90_000..110_000, 100);

@@ -1,7 +1,7 @@
 //! After any history, the log, a snapshot, and a snapshot in pieces each give the live state.
 
 use crate::pieces::Pieces;
-use crate::world::{World, reference};
+use crate::registry::world::{World, reference};
 use ottla_core::registry::{
     ConfigureSubject, Deletion, NewVersion, Schemas, SettingsChange, SubjectRange, Visibility, names,
 };

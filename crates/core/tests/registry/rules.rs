@@ -1,6 +1,6 @@
 //! Preconditions, collisions of digests, levels, memory, and the size of steps and snapshots.
 
-use crate::world::{World, reference};
+use crate::registry::world::{World, reference};
 use ottla_core::Shard;
 use ottla_core::config::Settings;
 use ottla_core::nodes::{REGISTRY_LEVEL, RegisterNode};

@@ -1,6 +1,6 @@
 //! Wall time may be set while the broker runs: timestamps and retention follow it, waits do not.
 
-use crate::world::{World, at, batch, owner, plain};
+use crate::rules::world::{World, at, batch, owner, plain};
 use ottla_core::partitions::ProduceError;
 use ottla_core::transactions::TransactionCheck;
 use ottla_types::record::TransactionStatus;
@@ -60,7 +60,7 @@ fn transactions_do_not_end_by_the_wall_clock_and_their_markers_carry_it() {
         assert_eq!(status(&world), TransactionStatus::Ongoing);
     }
     world.end("t", me, true, true).unwrap();
-    let marker = world.log.iter().rev().find_map(|(_, record)| crate::world::marker(record)).unwrap();
+    let marker = world.log.iter().rev().find_map(|(_, record)| crate::rules::world::marker(record)).unwrap();
     assert_eq!(marker.at, world.now.after(Millis(YEAR)));
     let me = world.init("t", None).unwrap();
     world.write_in("t", me, at(1, 0), 0).unwrap();

@@ -1,7 +1,7 @@
 //! EndTxn: the tables of section 9, each cell, at epochs 0, 32765 and 32766.
 
+use crate::rules::world::{Owner, World, at, owner};
 use crate::support::{Answer, input};
-use crate::world::{Owner, World, at, owner};
 use ottla_core::transactions::EndError::{self, Fenced, InvalidState, UnknownProducer};
 use ottla_core::transactions::{AbortTransaction, NotOpen};
 use ottla_types::record::{

@@ -1,7 +1,7 @@
 //! Idempotent produce: epochs and sequences (section 4 of the rules).
 
+use crate::rules::world::{World, at, batch, kind, owner, plain, producing};
 use crate::support::Answer;
-use crate::world::{World, at, batch, kind, owner, plain, producing};
 use ottla_core::Input;
 use ottla_core::partitions::{PartitionCommand, ProduceError};
 use ottla_core::transactions::TransactionCheck;

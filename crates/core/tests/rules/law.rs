@@ -1,9 +1,9 @@
 //! The law: replaying the log gives the live state, from the start, from any snapshot, and for any prefix of the log.
 
-use crate::parts;
 use crate::pieces::Pieces;
+use crate::rules::parts;
+use crate::rules::world::{Owner, World, at, batch, claim, plain};
 use crate::support::input;
-use crate::world::{Owner, World, at, batch, claim, plain};
 use ottla_core::Shard;
 use ottla_core::catalog::TopicRef;
 use ottla_core::groups::{DeleteGroups, MemberRef};

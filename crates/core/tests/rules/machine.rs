@@ -1,8 +1,8 @@
 //! The state machine of a transactional id (section 8), and what the broker does of its own accord.
 
-use crate::ending::{STATUSES, ended_records, status_of, world_at};
+use crate::rules::ending::{STATUSES, ended_records, status_of, world_at};
+use crate::rules::world::{Owner, World, adding, at, batch, ending, initialise, owner, producing, staging};
 use crate::support::Answer;
-use crate::world::{Owner, World, adding, at, batch, ending, initialise, owner, producing, staging};
 use TransactionStatus::{CompleteAbort, CompleteCommit, Empty, Ongoing};
 use ottla_core::partitions::ProduceError;
 use ottla_core::transactions::{EndError, InitError, TransactionCheck, TransactionError};

@@ -1,7 +1,7 @@
 //! The notes of destructive changes: where they are in the log, and their size.
 
+use crate::rules::world::{World, at, plain};
 use crate::support::input;
-use crate::world::{World, at, plain};
 use ottla_core::partitions::DeleteRecords;
 use ottla_core::{Attributed, Author};
 use ottla_types::record::LogRecord;

@@ -1,7 +1,7 @@
 //! InitProducerId, joining a transaction, timeouts and expiry (sections 3, 5 to 7, 11 and 12).
 
+use crate::rules::world::{Owner, World, at, batch, claim, owner};
 use crate::support::{Answer, input};
-use crate::world::{Owner, World, at, batch, claim, owner};
 use ottla_core::offsets_partition;
 use ottla_core::partitions::ProduceError;
 use ottla_core::transactions::AddOffsetsToTxn;
@@ -223,7 +223,7 @@ fn t_056_t_060_one_owner_and_an_id_or_nothing() {
     assert_eq!(results, [Err(ProduceError::NoTransactionalId)]);
     assert_eq!(status_of(&world, "t"), TransactionStatus::Empty);
     assert_eq!(
-        world.produce(Some("x"), TransactionCheck::Add, &[(at(1, 0), crate::world::plain(1))]).len(),
+        world.produce(Some("x"), TransactionCheck::Add, &[(at(1, 0), crate::rules::world::plain(1))]).len(),
         1
     );
 }

@@ -1,7 +1,7 @@
 //! Partitions whose older batches lie in runs: what readers find is what a plain list of batches would give.
 
+use crate::rules::world::{Owner, World, at, plain};
 use crate::support::input;
-use crate::world::{Owner, World, at, plain};
 use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp, ConfigTarget};
 use ottla_core::partitions::{Isolation, ReadPlan, Source};
 use ottla_types::record::{LogRecord, LogStartMoved, PartitionRecord, PartsInstalled, RunPart, StoredBatch};

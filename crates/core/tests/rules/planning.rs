@@ -1,6 +1,6 @@
 //! Which partitions are compacted when, and what a partition forgets when it was.
 
-use crate::world::{World, at, plain};
+use crate::rules::world::{World, at, plain};
 use ottla_core::Input;
 use ottla_core::compaction::Compactable;
 use ottla_core::maintenance::{Action, Conditions, Planner, Storage, Task};

@@ -1,7 +1,7 @@
 //! What readers see, markers, log starts and what the log may free (sections 10, 14 and 16).
 
+use crate::rules::world::{Owner, World, at, kind, owner, plain};
 use crate::support::{Answer, input};
-use crate::world::{Owner, World, at, kind, owner, plain};
 use ottla_core::partitions::Holder;
 use ottla_core::partitions::Isolation::{Committed, Uncommitted};
 use ottla_core::partitions::{DeleteRecordsError, MarkerError, TxnMarker, WriteTxnMarkers};

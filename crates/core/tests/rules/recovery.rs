@@ -1,8 +1,10 @@
 //! Recovery (section 17): every crash leaves a whole, and a retry continues from there.
 
-use crate::ending::{ended_records, world_at};
+use crate::rules::ending::{ended_records, world_at};
+use crate::rules::world::{
+    Owner, World, adding, at, batch, ending, initialise, owner, plain, producing, staging,
+};
 use crate::support::Answer;
-use crate::world::{Owner, World, adding, at, batch, ending, initialise, owner, plain, producing, staging};
 use ottla_core::offsets::OffsetLookup;
 use ottla_core::partitions::ProduceError;
 use ottla_core::transactions::{InitError, TransactionCheck};
@@ -61,7 +63,7 @@ fn t_58_replay_applies_what_it_would_not_have_taken() {
 
 #[test]
 fn t_252_loading_keeps_ends_nothing_and_goes_on() {
-    for status in crate::ending::STATUSES {
+    for status in crate::rules::ending::STATUSES {
         let mut world = world_at(status, 5, 4);
         let state = world.shard.transactions().get("t").unwrap().state().clone();
         world.restart_from_snapshot();

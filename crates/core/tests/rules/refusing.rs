@@ -1,6 +1,6 @@
 //! What happens when the log takes no more records: a transition that could not be written did not happen.
 
-use crate::world::{World, adding, at, batch, ending, initialise, owner, producing, staging};
+use crate::rules::world::{World, adding, at, batch, ending, initialise, owner, producing, staging};
 use ottla_core::Input;
 use ottla_core::transactions::{InitError, TransactionCheck};
 use ottla_types::record::TransactionStatus;

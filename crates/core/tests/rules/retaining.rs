@@ -1,7 +1,7 @@
 //! Retention deletes in steps of bounded size.
 
+use crate::rules::world::{World, at, plain, topic_id};
 use crate::support::input;
-use crate::world::{World, at, plain, topic_id};
 use ottla_core::Input;
 use ottla_core::catalog::TopicRef;
 use ottla_core::groups::MemberRef;

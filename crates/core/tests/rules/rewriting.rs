@@ -1,6 +1,6 @@
 //! Plans of what goes into runs, and what of it is taken in.
 
-use crate::world::{World, at, plain};
+use crate::rules::world::{World, at, plain};
 use ottla_core::Input;
 use ottla_core::partitions::PartitionCommand;
 use ottla_core::partitions::{Install, InstallParts, RetentionClass, TailPlan};

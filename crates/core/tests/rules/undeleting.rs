@@ -1,6 +1,6 @@
 //! Deleted topics under `ottla.history.ms`.
 
-use crate::world::{World, at, plain, staging, topic_id};
+use crate::rules::world::{World, at, plain, staging, topic_id};
 use ottla_core::catalog::TopicError;
 use ottla_core::offsets::OffsetLookup;
 use ottla_core::partitions::ProduceError;

@@ -1,8 +1,8 @@
 //! Verification and implicit add (section 6), markers at a partition (section 10) and what readers receive (section
 //! 14).
 
+use crate::rules::world::{World, at, batch, ending, owner, plain, producing};
 use crate::support::{Answer, input};
-use crate::world::{World, at, batch, ending, owner, plain, producing};
 use ottla_core::partitions::{ProduceError, TxnMarker, WriteTxnMarkers};
 use ottla_core::transactions::TransactionCheck::{Add, Verify};
 use ottla_types::Offset;

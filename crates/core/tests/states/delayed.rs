@@ -4,7 +4,7 @@
 
 mod life;
 
-use crate::delayed::life::{Fault, Life, STEPS, What, step};
+use crate::states::delayed::life::{Fault, Life, STEPS, What, step};
 
 /// Everything that can arrive late, and where; `None` for the fault-free life.
 fn faults() -> impl Iterator<Item = Fault> {

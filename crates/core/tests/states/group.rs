@@ -3,9 +3,9 @@
 mod events;
 mod scene;
 
-use crate::group::events::{Event, State, events};
-use crate::group::scene::Scene;
-use crate::table::{Row, Table};
+use crate::states::group::events::{Event, State, events};
+use crate::states::group::scene::Scene;
+use crate::states::table::{Row, Table};
 use ottla_core::groups::GroupState;
 
 fn table() -> Table {

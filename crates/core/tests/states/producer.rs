@@ -3,10 +3,10 @@
 
 mod scene;
 
-use crate::producer::scene::{BATCHES, COUNT, Kind, Scene, Step, knowledge, reach, sequence_after};
+use crate::states::producer::scene::{BATCHES, COUNT, Kind, Scene, Step, knowledge, reach, sequence_after};
+use crate::states::table::{Row, Table};
+use crate::states::world::{STARTS, World, at};
 use crate::support::{Answer, input};
-use crate::table::{Row, Table};
-use crate::world::{STARTS, World, at};
 use ottla_core::partitions::{AppendResult, MarkerError, ProduceError, TxnMarker, WriteTxnMarkers};
 use ottla_core::{Input, Rejection};
 use ottla_types::ProducerEpoch;

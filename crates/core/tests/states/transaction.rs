@@ -5,11 +5,11 @@ pub(crate) mod events;
 pub(crate) mod reach;
 pub(crate) mod said;
 
-use crate::table::{Row, Table};
-use crate::transaction::events::{Event, Who, events};
-use crate::transaction::reach::{GROUP, ID, STATES, Scene, State, reach};
-use crate::transaction::said::{Said, known, send_sequence};
-use crate::world::{STARTS, Start, World, at};
+use crate::states::table::{Row, Table};
+use crate::states::transaction::events::{Event, Who, events};
+use crate::states::transaction::reach::{GROUP, ID, STATES, Scene, State, reach};
+use crate::states::transaction::said::{Said, known, send_sequence};
+use crate::states::world::{STARTS, Start, World, at};
 use ottla_core::offsets::OffsetLookup;
 use ottla_types::record::{LogRecord, TransactionRecord, TransactionState, TransactionStatus};
 use ottla_types::{Offset, ProducerEpoch, ProducerId};

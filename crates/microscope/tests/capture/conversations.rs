@@ -1,6 +1,6 @@
 //! What is said on a connection, whatever happened to it on its way into the capture.
 
-use crate::support::{
+use crate::capture::support::{
     CaptureResult, SECOND, blocks, capture, connection, packets, pcap, ping, pong, read, read_with, request,
     response,
 };

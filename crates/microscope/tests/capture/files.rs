@@ -1,6 +1,6 @@
 //! Kinds of files and links.
 
-use crate::support::{SECOND, blocks, capture, packets, pcap, ping, pong, read, read_with};
+use crate::capture::support::{SECOND, blocks, capture, packets, pcap, ping, pong, read, read_with};
 use ottla_microscope::capture::{CaptureError, Settings};
 use ottla_microscope::conversation::Time;
 use ottla_wire::tables::Direction::{Request, Response};

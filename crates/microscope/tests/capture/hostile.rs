@@ -1,6 +1,6 @@
 //! Whatever the bytes are, reading ends and says something.
 
-use crate::support::{capture, ping, pong};
+use crate::capture::support::{capture, ping, pong};
 use ottla_microscope::capture::exercise;
 use ottla_microscope::conversation::{Conversation, LARGEST_FRAME, Time};
 use ottla_wire::tables::Direction;
@@ -34,7 +34,7 @@ proptest! {
         said in prop::collection::vec((any::<bool>(), prop::collection::vec(any::<u8>(), 0..60), 0_u64..5), 0..40),
         from_the_start: bool,
     ) {
-        let mut conversation = Conversation::new(crate::support::connection(1), from_the_start, LARGEST_FRAME);
+        let mut conversation = Conversation::new(crate::capture::support::connection(1), from_the_start, LARGEST_FRAME);
         for (number, (asks, data, missing)) in said.iter().enumerate() {
             let direction = if *asks { Direction::Request } else { Direction::Response };
             let framed = [&(data.len() as u32).to_be_bytes()[..], data].concat();

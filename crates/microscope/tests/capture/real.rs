@@ -1,6 +1,6 @@
 //! Real traffic: kcat (librdkafka) producing three records to a topic and consuming them, captured by tcpdump.
 
-use crate::support::{read, read_with};
+use crate::capture::support::{read, read_with};
 use ottla_microscope::capture::{PcapngWriter, Settings};
 use ottla_microscope::conversation::{Event, Kind};
 use ottla_wire::explain::Options;
@@ -51,7 +51,7 @@ fn it_reads_the_same_after_the_port_is_said_and_after_it_was_written_again() {
         for direction in [Direction::Request, Direction::Response] {
             assert_eq!(result.bytes(direction), other.bytes(direction));
         }
-        let when = |result: &crate::support::CaptureResult| {
+        let when = |result: &crate::capture::support::CaptureResult| {
             result.events.iter().map(|(_, time, _)| *time).collect::<Vec<_>>()
         };
         assert_eq!(when(&result), when(other));

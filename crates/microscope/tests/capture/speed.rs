@@ -6,7 +6,7 @@
     reason = "a measurement needs a clock, a file and a place to say what it saw"
 )]
 
-use crate::support::{connection, pong, request};
+use crate::capture::support::{connection, pong, request};
 use ottla_microscope::capture::{CaptureReader, PcapngWriter, Settings};
 use ottla_microscope::conversation::{Event, Time};
 use ottla_wire::Text;
@@ -21,7 +21,7 @@ fn peak() -> u64 {
     line.split_whitespace().nth(1).and_then(|number| number.parse().ok()).unwrap_or(0)
 }
 
-/// `cargo test --release -p ottla-microscope --test capture speed -- --ignored --nocapture`
+/// `cargo test --release -p ottla-microscope capture::speed -- --ignored --nocapture`
 #[test]
 #[ignore = "a measurement: run it alone, in release"]
 fn speed_of_a_200_mib_capture() {

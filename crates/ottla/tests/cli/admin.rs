@@ -1,6 +1,6 @@
 //! Several topics in a call, deletion of records, `ottla cluster`, `ottla txn find-hanging` and `ottla top`.
 
-use crate::{TestBroker, leave_open};
+use crate::cli::{TestBroker, leave_open};
 use ottla::Broker;
 
 #[test]

@@ -1,6 +1,6 @@
 //! Commands whose reader has closed standard output, as `head` does.
 
-use crate::{TestBroker, command, finish};
+use crate::cli::{TestBroker, command, finish};
 
 /// The exit status and standard error of a command whose output is closed from the start.
 fn run_unread(broker: &TestBroker, line: &str, input: &str) -> (i32, String) {

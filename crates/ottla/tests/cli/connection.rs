@@ -1,6 +1,6 @@
 //! Brokers that are down, restart, or are not at the given address.
 
-use crate::{TestBroker, command, finish, run};
+use crate::cli::{TestBroker, command, finish, run};
 use ottla::Broker;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;

@@ -1,6 +1,6 @@
 //! `ottla doctor`, and the same findings in the fixture, on the pages and in the metrics.
 
-use crate::{TestBroker, leave_open};
+use crate::cli::{TestBroker, leave_open};
 use ottla::{Broker, FindingCode};
 use serde_json::Value;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -1,6 +1,6 @@
 //! Lag, and the commands that change the offsets of a group.
 
-use crate::{TestBroker, join_each_type, leave_open};
+use crate::cli::{TestBroker, join_each_type, leave_open};
 use ottla::Broker;
 use ottla_client::{Client, Node};
 use ottla_wire::messages::ConsumerGroupHeartbeatRequest;

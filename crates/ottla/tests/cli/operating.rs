@@ -1,6 +1,6 @@
 //! Quotas, the configuration of groups, log levels, nodes, and ACLs that would match nothing.
 
-use crate::{TestBroker, command, finish, run};
+use crate::cli::{TestBroker, command, finish, run};
 use ottla::Broker;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};

@@ -1,6 +1,6 @@
 //! `ottla produce` and `ottla consume`.
 
-use crate::{TestBroker, command, finish};
+use crate::cli::{TestBroker, command, finish};
 use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt;

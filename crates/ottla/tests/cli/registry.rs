@@ -7,7 +7,7 @@ mod records;
 mod schemas;
 mod tap;
 
-use crate::{CommandResult, command, finish};
+use crate::cli::{CommandResult, command, finish};
 use ottla::{Broker, Builder};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};

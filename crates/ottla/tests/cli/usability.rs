@@ -1,6 +1,6 @@
 //! Messages, suggestions, colours, completions and man pages.
 
-use crate::{TestBroker, command, run};
+use crate::cli::{TestBroker, command, run};
 
 #[test]
 fn a_typo_gets_a_suggestion() {

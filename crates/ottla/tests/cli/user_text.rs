@@ -1,6 +1,6 @@
 //! What users bring to `produce` and `consume`: files of editors, JSON of other tools, flags of Kafka's tools.
 
-use crate::{CommandResult, TestBroker, command, finish, leave_open};
+use crate::cli::{CommandResult, TestBroker, command, finish, leave_open};
 use serde_json::{Value, json};
 use std::io::Write;
 

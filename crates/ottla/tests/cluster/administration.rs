@@ -1,7 +1,7 @@
 //! What the commands and the pages show of the nodes of a cluster, and of their connections.
 
-use crate::requests::create;
-use crate::world::{Cluster, Node};
+use crate::cluster::requests::create;
+use crate::cluster::world::{Cluster, Node};
 use ottla_web::{App, Web};
 use serde_json::{Value, json};
 use std::sync::Arc;

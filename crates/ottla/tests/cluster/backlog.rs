@@ -1,10 +1,10 @@
 //! Consumers of a backlog in the bucket get every batch, with few requests and few wasted bytes.
 
-use crate::console::{get, start_console};
-use crate::data_objects::{ALWAYS, start_uploads};
-use crate::requests::{TOPIC, fetch, latest_offset};
-use crate::slow_bucket::{create_partitions, produce_to};
-use crate::world::{Cluster, Node, eventually};
+use crate::cluster::console::{get, start_console};
+use crate::cluster::data_objects::{ALWAYS, start_uploads};
+use crate::cluster::requests::{TOPIC, fetch, latest_offset};
+use crate::cluster::slow_bucket::{create_partitions, produce_to};
+use crate::cluster::world::{Cluster, Node, eventually};
 use ottla_wire::messages::fetch_request::FetchPartition;
 use ottla_wire::messages::list_offsets_request::ListOffsetsPartition;
 use ottla_wire::{Records, Uuid, batch};

@@ -1,6 +1,6 @@
 //! A node that starts, and a restore, read the log in few steps and do not wait for the leader to pause.
 
-use crate::world::Cluster;
+use crate::cluster::world::Cluster;
 use ottla_broker::host::{ClusterHost, Host};
 use ottla_bucket::{Client, MemoryBucket};
 use ottla_core::nodes::ReserveObjects;

@@ -1,6 +1,6 @@
 //! The console of a replica: it knows the users and the ACLs of the cluster, and changes nothing.
 
-use crate::world::{Cluster, Node, eventually};
+use crate::cluster::world::{Cluster, Node, eventually};
 use ottla_broker::{LocalUser, answer_locally};
 use ottla_web::{App, Web};
 use ottla_wire::messages::CreateAclsRequest;

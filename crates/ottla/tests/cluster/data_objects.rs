@@ -1,7 +1,7 @@
 //! Replicas write the batches of their producers to the bucket, and run the leader's jobs.
 
-use crate::requests::{create, create_with, end_offset, fetch, fetched, produce, produced};
-use crate::world::{Cluster, Node, Peer, eventually};
+use crate::cluster::requests::{create, create_with, end_offset, fetch, fetched, produce, produced};
+use crate::cluster::world::{Cluster, Node, Peer, eventually};
 use ottla_wire::batch::{self, Batch};
 use ottla_wire::messages::update_features_request::FeatureUpdateKey;
 use ottla_wire::messages::{ProduceRequest, UpdateFeaturesRequest};

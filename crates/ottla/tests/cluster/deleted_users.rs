@@ -1,6 +1,6 @@
 //! The leader knows how a client of a replica has logged in.
 
-use crate::world::Cluster;
+use crate::cluster::world::Cluster;
 use ottla_auth::scram::{ClientExchange, Mechanism};
 use ottla_auth::secret::Secret;
 use ottla_wire::messages::alter_user_scram_credentials_request::{

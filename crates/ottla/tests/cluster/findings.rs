@@ -1,8 +1,8 @@
 //! Findings on a cluster: a replica reports what it sees, and shows what the leader knows, by the user's ACLs.
 
-use crate::console::{get, start_console};
-use crate::requests::{TOPIC, create, fetch, fetched, produce, produced};
-use crate::world::{Cluster, Peer, eventually};
+use crate::cluster::console::{get, start_console};
+use crate::cluster::requests::{TOPIC, create, fetch, fetched, produce, produced};
+use crate::cluster::world::{Cluster, Peer, eventually};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::create_acls_request::AclCreation;
@@ -50,7 +50,7 @@ async fn let_alice_describe(admin: &mut Peer, resource_type: i8, name: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_shows_what_one_replica_has_found_to_those_who_may_see_it() {
-    let cluster = crate::forwarding::secured();
+    let cluster = crate::cluster::forwarding::secured();
     let (leader, reader, other) = (cluster.node().await, cluster.node().await, cluster.node().await);
     let mut admin = leader.log_in("admin").await;
     let topic = create(&mut admin).await;

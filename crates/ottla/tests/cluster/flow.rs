@@ -1,7 +1,7 @@
 //! Which batches go into the log and which into data objects, with and without a WAL, and what they wait for.
 
-use crate::requests::{create, end_offset, fetch, fetched, produce, produced};
-use crate::world::{Cluster, Node, Peer, eventually};
+use crate::cluster::requests::{create, end_offset, fetch, fetched, produce, produced};
+use crate::cluster::world::{Cluster, Node, Peer, eventually};
 use bytes::Bytes;
 use ottla_bucket::{Bucket, Creation, Object, Properties, Upload};
 use ottla_wire::messages::ProduceRequest;

@@ -1,7 +1,7 @@
 //! Requests that a replica does not answer from its own state.
 
-use crate::requests::{TOPIC, create, end_offset, fetch, fetched, latest_offset, produce, produced};
-use crate::world::{Cluster, eventually};
+use crate::cluster::requests::{TOPIC, create, end_offset, fetch, fetched, latest_offset, produce, produced};
+use crate::cluster::world::{Cluster, eventually};
 use ottla_wire::messages::create_acls_request::AclCreation;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_wire::messages::share_acknowledge_request::{

@@ -1,7 +1,7 @@
 //! Nodes join, leave and take over.
 
-use crate::requests::{TOPIC, create, end_offset, fetch, fetched, produce, produced};
-use crate::world::{Cluster, MOMENT};
+use crate::cluster::requests::{TOPIC, create, end_offset, fetch, fetched, produce, produced};
+use crate::cluster::world::{Cluster, MOMENT};
 use ottla_broker::Server;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::create_topics_request::CreatableTopic;

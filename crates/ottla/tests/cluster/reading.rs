@@ -1,7 +1,7 @@
 //! What a replica shows.
 
-use crate::requests::{create, end_offset, fetch, fetched, latest_offset, produce, produced};
-use crate::world::Cluster;
+use crate::cluster::requests::{create, end_offset, fetch, fetched, latest_offset, produce, produced};
+use crate::cluster::world::Cluster;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest};
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! The schema registry on three nodes.
 
-use crate::settings::{raise_level, resign};
-use crate::world::{Cluster, MOMENT, Node, eventually};
+use crate::cluster::settings::{raise_level, resign};
+use crate::cluster::world::{Cluster, MOMENT, Node, eventually};
 use ottla_broker::registry::{
     Deletion, Registration, Registry, RegistryCode, SchemaBody, SubjectConfig, VersionChoice, Visibility,
 };

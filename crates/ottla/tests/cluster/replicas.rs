@@ -1,7 +1,7 @@
 //! The replication factor and the assignments that a topic declares.
 
-use crate::requests::{TOPIC, create, produce, produced};
-use crate::world::{Cluster, Peer};
+use crate::cluster::requests::{TOPIC, create, produce, produced};
+use crate::cluster::world::{Cluster, Peer};
 use ottla_wire::messages::alter_configs_request::AlterConfigsResource;
 use ottla_wire::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use ottla_wire::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};

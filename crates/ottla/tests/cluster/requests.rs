@@ -1,6 +1,6 @@
 //! Requests for partition 0 of the topic `orders`.
 
-use crate::world::Peer;
+use crate::cluster::world::Peer;
 use ottla_wire::batch::{self, BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};

@@ -1,6 +1,6 @@
 //! The settings that must be equal on all nodes.
 
-use crate::world::{Cluster, Node};
+use crate::cluster::world::{Cluster, Node};
 use ottla_wire::messages::UpdateFeaturesRequest;
 use ottla_wire::messages::update_features_request::FeatureUpdateKey;
 
@@ -37,7 +37,7 @@ pub(crate) async fn resign(cluster: &Cluster, leader: Node) {
     };
     let before = resignations();
     drop(leader);
-    crate::world::eventually(async || resignations() > before).await;
+    crate::cluster::world::eventually(async || resignations() > before).await;
 }
 
 pub(crate) async fn raise_level(node: &Node, level: i16) -> Option<String> {
@@ -99,6 +99,6 @@ async fn an_upgraded_cluster_records_its_settings_when_the_level_is_raised_and_o
     assert!(refused.contains("node 3") && refused.contains("delete.topic.enable"), "{refused}");
 
     drop(differing);
-    crate::world::eventually(async || raise_level(&leader, 3).await.is_none()).await;
+    crate::cluster::world::eventually(async || raise_level(&leader, 3).await.is_none()).await;
     assert!(refusal(&cluster, &cluster.settings).contains("delete.topic.enable"));
 }

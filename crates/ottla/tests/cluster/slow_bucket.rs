@@ -1,8 +1,8 @@
 //! A Fetch whose batches need many requests to a slow bucket answers with the first of them, if it has to send
 //! them one after the other because the read cache has no room.
 
-use crate::requests::{TOPIC, create, fetch, fetched, produce, produced};
-use crate::world::{Cluster, Node, Peer};
+use crate::cluster::requests::{TOPIC, create, fetch, fetched, produce, produced};
+use crate::cluster::world::{Cluster, Node, Peer};
 use ottla_wire::batch;
 use ottla_wire::messages::CreatePartitionsRequest;
 use ottla_wire::messages::create_partitions_request::CreatePartitionsTopic;

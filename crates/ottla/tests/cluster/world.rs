@@ -107,7 +107,7 @@ impl Cluster {
     pub(crate) fn start_host(&self, mut client: Client) -> Result<ClusterHost, host::StartError> {
         static NONCE: AtomicU64 = AtomicU64::new(1);
         if self.has_wal {
-            client.bucket = Arc::new(crate::flow::WithWal(client.bucket));
+            client.bucket = Arc::new(crate::cluster::flow::WithWal(client.bucket));
         }
         let bucket = BucketOptions::new(client, NONCE.fetch_add(1 << 32, Relaxed));
         let read_cache = self.settings().io.bucket_read_cache_bytes;

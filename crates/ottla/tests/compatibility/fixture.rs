@@ -1,9 +1,12 @@
 //! A data folder or a bucket on which brokers run.
 
-use crate::files::{self, Files};
-use crate::program::{Program, Server};
-use crate::{here, s3, wait_for};
+use crate::compatibility::files::{self, Files};
+use crate::compatibility::program::{Program, Server};
+use crate::compatibility::{here, wait_for};
+use ottla_test_support::s3;
+use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use tempfile::TempDir;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -32,13 +35,33 @@ pub(crate) const FIRST: &str = "a953df2";
 
 pub(crate) enum Storage {
     Folder(TempDir),
-    Bucket(s3::Store),
+    Bucket(Bucket),
+}
+
+/// A mock of S3 that serves until the process exits.
+pub(crate) struct Bucket {
+    pub(crate) address: SocketAddr,
+    store: Arc<s3::Store>,
+}
+
+impl Bucket {
+    fn start(files: Files) -> Bucket {
+        let store = Arc::<s3::Store>::default();
+        store.objects().extend(files.into_iter().map(|(key, bytes)| (key, bytes.into())));
+        let served = Arc::clone(&store);
+        let address = s3::serve(move |request| served.answer(&request)).unwrap();
+        Bucket { address, store }
+    }
+
+    fn objects(&self) -> Files {
+        self.store.objects().iter().map(|(key, bytes)| (key.clone(), bytes.to_vec())).collect()
+    }
 }
 
 impl Storage {
     pub(crate) fn new(medium: Medium, files: Files) -> Storage {
         if medium == Medium::Bucket {
-            return Storage::Bucket(s3::Store::start(files));
+            return Storage::Bucket(Bucket::start(files));
         }
         let folder = tempfile::tempdir().unwrap();
         files.iter().for_each(|(name, bytes)| std::fs::write(folder.path().join(name), bytes).unwrap());

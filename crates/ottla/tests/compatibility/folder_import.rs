@@ -1,9 +1,9 @@
 //! After `ottla import folder`, a cluster must answer as the version did that wrote the source.
 
-use crate::files::Files;
-use crate::fixture::{self, Medium, Storage};
-use crate::program::Program;
-use crate::stored_data::replay_on;
+use crate::compatibility::files::Files;
+use crate::compatibility::fixture::{self, Medium, Storage};
+use crate::compatibility::program::Program;
+use crate::compatibility::stored_data::replay_on;
 
 /// Imports a folder into a bucket, or restores a bucket to a folder.
 fn convert(source: &Storage) -> Storage {

@@ -1,11 +1,11 @@
 //! Commands, flags, configuration keys, routes, JSON fields and metrics: interfaces.txt has a line for each that was
 //! released. The test collects the same lines from this build, and none may be missing.
 
-use crate::fixture::{FIRST, Medium, Storage};
-use crate::program::{HISTORY, Program, Server, http_request};
-use crate::script::Player;
-use crate::session::Session;
-use crate::{files, here, wait_for};
+use crate::compatibility::fixture::{FIRST, Medium, Storage};
+use crate::compatibility::program::{HISTORY, Program, Server, http_request};
+use crate::compatibility::script::Player;
+use crate::compatibility::session::Session;
+use crate::compatibility::{files, here, wait_for};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,6 +1,6 @@
 //! A build of `ottla`, and a broker of it as a child process.
 
-use crate::PATIENCE;
+use crate::compatibility::PATIENCE;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use std::ffi::OsString;

@@ -1,7 +1,7 @@
 //! Plays the sections of script.txt, whose first lines describe its language.
 
-use crate::session::{Session, has_error};
-use crate::{here, wait_for};
+use crate::compatibility::session::{Session, has_error};
+use crate::compatibility::{here, wait_for};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_wire::batch::{BatchBuilder, Header, NewRecord};

@@ -1,8 +1,8 @@
 //! A client's connection, with requests and responses in the JSON of `ottla encode`; and its requests to
 //! the schema registry.
 
-use crate::PATIENCE;
-use crate::program::{Server, http_request};
+use crate::compatibility::PATIENCE;
+use crate::compatibility::program::{Server, http_request};
 use ottla_client::BlockingConnection;
 use ottla_microscope::json;
 use ottla_wire::tables::TableSet;

@@ -1,9 +1,9 @@
 //! This build must answer on the data of each fixture as the version that wrote it did.
 
-use crate::files;
-use crate::fixture::{self, Medium, Storage};
-use crate::program::{HISTORY, Program};
-use crate::session::Session;
+use crate::compatibility::files;
+use crate::compatibility::fixture::{self, Medium, Storage};
+use crate::compatibility::program::{HISTORY, Program};
+use crate::compatibility::session::Session;
 use serde_json::Value;
 use std::collections::BTreeSet;
 

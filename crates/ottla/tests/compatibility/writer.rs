@@ -3,12 +3,12 @@
 //! The brokers that write have their clock in the next century. So no transaction, token or offset of a fixture expires
 //! when a test opens it. Every broker ends by `kill -9`.
 
-use crate::files::{self, Files};
-use crate::fixture::{Medium, Storage};
-use crate::program::{HISTORY, Program, Server};
-use crate::script::Player;
-use crate::session::Session;
-use crate::{here, wait_for};
+use crate::compatibility::files::{self, Files};
+use crate::compatibility::fixture::{Medium, Storage};
+use crate::compatibility::program::{HISTORY, Program, Server};
+use crate::compatibility::script::Player;
+use crate::compatibility::session::Session;
+use crate::compatibility::{here, wait_for};
 use ottla_disk_format::{Geometry, Identity};
 use serde_json::{Value, json};
 use std::path::Path;

@@ -1,10 +1,10 @@
 //! Who destroyed what, as the log has it.
 
-use crate::Brokers;
-use crate::fixture::Medium;
-use crate::program::HISTORY;
-use crate::script::Player;
-use crate::session::Session;
+use crate::compatibility::fixture::Medium;
+use crate::compatibility::program::HISTORY;
+use crate::compatibility::script::Player;
+use crate::compatibility::session::Session;
+use crate::deletions::Brokers;
 use ottla_disk_format::open_group;
 use ottla_disk_format::record::decode;
 use ottla_types::record::LogRecord;

@@ -1,10 +1,11 @@
 //! `ottla topic undelete`.
 
-use crate::fixture::Medium;
-use crate::program::HISTORY;
-use crate::script::Player;
-use crate::session::Session;
-use crate::{Brokers, wait_for};
+use crate::compatibility::fixture::Medium;
+use crate::compatibility::program::HISTORY;
+use crate::compatibility::script::Player;
+use crate::compatibility::session::Session;
+use crate::compatibility::wait_for;
+use crate::deletions::Brokers;
 use serde_json::{Value, json};
 
 /// The topic `a-orders` has transactions, an open one too, and groups of all types.

@@ -1,7 +1,7 @@
 //! Malicious frames and batches: the sender gets an error or loses the connection, and other clients are not affected.
 
-use crate::binary::{LONG, Ottla, data};
-use crate::work;
+use crate::faults::binary::{LONG, Ottla, data};
+use crate::faults::work;
 use bytes::Bytes;
 use ottla_client::{Client, Node};
 use ottla_wire::batch::{BatchBuilder, HEADER_SIZE, NewRecord, seal};

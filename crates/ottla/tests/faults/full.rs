@@ -1,7 +1,7 @@
 //! A full disk of 64 MiB: the broker refuses data, serves everything else, and accepts data again once there is space.
 
-use crate::binary::{LONG, Ottla};
-use crate::work::{self, record};
+use crate::faults::binary::{LONG, Ottla};
+use crate::faults::work::{self, record};
 use ottla_client::{Client, ClientError, GroupOffset, Membership, Node, Producer, ProducerOptions};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::DeleteTopicsRequest;

@@ -1,7 +1,7 @@
 //! Thousands of clients that never finish their TLS handshake or SASL login (S-31, S-108).
 
-use crate::binary::{Ottla, data};
-use crate::peers::descriptors;
+use crate::faults::binary::{Ottla, data};
+use crate::faults::peers::descriptors;
 use std::io::Write;
 use std::net::TcpStream;
 use std::process::Command;

@@ -1,7 +1,7 @@
 //! The limits of memory, of requests and of open files, as an operator sets them.
 
-use crate::binary::{LONG, Ottla, data};
-use crate::work;
+use crate::faults::binary::{LONG, Ottla, data};
+use crate::faults::work;
 use ottla_client::{Client, Node};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::create_topics_request::CreatableTopic;

@@ -1,8 +1,8 @@
 //! Clients that try to make the broker use much memory. With a limit of 256 MiB it has at most that resident;
 //! docs/guide/memory.md explains the parts. Each test prints the peak.
 
-use crate::binary::{LONG, Ottla, data};
-use crate::work;
+use crate::faults::binary::{LONG, Ottla, data};
+use crate::faults::work;
 use bytes::Bytes;
 use ottla_client::Client;
 use ottla_wire::batch::{BatchBuilder, NewRecord};

@@ -1,6 +1,6 @@
 //! Small requests that could take all of the broker's time or memory, at the default settings.
 
-use crate::binary::{LONG, Ottla, data};
+use crate::faults::binary::{LONG, Ottla, data};
 use ottla_client::BlockingConnection;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};

@@ -1,7 +1,7 @@
 //! Clients that misbehave: too many, idle, disconnected in the middle of a request, or never reading.
 
-use crate::binary::{LONG, Ottla, data};
-use crate::work::{self, record};
+use crate::faults::binary::{LONG, Ottla, data};
+use crate::faults::work::{self, record};
 use ottla_client::{Producer, ProducerOptions};
 use ottla_wire::frame;
 use ottla_wire::messages::FetchRequest;

@@ -2,8 +2,8 @@
 //! file and offset. `a_flipped_bit_anywhere_is_harmless_or_named` in crates/store tests every byte without the binary;
 //! this test some hundred with it.
 
-use crate::binary::{Ottla, copy, data, flip};
-use crate::work;
+use crate::faults::binary::{Ottla, copy, data, flip};
+use crate::faults::work;
 use std::fs;
 use std::path::Path;
 

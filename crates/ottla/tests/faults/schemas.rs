@@ -1,7 +1,7 @@
 //! Schemas that expand to far more than their text. A broker with a limit of 256 MiB refuses them or stays within it.
 
-use crate::binary::{LONG, Ottla, data};
-use crate::work;
+use crate::faults::binary::{LONG, Ottla, data};
+use crate::faults::work;
 use ottla_client::{Client, Node};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;

@@ -1,8 +1,8 @@
 //! System calls that fail or do only a part: the broker either continues, or exits with the reason and has everything
 //! acknowledged after a restart. strace injects errors; a library that is loaded before libc shortens calls.
 
-use crate::binary::{ExitedBroker, Ottla, data};
-use crate::work;
+use crate::faults::binary::{ExitedBroker, Ottla, data};
+use crate::faults::work;
 use std::fs;
 use std::path::Path;
 use std::process::Command;

@@ -1,6 +1,6 @@
 //! The requests. Each has its own fixture: a transactional id, a topic and a group that no other request uses.
 
-use crate::peer::Connection;
+use crate::retries::peer::Connection;
 use bytes::Bytes;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;

@@ -1,6 +1,6 @@
 //! A network that delivers old requests again later, while a client of version 2 continues with its next transactions.
 
-use crate::network::{exchange, expected, frame, transact, values};
+use crate::retries::network::{exchange, expected, frame, transact, values};
 use ottla::Broker;
 use ottla_client::{Client, Isolation};
 use ottla_wire::ApiKey;

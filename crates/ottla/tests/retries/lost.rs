@@ -1,6 +1,6 @@
 //! The client when responses are lost: a proxy lets the broker serve a request, and then cuts the connection.
 
-use crate::network::{exchange, expected, frame, records, transact, values};
+use crate::retries::network::{exchange, expected, frame, records, transact, values};
 use ottla::Broker;
 use ottla_client::{Client, Isolation, Producer, ProducerOptions};
 use ottla_wire::ApiKey;

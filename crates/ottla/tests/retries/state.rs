@@ -1,7 +1,7 @@
 //! The state of a fixture as clients see it.
 
-use crate::ask::Fixture;
-use crate::peer::Connection;
+use crate::retries::ask::Fixture;
+use crate::retries::peer::Connection;
 use ottla_wire::messages::describe_producers_request::TopicRequest;
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};

@@ -4,8 +4,8 @@
 //!
 //! States and events without a request are left out: expiry, an abort by an administrator, time.
 
-use crate::ask::{Fixture, Owner};
-use crate::peer::Connection;
+use crate::retries::ask::{Fixture, Owner};
+use crate::retries::peer::Connection;
 use ottla::Broker;
 use ottla_wire::messages::{AddPartitionsToTxnRequest, DescribeTransactionsRequest};
 use ottla_wire::{ErrorCode, Text};

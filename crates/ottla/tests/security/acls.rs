@@ -1,6 +1,6 @@
 //! ACLs in force: at once, within fetch sessions, and for requests without a response.
 
-use crate::world::{AUTHORIZER, Client, PLAIN_USERS};
+use crate::security::world::{AUTHORIZER, Client, PLAIN_USERS};
 use ottla::Broker;
 use ottla_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use ottla_wire::messages::create_acls_request::AclCreation;

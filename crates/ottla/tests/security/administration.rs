@@ -1,7 +1,7 @@
 //! The pages for users, ACLs, quotas, group configuration, connections, nodes and log levels, and
 //! `ottla cluster connections`. `admin` may do everything, `alice` may only look, and `bob` has no right.
 
-use crate::world::{AUTHORIZER, Authority, Client, builder, wait_until};
+use crate::security::world::{AUTHORIZER, Authority, Client, builder, wait_until};
 use base64::Engine;
 use ottla::Broker;
 use ottla_auth::scram::Mechanism;
@@ -234,7 +234,7 @@ fn acls_are_added_filtered_and_deleted() {
 #[test]
 fn a_broker_without_an_authorizer_says_so_and_shows_the_other_pages() {
     let broker = Broker::in_memory().http("127.0.0.1:0").start().unwrap();
-    let page = |path| crate::world::http_get(&broker, path);
+    let page = |path| crate::security::world::http_get(&broker, path);
     assert!(page("/acls").contains("has no authorizer") && !page("/acls").contains("Add ACL"));
     assert!(page("/api/v1/acls").contains("\"has_authorizer\": false"));
     assert!(page("/quotas").contains("Set quota") && page("/users").contains("Add user"));

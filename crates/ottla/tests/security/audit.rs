@@ -1,6 +1,6 @@
 //! What the operator sees of security: the audit log, log levels, warnings and metrics.
 
-use crate::world::{AUTHORIZER, Authority, Client, PLAIN_USERS, builder, metric, store_user};
+use crate::security::world::{AUTHORIZER, Authority, Client, PLAIN_USERS, builder, metric, store_user};
 use ottla_auth::scram::Mechanism;
 use ottla_wire::messages::{DeleteGroupsRequest, DescribeClusterRequest};
 use rustix::process::{Pid, Signal, kill_process};

@@ -1,7 +1,7 @@
 //! Changes that destroy data or progress leave a line with the client in the log and in the audit log.
 
-use crate::audit::Process;
-use crate::world::Client;
+use crate::security::audit::Process;
+use crate::security::world::Client;
 use ottla_wire::messages::{
     AddOffsetsToTxnRequest, AlterShareGroupOffsetsRequest, CreatePartitionsRequest, CreateTopicsRequest,
     DeleteGroupsRequest, DeleteRecordsRequest, DeleteShareGroupOffsetsRequest, DeleteTopicsRequest,

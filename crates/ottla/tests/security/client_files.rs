@@ -1,8 +1,8 @@
 //! The files of Java's client and of librdkafka, in the shapes that hosted services hand out, with the commands and
 //! with `tap`.
 
-use crate::tls_cases::{FILES, Process};
-use crate::world::{Client, PLAIN_USERS, store_user};
+use crate::security::tls_cases::{FILES, Process};
+use crate::security::world::{Client, PLAIN_USERS, store_user};
 use ottla::Broker;
 use ottla_auth::scram::Mechanism;
 use std::fs;

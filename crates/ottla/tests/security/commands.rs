@@ -1,6 +1,6 @@
 //! `ottla acl`, `ottla user` and the security flags, with the real binary.
 
-use crate::world::{AUTHORIZER, Authority, PLAIN_USERS, builder};
+use crate::security::world::{AUTHORIZER, Authority, PLAIN_USERS, builder};
 use ottla::Broker;
 use serde_json::{Value, json};
 use std::fs::{self, File};

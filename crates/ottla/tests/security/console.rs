@@ -1,8 +1,8 @@
 //! The console of a secured broker, seen through sockets: TLS, certificates, tokens, the audit log, and the address of
 //! the metrics.
 
-use crate::page::Running;
-use crate::world::{
+use crate::security::page::Running;
+use crate::security::world::{
     AUTHORIZER, Authority, Client, Identity, PLAIN_USERS, builder, client_config, wait_until,
 };
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};

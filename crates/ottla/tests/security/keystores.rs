@@ -1,6 +1,6 @@
 //! Keystores and truststores: their formats, and changes by IncrementalAlterConfigs.
 
-use crate::world::{Authority, Client, alter_request, builder, is_stored};
+use crate::security::world::{Authority, Client, alter_request, builder, is_stored};
 use ottla::{Broker, Builder};
 use ottla_wire::messages::ApiVersionsRequest;
 use rustls::pki_types::pem::PemObject;

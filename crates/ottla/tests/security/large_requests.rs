@@ -1,6 +1,6 @@
 //! Requests with very many items. Comparing each item with all others would take up to 10^10 steps.
 
-use crate::world::{AUTHORIZER, Client, PLAIN_USERS};
+use crate::security::world::{AUTHORIZER, Client, PLAIN_USERS};
 use ottla::Broker;
 use ottla_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use ottla_wire::messages::create_acls_request::AclCreation;

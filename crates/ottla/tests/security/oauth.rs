@@ -1,7 +1,7 @@
 //! OAUTHBEARER: tokens that are signed by keys of a file or of an https address, and tokens without a signature.
 
-use crate::audit::Process;
-use crate::world::{Authority, Client, Identity};
+use crate::security::audit::Process;
+use crate::security::world::{Authority, Client, Identity};
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -1,6 +1,6 @@
 //! The set-ups of docs/guide/security.md, run as they are printed, but on free ports.
 
-use crate::world::{Authority, Client};
+use crate::security::world::{Authority, Client};
 use ottla_auth::scram::Mechanism;
 use ottla_wire::messages::DescribeClusterRequest;
 use std::io::{BufRead, BufReader};

@@ -1,6 +1,6 @@
 //! The file with users of PLAIN.
 
-use crate::world::{Client, PLAIN_USERS, wait_until};
+use crate::security::world::{Client, PLAIN_USERS, wait_until};
 use ottla::{Broker, Builder};
 use ottla_wire::messages::CreateDelegationTokenRequest;
 use std::fs;

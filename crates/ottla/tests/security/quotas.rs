@@ -1,6 +1,6 @@
 //! Quotas as a client sees them: throttle times, muted connections, empty fetches, refused topics.
 
-use crate::world::Client;
+use crate::security::world::Client;
 use bytes::Bytes;
 use ottla::Broker;
 use ottla_wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -220,7 +220,7 @@ fn q_27_a_topic_that_metadata_creates_takes_tokens_and_is_always_created() {
     }
     assert_eq!(connect().call(&create(&["c"], 1), 7).topics[0].error_code, 89);
     assert!(
-        crate::world::metric(&broker, r#"ottla_throttled_total{quota="controller_mutation_rate"}"#)
+        crate::security::world::metric(&broker, r#"ottla_throttled_total{quota="controller_mutation_rate"}"#)
             >= Some(1.0)
     );
 }

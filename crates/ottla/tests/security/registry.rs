@@ -1,7 +1,7 @@
 //! The schema registry of a secured broker, seen through sockets: TLS, certificates, tokens and the audit log.
 
-use crate::console::{basic, between, serve, status, token, with_tokens, with_users};
-use crate::world::{Authority, Client, builder, wait_until};
+use crate::security::console::{basic, between, serve, status, token, with_tokens, with_users};
+use crate::security::world::{Authority, Client, builder, wait_until};
 use ottla::Broker;
 use serde_json::Value;
 use std::fs;

@@ -1,6 +1,6 @@
 //! SASL: the conversation, its limits, and authenticating again.
 
-use crate::world::{AUTHORIZER, Client, PLAIN_USERS, is_stored, store_user};
+use crate::security::world::{AUTHORIZER, Client, PLAIN_USERS, is_stored, store_user};
 use ottla::{Broker, Builder};
 use ottla_auth::scram::{ClientExchange, Mechanism};
 use ottla_auth::secret::Secret;

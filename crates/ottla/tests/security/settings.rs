@@ -1,6 +1,6 @@
 //! Settings that are refused at start, with the reason.
 
-use crate::world::{Authority, builder};
+use crate::security::world::{Authority, builder};
 use ottla::Broker;
 
 fn refusal(settings: &[(&str, &str)]) -> String {
@@ -73,7 +73,7 @@ fn s_17_the_console_of_a_secured_broker_may_listen_anywhere() {
 #[test]
 fn s_16_an_anonymous_super_user_off_loopback_needs_a_setting() {
     let settings = [
-        ("authorizer.class.name", crate::world::AUTHORIZER),
+        ("authorizer.class.name", crate::security::world::AUTHORIZER),
         ("super.users", "User:ANONYMOUS"),
         ("listeners", "PLAINTEXT://0.0.0.0:0"),
         ("ottla.allow.anonymous.super.user", "true"),

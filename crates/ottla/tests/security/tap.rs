@@ -1,6 +1,6 @@
 //! `ottla tap` with TLS on either side and SASL through it. Neither its output nor its capture has a secret.
 
-use crate::world::{Authority, Client, PLAIN_USERS, builder, store_user};
+use crate::security::world::{Authority, Client, PLAIN_USERS, builder, store_user};
 use ottla::Broker;
 use ottla_auth::scram::Mechanism;
 use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;

@@ -1,6 +1,6 @@
 //! Client telemetry, from the subscription to `/metrics` and the page of clients.
 
-use crate::world::{Client, alter_request, http_get, metric};
+use crate::security::world::{Client, alter_request, http_get, metric};
 use ottla::{Broker, Builder};
 use ottla_wire::codec::{Compression, compress};
 use ottla_wire::messages::{ApiVersionsRequest, GetTelemetrySubscriptionsRequest, PushTelemetryRequest};

@@ -1,7 +1,7 @@
 //! TLS: who is served, under which name, and new certificates without a restart.
 
-use crate::page::serve;
-use crate::world::{
+use crate::security::page::serve;
+use crate::security::world::{
     AUTHORIZER, Authority, Client, Identity, PLAIN_USERS, builder, client_config, wait_until,
 };
 use ottla::Broker;

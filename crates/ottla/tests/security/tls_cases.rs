@@ -1,12 +1,8 @@
 //! The stores, keys and certificates of e2e/tls/cases.tsv, with the binary as the broker and as the client.
 
-#[expect(dead_code, reason = "the verdicts of Java's client are for `cargo xtask tls`")]
-#[path = "../../../../testing/harness/src/tls/cases.rs"]
-mod cases;
-
-use crate::world::{AUTHORIZER, Client, wait_until};
-use cases::{Case, properties};
+use crate::security::world::{AUTHORIZER, Client, wait_until};
 use ottla::Broker;
+use ottla_test_support::tls_cases::{self as cases, Case, properties};
 use ottla_wire::messages::ApiVersionsRequest;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};

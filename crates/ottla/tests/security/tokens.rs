@@ -1,6 +1,6 @@
 //! Delegation tokens: who may have them, and logins with them.
 
-use crate::world::{AUTHORIZER, Client, PLAIN_USERS, store_user};
+use crate::security::world::{AUTHORIZER, Client, PLAIN_USERS, store_user};
 use ottla::{Broker, Builder};
 use ottla_auth::delegation_token;
 use ottla_auth::scram::Mechanism;

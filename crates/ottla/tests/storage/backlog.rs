@@ -1,8 +1,8 @@
 //! Older records come from the bucket through the read cache, in a cluster and in an archive.
 
-use crate::monitoring::get;
-use crate::s3::Response;
-use crate::world::{World, wait_until};
+use crate::storage::monitoring::get;
+use crate::storage::world::{World, wait_until};
+use ottla_test_support::s3::Response;
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -1,6 +1,6 @@
 //! A backup records where it ends.
 
-use crate::world::{World, wait_until};
+use crate::storage::world::{World, wait_until};
 use std::fs::File;
 use std::path::PathBuf;
 

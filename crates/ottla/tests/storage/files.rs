@@ -1,6 +1,6 @@
 //! What the files of a broker take and reveal.
 
-use crate::world::{World, wait_until};
+use crate::storage::world::{World, wait_until};
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -20,7 +20,7 @@ fn keeps_secret(world: &World) -> bool {
     let mut files = world.path("data").read_dir().into_iter().flatten();
     // A file may be removed before it is read. It counts as having the secret, because it may have been renamed.
     files.any(|file| std::fs::read(file.unwrap().path()).map_or(true, |bytes| has_secret(&bytes)))
-        || world.store.objects.lock().unwrap().values().any(|bytes| has_secret(bytes))
+        || world.store.objects().values().any(|bytes| has_secret(bytes))
 }
 
 #[test]

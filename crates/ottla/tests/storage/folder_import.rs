@@ -1,10 +1,10 @@
 //! `ottla import folder`: its sources, its refusals and its interruptions. The tests of compatibility import every kind
 //! of state.
 
-use crate::world::{Serving, World, wait_until};
+use crate::storage::world::{Serving, World, wait_until};
 use ottla_store::{Callbacks, DiskMedium, Log, Options};
+use ottla_test_support::s3::Objects;
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 const IMPORT: &str = "import folder data --bucket s3://events/new";
@@ -13,10 +13,8 @@ const ARCHIVED: &str = "--data data --archive --bucket s3://events/archive";
 /// With it, the fifth batch waits for a run.
 const SHORT_TAIL: &str = "--set ottla.tail.max.batches=4";
 
-type Objects = BTreeMap<String, Vec<u8>>;
-
 fn objects(world: &World, prefix: &str) -> Objects {
-    let mut objects = world.store.objects.lock().unwrap().clone();
+    let mut objects = world.store.objects().clone();
     objects.retain(|key, _| key.starts_with(prefix) && !key.ends_with("/secret"));
     objects
 }
@@ -26,7 +24,7 @@ fn files(world: &World) -> Objects {
     let entries = world.path("data").read_dir().unwrap().map(Result::unwrap);
     let entries = entries.filter(|entry| entry.file_name() != "lock");
     entries
-        .map(|entry| (entry.file_name().into_string().unwrap(), std::fs::read(entry.path()).unwrap()))
+        .map(|entry| (entry.file_name().into_string().unwrap(), std::fs::read(entry.path()).unwrap().into()))
         .collect()
 }
 
@@ -70,7 +68,7 @@ fn an_import_that_ends_after_any_write_is_not_served_and_is_completed() {
     assert!(order.iter().filter(|key| key.contains("run/")).count() >= 2, "a copied run and a new one");
     for count in 1..=order.len() {
         let kept = &order[..count];
-        world.store.objects.lock().unwrap().retain(|key, _| kept.contains(key));
+        world.store.objects().retain(|key, _| kept.contains(key));
         if count < order.len() {
             let message = world.err(&format!("serve {CLUSTER}"), 1);
             assert!(message.contains("import into this bucket is not finished"), "{message}");
@@ -105,7 +103,7 @@ fn a_running_source_a_used_bucket_and_a_changed_source_are_refused() {
     world.serve(CLUSTER).stop();
     refuses(IMPORT, "holds a log already");
     world.out("import folder data --bucket s3://events/unfinished", "");
-    world.store.objects.lock().unwrap().retain(|key, _| !key.ends_with("/identity"));
+    world.store.objects().retain(|key, _| !key.ends_with("/identity"));
     refuses(&format!("serve {CLUSTER}"), "`identity` was deleted");
     world.serve("--data data").stop();
     refuses("import folder data --bucket s3://events/unfinished", "a broker has run on this source");
@@ -114,8 +112,11 @@ fn a_running_source_a_used_bucket_and_a_changed_source_are_refused() {
 #[test]
 fn a_damaged_copy_is_not_served() {
     let world = World::with_store(|mut request, store| {
-        let value = request.body.windows(4).position(|bytes| bytes == b"last");
-        value.into_iter().for_each(|offset| request.body[offset] ^= 1);
+        if let Some(offset) = request.body.windows(4).position(|bytes| bytes == b"last") {
+            let mut damaged = request.body.to_vec();
+            damaged[offset] ^= 1;
+            request.body = damaged.into();
+        }
         store.answer(&request)
     });
     fill(&world, "--data data");
@@ -139,12 +140,12 @@ fn an_archive_is_imported_with_its_folder_or_alone() {
     let outdated = format!("import folder outdated --archive s3://events/archive {CLUSTER}");
     assert!(world.err(&outdated, 1).contains("the archive has records that this folder lacks"));
     // As if the broker had crashed before its next copy.
-    world.store.objects.lock().unwrap().clone_from(&archive);
+    world.store.objects().clone_from(&archive);
     assert!(world.err(IMPORT, 1).contains("name it with --archive"));
     world.out(&format!("{IMPORT} --archive s3://events/archive"), "");
     world.out("import folder s3://events/archive --bucket s3://events/alone", "");
     assert!(objects(&world, "archive/") == archive);
-    world.store.objects.lock().unwrap().retain(|key, _| !key.starts_with("archive/"));
+    world.store.objects().retain(|key, _| !key.starts_with("archive/"));
     assert_eq!(records(&world, &world.serve(CLUSTER)), all);
     assert_eq!(records(&world, &world.serve("--bucket s3://events/alone")), archived);
 }
@@ -155,14 +156,14 @@ fn an_archive_that_grows_during_the_import_is_refused() {
     let pending = Arc::clone(&later);
     let world = World::with_store(move |request, store| {
         if request.key.starts_with("new/snap/") {
-            store.objects.lock().unwrap().append(&mut pending.lock().unwrap());
+            store.objects().append(&mut pending.lock().unwrap());
         }
         store.answer(&request)
     });
     world.serve(ARCHIVED).stop();
     let earlier = objects(&world, "");
     world.serve(ARCHIVED).stop();
-    *later.lock().unwrap() = std::mem::replace(&mut world.store.objects.lock().unwrap(), earlier);
+    *later.lock().unwrap() = std::mem::replace(&mut world.store.objects(), earlier);
     assert!(world.err(&format!("import folder s3://events/archive {CLUSTER}"), 1).contains("still writes"));
     assert!(objects(&world, "new/identity").is_empty());
 }

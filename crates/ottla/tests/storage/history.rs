@@ -1,6 +1,6 @@
 //! `ottla history` and `ottla restore --until` on a folder, an archive and a cluster, and the guide to them.
 
-use crate::world::{Serving, World, finish, wait_until};
+use crate::storage::world::{Serving, World, finish, wait_until};
 use serde_json::Value;
 
 const GUIDE: &str = include_str!("../../../../docs/guide/operating.md");

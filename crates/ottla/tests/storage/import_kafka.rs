@@ -6,7 +6,7 @@ mod refusals;
 mod relay;
 mod switch;
 
-use crate::world::{Serving, World, finish, terminate, wait_until};
+use crate::storage::world::{Serving, World, finish, terminate, wait_until};
 use ottla_client::{Client, Node, Producer, ProducerOptions, Record};
 use ottla_wire::messages::EndTxnRequest;
 use relay::Relay;
@@ -296,7 +296,7 @@ fn follow_copies_the_chosen_topics_until_a_signal() {
     assert!(lines.any(|line| line.unwrap().contains("caught up")));
     step.on_source("produce shop-c", "a-later-record\n");
     wait_until("the new topic is copied", || {
-        let objects = step.world.store.objects.lock().unwrap();
+        let objects = step.world.store.objects();
         objects.values().any(|bytes| String::from_utf8_lossy(bytes).contains("a-later-record"))
     });
     terminate(&follower);

@@ -1,6 +1,6 @@
 //! Metrics and health while the store is away, and while a node changes its role.
 
-use crate::world::World;
+use crate::storage::world::World;
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Stdio};

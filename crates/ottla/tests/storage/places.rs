@@ -1,6 +1,6 @@
 //! Where the data is kept: no setting is accepted without effect, and the first user can be made in every place.
 
-use crate::world::{World, finish};
+use crate::storage::world::{World, finish};
 
 const SCRAM_ONLY: &str =
     "--set listeners=SASL_PLAINTEXT://127.0.0.1:0 --set sasl.enabled.mechanisms=SCRAM-SHA-256";
@@ -59,7 +59,7 @@ fn two_places_for_the_data_are_refused_from_every_source() {
         let message = world.err(line, refusal_status(line));
         assert!(message.contains(remedy), "{line}: {message}");
     }
-    assert!(world.store.objects.lock().unwrap().is_empty());
+    assert!(world.store.objects().is_empty());
 }
 
 #[test]

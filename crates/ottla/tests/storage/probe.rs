@@ -1,7 +1,7 @@
 //! Stores that differ from Amazon S3, or have settings that harm a log.
 
-use crate::s3::{Request, Response, Store};
-use crate::world::{World, finish, terminate, wait_until};
+use crate::storage::world::{World, finish, terminate, wait_until};
+use ottla_test_support::s3::{Request, Response, Store};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
@@ -12,7 +12,7 @@ const PROBE: &str = "bucket probe s3://events/s";
 const ADD_USER: &str = "user add admin --bucket s3://events/s";
 
 fn assert_is_empty(world: &World) {
-    assert_eq!(Vec::from_iter(world.store.objects.lock().unwrap().keys()), Vec::<&String>::new());
+    assert_eq!(Vec::from_iter(world.store.objects().keys()), Vec::<&String>::new());
 }
 
 fn refusing(operation: &'static str, status: u16, code: &'static str) -> World {
@@ -43,7 +43,7 @@ fn a_bucket_that_enforces_conditional_writes_passes_and_keeps_nothing() {
     );
     assert_eq!(operations.lock().unwrap().len(), 8, "{operations:?}");
     assert_is_empty(&world);
-    assert!(world.store.uploads.lock().unwrap().is_empty());
+    assert!(world.store.uploads().is_empty());
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn a_refusal_of_single_keys_names_the_right_to_delete() {
     let refusal = "<DeleteResult><Error><Key>k</Key><Code>AccessDenied</Code><Message>no</Message></Error></DeleteResult>";
     let world = World::with_store(move |request, store| match request.operation() {
         "DeleteObjects" => {
-            let key = String::from_utf8(request.body).unwrap();
+            let key = String::from_utf8(request.body.to_vec()).unwrap();
             Response::ok(refusal.replace(
                 ">k<",
                 &format!(">{}<", key.split("<Key>").nth(1).unwrap().split('<').next().unwrap()),
@@ -234,7 +234,7 @@ fn a_probe_that_is_interrupted_deletes_its_objects() {
         store.answer(&request)
     });
     let probe = world.command(PROBE).spawn().unwrap();
-    wait_until("the probe wrote", || !world.store.objects.lock().unwrap().is_empty());
+    wait_until("the probe wrote", || !world.store.objects().is_empty());
     terminate(&probe);
     let outcome = finish(probe, "");
     assert!(outcome.status == Some(1) && outcome.err.contains("interrupted"), "{outcome:?}");

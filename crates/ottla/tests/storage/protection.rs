@@ -1,6 +1,6 @@
 //! A folder remembers the settings that protect its data, logs what retention deletes, and notices its own removal.
 
-use crate::world::{Serving, World, wait_until};
+use crate::storage::world::{Serving, World, wait_until};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 const KEEP_ALL: &str = "--set log.retention.hours=-1";

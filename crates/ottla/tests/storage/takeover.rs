@@ -1,7 +1,7 @@
 //! The connections of clients while the leader of a secured cluster changes.
 
-use crate::secured::{AUTHORIZER, Authority, Client, PLAIN_USERS};
-use crate::world::{Serving, World};
+use crate::security::world::{AUTHORIZER, Authority, Client, PLAIN_USERS};
+use crate::storage::world::{Serving, World};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
 use ottla_wire::messages::{CreateTopicsRequest, MetadataRequest};

@@ -1,6 +1,6 @@
 //! Runs the binary in a temporary folder, with credentials for a mock of S3 and no other environment.
 
-use crate::s3::{self, Request, Response, Store};
+use ottla_test_support::s3::{self, Request, Response, Store};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
@@ -41,7 +41,8 @@ impl World {
     pub(crate) fn with_store(answer: impl Fn(Request, &Store) -> Response + Send + Sync + 'static) -> World {
         let store = Arc::<Store>::default();
         let served = Arc::clone(&store);
-        let endpoint = s3::serve(move |request| answer(request, &served));
+        let address = s3::serve(move |request| answer(request, &served)).unwrap();
+        let endpoint = format!("http://{address}");
         World { store, endpoint, folder: tempfile::tempdir().unwrap() }
     }
 

@@ -2,11 +2,9 @@
 #![cfg(test)]
 
 mod bounds;
-#[path = "../../../auth/tests/verdicts/table.rs"]
-mod table;
 
 use ottla_pattern::{Alphabet, JavaPattern, PatternError, Re2Pattern};
-use table::check_rows;
+use ottla_test_support::verdicts::check_rows;
 
 /// The names of `PatternVerdicts.java`.
 const NAMES: [&str; 28] = [

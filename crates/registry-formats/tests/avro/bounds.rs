@@ -1,6 +1,6 @@
 //! Large schemas and values work, and hostile ones end with an error. A test runs on a stack of 2 MiB.
 
-use crate::{array, assert_tiles, parse, record, schema};
+use crate::avro::{array, assert_tiles, parse, record, schema};
 use ottla_registry_formats::limits::{MAX_DEPTH, MAX_INCOMPATIBILITIES, MAX_SPANS, MAX_VALUE_NODES};
 use ottla_registry_formats::{SchemaError, SpanRole, Strictness};
 use serde_json::{Value, json};

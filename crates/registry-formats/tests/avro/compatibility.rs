@@ -1,6 +1,6 @@
 //! What the comparison with Java does not show: messages, and the cases in which Java has no usable answer.
 
-use crate::{record, schema};
+use crate::avro::{record, schema};
 
 fn reasons(reader: &str, writer: &str) -> Vec<String> {
     let reasons = schema(reader).incompatibilities(&schema(writer));

@@ -7,7 +7,7 @@
 //!   without validation of names. `backward` has the reasons why it cannot read the line's schema, and `forward` the
 //!   reverse. They have no paths if a type is used twice, and are null if Java has no verdict.
 
-use crate::{assert_tiles, parse};
+use crate::avro::{assert_tiles, parse};
 use ottla_registry_formats::{Schema, Strictness};
 use serde_json::Value;
 use std::collections::BTreeSet;

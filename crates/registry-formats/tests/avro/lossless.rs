@@ -1,6 +1,6 @@
 //! Decoding and then encoding gives the same payload.
 
-use crate::{array, record, schema};
+use crate::avro::{array, record, schema};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};

@@ -1,7 +1,7 @@
 //! Properties of the recorded schemas with changed texts and payloads, and of arbitrary ones.
 
-use crate::java::{LINES, accepted, imports, items, text, unhex};
-use crate::{assert_tiles, parse};
+use crate::avro::java::{LINES, accepted, imports, items, text, unhex};
+use crate::avro::{assert_tiles, parse};
 use ottla_registry_formats::{Schema, SpanRole, Strictness};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -139,13 +139,13 @@ proptest! {
         let float = f32::from_bits(bits as u32);
         let double = f64::from_bits(bits);
         prop_assume!(!float.is_nan() && !double.is_nan());
-        let long = crate::schema(r#""long""#).encode(&Value::from(bits.cast_signed() >> shift), None).unwrap();
+        let long = crate::avro::schema(r#""long""#).encode(&Value::from(bits.cast_signed() >> shift), None).unwrap();
         for (source, payload) in [
             (r#""float""#.to_owned(), &float.to_le_bytes()[..]),
             (r#""double""#.to_owned(), &double.to_le_bytes()),
             (format!(r#"{{"type":"long","logicalType":"timestamp-{unit}"}}"#), &long),
         ] {
-            let schema = crate::schema(&source);
+            let schema = crate::avro::schema(&source);
             let shown = schema.decode(payload).unwrap().to_string();
             prop_assert_eq!(schema.encode(&serde_json::from_str(&shown).unwrap(), None).unwrap(), payload);
         }

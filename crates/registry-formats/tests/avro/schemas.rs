@@ -1,6 +1,6 @@
 //! What the comparison with Java does not show: messages, normalization, and schemas that only older parsers took.
 
-use crate::{parse, record, schema};
+use crate::avro::{parse, record, schema};
 use ottla_registry_formats::{SchemaError, Strictness};
 
 #[test]

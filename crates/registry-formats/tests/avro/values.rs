@@ -1,6 +1,6 @@
 //! Values as users write them, and the errors for wrong ones.
 
-use crate::{array, record, schema};
+use crate::avro::{array, record, schema};
 use ottla_registry_formats::{Schema, SpanRole};
 use serde_json::{Value, json};
 

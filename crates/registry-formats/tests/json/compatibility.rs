@@ -1,6 +1,6 @@
 //! Each rule of compatibility, in both directions.
 
-use crate::{DRAFT_4, DRAFT_7, DRAFT_2020, in_draft, json, kinds, parse, parse_with};
+use crate::json::{DRAFT_4, DRAFT_7, DRAFT_2020, in_draft, json, kinds, parse, parse_with};
 use serde_json::json;
 
 #[test]

@@ -1,6 +1,6 @@
 //! Changes of the models of pydantic and zod, in the shapes that they generate.
 
-use crate::{DRAFT_4, DRAFT_7, DRAFT_2019, DRAFT_2020, accepts, kinds, parse};
+use crate::json::{DRAFT_4, DRAFT_7, DRAFT_2019, DRAFT_2020, accepts, kinds, parse};
 use ottla_registry_formats::Schema;
 use serde_json::{Value, json};
 

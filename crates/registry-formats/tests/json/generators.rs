@@ -4,7 +4,7 @@
 //! versions of an order. The second version adds an optional property, a constant and a subtype, makes a property
 //! nullable, widens a type, relaxes a length, and renames a recursive type.
 
-use crate::{accepts, kinds, parse, parse_text};
+use crate::json::{accepts, kinds, parse, parse_text};
 use ottla_registry_formats::Strictness;
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! Schemas and values that would take too much time, memory or stack, and large ones that must not.
 
-use crate::{DRAFT_2020, accepts, in_draft, kinds, parse, parse_text, parse_with};
+use crate::json::{DRAFT_2020, accepts, in_draft, kinds, parse, parse_text, parse_with};
 use ottla_registry_formats::limits::{MAX_DEPTH, MAX_INCOMPATIBILITIES, MAX_VALUE_NODES};
 use ottla_registry_formats::{Schema, SchemaError, Strictness};
 use serde_json::{Map, Value, json};

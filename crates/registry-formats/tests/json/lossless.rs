@@ -1,6 +1,6 @@
 //! Decoding and then encoding keeps every number.
 
-use crate::parse;
+use crate::json::parse;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! Drafts, references, and the text of a schema.
 
-use crate::{DRAFT_4, DRAFT_2019, DRAFT_2020, accepts, in_draft, parse, parse_text, parse_with};
+use crate::json::{DRAFT_4, DRAFT_2019, DRAFT_2020, accepts, in_draft, parse, parse_text, parse_with};
 use ottla_registry_formats::{SchemaError, Strictness};
 use serde_json::json;
 

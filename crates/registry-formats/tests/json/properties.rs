@@ -1,6 +1,6 @@
 //! Laws for generated schemas and values. All are made of a few names and numbers, so that they often meet.
 
-use crate::{DRAFT_4, DRAFT_7, DRAFT_2020, accepts, in_draft, kinds, parse_text, parse_with};
+use crate::json::{DRAFT_4, DRAFT_7, DRAFT_2020, accepts, in_draft, kinds, parse_text, parse_with};
 use ottla_registry_formats::Strictness;
 use proptest::prelude::*;
 use proptest::sample::{Index, select, subsequence};
@@ -43,7 +43,7 @@ type Keyword = (&'static str, Value);
 
 fn scalar() -> impl Strategy<Value = Value> {
     select(
-        crate::json(r#"[null, true, false, 0, 1, 2, 3, 0.5, 2.0, "", "a", "b", "ab"]"#)
+        crate::json::json(r#"[null, true, false, 0, 1, 2, 3, 0.5, 2.0, "", "a", "b", "ab"]"#)
             .as_array()
             .unwrap()
             .clone(),
@@ -249,7 +249,7 @@ proptest! {
     fn any_text_is_refused_or_printed(text in r#"[\[\]{}",:\\ 0-9eé.-]{0,40}"#) {
         let text = format!(r#"{{"default":{text}}}"#);
         let expected = serde_json::from_str::<Value>(&text).ok();
-        let printed = parse_text(&text, Strictness::New).ok().map(|schema| crate::json(&schema.text()));
+        let printed = parse_text(&text, Strictness::New).ok().map(|schema| crate::json::json(&schema.text()));
         prop_assert_eq!(printed, expected);
     }
 }

@@ -1,6 +1,6 @@
 //! Decoding, validation and encoding.
 
-use crate::{DRAFT_2020, in_draft, json, parse};
+use crate::json::{DRAFT_2020, in_draft, json, parse};
 use serde_json::json;
 
 #[test]

@@ -1,6 +1,6 @@
 //! Which changes a reader survives.
 
-use crate::{LEGACY, ORDER, parse, proto3, schema};
+use crate::protobuf::{LEGACY, ORDER, parse, proto3, schema};
 use ottla_registry_formats::Strictness;
 use ottla_registry_formats::limits::MAX_INCOMPATIBILITIES;
 

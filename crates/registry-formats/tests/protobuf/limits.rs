@@ -1,6 +1,6 @@
 //! Deep and large input ends with an answer. A test's thread has a stack of 2 MiB.
 
-use crate::{LEGACY, ORDER, parse, proto3, schema};
+use crate::protobuf::{LEGACY, ORDER, parse, proto3, schema};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_registry_formats::limits::{MAX_IMPORTS, MAX_SPANS};
@@ -102,7 +102,7 @@ fn nested_values() {
     assert!(schema.decode(&payload(2_000)).unwrap_err().message.contains("100 deep"));
     assert!(schema.explain(&payload(2_000)).last().unwrap().meaning.contains("100 deep"));
     let groups = [&[0][..], &[0x4b; 50_000]].concat();
-    assert!(crate::schema(LEGACY).validate(&groups).unwrap_err().message.contains("100 deep"));
+    assert!(crate::protobuf::schema(LEGACY).validate(&groups).unwrap_err().message.contains("100 deep"));
     let any = |inner: Vec<u8>, _| [field(b"\x0a", b"/google.protobuf.Any"), field(b"\x12", &inner)].concat();
     let anys = [&[2, 2], &*field(b"\x32", &(0..300).fold(Vec::new(), any))].concat();
     assert_eq!(schema.decode(&anys).unwrap()["detail"]["@type"], "/google.protobuf.Any");

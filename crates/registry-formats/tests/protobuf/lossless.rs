@@ -1,6 +1,6 @@
 //! Decoding and then encoding gives the same payload.
 
-use crate::{proto3, schema};
+use crate::protobuf::{proto3, schema};
 use ottla_registry_formats::Schema;
 use proptest::prelude::*;
 use proptest::sample::subsequence;

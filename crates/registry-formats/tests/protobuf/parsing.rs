@@ -1,6 +1,6 @@
 //! Text and descriptors in, text and descriptors out.
 
-use crate::{COMMON, LEGACY, ORDER, parse, proto3, schema};
+use crate::protobuf::{COMMON, LEGACY, ORDER, parse, proto3, schema};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_registry_formats::Strictness;

@@ -1,6 +1,6 @@
 //! What holds for all values, and for damaged payloads and schemas.
 
-use crate::{COMMON, LEGACY, ORDER, parse, schema};
+use crate::protobuf::{COMMON, LEGACY, ORDER, parse, schema};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_registry_formats::{Schema, SpanRole, Strictness};

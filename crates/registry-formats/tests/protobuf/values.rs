@@ -1,6 +1,6 @@
 //! Payloads as JSON, their validation, and their explanation.
 
-use crate::{LEGACY, ORDER, parse, proto3, schema};
+use crate::protobuf::{LEGACY, ORDER, parse, proto3, schema};
 use ottla_registry_formats::{SpanRole, Strictness};
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! Aborts: from a confirmation, by a form of our own only, of exactly what was meant.
 
-use crate::world::{Answer, HOSTILE, HOSTILE_IN_QUERY, World, open_transaction, record, request};
+use crate::web::world::{Answer, HOSTILE, HOSTILE_IN_QUERY, World, open_transaction, record, request};
 use axum::body::Body;
 use axum::http::{Method, StatusCode, header};
 use serde_json::{Value, json};

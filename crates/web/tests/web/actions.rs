@@ -1,7 +1,7 @@
 //! Changes through the pages: only after a confirmation, only what it showed, and never while they are read-only.
 
-use crate::aborts::{fields, post};
-use crate::world::{Answer, HOSTILE, HOSTILE_IN_QUERY, World, column, record};
+use crate::web::aborts::{fields, post};
+use crate::web::world::{Answer, HOSTILE, HOSTILE_IN_QUERY, World, column, record};
 use axum::http::StatusCode;
 use ottla_core::groups::ConsumerHeartbeat;
 use ottla_core::groups::share::SetStartOffsets;

@@ -1,7 +1,7 @@
 //! The pages of configuration keys.
 
-use crate::actions::act;
-use crate::world::World;
+use crate::web::actions::act;
+use crate::web::world::World;
 use ottla_client::Node;
 use ottla_core::config::{Kind, TOPIC_KEYS, broker_keys, group_keys};
 use ottla_wire::messages::IncrementalAlterConfigsRequest;

@@ -1,8 +1,8 @@
 //! Publishing with a schema, republishing, exports, sorting, and the path prefix.
 
-use crate::actions::{act, confirm, review};
-use crate::registered::{LETTER, framed, letter, register_avro, send, with_value};
-use crate::world::{World, column, open_transaction, record};
+use crate::web::actions::{act, confirm, review};
+use crate::web::registered::{LETTER, framed, letter, register_avro, send, with_value};
+use crate::web::world::{World, column, open_transaction, record};
 use axum::http::{StatusCode, header};
 use bytes::Bytes;
 use ottla_broker::Record as StoredRecord;

@@ -1,6 +1,6 @@
 //! The paste box, and the reference at the broker's own address.
 
-use crate::world::{Answer, HOSTILE, World, request};
+use crate::web::world::{Answer, HOSTILE, World, request};
 use axum::body::Body;
 use axum::http::{Method, StatusCode, header};
 use ottla_microscope::input::hex;

@@ -1,11 +1,11 @@
 //! Records that name a schema: in lists, in the search, and byte by byte.
 
-use crate::registered::{
+use crate::web::registered::{
     LETTER, PARCEL, STAMPED_LETTER, avro_long, avro_string, body, framed, letter, register, register_avro,
     registry, send, with_value,
 };
-use crate::secured::{Visitor, acl, add_acls, secured};
-use crate::world::{HOSTILE, HOSTILE_IN_QUERY, World, column, record};
+use crate::web::secured::{Visitor, acl, add_acls, secured};
+use crate::web::world::{HOSTILE, HOSTILE_IN_QUERY, World, column, record};
 use axum::http::StatusCode;
 use ottla_broker::registry::Deletion;
 use ottla_client::Record;

@@ -1,6 +1,6 @@
 //! Metrics, health, and a broker that is not ready.
 
-use crate::world::{HOSTILE, World, open_transaction, request};
+use crate::web::world::{HOSTILE, World, open_transaction, request};
 use axum::body::Body;
 use axum::http::{Method, StatusCode};
 use ottla_client::Node;
@@ -79,7 +79,7 @@ async fn errors_are_counted_by_api_and_code() {
     let mut old = world.producer(Some("t")).await;
     let _new = world.producer(Some("t")).await;
     old.begin().await.unwrap();
-    let fenced = old.send("letters", Some(0), vec![crate::world::record("k", "v")]).await;
+    let fenced = old.send("letters", Some(0), vec![crate::web::world::record("k", "v")]).await;
     assert!(fenced.is_err());
     let answer = world.get("/metrics").await;
     let after = series(&answer.text);

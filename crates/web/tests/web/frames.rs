@@ -1,7 +1,7 @@
 //! Live frames: recorded on demand, filtered, explained, with the broker's verdict.
 
-use crate::aborts::{fields, post};
-use crate::world::{HOSTILE, World, column, record};
+use crate::web::aborts::{fields, post};
+use crate::web::world::{HOSTILE, World, column, record};
 use axum::http::StatusCode;
 use ottla_client::Node;
 use ottla_wire::messages::join_group_request::JoinGroupRequestProtocol;

@@ -1,7 +1,7 @@
 //! The dashboard and the alert rules in integrations/grafana use only metrics and labels that the broker has.
 
-use crate::actions::{review, share_group};
-use crate::world::{World, open_transaction};
+use crate::web::actions::{review, share_group};
+use crate::web::world::{World, open_transaction};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

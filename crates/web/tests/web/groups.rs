@@ -1,6 +1,6 @@
 //! The pages of consumer, share and streams groups say why a group makes no progress.
 
-use crate::world::{HOSTILE, World};
+use crate::web::world::{HOSTILE, World};
 use ottla_client::Record;
 use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp, ConfigTarget};
 use ottla_core::groups::share::{

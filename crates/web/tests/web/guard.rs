@@ -1,6 +1,6 @@
 //! Who is answered: hosts, methods, what browsers may do with an answer.
 
-use crate::world::{World, request};
+use crate::web::world::{World, request};
 use axum::body::Body;
 use axum::http::{Method, Request, StatusCode, header};
 

@@ -1,7 +1,7 @@
 //! Lag on the pages, in the charts and in the metrics.
 
-use crate::actions::join;
-use crate::world::{HOSTILE, World, column, open_transaction, record};
+use crate::web::actions::join;
+use crate::web::world::{HOSTILE, World, column, open_transaction, record};
 use ottla_client::Node;
 use ottla_wire::messages::OffsetCommitRequest;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};

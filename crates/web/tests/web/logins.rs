@@ -1,7 +1,7 @@
 //! Logins at the console of a secured broker: passwords, sessions, and the ways in which credentials may arrive.
 
-use crate::secured::{REMOTE, Visitor, acl, add_acls, administer, secured};
-use crate::world::World;
+use crate::web::secured::{REMOTE, Visitor, acl, add_acls, administer, secured};
+use crate::web::world::World;
 use axum::http::{StatusCode, header};
 use ottla_auth::scram::Mechanism;
 use ottla_auth::secret::Secret;

@@ -1,7 +1,7 @@
 //! The messages of a topic: order, pages, search, streaming, downloads.
 
-use crate::actions::act;
-use crate::world::{HOSTILE, HOSTILE_IN_QUERY, World, column, open_transaction, record, request};
+use crate::web::actions::act;
+use crate::web::world::{HOSTILE, HOSTILE_IN_QUERY, World, column, open_transaction, record, request};
 use axum::body::Body;
 use axum::http::{Method, StatusCode};
 use futures_util::StreamExt;

@@ -1,6 +1,6 @@
 //! Each page, and the JSON behind it.
 
-use crate::world::{HOSTILE, HOSTILE_IN_QUERY, World, column, open_transaction, record};
+use crate::web::world::{HOSTILE, HOSTILE_IN_QUERY, World, column, open_transaction, record};
 use axum::http::StatusCode;
 use bytes::Bytes;
 use ottla_client::{GroupConsumer, GroupOptions};

@@ -1,6 +1,6 @@
 //! Schemas for the tests of the console, and values that are encoded by hand after the specifications of their formats.
 
-use crate::world::World;
+use crate::web::world::World;
 use bytes::Bytes;
 use ottla_broker::registry::{Registration, Registry, SchemaBody, SubjectVersion};
 use ottla_client::Record;

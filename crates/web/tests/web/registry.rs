@@ -6,8 +6,8 @@ mod other_registries;
 mod rights;
 mod routes;
 
-use crate::secured::LOCAL;
-use crate::world::{Answer, World};
+use crate::web::secured::LOCAL;
+use crate::web::world::{Answer, World};
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::http::{HeaderMap, HeaderValue, Request};

@@ -1,9 +1,9 @@
 //! What the ACLs allow a user of the console: every route, and every name on every page.
 
-use crate::aborts::fields;
-use crate::actions::share_group;
-use crate::secured::{LOCAL, Visitor, acl, add_acls, administer, secured};
-use crate::world::{World, column, record};
+use crate::web::aborts::fields;
+use crate::web::actions::share_group;
+use crate::web::secured::{LOCAL, Visitor, acl, add_acls, administer, secured};
+use crate::web::world::{World, column, record};
 use axum::http::{Method, StatusCode, header};
 use ottla_broker::{LocalUser, answer_locally};
 use ottla_client::{GroupOffset, Membership, Producer};

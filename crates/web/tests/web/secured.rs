@@ -1,7 +1,7 @@
 //! A secured broker, and the HTTP clients of its users.
 
-use crate::aborts::fields;
-use crate::world::{Answer, World, request};
+use crate::web::aborts::fields;
+use crate::web::world::{Answer, World, request};
 use axum::body::Body;
 use axum::http::{Method, StatusCode, header};
 use base64::Engine;

@@ -1,8 +1,8 @@
 //! The pages of subjects, and the metrics of the registry.
 
-use crate::registered::{LETTER, PARCEL, STAMPED_LETTER, body, register, register_avro, registry};
-use crate::secured::{Visitor, acl, add_acls, secured};
-use crate::world::{HOSTILE, HOSTILE_IN_QUERY, World, column};
+use crate::web::registered::{LETTER, PARCEL, STAMPED_LETTER, body, register, register_avro, registry};
+use crate::web::secured::{Visitor, acl, add_acls, secured};
+use crate::web::world::{HOSTILE, HOSTILE_IN_QUERY, World, column};
 use ottla_broker::registry::{Deletion, SchemaBody, SubjectConfig, VersionChoice};
 use ottla_types::acl::Operation::Describe;
 use ottla_types::acl::ResourceType::Topic;

@@ -1,8 +1,8 @@
 //! Small input that claims to need much memory: the allocated memory stays within a multiple of the input and of the
 //! cap.
 
-use crate::hostile::peak_of;
 use bytes::Bytes;
+use ottla_test_support::allocations::peak_of;
 use ottla_wire::batch::{BatchBuilder, HEADER_SIZE, NewRecord, seal, split};
 use ottla_wire::codec::{Compression, compress, decompress};
 use ottla_wire::explain::{self, Options};

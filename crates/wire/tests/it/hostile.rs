@@ -3,53 +3,11 @@
 
 use crate::support::{Case, cases, decode_only, recode_frame};
 use bytes::Bytes;
+use ottla_test_support::allocations::peak_of;
 use ottla_wire::messages::MetadataRequest;
 use ottla_wire::smallest_frame;
 use ottla_wire::tables::{Direction, StructTable, Type};
 use ottla_wire::{Message, Reader, Writer};
-use std::alloc::{GlobalAlloc, Layout, System};
-use std::cell::Cell;
-
-struct Counting;
-
-thread_local! {
-    static LIVE: Cell<usize> = const { Cell::new(0) };
-    static PEAK: Cell<usize> = const { Cell::new(0) };
-}
-
-fn count(bytes: isize) {
-    // The thread-local counters do not exist while a thread ends; nothing is measured then.
-    let _ = LIVE.try_with(|live| {
-        live.set(live.get().wrapping_add_signed(bytes));
-        PEAK.with(|peak| peak.set(peak.get().max(live.get())));
-    });
-}
-
-// SAFETY: every call is passed unchanged to the system's allocator; counting does not access its memory.
-unsafe impl GlobalAlloc for Counting {
-    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        count(layout.size() as isize);
-        // SAFETY: the caller keeps the contract of `alloc`.
-        unsafe { System.alloc(layout) }
-    }
-
-    unsafe fn dealloc(&self, place: *mut u8, layout: Layout) {
-        count(-(layout.size() as isize));
-        // SAFETY: the caller keeps the contract of `dealloc`.
-        unsafe { System.dealloc(place, layout) }
-    }
-}
-
-#[global_allocator]
-static ALLOCATOR: Counting = Counting;
-
-/// The most bytes allocated at any moment of `work`, beyond those before it.
-pub(crate) fn peak_of<T>(work: impl FnOnce() -> T) -> (usize, T) {
-    let before = LIVE.get() as isize;
-    PEAK.set(LIVE.get());
-    let result = work();
-    ((PEAK.get() as isize - before).max(0) as usize, result)
-}
 
 fn frame(case: &Case) -> Vec<u8> {
     smallest_frame(case.info.key, case.direction, case.version).unwrap_or_default().to_vec()

@@ -11,3 +11,8 @@ mod refusals;
 mod seeds;
 mod selecting;
 mod support;
+
+use ottla_test_support::allocations::CountingAllocator;
+
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator;

@@ -1,10 +1,10 @@
 //! Compacted topics as clients see them, before and after crashes (T-212).
 
 use super::restart::Node;
-use crate::configs::set_topic;
-use crate::data::{batches, create, fetch_request, only, produce_request};
-use crate::transactions::{Owner, end, owner};
-use crate::world::Peer;
+use crate::api::configs::set_topic;
+use crate::api::data::{batches, create, fetch_request, only, produce_request};
+use crate::api::transactions::{Owner, end, owner};
+use crate::api::world::Peer;
 use bytes::Bytes;
 use ottla_core::config::Settings;
 use ottla_store::testing::FaultMedium;

@@ -1,9 +1,9 @@
 //! Batches that have the sequence numbers of another one, at transaction version 1.
 
 use super::produce::codes;
-use crate::data::{TOPIC, create, produce_request};
-use crate::transactions::{Owner, add, end, owner};
-use crate::world::{Peer, broker};
+use crate::api::data::{TOPIC, create, produce_request};
+use crate::api::transactions::{Owner, add, end, owner};
+use crate::api::world::{Peer, broker};
 use ottla_broker::Server;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;

@@ -1,9 +1,9 @@
 //! The owner of a transactional id, and the end of transactions, in every version.
 
-use crate::data::{TOPIC, batches, create, fetch_request, only, produce_request};
-use crate::rules::produce::{codes, sound};
-use crate::transactions::{Owner, add, end, init, owner, write};
-use crate::world::{Peer, broker, header};
+use crate::api::data::{TOPIC, batches, create, fetch_request, only, produce_request};
+use crate::api::rules::produce::{codes, sound};
+use crate::api::transactions::{Owner, add, end, init, owner, write};
+use crate::api::world::{Peer, broker, header};
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::{

@@ -1,8 +1,8 @@
 //! WriteTxnMarkers, with which administrators end hanging transactions.
 
-use crate::data::{TOPIC, batches, create, fetch_request, only};
-use crate::transactions::{Owner, end, init, owner, write};
-use crate::world::{Peer, broker};
+use crate::api::data::{TOPIC, batches, create, fetch_request, only};
+use crate::api::transactions::{Owner, end, init, owner, write};
+use crate::api::world::{Peer, broker};
 use ottla_wire::messages::describe_producers_request::TopicRequest;
 use ottla_wire::messages::describe_producers_response::ProducerState;
 use ottla_wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
@@ -110,8 +110,8 @@ async fn t_230_all_producers_of_a_partition_are_listed() {
     let me = owner(&mut peer, "t").await;
     write(&mut peer, Some("t"), me, 0, 12).await;
     mark(&mut peer, vec![marker((900, 4), true, 0, &[(TOPIC, &[0])])], 1).await;
-    use crate::data::produce_request;
-    use crate::rules::produce::{codes, sound};
+    use crate::api::data::produce_request;
+    use crate::api::rules::produce::{codes, sound};
     let plain = sound(Some(((901, 2), 5)), 3, false, ottla_wire::codec::Compression::None);
     codes(&mut peer, &produce_request(ottla_wire::Uuid::ZERO, 0, plain), 12).await;
     let found = producers(&mut peer, 0).await;

@@ -1,8 +1,8 @@
 //! Committed offsets, in transactions and outside them.
 
-use crate::groups::{commit, world};
-use crate::transactions::{Owner, end, owner};
-use crate::world::Peer;
+use crate::api::groups::{commit, world};
+use crate::api::transactions::{Owner, end, owner};
+use crate::api::world::Peer;
 use ottla_wire::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use ottla_wire::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
@@ -228,7 +228,7 @@ async fn b_45_b_46_offsets_of_an_abandoned_transaction_become_stable() {
             assert_eq!(row.0, ErrorCode::UNSTABLE_OFFSET_COMMIT);
             tokio::time::sleep(std::time::Duration::from_millis(5)).await;
         }
-        while crate::rules::ends::state(&mut peer, &id).await != "CompleteAbort" {
+        while crate::api::rules::ends::state(&mut peer, &id).await != "CompleteAbort" {
             tokio::time::sleep(std::time::Duration::from_millis(5)).await;
         }
     }

@@ -1,8 +1,8 @@
 //! Produce: its checks, their order, and the state after them.
 
-use crate::data::{TOPIC, batches, create, fetch_request, only, produce_request};
-use crate::transactions::{Owner, add, end, init, owner, write};
-use crate::world::{Peer, broker, header};
+use crate::api::data::{TOPIC, batches, create, fetch_request, only, produce_request};
+use crate::api::transactions::{Owner, add, end, init, owner, write};
+use crate::api::world::{Peer, broker, header};
 use bytes::Bytes;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;

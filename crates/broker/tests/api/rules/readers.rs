@@ -1,9 +1,9 @@
 //! The records that read_committed and read_uncommitted readers get.
 
-use crate::data::{TOPIC, batches, create, fetch_request, only, produce_request};
-use crate::rules::produce::{codes, sound};
-use crate::transactions::{Owner, end, owner, write};
-use crate::world::{Peer, broker};
+use crate::api::data::{TOPIC, batches, create, fetch_request, only, produce_request};
+use crate::api::rules::produce::{codes, sound};
+use crate::api::transactions::{Owner, end, owner, write};
+use crate::api::world::{Peer, broker};
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::FetchRequest;
 use ottla_wire::messages::ListOffsetsRequest;

@@ -1,11 +1,11 @@
 //! Crashes of the broker: the same clients and requests before and after.
 
-use crate::data::{TOPIC, batches, create, fetch_request, only, produce_request};
-use crate::groups::{commit, commit_code};
-use crate::rules::ends::state;
-use crate::rules::produce::{codes, sound};
-use crate::transactions::{Owner, end, init, owner, write};
-use crate::world::Peer;
+use crate::api::data::{TOPIC, batches, create, fetch_request, only, produce_request};
+use crate::api::groups::{commit, commit_code};
+use crate::api::rules::ends::state;
+use crate::api::rules::produce::{codes, sound};
+use crate::api::transactions::{Owner, end, init, owner, write};
+use crate::api::world::Peer;
 use ottla_broker::host::{self, Host, HostOptions, Snapshots};
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Server};
 use ottla_core::config::Settings;
@@ -158,7 +158,7 @@ async fn b_22_t_256_a_transaction_without_data_survives_a_crash() {
     for (snapshot, commit) in [(false, true), (true, true), (true, false)] {
         let (node, mut peer, id) = begin(4).await;
         let me = owner(&mut peer, "t").await;
-        crate::transactions::add(&mut peer, "t", me, &[(TOPIC, 0)], 3).await;
+        crate::api::transactions::add(&mut peer, "t", me, &[(TOPIC, 0)], 3).await;
         let (node, mut peer) = node.crash(snapshot).await;
         assert_eq!(state(&mut peer, "t").await, "Ongoing");
         assert_eq!(write(&mut peer, Some("t"), me, 0, 11).await, ErrorCode::NONE);

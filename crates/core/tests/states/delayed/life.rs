@@ -1,9 +1,9 @@
 //! A producer's life of three transactions, with one request that arrives late or twice.
 
-use crate::transaction::events::{Ask, Pair, Place, Version, init, send, stage};
-use crate::transaction::reach::{GROUP, used};
-use crate::transaction::said::Said;
-use crate::world::{World, at};
+use crate::states::transaction::events::{Ask, Pair, Place, Version, init, send, stage};
+use crate::states::transaction::reach::{GROUP, used};
+use crate::states::transaction::said::Said;
+use crate::states::world::{World, at};
 use ottla_core::Input;
 use ottla_core::offsets::OffsetLookup;
 use ottla_core::partitions::Isolation;

@@ -1,8 +1,8 @@
 //! Groups in each state, and how events happen to them.
 
 use super::events::{Event, Joiner, Leaver, Member, State};
+use crate::states::world::{Start, TOPIC, World};
 use crate::support::{Answer, input};
-use crate::world::{Start, TOPIC, World};
 use bytes::Bytes;
 use ottla_core::catalog::TopicRef;
 use ottla_core::groups::{

@@ -1,10 +1,10 @@
 //! What a partition may know of a producer, each reached by real requests.
 
+use crate::states::transaction::events::{self, Ask, Pair, Place, Version};
+use crate::states::transaction::reach::used;
+use crate::states::transaction::said::{Said, known};
+use crate::states::world::{Start, World, at};
 use crate::support::Answer;
-use crate::transaction::events::{self, Ask, Pair, Place, Version};
-use crate::transaction::reach::used;
-use crate::transaction::said::{Said, known};
-use crate::world::{Start, World, at};
 use ottla_core::Input;
 use ottla_core::partitions::PartitionCommand;
 use ottla_types::record::{

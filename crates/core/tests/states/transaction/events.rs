@@ -2,8 +2,8 @@
 
 use super::reach::{GROUP, ID, OTHER_GROUP, Scene, staged};
 use super::said::{Said, send_sequence};
+use crate::states::world::{World, at};
 use crate::support::input;
-use crate::world::{World, at};
 use bytes::Bytes;
 use ottla_core::catalog::TopicRef;
 use ottla_core::groups::MemberRef;

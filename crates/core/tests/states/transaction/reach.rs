@@ -2,7 +2,7 @@
 
 use super::events::{Ask, Event, Pair, Place, Version, init};
 use super::said::{Said, known};
-use crate::world::{Start, World};
+use crate::states::world::{Start, World};
 use ottla_core::offsets_partition;
 use ottla_types::record::{
     LogRecord, ProducerIdsReserved, TransactionRecord, TransactionState, TransactionStatus,

@@ -2,8 +2,8 @@
 
 use super::events::Pair;
 use super::reach::ID;
+use crate::states::world::World;
 use crate::support::Answer;
-use crate::world::World;
 use ottla_core::Rejection;
 use ottla_core::offsets::OffsetError;
 use ottla_core::partitions::ProduceError;

@@ -1,7 +1,7 @@
 //! How the commands find a registry and log in, and what they do without one.
 
 use super::{ORDER, StandIn, World, found};
-use crate::finish;
+use crate::cli::finish;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla::{Broker, Builder};

@@ -51,7 +51,7 @@ fn a_client_file_that_names_no_cluster_is_refused() {
         world.write("client.properties", content);
         // No connection is made, because the file is refused first.
         let mut command = world.command("cluster describe --command-config client.properties");
-        let ended = crate::finish(command.env_remove("OTTLA_BOOTSTRAP_SERVER").spawn().unwrap(), "");
+        let ended = crate::cli::finish(command.env_remove("OTTLA_BOOTSTRAP_SERVER").spawn().unwrap(), "");
         assert!(ended.status == 2 && ended.err.contains("names no cluster"), "{content}: {ended:?}");
     }
 }

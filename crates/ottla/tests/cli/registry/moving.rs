@@ -1,7 +1,7 @@
 //! The schemas of `ottla import kafka`: from a topic, from Ottla's REST API, and from that of a stand-in.
 
 use super::{ORDER, StandIn, World};
-use crate::{CommandResult, finish};
+use crate::cli::{CommandResult, finish};
 use ottla::Broker;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use super::Move;
 use super::relay::Relay;
-use crate::world::{terminate, wait_until};
+use crate::storage::world::{terminate, wait_until};
 use bytes::Bytes;
 use ottla_client::{Client, GroupOffset, Membership};
 use ottla_wire::messages::{FetchRequest, OffsetFetchRequest};

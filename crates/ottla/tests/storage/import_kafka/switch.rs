@@ -1,7 +1,7 @@
 //! What happens at the switch and after it: changed behaviour, retention, and a repeated `--finish`.
 
 use super::Move;
-use crate::world::{World, wait_until};
+use crate::storage::world::{World, wait_until};
 use ottla_wire::messages::DescribeConfigsRequest;
 use serde_json::json;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

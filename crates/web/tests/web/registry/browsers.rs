@@ -1,7 +1,7 @@
 //! Host names, pages of other sites, and `--http-read-only`.
 
 use super::{Api, any_body, every_route, record};
-use crate::world::World;
+use crate::web::world::World;
 use serde_json::json;
 
 const FIREFOX: &str = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0";

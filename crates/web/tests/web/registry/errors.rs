@@ -1,7 +1,7 @@
 //! Every error has its code, and exactly the fields `error_code` and `message`.
 
 use super::{Api, avro, code, record, referring, with};
-use crate::world::World;
+use crate::web::world::World;
 use axum::body::{Body, to_bytes};
 use axum::http::Request;
 use bytes::Bytes;

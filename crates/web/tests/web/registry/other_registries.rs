@@ -1,7 +1,7 @@
 //! Bugs that other registries have had, each with the number of its report.
 
 use super::{Api, avro, record, referring, with};
-use crate::world::World;
+use crate::web::world::World;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};

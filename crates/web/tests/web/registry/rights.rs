@@ -1,8 +1,8 @@
 //! Logins, and what the ACLs of topics allow on subjects.
 
 use super::{Api, any_body, avro, code, every_route, record, referring};
-use crate::secured::{REMOTE, Visitor, acl, add_acls, secured};
-use crate::world::{World, column};
+use crate::web::secured::{REMOTE, Visitor, acl, add_acls, secured};
+use crate::web::world::{World, column};
 use ottla_types::acl::Operation::{self, All, AlterConfigs, Delete, Describe, Read, Write};
 use ottla_types::acl::ResourceType::{Cluster, Topic};
 use ottla_wire::messages::create_acls_request::AclCreation;

@@ -1,7 +1,7 @@
 //! Every route with its parameters.
 
 use super::{Api, MEDIA_TYPE, avro, record, referring, with};
-use crate::world::{World, column};
+use crate::web::world::{World, column};
 use serde_json::{Value, json};
 
 #[tokio::test]

@@ -1,15 +1,9 @@
-//! Encoding and decoding compared with the crate kafka-protocol, in one run: `cargo bench -p ottla-wire`.
+//! Encoding and decoding compared with the crate kafka-protocol, in one run:
+//! `cargo run --release -p ottla-codec-bench --features compare`.
 //!
 //! The two take turns, a millisecond each, so that other load on the machine affects both. A ratio is the median over
 //! the rounds of (the peer's time / ours in the same round): above 1 we are faster. `-- NAME` runs the cases whose name
 //! contains it, `-- --rounds N` sets the number of rounds.
-
-#![expect(
-    clippy::disallowed_methods,
-    clippy::disallowed_macros,
-    clippy::disallowed_types,
-    reason = "a benchmark reads the clock and prints"
-)]
 
 mod cases;
 mod race;

@@ -1,13 +1,13 @@
 //! The memory limit of the stored state, against what the state really allocates.
 #![cfg(test)]
 
-mod allocated;
 mod index;
 mod state;
 
 use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicError, TopicRef};
 use ottla_core::groups::share::ShareHeartbeat;
 use ottla_core::groups::{DeleteGroups, member_epoch};
+use ottla_test_support::allocations::retained_by;
 use ottla_types::TopicId;
 use state::{KINDS, Node, PARTITIONS, TOPIC, name};
 
@@ -30,7 +30,7 @@ fn fill(node: &mut Node) -> usize {
 fn the_estimate_of_each_kind_of_state_covers_what_it_allocates() {
     let mut wrong = Vec::new();
     for (title, add) in KINDS {
-        let (node, bytes) = allocated::by(|| {
+        let (node, bytes) = retained_by(|| {
             let mut node = Node::new(&[]).with_topic();
             (0..500).for_each(|number| assert!(add(&mut node, &name(number)), "{title}"));
             node

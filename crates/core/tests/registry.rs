@@ -3,7 +3,5 @@
 #![cfg(test)]
 
 mod law;
-#[path = "../rules/pieces.rs"]
-mod pieces;
 mod rules;
 mod world;

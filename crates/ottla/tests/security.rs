@@ -25,4 +25,4 @@ mod telemetry;
 mod tls;
 mod tls_cases;
 mod tokens;
-mod world;
+pub(crate) mod world;

@@ -1,26 +1,32 @@
-//! Reads e2e/tls/cases.tsv, whose header explains its columns. The test `tls_cases` includes this file.
+//! Reads e2e/tls/cases.tsv, whose header explains its columns.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
 /// Settings by their full names, with absolute paths.
-pub(crate) type Settings = BTreeMap<String, String>;
+pub type Settings = BTreeMap<String, String>;
 
 /// A row of the table.
-pub(crate) struct Case {
-    pub(crate) name: String,
-    pub(crate) broker: Settings,
+pub struct Case {
+    /// What the row tries.
+    pub name: String,
+    /// The settings of the broker.
+    pub broker: Settings,
     client: Settings,
-    pub(crate) kafka: bool,
-    pub(crate) java: bool,
-    pub(crate) ottla: bool,
-    pub(crate) message: String,
+    /// Whether Java's client works with Apache Kafka.
+    pub kafka: bool,
+    /// Whether Java's client works with Ottla.
+    pub java: bool,
+    /// Whether Ottla's commands work with Ottla.
+    pub ottla: bool,
+    /// A part of Ottla's error message, if it refuses.
+    pub message: String,
 }
 
 impl Case {
     /// The properties of the client, for a broker on this port.
-    pub(crate) fn client_at(&self, port: u16) -> Settings {
+    pub fn client_at(&self, port: u16) -> Settings {
         let mut settings = self.client.clone();
         settings.insert("bootstrap.servers".to_owned(), format!("localhost:{port}"));
         settings.insert("security.protocol".to_owned(), "SSL".to_owned());
@@ -29,14 +35,14 @@ impl Case {
 }
 
 /// The cases of a table, for the files in a folder.
-pub(crate) fn read(table: &Path, files: &Path) -> Result<Vec<Case>, String> {
+pub fn read(table: &Path, files: &Path) -> Result<Vec<Case>, String> {
     let table = fs::read_to_string(table).map_err(|e| format!("cannot read {}: {e}", table.display()))?;
     let rows = table.lines().filter(|row| !row.is_empty() && !row.starts_with('#'));
     rows.map(|row| case(row, files).map_err(|why| format!("cases.tsv: {row}: {why}"))).collect()
 }
 
 /// The text of a properties file.
-pub(crate) fn properties(settings: &Settings) -> String {
+pub fn properties(settings: &Settings) -> String {
     settings.iter().map(|(key, value)| format!("{key}={value}\n")).collect()
 }
 

@@ -11,15 +11,12 @@ mod machine;
 mod noting;
 mod owning;
 mod parts;
-mod pieces;
 mod planning;
 mod reading;
 mod recovery;
 mod refusing;
 mod retaining;
 mod rewriting;
-#[path = "../support/mod.rs"]
-mod support;
 mod undeleting;
 mod verifying;
 mod world;

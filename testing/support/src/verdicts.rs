@@ -1,15 +1,16 @@
-//! Reads the tables that e2e/logins writes.
-#![expect(clippy::disallowed_methods, reason = "a test reads its table from a file")]
+//! Reads the tables of recorded verdicts that e2e/logins writes.
+#![expect(clippy::unwrap_used, reason = "a missing or malformed table fails the test that reads it")]
 
-/// The text of a file in `tests/data`, or in the folder `OTTLA_VERDICTS`, where `cargo xtask logins` has larger tables.
-pub(crate) fn read(name: &str) -> String {
-    let committed = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data");
-    let folder = std::env::var("OTTLA_VERDICTS").unwrap_or(committed.to_owned());
-    std::fs::read_to_string(format!("{folder}/{name}")).unwrap()
+/// The text of a file in `tests/data` of the crate under test, or in the directory `OTTLA_VERDICTS`, where
+/// `cargo xtask logins` has larger tables.
+pub fn read(name: &str) -> String {
+    // Cargo runs a test in the directory of its crate.
+    let directory = std::env::var("OTTLA_VERDICTS").unwrap_or("tests/data".to_owned());
+    std::fs::read_to_string(format!("{directory}/{name}")).unwrap()
 }
 
 /// Gives each row to `check`, which returns what is wrong with it. Fails with the shortest wrong rows.
-pub(crate) fn check_rows(name: &str, mut check: impl FnMut(&[String]) -> Option<String>) {
+pub fn check_rows(name: &str, mut check: impl FnMut(&[String]) -> Option<String>) {
     let text = read(name);
     let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with('#')).collect();
     assert!(lines.len() > 100, "{name} has only {} rows", lines.len());

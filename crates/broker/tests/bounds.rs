@@ -4,7 +4,6 @@
 //! of the machine.
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
-mod allocations;
 mod every_api;
 mod large_answers;
 mod requests;

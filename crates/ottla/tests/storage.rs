@@ -11,9 +11,5 @@ mod monitoring;
 mod places;
 mod probe;
 mod protection;
-mod s3;
-#[expect(dead_code, reason = "the tests of security use all of it")]
-#[path = "../security/world.rs"]
-mod secured;
 mod takeover;
 mod world;

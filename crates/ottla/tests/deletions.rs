@@ -2,41 +2,14 @@
 //! `ottla topic undelete`. The brokers and the script are those of the tests of compatibility.
 #![cfg(test)]
 
-#[path = "../compatibility"]
-#[expect(dead_code, reason = "these tests write no fixture")]
-mod compatibility {
-    pub(crate) mod files;
-    pub(crate) mod fixture;
-    pub(crate) mod program;
-    pub(crate) mod s3;
-    pub(crate) mod script;
-    pub(crate) mod session;
-}
 mod notes;
 mod undelete;
 
-use compatibility::{files, fixture, program, s3, script, session};
-use fixture::{Medium, Storage};
-use program::{Program, Server};
+use crate::compatibility::files;
+use crate::compatibility::fixture::{Medium, Storage};
+use crate::compatibility::program::{Program, Server};
+use crate::compatibility::session::Session;
 use serde_json::Value;
-use session::Session;
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
-
-/// Only a failing test waits this long.
-const PATIENCE: Duration = Duration::from_secs(180);
-
-fn here(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compatibility").join(name)
-}
-
-fn wait_for(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < deadline, "waited in vain for {what}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
-}
 
 /// A single broker, or a leader and a replica.
 struct Brokers {

@@ -14,9 +14,9 @@ mod values;
 use ottla_registry_formats::{Import, Schema, SchemaError, Source, Strictness};
 use ottla_types::registry::SchemaType;
 
-const COMMON: &str = include_str!("fixtures/common.proto");
-const ORDER: &str = include_str!("fixtures/order.proto");
-const LEGACY: &str = include_str!("fixtures/legacy.proto");
+const COMMON: &str = include_str!("protobuf/fixtures/common.proto");
+const ORDER: &str = include_str!("protobuf/fixtures/order.proto");
+const LEGACY: &str = include_str!("protobuf/fixtures/legacy.proto");
 
 fn parse(text: &str, imports: &[(&str, &str)], strictness: Strictness) -> Result<Schema, SchemaError> {
     let imports: Vec<_> = imports.iter().map(|(name, text)| Import { name, text }).collect();

@@ -5,14 +5,13 @@
     reason = "helpers of tests; clippy.toml lets tests unwrap, but not their helpers"
 )]
 
-mod files;
-mod fixture;
+pub(crate) mod files;
+pub(crate) mod fixture;
 mod folder_import;
 mod interfaces;
-mod program;
-mod s3;
-mod script;
-mod session;
+pub(crate) mod program;
+pub(crate) mod script;
+pub(crate) mod session;
 mod stored_data;
 mod writer;
 
@@ -26,7 +25,7 @@ fn here(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compatibility").join(name)
 }
 
-fn wait_for(what: &str, mut holds: impl FnMut() -> bool) {
+pub(crate) fn wait_for(what: &str, mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + PATIENCE;
     while !holds() {
         assert!(Instant::now() < deadline, "waited in vain for {what}");

@@ -4,6 +4,5 @@
 mod jaas;
 #[cfg(feature = "tls")]
 mod mapping_rules;
-mod table;
 #[cfg(feature = "tls")]
 mod tokens;

@@ -1,0 +1,16 @@
+//! The integration tests of this crate. They are one binary, because each further one would compile the same generic
+//! code and link the same libraries again. A new file in this directory needs a line here.
+
+mod api;
+mod bounds;
+mod crash;
+mod host;
+mod lock;
+mod registry;
+mod rewrite;
+mod room;
+
+use ottla_test_support::allocations::CountingAllocator;
+
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator;
