@@ -13,6 +13,7 @@ mod cloud;
 #[cfg(feature = "s3")]
 mod hedging;
 mod lost_writes;
+#[cfg(any(test, feature = "test-doubles"))]
 mod memory;
 mod probe;
 mod scratch;
@@ -26,9 +27,12 @@ pub use clock::{Clock, SystemClock};
 #[cfg(feature = "s3")]
 pub use cloud::open;
 pub use lost_writes::LostWrites;
+#[cfg(any(test, feature = "test-doubles"))]
 pub use memory::{Flaw, MemoryBucket};
 pub use probe::{Probe, ProbeError, ProbeReport, ProbeStep};
 pub use speed::Speed;
+#[cfg(any(test, feature = "test-doubles"))]
+pub use wal::MemoryDatabase;
 #[cfg(feature = "postgres")]
 pub use wal::PostgresWal;
-pub use wal::{BucketWal, MemoryDatabase, SplitBucket, WalKind, WalOutage, WalStore};
+pub use wal::{BucketWal, SplitBucket, WalKind, WalOutage, WalStore};

@@ -11,6 +11,7 @@ mod connection_string;
 mod database;
 mod database_bucket;
 mod folders;
+#[cfg(any(test, feature = "test-doubles"))]
 mod memory_database;
 mod outage;
 #[cfg(feature = "postgres")]
@@ -19,6 +20,7 @@ mod split;
 mod url;
 
 pub use folders::BucketWal;
+#[cfg(any(test, feature = "test-doubles"))]
 pub use memory_database::MemoryDatabase;
 pub use outage::WalOutage;
 #[cfg(feature = "postgres")]

@@ -51,6 +51,7 @@ mod snapshot;
 mod space_reserve;
 pub mod stalls;
 mod stats;
+#[cfg(any(test, feature = "test-doubles"))]
 pub mod testing;
 mod wal;
 
