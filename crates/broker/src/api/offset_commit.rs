@@ -2,26 +2,23 @@
 //! Left out: the retention time of versions 2 to 4 is ignored; offsets.retention.minutes applies to all.
 
 use super::AnswerError;
-use super::common::authorization::{GROUP_DENIED, TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use super::common::committed_rows::{TopicResults, new_offset, offset_code};
+use super::common::authorization::{GROUP_DENIED, Verdict};
+use super::common::committed_rows::{
+    authorize_topics, offset_code, refuse_all, response_topics, topic_offsets,
+};
 use super::common::diagnosis;
 use super::common::group_member::member_ref;
 use super::common::offset_resets::OffsetReset;
-use super::common::offset_topics::topic_ref;
 use super::common::subject::Member;
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::Attributed;
 use ottla_core::groups::CommitFencing;
-use ottla_core::offsets::{CommitOffsets, OffsetError, TopicOffsets};
+use ottla_core::offsets::{CommitOffsets, OffsetError};
 use ottla_doctor::Membership;
 use ottla_types::acl::Operation;
 use ottla_wire::ErrorCode;
-use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use ottla_wire::messages::offset_commit_response::{
-    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
-};
 use ottla_wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
 /// Needs READ on the group and on each topic (S-311).
@@ -31,29 +28,10 @@ pub(crate) fn authorize(
     _version: i16,
 ) -> Verdict<OffsetCommitResponse> {
     if !rights.allows(Operation::Read, Resource::Group(&request.group_id)) {
-        let topics = std::mem::take(&mut request.topics).into_iter();
-        let topics = topics.map(|topic| denied_topic(topic, GROUP_DENIED)).collect();
+        let topics = refuse_all(&request.topics, GROUP_DENIED);
         return Verdict::Refused(OffsetCommitResponse { topics, ..Default::default() });
     }
-    let mut checks = TopicChecks::new(rights, Operation::Read);
-    let denied = take_denied(&mut request.topics, |topic| checks.allows_ref(&topic.name, topic.topic_id));
-    Verdict::without(denied, |response: &mut OffsetCommitResponse, denied| {
-        response.topics.extend(denied.into_iter().map(|topic| denied_topic(topic, TOPIC_DENIED)));
-    })
-}
-
-fn denied_topic(topic: OffsetCommitRequestTopic, error_code: i16) -> OffsetCommitResponseTopic {
-    let partition = |asked: &OffsetCommitRequestPartition| OffsetCommitResponsePartition {
-        partition_index: asked.partition_index,
-        error_code,
-        ..Default::default()
-    };
-    OffsetCommitResponseTopic {
-        partitions: topic.partitions.iter().map(partition).collect(),
-        name: topic.name,
-        topic_id: topic.topic_id,
-        ..Default::default()
-    }
+    authorize_topics(&mut request.topics, rights, |response| &mut response.topics)
 }
 
 pub(crate) async fn answer(
@@ -68,18 +46,7 @@ pub(crate) async fn answer(
         &request.member_id,
         request.group_instance_id.as_ref(),
     );
-    let by_id = version >= 10;
-    let offset = |row: &OffsetCommitRequestPartition| {
-        let OffsetCommitRequestPartition {
-            partition_index, committed_offset, committed_leader_epoch, ..
-        } = *row;
-        new_offset(partition_index, committed_offset, committed_leader_epoch, row.committed_metadata.as_ref())
-    };
-    let topics = request.topics.iter().map(|topic| TopicOffsets {
-        topic: topic_ref(&topic.name, topic.topic_id, by_id),
-        offsets: topic.partitions.iter().map(offset).collect(),
-    });
-    let topics = topics.collect();
+    let topics = topic_offsets(&request.topics, version >= 10);
     let commit = CommitOffsets { member, topics, knows_member_epochs: version >= 9 };
     let (reset, commit) = if request.generation_id_or_member_epoch < 0 {
         let (reset, commit) = OffsetReset::before(ctx, &request.group_id, commit).await?;
@@ -91,18 +58,8 @@ pub(crate) async fn answer(
     let author = is_reset.then(|| session.author());
     let results = ctx.host.submit(Attributed { author, command: commit }).await?;
     let owner = Member(&request.group_id, &request.member_id);
-    let topics = request.topics.iter().zip(results).map(|(topic, results)| {
-        let results = TopicResults { name: &topic.name, id: topic.topic_id, results };
-        let partitions = topic.partitions.iter().map(|row| row.partition_index);
-        let codes = results.codes(ctx, &owner, partitions, |error| code(error, version));
-        OffsetCommitResponseTopic {
-            name: topic.name.clone(),
-            topic_id: topic.topic_id,
-            partitions: codes.map(row).collect(),
-            ..Default::default()
-        }
-    });
-    let response = OffsetCommitResponse { topics: topics.collect(), ..Default::default() };
+    let topics = response_topics(ctx, &owner, &request.topics, results, |error| code(error, version));
+    let response = OffsetCommitResponse { topics, ..Default::default() };
     if let Some(reset) = reset {
         reset.log(session, &request.group_id, &response);
     }
@@ -122,10 +79,6 @@ fn report(ctx: &Context, session: &Session, request: &OffsetCommitRequest, respo
             observer.offsets_committed(diagnosis::sender(session), membership, offsets);
         });
     }
-}
-
-fn row((partition_index, code): (i32, ErrorCode)) -> OffsetCommitResponsePartition {
-    OffsetCommitResponsePartition { partition_index, error_code: code.0, ..Default::default() }
 }
 
 fn code(error: OffsetError, version: i16) -> ErrorCode {

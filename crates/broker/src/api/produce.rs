@@ -182,8 +182,12 @@ async fn respond(
     let submitted = poll_fn(|cx| {
         // The first poll submits the command.
         let polled = submit.as_mut().poll(cx);
-        precedence.take().into_iter().for_each(Precedence::release);
-        waiter.take().into_iter().for_each(|waiter| ctx.reader.expedite_writes(waiter));
+        if let Some(precedence) = precedence.take() {
+            precedence.release();
+        }
+        if let Some(waiter) = waiter.take() {
+            ctx.reader.expedite_writes(waiter);
+        }
         polled
     });
     let SubmitOutcome { results, of_request, mute } = submitted.await?;

@@ -2,30 +2,23 @@
 //! Left out: nothing.
 
 use super::AnswerError;
-use super::common::authorization::{
-    GROUP_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied,
+use super::common::authorization::{GROUP_DENIED, TRANSACTIONAL_ID_DENIED, Verdict};
+use super::common::committed_rows::{
+    OtherOffsetError, authorize_topics, offset_code, refuse_all, response_topics, topic_offsets,
 };
-use super::common::committed_rows::{OtherOffsetError, TopicResults, new_offset, offset_code};
 use super::common::diagnosis;
 use super::common::group_member::member_ref;
-use super::common::offset_topics::topic_ref;
 use super::common::subject::TransactionalId;
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::groups::CommitFencing;
-use ottla_core::offsets::{OffsetError, StageOffsets, TopicOffsets};
+use ottla_core::offsets::{OffsetError, StageOffsets};
 use ottla_core::transactions::TransactionError;
 use ottla_doctor::{Membership, ProducerKey};
 use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
-use ottla_wire::messages::txn_offset_commit_request::{
-    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
-};
-use ottla_wire::messages::txn_offset_commit_response::{
-    TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
-};
 use ottla_wire::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
 /// Needs WRITE on the transactional id, READ on the group and on each topic (S-333).
@@ -43,25 +36,10 @@ pub(crate) fn authorize(
         None
     };
     if let Some(code) = denied {
-        let topics = std::mem::take(&mut request.topics).into_iter();
-        let topics = topics.map(|topic| denied_topic(topic, code)).collect();
+        let topics = refuse_all(&request.topics, code);
         return Verdict::Refused(TxnOffsetCommitResponse { topics, ..Default::default() });
     }
-    let mut checks = TopicChecks::new(rights, Operation::Read);
-    let denied = take_denied(&mut request.topics, |topic| checks.allows_ref(&topic.name, topic.topic_id));
-    Verdict::without(denied, |response: &mut TxnOffsetCommitResponse, denied| {
-        response.topics.extend(denied.into_iter().map(|topic| denied_topic(topic, TOPIC_DENIED)));
-    })
-}
-
-fn denied_topic(topic: TxnOffsetCommitRequestTopic, code: i16) -> TxnOffsetCommitResponseTopic {
-    let partition = |asked: &TxnOffsetCommitRequestPartition| row((asked.partition_index, ErrorCode(code)));
-    TxnOffsetCommitResponseTopic {
-        partitions: topic.partitions.iter().map(partition).collect(),
-        name: topic.name,
-        topic_id: topic.topic_id,
-        ..Default::default()
-    }
+    authorize_topics(&mut request.topics, rights, |response| &mut response.topics)
 }
 
 pub(crate) async fn answer(
@@ -76,17 +54,7 @@ pub(crate) async fn answer(
         &request.member_id,
         request.group_instance_id.as_ref(),
     );
-    let by_id = version >= 6;
-    let offset = |row: &TxnOffsetCommitRequestPartition| {
-        let TxnOffsetCommitRequestPartition { partition_index, committed_offset, .. } = *row;
-        let metadata = row.committed_metadata.as_ref();
-        new_offset(partition_index, committed_offset, row.committed_leader_epoch, metadata)
-    };
-    let topics = request.topics.iter().map(|topic| TopicOffsets {
-        topic: topic_ref(&topic.name, topic.topic_id, by_id),
-        offsets: topic.partitions.iter().map(offset).collect(),
-    });
-    let topics = topics.collect();
+    let topics = topic_offsets(&request.topics, version >= 6);
     let stage = StageOffsets {
         transactional_id: String::from(&request.transactional_id),
         producer_id: ProducerId(request.producer_id),
@@ -98,18 +66,8 @@ pub(crate) async fn answer(
     };
     let results = ctx.host.submit(stage).await?;
     let owner = TransactionalId(&request.transactional_id);
-    let topics = request.topics.iter().zip(results).map(|(topic, results)| {
-        let results = TopicResults { name: &topic.name, id: topic.topic_id, results };
-        let partitions = topic.partitions.iter().map(|row| row.partition_index);
-        let codes = results.codes(ctx, &owner, partitions, |error| code(error, version));
-        TxnOffsetCommitResponseTopic {
-            name: topic.name.clone(),
-            topic_id: topic.topic_id,
-            partitions: codes.map(row).collect(),
-            ..Default::default()
-        }
-    });
-    let response = TxnOffsetCommitResponse { topics: topics.collect(), ..Default::default() };
+    let topics = response_topics(ctx, &owner, &request.topics, results, |error| code(error, version));
+    let response = TxnOffsetCommitResponse { topics, ..Default::default() };
     report(ctx, session, &request, &response);
     Ok(response)
 }
@@ -136,10 +94,6 @@ fn report(
             observer.offsets_sent(&transactional, membership, offsets);
         });
     }
-}
-
-fn row((partition_index, code): (i32, ErrorCode)) -> TxnOffsetCommitResponsePartition {
-    TxnOffsetCommitResponsePartition { partition_index, error_code: code.0, ..Default::default() }
 }
 
 /// A fenced producer always gets INVALID_PRODUCER_EPOCH here (T-163, T-220).
