@@ -16,6 +16,7 @@ mod identity;
 mod refusal;
 mod restate;
 mod server_verifier;
+mod signature_checks;
 mod store;
 mod trust;
 
