@@ -87,7 +87,7 @@ impl Groups {
             successor: None,
             timers: BTreeSet::new(),
             unarmed: BTreeSet::new(),
-            sizes: GroupSizes::default(),
+            sizes: GroupSizes::new(settings.group_bytes),
             share_topics: TopicIndex::default(),
         }
     }

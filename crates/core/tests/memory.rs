@@ -140,3 +140,34 @@ fn one_request_creates_a_bounded_number_of_partitions() {
     assert!(results[0].is_ok());
     assert!(results[1..].iter().all(|result| *result == Err(TopicError::TooManyPartitions(100_000))));
 }
+
+#[test]
+fn an_explicit_limit_for_groups_refuses_members_of_every_kind() {
+    const LIMIT: usize = 100_000;
+    type Join = fn(&mut Node, &str) -> bool;
+    let kinds: [(&str, Join); 4] = [
+        ("classic", |node, group| node.join_classic(group, "member", 1000)),
+        ("consumer", |node, group| node.join_consumer(group, "member")),
+        ("share", |node, group| node.join_share(group, TOPIC)),
+        ("streams", |node, group| node.join_streams(group, "member")),
+    ];
+    for (kind, join) in kinds {
+        let admitted = |settings: &[(&str, &str)]| {
+            let mut node = Node::new(settings).with_topic();
+            (0..500).take_while(|number| join(&mut node, &name(*number))).count()
+        };
+        assert_eq!(admitted(&[]), 500, "{kind} without the limit");
+        let with_limit = admitted(&[("ottla.group.bytes", &LIMIT.to_string())]);
+        assert!((5..200).contains(&with_limit), "{kind}: {with_limit}");
+    }
+}
+
+#[test]
+fn groups_without_members_do_not_use_up_the_limit_for_groups() {
+    let mut node = Node::new(&[("ottla.group.bytes", "100000")]).with_topic();
+    for number in 0..500 {
+        assert!(node.commit(&name(number), TOPIC, PARTITIONS, 10));
+    }
+    assert!(node.join_classic("small", "member", 60_000));
+    assert!(!node.join_classic("second", "member", 60_000));
+}

@@ -282,14 +282,13 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "findings about applications that are not reported, each as `CODE` or `CODE:NAME`. A name is a group, a \
          transactional id, a topic or a client id, and may end in `*`",
     ),
-    BrokerKey {
-        name: "ottla.group.bytes",
-        kind: Kind::Long(0, i64::MAX),
-        default: "",
-        dynamic: false,
-        has_effect: false,
-        doc: "accepted, has no effect: groups count against ottla.memory.limit.bytes",
-    },
+    fixed(
+        "ottla.group.bytes",
+        Kind::Long(0, i64::MAX),
+        "",
+        "the most memory that the members of all groups may take for their metadata and assignments; if unset, only \
+         ottla.memory.limit.bytes limits it",
+    ),
     fixed(
         "ottla.history.ms",
         Kind::Long(0, 31_536_000_000),

@@ -94,6 +94,8 @@ pub struct Settings {
     pub run_max_bytes: u64,
     /// `ottla.runs.max`.
     pub runs_max: usize,
+    /// `ottla.group.bytes`, if it is set.
+    pub group_bytes: Option<usize>,
     /// `delegation.token.max.lifetime.ms`.
     pub token_max_lifetime: Millis,
     /// `delegation.token.expiry.time.ms`.
@@ -269,6 +271,7 @@ impl Settings {
             erase_bytes_per_second: size("ottla.erase.max.bytes.per.second"),
             run_max_bytes: size("ottla.run.max.bytes"),
             runs_max: count("ottla.runs.max"),
+            group_bytes: text("ottla.group.bytes").parse().ok(),
             quota_windows: windows("quota"),
             controller_quota_windows: windows("controller.quota"),
             given,

@@ -5,7 +5,7 @@ pub(super) mod streams;
 
 use super::membership::MembershipError;
 use crate::effect::Ticket;
-use crate::memory::NO_MEMORY;
+use crate::groups::sizes::NO_MEMORY;
 use crate::refusal::{Facts, Rejection, words};
 use bytes::Bytes;
 use consumer::{ConsumerHeartbeat, ConsumerHeartbeatReply};

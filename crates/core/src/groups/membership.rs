@@ -2,7 +2,7 @@
 
 use super::member_epoch;
 use super::reconcile::assignment_epoch;
-use crate::memory::NO_MEMORY;
+use crate::groups::sizes::NO_MEMORY;
 use crate::refusal::{Facts, Rejection, words};
 use ottla_types::record::MemberAssignment;
 use std::fmt::{self, Display};

@@ -2,14 +2,21 @@
 //!
 //! Counting a group takes as long as it is large. So each change only adds its own size to the group's estimate, and
 //! the group is counted again when the changes amount to a quarter of it. The estimate is never too low.
+//!
+//! `ottla.group.bytes` limits only what members bring. The fixed cost of a group does not count there, so groups that
+//! only have offsets cannot use up that limit.
 
 use super::group::Group;
 use super::{Groups, consumer, share, streams};
 use crate::effect::Effects;
-use crate::memory::{Growth, TARGET_BYTES, text_bytes};
-use crate::refusal::Rejection;
+use crate::memory::{Growth, TARGET_BYTES, TREES_BYTES, text_bytes};
+use crate::refusal::{Facts, Rejection};
 use ottla_types::record::{GroupRecord, LogRecord};
 use std::collections::BTreeMap;
+
+/// The sentence of each refusal of a group request for lack of memory.
+pub(super) const NO_MEMORY: &str = "the stored state has used its share of ottla.memory.limit.bytes, or group members have reached \
+     ottla.group.bytes if that is set; delete topics or groups, or raise the limit";
 
 /// What the removal of a member or of a topic counts as a change, in bytes.
 const REMOVAL_BYTES: usize = 1024;
@@ -20,20 +27,30 @@ pub(crate) fn empty_group_bytes(group_id: &str) -> usize {
 }
 
 /// The estimate of each group, and their sum.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct GroupSizes {
     by_id: BTreeMap<String, GroupSize>,
     total: usize,
+    /// The part of `total` that counts against `members_limit`.
+    members_total: usize,
+    /// `ottla.group.bytes`.
+    members_limit: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct GroupSize {
     counted: usize,
+    /// The part of `counted` that is not the fixed cost of a group.
+    of_members: usize,
     /// The bytes of the changes since it was counted.
     changed: usize,
 }
 
 impl GroupSizes {
+    pub(super) fn new(members_limit: Option<usize>) -> GroupSizes {
+        GroupSizes { by_id: BTreeMap::new(), total: 0, members_total: 0, members_limit }
+    }
+
     /// Notes a change of `bytes`, after it has happened; with `usize::MAX` the group is counted in any case.
     fn note(&mut self, group_id: &str, group: Option<&Group>, bytes: usize) {
         let Some(group) = group else { return self.remove(group_id) };
@@ -42,15 +59,35 @@ impl GroupSizes {
             None => self.by_id.entry(group_id.to_owned()).or_default(),
         };
         self.total -= size.counted + size.changed;
+        self.members_total -= size.of_members + size.changed;
         size.changed = size.changed.saturating_add(bytes);
-        if size.changed >= size.counted / 4 {
-            *size = GroupSize { counted: empty_group_bytes(group_id) + group.bytes(), changed: 0 };
+        // The error must stay small next to the smallest figure that is compared with a limit.
+        let compared = if self.members_limit.is_some() { size.of_members } else { size.counted };
+        if size.changed >= compared / 4 {
+            let bytes = group.bytes();
+            *size = GroupSize {
+                counted: empty_group_bytes(group_id) + bytes,
+                of_members: bytes.saturating_sub(TREES_BYTES),
+                changed: 0,
+            };
         }
         self.total += size.counted + size.changed;
+        self.members_total += size.of_members + size.changed;
     }
 
     pub(super) fn remove(&mut self, group_id: &str) {
-        self.total -= self.by_id.remove(group_id).map_or(0, |size| size.counted + size.changed);
+        if let Some(size) = self.by_id.remove(group_id) {
+            self.total -= size.counted + size.changed;
+            self.members_total -= size.of_members + size.changed;
+        }
+    }
+
+    /// The facts of the refusal, if `bytes` more would exceed `ottla.group.bytes`.
+    fn excess(&self, bytes: usize) -> Option<Facts> {
+        let after = self.members_total.saturating_add(bytes);
+        let limit = self.members_limit.filter(|limit| bytes > 0 && after > *limit)?;
+        let number = |bytes| i64::try_from(bytes).unwrap_or(i64::MAX);
+        Some(Facts::Most { given: number(after), most: number(limit) })
     }
 }
 
@@ -79,6 +116,10 @@ impl Groups {
     ) -> Result<(), Rejection<E>> {
         if bytes == 0 && self.groups.contains_key(group_id) {
             return Ok(());
+        }
+        if let Some(facts) = self.sizes.excess(bytes) {
+            out.room.has_refused = true;
+            return Err(Rejection::on(error, facts));
         }
         let (growth, bytes) = match self.groups.contains_key(group_id) {
             true => (Growth::Existing, bytes),

@@ -3,7 +3,7 @@
 use crate::effect::Ticket;
 use crate::groups::command::consumer::MemberStatus;
 use crate::groups::membership::MembershipError;
-use crate::memory::NO_MEMORY;
+use crate::groups::sizes::NO_MEMORY;
 use crate::refusal::{Rejection, words};
 use ottla_types::record::DeliveryRange;
 use ottla_types::{Millis, Offset, TopicId, TopicPartition};
