@@ -15,7 +15,7 @@ COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 USER 1000:1000
 WORKDIR /var/lib/ottla
 VOLUME /var/lib/ottla
-ENV PATH=/opt/ottla OTTLA_LISTEN=0.0.0.0:9092 OTTLA_REGISTRY=0.0.0.0:8081
+ENV PATH=/opt/ottla OTTLA_LISTEN=0.0.0.0:9092 OTTLA_REGISTRY_IF_FREE=0.0.0.0:8081
 EXPOSE 9092 9080 8081
 # A failure does not count during the start period, which the first success ends.
 HEALTHCHECK --interval=2s --start-period=30m CMD ["ottla", "health"]

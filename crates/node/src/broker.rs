@@ -57,9 +57,10 @@ impl Broker {
     /// # Errors
     /// The configuration is not legal, the address is taken, or the data cannot be opened.
     pub fn start(config: &Config) -> Result<Broker, StartError> {
-        // While a node replays the log of a cluster, it refuses Kafka clients, so that they try the next node at once.
-        let sockets = Some(Sockets::bind(config)?).filter(|_| !config.is_cluster());
+        let sockets = Sockets::bind(config)?;
         let http = HttpSockets::bind(config)?;
+        // While a node replays the log of a cluster, it refuses Kafka clients, so that they try the next node at once.
+        let sockets = Some(sockets).filter(|_| !config.is_cluster());
         let _standby = stand_by(config, &http)?;
         let environment = Environment::default();
         let (host, sockets) = open(config, &environment, sockets, &http)?;

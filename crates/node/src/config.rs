@@ -84,6 +84,10 @@ impl std::str::FromStr for Http {
     }
 }
 
+const REGISTRY_KEY: &str = "ottla.registry";
+/// The source of a registry address that is only a default. `Config` is exhaustive, so no field can be added for it.
+const IF_FREE_SOURCE: &str = "default, if free";
+
 /// The whole configuration of a broker.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
@@ -243,6 +247,20 @@ impl Config {
     pub fn set_folder(&mut self, source: &str, folder: PathBuf) {
         self.storage = Storage::Folder(folder);
         self.sources.insert("log.dirs".to_owned(), source.to_owned());
+    }
+
+    /// Serves the schema registry at `address` if that is free, unless `ottla.registry` is set. If the address is
+    /// taken, the broker starts with a warning.
+    pub fn set_default_registry(&mut self, address: String) {
+        if self.registry.is_none() && !self.sources.contains_key(REGISTRY_KEY) {
+            self.registry = Some(address);
+            self.sources.insert(REGISTRY_KEY.to_owned(), IF_FREE_SOURCE.to_owned());
+        }
+    }
+
+    /// Whether the broker may start without the address `registry`.
+    pub(crate) fn is_registry_optional(&self) -> bool {
+        self.sources.get(REGISTRY_KEY).is_some_and(|source| source == IF_FREE_SOURCE)
     }
 
     /// Whether the whole log is in a bucket. The broker is then a node of a cluster.

@@ -4,7 +4,7 @@
 
 use ottla::{Broker, StartError};
 use ottla_web::Standby;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, setrlimit};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -109,6 +109,46 @@ fn the_address_of_the_registry_must_be_free() {
         matches!(error, StartError::Listen { .. }) && error.to_string().contains("--registry"),
         "{error}"
     );
+}
+
+/// The first line of `ottla serve`, which is empty if it does not start, and its log.
+fn start_as_in_the_image(default_address: &str, flags: &[&str]) -> (String, String) {
+    let dockerfile = include_str!("../../../Dockerfile");
+    let variable = dockerfile.split_whitespace().find_map(|word| word.strip_suffix("=0.0.0.0:8081")).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    command.args(["serve", "--memory", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]).args(flags);
+    command.env(variable, default_address).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    let mut line = String::new();
+    let mut stdout = BufReader::new(child.stdout.take().unwrap());
+    stdout.read_line(&mut line).unwrap();
+    if !line.is_empty() {
+        // After SIGTERM the broker flushes its log.
+        kill_process(Pid::from_child(&child), Signal::TERM).unwrap();
+    }
+    (line, String::from_utf8(child.wait_with_output().unwrap().stderr).unwrap())
+}
+
+#[test]
+fn the_image_starts_with_a_warning_if_the_port_of_the_registry_is_taken() {
+    const WARNING: &str = "starting without a separate port for the schema registry";
+    let other_registry = TcpListener::bind("127.0.0.1:0").unwrap();
+    let taken = other_registry.local_addr().unwrap().to_string();
+
+    let (line, log) = start_as_in_the_image(&taken, &[]);
+    assert!(line.starts_with("Ottla serves on") && !line.contains(&taken), "{line}{log}");
+    assert!(log.lines().any(|line| line.contains(WARNING) && line.contains(&taken)), "{log}");
+
+    let (line, log) = start_as_in_the_image("127.0.0.1:0", &[]);
+    assert!(line.contains("registry at") && !log.contains(WARNING), "{line}{log}");
+
+    for off in [["--registry", "off"], ["--set", "ottla.registry=off"]] {
+        let (line, log) = start_as_in_the_image("127.0.0.1:0", &off);
+        assert!(line.starts_with("Ottla serves on") && !line.contains("registry at"), "{line}{log}");
+    }
+
+    let (line, log) = start_as_in_the_image(&taken, &["--registry", &taken]);
+    assert!(line.is_empty() && log.contains(&taken), "an explicit address must be free: {line}{log}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::flags::{ServeArgs, is_misspelled};
 use super::logging::LogFormat;
-use ottla_node::{BadConfig, Config, FLAG_KEYS, Storage};
+use ottla_node::{BadConfig, Config, FLAG_KEYS, Http, Storage};
 
 /// The configuration from all its sources, and the environment variables that look like settings and are none.
 pub(super) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfig> {
@@ -30,12 +30,26 @@ pub(super) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfi
             .ok_or_else(|| BadConfig::new("--set", format!("'{setting}' is not NAME=VALUE")))?;
         config.set("--set", name.trim(), value)?;
     }
+    if args.registry.is_none() {
+        merge_default_registry(&mut config)?;
+    }
     if args.memory && config.storage != Storage::Memory {
         return Err(BadConfig::new("--memory", "it cannot be used with --set log.dirs"));
     }
     config.check_storage()?;
     check_cluster(&config)?;
     Ok((config, unknown))
+}
+
+/// The container image offers the registry's usual port in this way, because a pod may already have a registry there.
+fn merge_default_registry(config: &mut Config) -> Result<(), BadConfig> {
+    const VARIABLE: &str = "OTTLA_REGISTRY_IF_FREE";
+    let Ok(value) = std::env::var(VARIABLE) else { return Ok(()) };
+    let address = value.parse::<Http>().map_err(|why| BadConfig::new(VARIABLE, why))?;
+    if let Some(address) = address.into_address() {
+        config.set_default_registry(address);
+    }
+    Ok(())
 }
 
 fn merge_flags(config: &mut Config, args: &ServeArgs) -> Result<(), BadConfig> {

@@ -33,7 +33,8 @@ impl HttpSockets {
             };
         }
         let metrics = config.metrics.as_deref().map(listen).transpose()?;
-        let registry = config.registry.as_deref().map(listen).transpose()?;
+        let required_registry = config.registry.as_deref().filter(|_| !config.is_registry_optional());
+        let registry = required_registry.map(listen).transpose()?;
         let console = match &config.http {
             Http::Off => None,
             Http::At(address) => Some(listen(address)?),
@@ -47,6 +48,8 @@ impl HttpSockets {
                 })
                 .ok(),
         };
+        // An optional address is bound last, so that it yields to every other address of this broker.
+        let registry = registry.or_else(|| listen_if_free_for_registry(config.registry.as_deref()?));
         Ok(HttpSockets { console, metrics, registry })
     }
 
@@ -71,6 +74,17 @@ impl HttpSockets {
             registry: clone(&self.registry)?,
         })
     }
+}
+
+fn listen_if_free_for_registry(address: &str) -> Option<TcpListener> {
+    let warn = |error: &StartError| {
+        tracing::warn!(
+            target: LOG_TARGET,
+            "{error}; starting without a separate port for the schema registry. Set OTTLA_REGISTRY to another \
+             address, or to off"
+        );
+    };
+    listen(address).inspect_err(warn).ok()
 }
 
 impl Config {
