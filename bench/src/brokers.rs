@@ -62,9 +62,6 @@ pub(crate) fn node(side: Side, other: Option<&Path>, name: &str) -> Result<Node,
     match side {
         Side::KafkaFlush => node.set([("log.flush.interval.messages", 1)]),
         Side::OttlaMemory => node.storage = Storage::Memory,
-        // Half of the tail is rewritten, a quarter at once.
-        Side::OttlaRewrites => node.set([("ottla.tail.max.batches", 4000)]),
-        Side::OttlaSnapshots => node.set([("ottla.snapshot.bytes", 4 << 20)]),
         Side::OttlaHistory => node.set([("ottla.history.ms", 60_000)]),
         _ if side.leaves_dirty_pages() => node.flags.push("--durability=os".to_owned()),
         _ => {}
@@ -83,10 +80,8 @@ pub(crate) fn command(side: Side, port: u16, folder: &Path) -> Command {
         Side::Kfake => command.arg(port),
         Side::KfakeSync => command.arg(port).arg(folder),
         Side::SinkTransactions => command.args(["null", &port]).arg(folder.join("null.log")),
-        Side::Sink => command.args(["sink", &port]).arg(folder).args(["durable", "memory"]),
-        Side::SinkFile => command.args(["sink", &port]).arg(folder).args(["discard", "file"]),
-        Side::SinkCold => command.args(["sink", &port]).arg(folder).args(["discard", "cold"]),
-        _ => command.args(["sink", &port]).arg(folder).args(["discard", "memory"]),
+        Side::Sink => command.args(["sink", &port]).arg(folder).arg("durable"),
+        _ => command.args(["sink", &port]).arg(folder).arg("discard"),
     };
     command.stdin(Stdio::null());
     command
@@ -122,17 +117,13 @@ impl Broker {
         if side == Side::OttlaSasl {
             secured::create_acls(&node)?;
         }
-        let broker = Broker {
+        Ok(Broker {
             side,
             address,
             metrics,
             data: DataFolder(node.data()),
             process: Process::Node(Box::new(node)),
-        };
-        if side == Side::OttlaSnapshots {
-            broker.create("many", 10_000, "")?;
-        }
-        Ok(broker)
+        })
     }
 
     fn start_other(side: Side) -> Result<Broker, String> {

@@ -134,10 +134,6 @@ pub(crate) const ADDED_START: Figure = Figure::new("added to the start, ms", 1, 
 pub(crate) const START_BY_SCAN: Figure =
     Figure::new("start / raw scan", 2, Quotient("start", "scan_ms"), 1.0);
 pub(crate) const READ_BY_SCAN: Figure = Figure::new("rate / raw scan", 2, Number("by_scan"), 1.0);
-pub(crate) const PRODUCE_BY_KCAT: Figure =
-    Figure::new("time of ottla produce / kcat", 2, Quotient("ottla_produce", "kcat_produce"), 1.0);
-pub(crate) const CONSUME_BY_KCAT: Figure =
-    Figure::new("time of ottla consume / kcat", 2, Quotient("ottla_consume", "kcat_consume"), 1.0);
 
 /// The shares of the broker's CPU time under its lock and on each single thread of a broker on a disk.
 pub(crate) const SERIAL_SHARES: [Figure; 6] = [
@@ -163,7 +159,6 @@ pub(crate) const COLUMNS: &[Figure] = &[
     Figure::new("commit call, p99, ms", 2, Quantile("commit_within_", 0.99), 1e-3),
     CPU_PER_GB,
     CPU_PER_REQUEST,
-    Figure::new("broker CPU with warm-up, s/GB", 2, Quotient("whole_cpu", "bytes"), 1e9),
     Figure::new("client CPU, s/GB", 2, Quotient("client_cpu", "bytes"), 1e9),
     Figure::new("broker CPU, us/transaction", 0, Quotient("broker_cpu", "transactions"), 1e6).pooled(),
     Figure::new("client CPU, us/transaction", 0, Quotient("client_cpu", "transactions"), 1e6).pooled(),
@@ -191,10 +186,6 @@ pub(crate) const COLUMNS: &[Figure] = &[
     Figure::new("program, MiB", 1, Number("program"), 1.0),
     Figure::new("raw scan, ms", 1, Number("scan_ms"), 1.0),
     Figure::new("raw scan, MB/s", 0, Number("scan"), 1.0),
-    Figure::new("ottla produce, s", 2, Number("ottla_produce"), 1.0),
-    Figure::new("kcat -P, s", 2, Number("kcat_produce"), 1.0),
-    Figure::new("ottla consume, s", 2, Number("ottla_consume"), 1.0),
-    Figure::new("kcat -C, s", 2, Number("kcat_consume"), 1.0),
 ];
 
 #[cfg(test)]

@@ -36,9 +36,6 @@ pub struct Options {
     /// Print the reports of the last results, and measure nothing.
     #[arg(long, conflicts_with = "list")]
     report: bool,
-    /// Write the plots to docs/evidence instead of target/bench/results.
-    #[arg(long)]
-    docs: bool,
     #[command(flatten)]
     selection: Selection,
 }
@@ -52,14 +49,14 @@ pub fn run(options: &Options) -> Result<(), String> {
     }
     if options.report {
         let exists = |scenario: &&Scenario| !options.names.is_empty() || file(scenario, "json").exists();
-        return scenarios.iter().filter(exists).try_for_each(|scenario| write_report(scenario, options));
+        return scenarios.iter().filter(exists).try_for_each(write_report);
     }
     let mut runner = Runner::prepare(&options.selection, &scenarios)?;
     let mut failures = Vec::new();
     for scenario in &scenarios {
         let Some(results) = runner.run(scenario) else { continue };
         results.save(&file(scenario, "json"))?;
-        write_report(scenario, options)?;
+        write_report(scenario)?;
         failures.extend(results.failures().map(|failure| format!("\n{}: {failure}", scenario.name)));
     }
     if failures.is_empty() { Ok(()) } else { Err(format!("measurements failed:{}", failures.concat())) }
@@ -79,11 +76,9 @@ fn file(scenario: &Scenario, extension: &str) -> PathBuf {
     process::root().join(format!("target/bench/results/{}.{extension}", scenario.name))
 }
 
-fn write_report(scenario: &Scenario, options: &Options) -> Result<(), String> {
+fn write_report(scenario: &Scenario) -> Result<(), String> {
     let results = Results::load(&file(scenario, "json"))?;
     let text = report::text(scenario, &results);
     println!("{text}");
-    files::write(&file(scenario, "md"), text)?;
-    let folder = process::root().join(if options.docs { "docs/evidence" } else { "target/bench/results" });
-    report::plots(scenario, &results).try_for_each(|(name, image)| files::write(&folder.join(name), image))
+    files::write(&file(scenario, "md"), text)
 }

@@ -16,7 +16,6 @@ mod background;
 pub(crate) mod backlog;
 mod clients;
 pub(crate) mod cluster;
-mod commands;
 mod copy;
 mod fetch;
 mod memory_store;
@@ -47,16 +46,10 @@ pub(crate) struct Pace {
 impl Pace {
     /// With the rate of the work, which may depend on earlier results.
     pub(crate) fn at_rate_of(self, work: Work, earlier: &Results) -> Result<Pace, String> {
-        let (Work::Paced { load, rate, .. } | Work::During { load, rate, .. }) = work else {
-            return Ok(self);
-        };
-        let requests_per_second = match rate {
-            Rate::Megabytes(megabytes) => f64::from(megabytes) * 1e6 / f64::from(load.batch),
-            Rate::PartOf { parts, case, side } => {
-                let whole = earlier.value(&Series::new(case, side), REQUESTS);
-                whole.ok_or_else(|| format!("{case:?} has no rate on {side}"))?.middle / f64::from(parts)
-            }
-        };
+        let Some(Rate { parts, case, side }) = work.rate() else { return Ok(self) };
+        let whole = earlier.value(&Series::new(case, side), REQUESTS);
+        let requests_per_second =
+            whole.ok_or_else(|| format!("{case:?} has no rate on {side}"))?.middle / f64::from(parts);
         Ok(Pace { requests_per_second, ..self })
     }
 }
@@ -67,7 +60,6 @@ pub(crate) fn prepare(work: Work) -> Result<(), String> {
         (Work::Backlog(_, BacklogReader::RangedGets), _) => process::install_package("curl"),
         (Work::Backlog(_, BacklogReader::Streams), _) => kafka::fetch_streams().map(drop),
         (Work::Backlog(..) | Work::CatchUp(_), _) => programs::build_librdkafka("data/backlog"),
-        (Work::Commands, _) => process::install_package("kcat"),
         (Work::Copy(Copier::MirrorMaker), _) => kafka::fetch_mirror_maker().map(drop),
         (Work::Transactions(_), Some(Client::Librdkafka)) => programs::build_librdkafka("txn/txn"),
         (Work::Cluster(ClusterWork::Librdkafka { .. }), _) | (_, Some(Client::Librdkafka)) => {
@@ -91,23 +83,20 @@ pub(crate) fn run(
         Work::ProduceAndMeasureDisk(load) => {
             with_topic(broker, pace, |trial| produce::and_measure_disk(trial, load))
         }
-        Work::Paced { load, consumers, .. } => {
-            with_topic(broker, pace, |trial| produce::paced(trial, load, consumers))
-        }
+        Work::Paced { load, .. } => with_topic(broker, pace, |trial| produce::paced(trial, load)),
         Work::During { load, background, .. } => {
             with_topic(broker, pace, |trial| background::during(trial, load, background))
         }
         Work::Retention => with_topic(broker, pace, produce::with_retention),
         Work::EndToEnd => with_topic(broker, pace, produce::end_to_end),
-        Work::Fetch { mebibytes, is_cold, consumers } => {
-            with_topic(broker, pace, |trial| fetch::preloaded(trial, mebibytes << 20, is_cold, consumers))
+        Work::Fetch { mebibytes, consumers } => {
+            with_topic(broker, pace, |trial| fetch::preloaded(trial, mebibytes << 20, consumers))
         }
         Work::Readback => with_topic(broker, pace, fetch::readback),
-        Work::ProduceWith { client, record } => {
-            with_topic(broker, pace, |trial| clients::produce(trial, client, record))
+        Work::Java(load) => with_topic(broker, pace, |trial| clients::java(trial, load)),
+        Work::Librdkafka { record_bytes } => {
+            with_topic(broker, pace, |trial| clients::librdkafka(trial, record_bytes))
         }
-        Work::ConsumeWith(client) => with_topic(broker, pace, |trial| clients::consume(trial, client)),
-        Work::Commands => commands::compare(broker, pace.data_bytes),
         Work::Copy(copier) => copy::measure(broker, pace, copier),
         Work::Transactions(transactions) => {
             serial::around(broker, || workers.measure(transactions, broker, pace))
@@ -189,9 +178,7 @@ impl Trial<'_> {
 
     fn produce_at_rate(self, load: Load) -> Result<Sample, String> {
         let rate = self.pace.requests_per_second;
-        let mut sample = self.finish(self.producer(load).arg(format!("rate={rate}")))?;
-        sample.add("offered", rate);
-        Ok(sample)
+        self.finish(self.producer(load).arg(format!("rate={rate}")))
     }
 
     /// Produces this many bytes, however long the measurement is.

@@ -1,18 +1,15 @@
-//! The report of a scenario as Markdown, and its plots. Both are written from its results.
+//! The report of a scenario as Markdown, written from its results.
 
 use crate::figures::{COLUMNS, Figure, MEGABYTES, P99, START, TRANSACTIONS};
 use crate::goal::{Bound, Goal};
 use crate::results::{Results, Series, Spread};
-use crate::scenario::{Case, Horizontal, Plot, Scenario};
+use crate::scenario::{Case, Scenario};
 use crate::sides::Side::{self, *};
 use std::collections::BTreeSet;
-use svg::Line;
-
-mod svg;
 
 /// The first side is compared with each of the others that a case has.
 const COMPARISONS: [(Side, &[Side]); 7] = [
-    (OttlaDisk, &[Sink, SinkFile, SinkCold, SinkTransactions, KafkaFlush, KafkaCache, KfakeSync]),
+    (OttlaDisk, &[Sink, SinkTransactions, KafkaFlush, KafkaCache, KfakeSync]),
     (OttlaOs, &[SinkDiscard, KafkaCache, Kfake]),
     (OttlaMemory, &[Kfake]),
     (OttlaTls, &[KafkaTls, OttlaOs]),
@@ -144,61 +141,6 @@ fn values(scenario: &Scenario, sides: &BTreeSet<Side>, results: &Results) -> Str
     table(&titles, &rows)
 }
 
-/// The name of the file and the SVG of each plot that has points.
-pub(crate) fn plots(scenario: &Scenario, results: &Results) -> impl Iterator<Item = (&'static str, String)> {
-    scenario.plots.iter().filter_map(|plot| {
-        let mut lines = Vec::new();
-        for side in plot.sides {
-            for (index, figure) in plot.figures.iter().enumerate() {
-                let label = match plot.figures {
-                    [_] => side.label(),
-                    _ => format!("{}, {}", side.label(), figure.title.trim_end_matches(", ms")),
-                };
-                let is_second_ottla = *side == OttlaOs && plot.sides.contains(&OttlaDisk);
-                let points = points(scenario, results, plot, *side, *figure);
-                lines.push(Line {
-                    label,
-                    colour: colour(*side),
-                    dashed: index > 0 || is_second_ottla,
-                    points,
-                });
-            }
-        }
-        let horizontal = match plot.horizontal {
-            Horizontal::Figure(figure) => figure.title,
-            Horizontal::Values(name, _) => name,
-        };
-        let vertical = if let [figure] = plot.figures { figure.title } else { "milliseconds" };
-        let has_points = lines.iter().any(|line| !line.points.is_empty());
-        has_points.then(|| (plot.file, svg::draw(plot.title, horizontal, vertical, &lines)))
-    })
-}
-
-fn points(
-    scenario: &Scenario,
-    results: &Results,
-    plot: &Plot,
-    side: Side,
-    figure: Figure,
-) -> Vec<(f64, f64)> {
-    let point = |(index, case): (usize, &Case)| {
-        let value = |figure| Some(results.value(&Series::new(&case.name, side), figure)?.middle);
-        match plot.horizontal {
-            Horizontal::Figure(horizontal) => value(horizontal).zip(value(figure)),
-            Horizontal::Values(_, values) => Some((f64::from(values[index]), value(figure)?)),
-        }
-    };
-    measured(scenario).enumerate().filter_map(point).collect()
-}
-
-fn colour(side: Side) -> &'static str {
-    match side {
-        OttlaDisk | OttlaOs => "#0b6e4f",
-        _ if side.is_kafka() => "#c8553d",
-        _ => "#7a7a7a",
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -231,12 +173,10 @@ mod tests {
             "| ottla-disk / sink | at least 0.6 |  | not measured |",
         ];
         assert_reports("produce-batches", &results, &expected);
-        let results = Results::default().with("without other work", OttlaDisk, "requests=1 p99=1000").with(
-            "while all is rewritten",
-            OttlaRewrites,
-            "requests=1 p99=2100",
-        );
-        assert_reports("latency-busy-broker", &results, &["| at most 2 | 2.10 | **missed** |"]);
+        let results = Results::default()
+            .with("1 KiB to 10 partitions", OttlaOs, "requests=1000 seconds=1")
+            .with("1 KiB to 200 of 10,000 partitions", OttlaOs, "requests=900 seconds=1");
+        assert_reports("partitions-many", &results, &["| at least 0.95 | 0.90 | **missed** |"]);
     }
 
     #[test]

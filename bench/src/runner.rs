@@ -2,7 +2,7 @@
 //! minute of the machine affects all sides.
 
 use crate::brokers::{Broker, FLAGS, PROMPT_CLEANUP};
-use crate::figures::{REQUESTS, Sample};
+use crate::figures::Sample;
 use crate::measure::backlog::Backlogs;
 use crate::measure::cluster::Clusters;
 use crate::measure::registry::Registries;
@@ -36,7 +36,7 @@ pub(crate) struct Selection {
     /// A round measures each case on each side once [default: that of the scenario]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     rounds: Option<u16>,
-    /// The size of the data of `commands` and `import`, and half that of `fetch-large-batches` and `backlog`.
+    /// The size of the data of `import`, and half that of `fetch-large-batches` and `backlog`.
     #[arg(long, default_value_t = 1000)]
     megabytes: u64,
     /// The size of `registry`: the versions at its start. The requests of a round are in proportion.
@@ -60,7 +60,7 @@ impl Selection {
             let is_wanted = is_named && !matches!(case.schedule, Schedule::Calibration { .. });
             let is_source = |source: Side| {
                 let mut rates = selected.iter().filter_map(|later| later.work.rate());
-                rates.any(|rate| matches!(rate, Rate::PartOf { case: name, side, .. } if name == case.name && side == source))
+                rates.any(|rate| matches!(rate, Rate { case: name, side, .. } if name == case.name && side == source))
             };
             let mut sides = self.with_other(&case.sides);
             sides.retain(|side| {
@@ -99,11 +99,11 @@ impl Selection {
         let mut text = std::env::var(FLAGS).map_or(String::new(), |flags| format!("{FLAGS}='{flags}' "));
         text += &format!("cargo xtask bench {} --rounds {}", scenario.name, self.rounds(scenario));
         match scenario.cases[0].work {
-            Work::Commands | Work::Readback | Work::Copy(_) | Work::Backlog(..) => {
+            Work::Readback | Work::Copy(_) | Work::Backlog(..) => {
                 text += &format!(" --megabytes {}", self.megabytes)
             }
             Work::Registry(_) => text += &format!(" --versions {}", self.versions),
-            Work::Start(_) | Work::ProduceWith { .. } => {}
+            Work::Start(_) => {}
             _ => text += &format!(" --seconds {}", self.millis(scenario) as f64 / 1e3),
         }
         text.extend(self.case.iter().map(|case| format!(" --case {case:?}")));
@@ -209,7 +209,6 @@ impl<'a> Runner<'a> {
     }
 
     fn round(&mut self, scenario: &Scenario, cases: &[Case], round: usize, results: &mut Results) {
-        let mut overloaded = BTreeSet::new();
         for case in cases {
             for side in case.sides.iter().copied().cycle().skip(round).take(case.sides.len()) {
                 let series = Series::new(&case.name, side);
@@ -218,7 +217,7 @@ impl<'a> Runner<'a> {
                     Schedule::Calibration { millis } | Schedule::WarmUp { millis } => millis,
                     Schedule::FirstRound if round > 0 => continue,
                     Schedule::KafkaEveryThirdRound if side.is_kafka() && !round.is_multiple_of(3) => continue,
-                    _ if results.has_failed(&series) || overloaded.contains(&side) => continue,
+                    _ if results.has_failed(&series) => continue,
                     _ => self.selection.millis(scenario),
                 };
                 let seconds = self.started.elapsed().as_secs();
@@ -240,9 +239,6 @@ impl<'a> Runner<'a> {
                     .and_then(|pace| self.measure(scenario, case, side, pace));
                 match &outcome {
                     Ok(_) if case.is_warm_up() => continue,
-                    Ok(sample) if scenario.skips_overloaded && is_overloaded(sample) => {
-                        overloaded.extend([side])
-                    }
                     Ok(_) => {}
                     Err(why) => {
                         eprintln!("bench: FAILED: {why}");
@@ -312,11 +308,6 @@ impl<'a> Runner<'a> {
 
 fn is_fresh(scenario: &Scenario, side: Side) -> bool {
     scenario.has_fresh_brokers && !side.is_kafka() && !side.is_sink()
-}
-
-/// Whether less than nine tenths of the offered rate were answered in time.
-fn is_overloaded(sample: &Sample) -> bool {
-    REQUESTS.of(sample).zip(sample.get("offered")).is_some_and(|(answered, offered)| answered < 0.9 * offered)
 }
 
 /// The speed of Apache Kafka depends on it, above all with TLS.

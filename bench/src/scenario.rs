@@ -1,6 +1,5 @@
 //! The types of the table in `scenarios`. A scenario has cases, and each case is measured on several sides.
 
-use crate::figures::Figure;
 use crate::goal::Goal;
 use crate::sides::Side;
 use crate::work::{Background, Work};
@@ -24,11 +23,8 @@ pub(crate) struct Scenario {
     pub(crate) has_fresh_brokers: bool,
     /// A producer ends early after this many bytes.
     pub(crate) max_bytes: u64,
-    /// Whether a side that answers less than nine tenths of a rate in time skips the rest of the round.
-    pub(crate) skips_overloaded: bool,
     pub(crate) cases: Vec<Case>,
     pub(crate) goals: Vec<Goal>,
-    pub(crate) plots: Vec<Plot>,
 }
 
 impl Scenario {
@@ -41,10 +37,8 @@ impl Scenario {
         rounds: 3,
         has_fresh_brokers: false,
         max_bytes: 1 << 30,
-        skips_overloaded: false,
         cases: Vec::new(),
         goals: Vec::new(),
-        plots: Vec::new(),
     };
 
     /// Longer measurements, each on a fresh broker.
@@ -103,21 +97,4 @@ impl Case {
     pub(crate) fn is_warm_up(&self) -> bool {
         matches!(self.schedule, Schedule::WarmUp { .. })
     }
-}
-
-/// An image with one line for each side and figure, and one point for each case. Both axes are logarithmic.
-pub(crate) struct Plot {
-    pub(crate) file: &'static str,
-    pub(crate) title: &'static str,
-    pub(crate) horizontal: Horizontal,
-    /// The first one has solid lines, a second one dashed lines.
-    pub(crate) figures: &'static [Figure],
-    pub(crate) sides: &'static [Side],
-}
-
-/// The horizontal axis of a plot.
-pub(crate) enum Horizontal {
-    Figure(Figure),
-    /// The name of the axis, and one value for each case.
-    Values(&'static str, &'static [u32]),
 }

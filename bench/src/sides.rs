@@ -22,10 +22,6 @@ pub(crate) enum Side {
     KafkaTls,
     /// Ottla from the page cache, with SASL and 1,000 ACLs and without encryption
     OttlaSasl,
-    /// Ottla, synced, with a tail of 4,000 batches, so that everything is rewritten as fast as it arrives
-    OttlaRewrites,
-    /// Ottla, synced, with 10,000 partitions and a snapshot after every 4 MiB of log
-    OttlaSnapshots,
     /// Ottla, synced, with a history of one minute
     OttlaHistory,
     /// One node of Ottla on versitygw, with 30 ms added to each request
@@ -48,10 +44,6 @@ pub(crate) enum Side {
     Sink,
     /// A sink that compares checksums and stores nothing; like the synced one it answers Fetch from memory
     SinkDiscard,
-    /// A sink that answers Fetch from the page cache
-    SinkFile,
-    /// A sink that answers Fetch from the disk
-    SinkCold,
     /// A sink that syncs the requests of transactions and sends empty answers
     SinkTransactions,
     /// Apicurio Registry with its default store, a database in memory that is not durable
@@ -67,23 +59,9 @@ impl Side {
         value.and_then(|value| value.get_help().map(ToString::to_string)).unwrap_or_default()
     }
 
-    /// The name of its line in a plot, which readers see without the report.
-    pub(crate) fn label(self) -> String {
-        match self {
-            Side::OttlaDisk => "Ottla, synced".to_owned(),
-            Side::KafkaFlush => "Kafka, flushed".to_owned(),
-            Side::OttlaOs => "Ottla, page cache".to_owned(),
-            Side::KafkaCache => "Kafka, page cache".to_owned(),
-            Side::Kfake => "kfake, in memory".to_owned(),
-            Side::Sink => "sink, synced".to_owned(),
-            Side::SinkDiscard => "sink, nothing kept".to_owned(),
-            _ => self.to_string(),
-        }
-    }
-
     pub(crate) fn is_sink(self) -> bool {
-        use Side::{Sink, SinkCold, SinkDiscard, SinkFile, SinkHttp, SinkTransactions};
-        matches!(self, Sink | SinkDiscard | SinkFile | SinkCold | SinkTransactions | SinkHttp)
+        use Side::{Sink, SinkDiscard, SinkHttp, SinkTransactions};
+        matches!(self, Sink | SinkDiscard | SinkTransactions | SinkHttp)
     }
 
     pub(crate) fn is_kafka(self) -> bool {

@@ -13,11 +13,10 @@ pub(crate) enum Work {
     ProduceAndRestart(Load),
     /// The same, then measure the disk space.
     ProduceAndMeasureDisk(Load),
-    /// Produce at a rate, whatever the answers, with consumers that follow.
+    /// Produce at a rate, whatever the answers.
     Paced {
         load: Load,
         rate: Rate,
-        consumers: u32,
     },
     /// Produce at a rate during other work.
     During {
@@ -29,23 +28,19 @@ pub(crate) enum Work {
     Retention,
     /// One record after the other, from the producer to the consumer.
     EndToEnd,
-    /// Fetch bytes that were produced before, from the page cache or from the disk. Each consumer reads all.
+    /// Fetch bytes that were produced before. Each consumer reads all.
     Fetch {
         mebibytes: u64,
-        is_cold: bool,
         consumers: u32,
     },
     /// Produce large batches, then read them from the disk, and scan a file of the same size.
     Readback,
-    /// Produce records of this many bytes with a stock client.
-    ProduceWith {
-        client: Client,
-        record: u32,
+    /// Produce with the Java client.
+    Java(JavaLoad),
+    /// Produce with idempotent librdkafka, as fast as responses allow.
+    Librdkafka {
+        record_bytes: u32,
     },
-    /// Consume with a stock client.
-    ConsumeWith(Client),
-    /// `ottla produce`, `ottla consume` and kcat.
-    Commands,
     /// Copy a topic of Apache Kafka.
     Copy(Copier),
     Transactions(Transactions),
@@ -72,7 +67,8 @@ impl Work {
     /// The stock client, if the work has one.
     pub(crate) fn client(self) -> Option<Client> {
         match self {
-            Work::ProduceWith { client, .. } | Work::ConsumeWith(client) => Some(client),
+            Work::Java(_) => Some(Client::Java),
+            Work::Librdkafka { .. } => Some(Client::Librdkafka),
             Work::Transactions(transactions) => transactions.client,
             _ => None,
         }
@@ -113,13 +109,13 @@ impl Load {
     }
 }
 
-/// The speed of a paced load.
+/// The speed of a paced load: the requests per second that a side has reached in an earlier case of the scenario,
+/// divided by `parts`.
 #[derive(Clone, Copy)]
-pub(crate) enum Rate {
-    /// 10^6 bytes of batches a second.
-    Megabytes(u32),
-    /// The requests a second that a side has reached so far in an earlier case of the scenario, divided by `parts`.
-    PartOf { parts: u32, case: &'static str, side: Side },
+pub(crate) struct Rate {
+    pub(crate) parts: u32,
+    pub(crate) case: &'static str,
+    pub(crate) side: Side,
 }
 
 /// Work of a broker that competes with producers. Next to a sink, a thread does similar work on a file.
@@ -206,6 +202,7 @@ pub(crate) enum ClusterWork {
     /// Produce as fast as answers allow.
     Librdkafka {
         is_idempotent: bool,
+        partitions: u32,
     },
     Takeover,
     /// The requests to the bucket without a client.
@@ -223,12 +220,20 @@ pub(crate) struct JavaLoad {
 }
 
 impl JavaLoad {
+    pub(crate) const RECORD_BYTES: u32 = 1024;
     /// Records without a wait for their answers.
     pub(crate) const STREAM: JavaLoad = JavaLoad { kind: "stream", bytes_per_second: 0, settings: "" };
     /// One record at a time.
     pub(crate) const ACKNOWLEDGE: JavaLoad = JavaLoad { kind: "acknowledge", ..JavaLoad::STREAM };
     pub(crate) const TRANSACT: JavaLoad =
         JavaLoad { kind: "transact", settings: "transactional.id=bench", ..JavaLoad::STREAM };
+
+    /// The line that asks the program for this load.
+    pub(crate) fn request(self, bootstrap: &str, topic: &str, millis: u64) -> String {
+        let JavaLoad { kind, bytes_per_second, settings } = self;
+        let rate = bytes_per_second / JavaLoad::RECORD_BYTES;
+        format!("{kind} {topic} {millis} {rate} bootstrap.servers={bootstrap} {settings}")
+    }
 }
 
 /// What a schema registry does.

@@ -36,11 +36,11 @@ fn main() -> ExitCode {
         ["registry", ref words @ ..] => load::registry(words),
         ["http-sink", port] => http::run_sink(port),
         #[cfg(target_os = "linux")]
-        ["sink", port, folder, keep, reads] => sink::run(port, folder, keep, reads),
+        ["sink", port, folder, keep] => sink::run(port, folder, keep),
         #[cfg(not(target_os = "linux"))]
         ["null" | "sink", ..] => Err("the null brokers need Linux, for O_DIRECT and eventfd".to_owned()),
         _ => Err("usage: ottla-bench worker | topics HOST:PORT | null PORT FILE | produce|fetch|single|topic NAME=VALUE.. | \
-                  sink PORT FOLDER durable|discard memory|file|cold | registry NAME=VALUE.. | http-sink PORT"
+                  sink PORT FOLDER durable|discard | registry NAME=VALUE.. | http-sink PORT"
             .to_owned()),
     };
     match outcome {

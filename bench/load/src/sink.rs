@@ -1,6 +1,6 @@
 //! The null sink of `cargo xtask bench`: the limit of what a broker can do. It reads Produce requests, compares
 //! the checksum of every batch, keeps the bytes durably in groups or drops them, and answers; it answers Fetch with the
-//! same bytes every time, out of memory, of cached files or of the disk. It knows no topics, offsets or sequences. One
+//! same bytes every time, from memory. It knows no topics, offsets or sequences. One
 //! thread serves all connections.
 
 pub(crate) mod disk;
@@ -43,8 +43,8 @@ struct Sink {
     reads: Reads,
 }
 
-/// `sink PORT FOLDER durable|discard memory|file|cold`: serves until it is killed.
-pub(crate) fn run(port: &str, folder: &str, keep: &str, reads: &str) -> Result<(), String> {
+/// `sink PORT FOLDER durable|discard`: serves until it is killed.
+pub(crate) fn run(port: &str, folder: &str, keep: &str) -> Result<(), String> {
     let told = |e: std::io::Error| format!("null sink in {folder}: {e}");
     std::fs::create_dir_all(folder).map_err(told)?;
     let keep = match keep {
@@ -52,7 +52,7 @@ pub(crate) fn run(port: &str, folder: &str, keep: &str, reads: &str) -> Result<(
         "discard" => Keep::Nowhere,
         other => return Err(format!("{other} is neither durable nor discard")),
     };
-    let reads = Reads::open(reads, folder)?;
+    let reads = Reads::new()?;
     let listener = TcpListener::bind(format!("127.0.0.1:{port}")).map_err(told)?;
     listener.set_nonblocking(true).map_err(told)?;
     serve(&listener, &mut Sink { keep, reads }).map_err(told)
@@ -128,7 +128,7 @@ impl Sink {
                 };
                 peer.waiting.push_back((group, correlation));
             } else if key == ApiKey::FETCH.0 {
-                peer.out.extend(self.reads.answer(correlation)?);
+                peer.out.extend(self.reads.answer(correlation));
             } else {
                 return Ok(None);
             }

@@ -1,11 +1,10 @@
 //! Measurements on three nodes. Only one cluster runs at a time.
 
-use super::probe;
 use super::relay::Relay;
 use super::worker::Worker;
+use super::{clients, probe};
 use crate::brokers::{DataFolder, FLAGS};
 use crate::figures::Sample;
-use crate::programs;
 use crate::sides::Side;
 use crate::work::{ClusterWork, JavaLoad};
 use ottla_harness::launch::cluster::{self, Cluster};
@@ -20,8 +19,6 @@ use std::time::{Duration, Instant};
 mod insert;
 
 const STORE_DELAY: Duration = Duration::from_millis(50);
-/// As in e2e/bench/cluster/Load.java.
-const RECORD_BYTES: u32 = 1024;
 /// The longest time of a command, and the longest time by which a load may exceed its length.
 const LIMIT: Duration = Duration::from_secs(120);
 
@@ -36,11 +33,16 @@ impl Clusters {
             self.0.take().filter(|running| running.side == side && !matches!(work, ClusterWork::Idle));
         let mut deployment = running.map_or_else(|| Deployment::start(side), Ok)?;
         deployment.topic_number += 1;
-        deployment.administer(&["create", "--partitions=6", "--replication-factor=3"])?;
+        let partitions = if let ClusterWork::Librdkafka { partitions, .. } = work { partitions } else { 6 };
+        deployment.administer(&[
+            "create",
+            &format!("--partitions={partitions}"),
+            "--replication-factor=3",
+        ])?;
         let sample = match work {
             ClusterWork::Insert => insert::measure(&deployment.ottla()?.pair.primary, millis),
             ClusterWork::Java(load) => deployment.java(load, millis),
-            ClusterWork::Librdkafka { is_idempotent } => deployment.librdkafka(is_idempotent, millis),
+            ClusterWork::Librdkafka { is_idempotent, .. } => deployment.librdkafka(is_idempotent, millis),
             ClusterWork::Takeover => deployment.takeover(),
             ClusterWork::Idle => deployment.idle(20 * Duration::from_millis(millis)),
         }?;
@@ -77,8 +79,7 @@ impl Deployment {
     fn start(side: Side) -> Result<Deployment, String> {
         let folder = files::fresh_folder(&format!("bench/{side}"))?;
         let mut data = vec![DataFolder(folder.join("store"))];
-        let mut java = programs::java(&kafka::fetch()?);
-        let java = Worker::start(java.arg(process::root().join("e2e/bench/cluster/Load.java")))?;
+        let java = clients::start_java()?;
         let servers = if side.is_kafka() {
             let nodes = kafka::start_cluster(&folder)?;
             data.extend(nodes.iter().map(|node| DataFolder(node.data())));
@@ -124,13 +125,7 @@ impl Deployment {
     }
 
     fn prepare_java(&mut self, load: JavaLoad, millis: u64) -> Result<(), String> {
-        let JavaLoad { kind, bytes_per_second, settings } = load;
-        let rate = bytes_per_second / RECORD_BYTES;
-        let line = format!(
-            "{kind} {} {millis} {rate} bootstrap.servers={} {settings}",
-            self.topic(),
-            self.bootstrap()
-        );
+        let line = load.request(&self.bootstrap(), &self.topic(), millis);
         self.java.ask(&line, "ready", LIMIT).map(drop)
     }
 
@@ -154,12 +149,14 @@ impl Deployment {
         Ok(sample)
     }
 
-    /// The program ends after a number of records, which takes about `millis` at 100 MB/s.
     fn librdkafka(&self, is_idempotent: bool, millis: u64) -> Result<Sample, String> {
-        let mut command = Command::new(programs::librdkafka("data/perf"));
-        command.arg("produce");
-        command.args([self.bootstrap(), self.topic(), RECORD_BYTES.to_string(), (100 * millis).to_string()]);
-        Sample::read(&process::output(command.arg(is_idempotent.to_string()), LIMIT)?)
+        clients::run_librdkafka(
+            &self.bootstrap(),
+            &self.topic(),
+            JavaLoad::RECORD_BYTES,
+            millis,
+            is_idempotent,
+        )
     }
 
     /// The Java client sends meanwhile, so its longest wait is that of the takeover.

@@ -4,23 +4,10 @@ use super::{Trial, plain_file};
 use crate::figures::{MEGABYTES, Sample};
 use crate::work::Load;
 
-pub(super) fn preloaded(
-    trial: Trial<'_>,
-    bytes: u64,
-    is_cold: bool,
-    consumers: u32,
-) -> Result<Sample, String> {
+pub(super) fn preloaded(trial: Trial<'_>, bytes: u64, consumers: u32) -> Result<Sample, String> {
     trial.preload(bytes)?;
     let mut command = trial.program("fetch");
     command.arg(format!("connections={consumers}")).args(["shared=1", "max=1048576"]);
-    if is_cold {
-        rustix::fs::sync();
-        trial.broker.forget_pages();
-        // A topic is read once. The data of a sink has no end, so a sink is read for the measured time.
-        if !trial.broker.side.is_sink() {
-            command.args(["millis=0", "warm=0"]);
-        }
-    }
     trial.finish(&mut command)
 }
 

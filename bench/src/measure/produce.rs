@@ -5,8 +5,6 @@ use crate::brokers::Broker;
 use crate::figures::Sample;
 use crate::system::{self, MIB};
 use crate::work::Load;
-use ottla_harness::process::Guard;
-use std::process::Stdio;
 
 pub(super) fn full_speed(trial: Trial<'_>, load: Load) -> Result<Sample, String> {
     trial.create_topic(load.partitions, "")?;
@@ -39,13 +37,8 @@ pub(super) fn and_measure_disk(trial: Trial<'_>, load: Load) -> Result<Sample, S
     Ok(sample)
 }
 
-pub(super) fn paced(trial: Trial<'_>, load: Load, consumers: u32) -> Result<Sample, String> {
+pub(super) fn paced(trial: Trial<'_>, load: Load) -> Result<Sample, String> {
     trial.create_topic(load.partitions, "")?;
-    let mut follow = trial.program("fetch");
-    follow.args([format!("connections={consumers}"), format!("partitions={}", load.partitions)]);
-    follow.arg("follow=1").stdin(Stdio::null()).stdout(Stdio::null());
-    let has_consumers = consumers > 0 && !trial.broker.side.is_sink();
-    let _consumers = has_consumers.then(|| Guard::start(&mut follow)).transpose()?;
     trial.produce_at_rate(load)
 }
 

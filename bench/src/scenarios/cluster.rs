@@ -15,6 +15,7 @@ const TRANSACTION: &str = "transaction with one record and one offset";
 const JAVA: &str = "default producer, Java";
 const LIBRDKAFKA: &str = "default producer, librdkafka";
 const IDEMPOTENT: &str = "idempotent producer, librdkafka";
+const IDEMPOTENT_WIDE: &str = "idempotent producer, librdkafka, 15 partitions";
 const TUNED: &str = "tuned producer at 100 MB/s";
 const KILL: &str = "takeover after kill -9";
 const IDLE: &str = "idle";
@@ -46,6 +47,7 @@ pub(super) fn cluster() -> Scenario {
             by_kafka(MEGABYTES, JAVA).at_least(1.0),
             by_kafka(MEGABYTES, LIBRDKAFKA).at_least(1.0),
             by_kafka(MEGABYTES, IDEMPOTENT),
+            by_kafka(MEGABYTES, IDEMPOTENT_WIDE),
             ottla(MEGABYTES, TUNED),
             ottla(DATABASE_SHARE, TUNED).at_most(0.1),
             ottla(TAKEOVER, KILL).at_most(1.5),
@@ -59,7 +61,8 @@ pub(super) fn cluster() -> Scenario {
 fn cases() -> Vec<Case> {
     const TUNING: &str = "batch.size=1000000 max.request.size=8000000 buffer.memory=128000000 linger.ms=50";
     let java = |load| Work::Cluster(ClusterWork::Java(load));
-    let librdkafka = |is_idempotent| Work::Cluster(ClusterWork::Librdkafka { is_idempotent });
+    let librdkafka =
+        |is_idempotent, partitions| Work::Cluster(ClusterWork::Librdkafka { is_idempotent, partitions });
     let on_ottla = |name, work| Case::new(name, Work::Cluster(work), &[OttlaCluster]);
     let no_linger = java(JavaLoad { settings: "linger.ms=0", ..JavaLoad::ACKNOWLEDGE });
     let tuned = JavaLoad { settings: TUNING, bytes_per_second: 100_000_000, ..JavaLoad::STREAM };
@@ -74,8 +77,9 @@ fn cases() -> Vec<Case> {
         Case::new(TRANSACTION, java(JavaLoad::TRANSACT), &BOTH),
         on_ottla(KILL, ClusterWork::Takeover),
         Case::new(JAVA, java(JavaLoad::STREAM), &BOTH),
-        Case::new(LIBRDKAFKA, librdkafka(false), &BOTH),
-        Case::new(IDEMPOTENT, librdkafka(true), &BOTH),
+        Case::new(LIBRDKAFKA, librdkafka(false, 6), &BOTH),
+        Case::new(IDEMPOTENT, librdkafka(true, 6), &BOTH),
+        Case::new(IDEMPOTENT_WIDE, librdkafka(true, 15), &BOTH),
         on_ottla(TUNED, ClusterWork::Java(tuned)),
         Case { schedule: Schedule::FirstRound, ..on_ottla(IDLE, ClusterWork::Idle) },
     ]

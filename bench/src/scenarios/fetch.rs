@@ -4,38 +4,14 @@ use super::NEAR_SINK;
 use crate::figures::{CPU_PER_GB, MEGABYTES, READ_BY_SCAN};
 use crate::goal::Goal;
 use crate::scenario::{Case, Scenario};
-use crate::sides::Side::{KafkaCache, OttlaDisk, Sink, SinkCold, SinkDiscard, SinkFile};
+use crate::sides::Side::{KafkaCache, OttlaDisk, SinkDiscard};
 use crate::work::Work;
 
 const RECENT: &str = "8 MiB that were just written";
 const CACHED: &str = "256 MiB from the page cache";
 
 fn cached(mebibytes: u64, consumers: u32) -> Work {
-    Work::Fetch { mebibytes, is_cold: false, consumers }
-}
-
-pub(super) fn by_source() -> Scenario {
-    const COLD: &str = "512 MiB from the disk";
-    let cold = Work::Fetch { mebibytes: 512, is_cold: true, consumers: 1 };
-    Scenario {
-        name: "fetch-by-source",
-        title: "Fetch from memory, from the page cache and from the disk, compared with the limit of each",
-        method: "One connection fetches at most 1 MiB at a time, and compares every checksum. Before reads from the \
-                 disk, the broker's files are dropped from the page cache.",
-        cases: vec![
-            Case::new(RECENT, cached(8, 1), &[Sink, OttlaDisk, KafkaCache]),
-            Case::new(CACHED, cached(256, 1), &[SinkFile, OttlaDisk, KafkaCache]),
-            Case::new(COLD, cold, &[SinkCold, OttlaDisk, KafkaCache]),
-        ],
-        goals: vec![
-            Goal::new(MEGABYTES, RECENT, OttlaDisk).by(KafkaCache).at_least(1.3),
-            Goal::new(MEGABYTES, CACHED, OttlaDisk).by(KafkaCache).at_least(1.3),
-            Goal::new(MEGABYTES, RECENT, OttlaDisk).by(Sink).at_least(0.7),
-            Goal::new(MEGABYTES, CACHED, OttlaDisk).by(SinkFile).at_least(0.7),
-            Goal::new(MEGABYTES, COLD, OttlaDisk).by(SinkCold).at_least(0.8),
-        ],
-        ..Scenario::SHORT
-    }
+    Work::Fetch { mebibytes, consumers }
 }
 
 pub(super) fn consumers() -> Scenario {

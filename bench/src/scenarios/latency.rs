@@ -1,17 +1,13 @@
 //! The latency of producers. A load at a fixed rate sends each request when it is due, whether earlier ones were
 //! answered or not, and its latency counts from then.
 
-use super::{BROKERS, LOCAL_BROKERS, NEAR_SINK, WITH_SINKS, WITHOUT_FLUSH, counted, overview};
-use crate::figures::{MEGABYTES, P50, P99, POOLED_P99, TRANSACTIONS};
+use super::{BROKERS, NEAR_SINK};
+use crate::figures::POOLED_P99;
 use crate::goal::Goal;
-use crate::scenario::{Case, Horizontal, Plot, Scenario, Schedule};
-use crate::sides::Side::{
-    self, KafkaCache, KafkaFlush, OttlaDisk, OttlaOs, OttlaRewrites, OttlaSnapshots, Sink, SinkDiscard,
-    SinkTransactions,
-};
-use crate::work::{Background, Load, Rate, Transactions, Work};
+use crate::scenario::{Case, Scenario, Schedule};
+use crate::sides::Side::{self, KafkaCache, KafkaFlush, OttlaDisk, OttlaOs, Sink, SinkDiscard};
+use crate::work::{Background, Load, Rate, Work};
 
-const UNLOADED: &str = "1 KiB, one request at a time";
 const FULL_SPEED: &str = "16 KiB batches, full speed";
 const TENTH_SYNCED: &str = "a tenth of Kafka's rate, synced";
 const TENTH_CACHED: &str = "a tenth of Kafka's rate, page cache";
@@ -20,143 +16,11 @@ const REWRITE: &str = "while all is rewritten";
 const SNAPSHOTS: &str = "while snapshots are written";
 
 fn tenth_of(side: Side) -> Rate {
-    Rate::PartOf { parts: 10, case: FULL_SPEED, side }
+    Rate { parts: 10, case: FULL_SPEED, side }
 }
 
 fn paced(rate: Rate) -> Work {
-    Work::Paced { load: Load::PACED, rate, consumers: 0 }
-}
-
-pub(super) fn idle() -> Scenario {
-    let mut cases = vec![Case::new(UNLOADED, Work::Produce(Load::SINGLE), &[Sink, OttlaDisk])];
-    let mut goals = vec![
-        Goal::new(P50, UNLOADED, OttlaDisk).by(Sink).at_most(1.15),
-        Goal::new(P99, UNLOADED, OttlaDisk).by(Sink).at_most(2.0),
-    ];
-    for producers in [1, 16] {
-        let name = format!("transactions, {}", counted(producers, "producer"));
-        goals.push(Goal::new(TRANSACTIONS, &name, OttlaDisk).by(SinkTransactions).at_least(0.85));
-        let work = Work::Transactions(Transactions { client: None, version: 2, producers, records: 1 });
-        cases.push(Case::new(name, work, &[SinkTransactions, OttlaDisk]));
-    }
-    Scenario {
-        name: "latency-idle",
-        title: "Single requests and transactions on an idle log, compared with the limit",
-        method: "A transaction has one record and one offset, in raw frames of version 2. Its limit is a sink that \
-                 syncs each of the three requests.",
-        cases,
-        goals,
-        ..Scenario::long()
-    }
-}
-
-pub(super) fn low_load() -> Scenario {
-    Scenario {
-        name: "latency-low-load",
-        title: "One request at a time, and a tenth of the rate of Apache Kafka",
-        method: "The rate is a tenth of what Apache Kafka reaches at full speed, so that both brokers can keep up. \
-                 The latency counts from when a request is due.",
-        cases: vec![
-            Case::new(UNLOADED, Work::Produce(Load::SINGLE), &WITH_SINKS),
-            Case::new(FULL_SPEED, Work::Produce(Load::DEFAULT), &BROKERS),
-            Case::new(TENTH_SYNCED, paced(tenth_of(KafkaFlush)), &[Sink, OttlaDisk, KafkaFlush]),
-            Case::new(TENTH_CACHED, paced(tenth_of(KafkaCache)), &[SinkDiscard, OttlaOs, KafkaCache]),
-        ],
-        goals: vec![
-            Goal::new(P50, UNLOADED, OttlaDisk).by(Sink).at_most(1.5),
-            Goal::new(P99, UNLOADED, OttlaDisk).by(Sink).at_most(2.0),
-            Goal::new(P99, TENTH_SYNCED, OttlaDisk).by(KafkaFlush),
-            Goal::new(P99, TENTH_SYNCED, OttlaDisk).by(Sink).at_most(1.0 / NEAR_SINK),
-            Goal::new(P99, TENTH_CACHED, OttlaOs).by(KafkaCache),
-            Goal::new(P99, TENTH_CACHED, OttlaOs).by(SinkDiscard).at_most(1.0 / NEAR_SINK),
-        ],
-        ..Scenario::SHORT
-    }
-}
-
-pub(super) fn by_rate() -> Scenario {
-    let load = Load { producers: 4, partitions: 100, ..Load::PACED };
-    let cases = [1, 4, 16, 32, 64, 128, 256, 512].map(|megabytes| {
-        let work = Work::Paced { load, rate: Rate::Megabytes(megabytes), consumers: 4 };
-        Case::new(format!("{megabytes} MB/s"), work, &WITH_SINKS)
-    });
-    let plot = |file, title, sides| Plot {
-        file,
-        title,
-        horizontal: Horizontal::Figure(MEGABYTES),
-        figures: &[P99, P50],
-        sides,
-    };
-    Scenario {
-        name: "latency-by-rate",
-        title: "100 partitions, 4 producers and 4 consumers at rising rates",
-        method: "Batches of 16 KiB go to one partition after the other, and four consumers follow (the sinks have \
-                 none). The latency counts from when a request is due. A side that answers less than nine tenths in \
-                 time is not measured at higher rates.",
-        skips_overloaded: true,
-        cases: cases.into(),
-        plots: vec![
-            plot("latency-synced.svg", "Synced: produce latency by rate", &[OttlaDisk, KafkaFlush, Sink]),
-            plot(
-                "latency-page-cache.svg",
-                "From the page cache: produce latency by rate",
-                &[OttlaOs, KafkaCache, SinkDiscard],
-            ),
-        ],
-        ..Scenario::SHORT
-    }
-}
-
-pub(super) fn under_load() -> Scenario {
-    let cases = [4, 16, 64, 256].map(|megabytes| {
-        let work = Work::Paced { load: Load::PACED.times(3), rate: Rate::Megabytes(megabytes), consumers: 0 };
-        Case::new(format!("{megabytes} MB/s"), work, &LOCAL_BROKERS)
-    });
-    Scenario {
-        name: "latency-under-load",
-        title: "A plot of the p99 of Ottla, Apache Kafka and kfake by rate",
-        method: "Three producers send batches of 16 KiB at a fixed rate. The latency counts from when a request is due.",
-        cases: cases.into(),
-        plots: vec![Plot {
-            file: "latency-under-load.svg",
-            title: "Produce: p99 of the latency by rate",
-            horizontal: Horizontal::Figure(MEGABYTES),
-            figures: &[P99],
-            sides: &LOCAL_BROKERS,
-        }],
-        ..overview()
-    }
-}
-
-pub(super) fn busy_broker() -> Scenario {
-    const ALONE: &str = "without other work";
-    let rate = Rate::PartOf { parts: 3, case: FULL_SPEED, side: Sink };
-    let backlog = Work::During { load: Load::PACED, rate, background: Background::Backlog };
-    let slowdown = |side| Goal::new(P99, BACKLOG, side).by_case(ALONE, side);
-    Scenario {
-        name: "latency-busy-broker",
-        title: "The p99 at a third of the limit during other work, compared with the p99 without it",
-        method: "Batches of 16 KiB arrive at a third of the rate that the synced sink reaches with five in flight. \
-                 The backlog is 256 MiB of another topic, which a consumer reads from the disk repeatedly at full \
-                 speed. Next to the sink a thread reads a file, which shows what the disk itself does.",
-        rounds: 6,
-        cases: vec![
-            Case::new(FULL_SPEED, Work::Produce(Load::DEFAULT), &[Sink]),
-            Case::new(ALONE, paced(rate), &WITHOUT_FLUSH),
-            Case::new(BACKLOG, backlog, &WITHOUT_FLUSH),
-            Case::new(REWRITE, paced(rate), &[OttlaRewrites]),
-            Case::new(SNAPSHOTS, paced(rate), &[OttlaSnapshots]),
-        ],
-        goals: vec![
-            slowdown(OttlaDisk).at_most(2.0),
-            slowdown(Sink),
-            slowdown(OttlaOs),
-            slowdown(KafkaCache),
-            Goal::new(P99, REWRITE, OttlaRewrites).by_case(ALONE, OttlaDisk).at_most(2.0),
-            Goal::new(P99, SNAPSHOTS, OttlaSnapshots).by_case(ALONE, OttlaDisk).at_most(2.0),
-        ],
-        ..Scenario::SHORT
-    }
+    Work::Paced { load: Load::PACED, rate }
 }
 
 pub(super) fn tail() -> Scenario {

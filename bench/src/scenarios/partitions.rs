@@ -3,7 +3,7 @@
 use crate::figures::{MEGABYTES, REQUESTS, RESIDENT};
 use crate::goal::Goal;
 use crate::scenario::{Case, Scenario};
-use crate::sides::Side::{KafkaCache, OttlaDisk, OttlaOs};
+use crate::sides::Side::{KafkaCache, OttlaOs};
 use crate::work::{Load, Work};
 
 const FEW: &str = "1 KiB to 10 partitions";
@@ -11,23 +11,6 @@ const MANY: &str = "1 KiB to 200 of 10,000 partitions";
 
 fn load(active: u32, partitions: u32) -> Load {
     Load { producers: 4, in_flight: 16, partitions, active, ..Load::SINGLE }
-}
-
-pub(super) fn mostly_idle() -> Scenario {
-    let sides = [OttlaDisk, OttlaOs, KafkaCache];
-    let goal = |side| Goal::new(REQUESTS, MANY, side).by_case(FEW, side).at_least(0.95);
-    Scenario {
-        name: "partitions-mostly-idle",
-        title: "10,000 partitions of which 2 % are active, compared with 10, on both brokers",
-        method: "A request is one record to one partition. Four producers have 16 requests in flight each.",
-        rounds: 2,
-        cases: vec![
-            Case::new(MANY, Work::Produce(load(200, 10_000)), &sides),
-            Case::new(FEW, Work::Produce(load(10, 10)), &sides),
-        ],
-        goals: vec![goal(OttlaDisk), goal(OttlaOs)],
-        ..Scenario::SHORT
-    }
 }
 
 pub(super) fn many() -> Scenario {

@@ -1,9 +1,9 @@
 //! The throughput of producers.
 
-use super::{LOCAL_BROKERS, NEAR_SINK, WITH_SINKS, WITHOUT_FLUSH, counted, overview};
+use super::{NEAR_SINK, WITH_SINKS, WITHOUT_FLUSH, counted};
 use crate::figures::{CPU_PER_GB, CPU_PER_REQUEST, MEGABYTES, WRITTEN};
 use crate::goal::Goal;
-use crate::scenario::{Case, Horizontal, Plot, Scenario};
+use crate::scenario::{Case, Scenario};
 use crate::sides::Side::{KafkaCache, KafkaFlush, OttlaDisk, OttlaOs, Sink};
 use crate::work::{Load, Work};
 
@@ -100,28 +100,6 @@ pub(super) fn sustained() -> Scenario {
         cases,
         goals,
         ..Scenario::long()
-    }
-}
-
-pub(super) fn by_batch_size() -> Scenario {
-    const KIBIBYTES: [u32; 4] = [1, 16, 128, 1024];
-    let cases = KIBIBYTES.map(|size| {
-        let load = Load { batch: size << 10, ..Load::DEFAULT }.times(3);
-        Case::new(format!("{size} KiB batches"), Work::Produce(load), &LOCAL_BROKERS)
-    });
-    Scenario {
-        name: "produce-by-batch-size",
-        title: "A plot of the throughput of Ottla, Apache Kafka and kfake by batch size",
-        method: "Three producers have five requests in flight each. A measurement ends early after 4 GiB.",
-        cases: cases.into(),
-        plots: vec![Plot {
-            file: "throughput.svg",
-            title: "Produce: throughput by batch size",
-            horizontal: Horizontal::Values("batch size, KiB", &KIBIBYTES),
-            figures: &[MEGABYTES],
-            sides: &LOCAL_BROKERS,
-        }],
-        ..overview()
     }
 }
 

@@ -1,9 +1,9 @@
 //! The rate and the duration of transactions.
 
-use super::{BROKERS, LOCAL_BROKERS, counted, overview};
+use super::{BROKERS, counted};
 use crate::figures::TRANSACTIONS;
 use crate::goal::Goal;
-use crate::scenario::{Case, Horizontal, Plot, Scenario};
+use crate::scenario::{Case, Scenario};
 use crate::sides::Side::{self, KafkaCache, KafkaFlush, Kfake, KfakeSync, OttlaDisk, SinkTransactions};
 use crate::work::{Client, Transactions, Work};
 
@@ -66,28 +66,5 @@ pub(super) fn by_client() -> Scenario {
             by_limit(Transactions { producers: 16, ..RAW }).at_least(0.5),
         ],
         ..Scenario::SHORT
-    }
-}
-
-pub(super) fn by_producers() -> Scenario {
-    const PRODUCERS: [u32; 3] = [1, 4, 16];
-    let mut cases = vec![Case::warm_up(Work::Transactions(RAW_1), &[KafkaCache], 3000)];
-    for producers in PRODUCERS {
-        let work = Work::Transactions(Transactions { producers, ..RAW_1 });
-        cases.push(Case::new(counted(producers, "producer"), work, &LOCAL_BROKERS));
-    }
-    Scenario {
-        name: "transactions-by-producers",
-        title: "A plot of the transactions per second of Ottla, Apache Kafka and kfake",
-        method: "A transaction has one record and one offset, in raw frames of version 1.",
-        cases,
-        plots: vec![Plot {
-            file: "transactions.svg",
-            title: "Transactions per second",
-            horizontal: Horizontal::Values("producers", &PRODUCERS),
-            figures: &[TRANSACTIONS],
-            sides: &LOCAL_BROKERS,
-        }],
-        ..overview()
     }
 }

@@ -1,0 +1,48 @@
+//! The figures of the README: what users of stock clients get from both brokers at their defaults.
+
+use crate::figures::{MEGABYTES, P50, P99, TRANSACTIONS};
+use crate::goal::Goal;
+use crate::scenario::{Case, Scenario};
+use crate::sides::Side::{KafkaCache, OttlaDisk};
+use crate::work::{Client, JavaLoad, Transactions, Work};
+
+pub(super) fn headline() -> Scenario {
+    let transactions = Work::Transactions(Transactions {
+        client: Some(Client::Java),
+        version: 2,
+        producers: 16,
+        records: 10,
+    });
+    let stream = Work::Java(JavaLoad::STREAM);
+    let one_at_a_time = Work::Java(JavaLoad { settings: "linger.ms=0", ..JavaLoad::ACKNOWLEDGE });
+    let librdkafka = |record_bytes| Work::Librdkafka { record_bytes };
+    let mut cases = vec![
+        Case::warm_up(transactions, &[KafkaCache], 60_000),
+        Case::warm_up(stream, &[KafkaCache], 15_000),
+        Case::warm_up(one_at_a_time, &[KafkaCache], 15_000),
+        Case::warm_up(librdkafka(100), &[KafkaCache], 10_000),
+    ];
+    let mut goals = Vec::new();
+    for (name, work, figures) in [
+        ("Java: transactions of 16 producers", transactions, &[TRANSACTIONS][..]),
+        ("Java: one record at a time", one_at_a_time, &[P50, P99]),
+        ("Java: records of 1 KiB", stream, &[MEGABYTES]),
+        ("librdkafka: records of 1 KiB", librdkafka(1024), &[MEGABYTES]),
+        ("librdkafka: records of 100 bytes", librdkafka(100), &[MEGABYTES]),
+    ] {
+        goals.extend(figures.iter().map(|figure| Goal::new(*figure, name, OttlaDisk).by(KafkaCache)));
+        cases.push(Case::new(name, work, &[KafkaCache, OttlaDisk]));
+    }
+    Scenario {
+        name: "headline",
+        title: "Stock clients for a minute, with both brokers at their defaults",
+        method: "Producers are idempotent and write to six partitions. A transaction has ten records of 100 bytes and \
+                 one offset. Transactions and single records have `linger.ms=0`; all other client settings are \
+                 defaults. Apache Kafka first runs each load as a warm-up, and Ottla starts anew for each measurement.",
+        millis: 60_000,
+        rounds: 1,
+        cases,
+        goals,
+        ..Scenario::long()
+    }
+}
