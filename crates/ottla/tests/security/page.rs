@@ -41,6 +41,8 @@ pub(crate) fn serve(arguments: &[String], folder: &Path) -> Running {
             let (address, _) = address.rsplit_once(':').unwrap();
             format!("{key}={address}:0")
         }
+        // The value of --http or --metrics.
+        _ if argument.parse::<SocketAddr>().is_ok() => "127.0.0.1:0".to_owned(),
         _ => argument.clone(),
     });
     let mut child = Command::new(env!("CARGO_BIN_EXE_ottla"))
@@ -77,7 +79,7 @@ fn s_147_the_set_ups_of_the_page_run_as_printed() {
     let added = Command::new(env!("CARGO_BIN_EXE_ottla")).args(&add[1..]).current_dir(folder.path()).output();
     let added = added.unwrap();
     assert!(added.status.success(), "{}", String::from_utf8_lossy(&added.stderr));
-    let [development, production, certificates] = &commands("ottla serve")[..] else {
+    let [production, development, certificates] = &commands("ottla serve")[..] else {
         panic!("the page has three set-ups")
     };
     let log_in = |mut client: Client| {
@@ -92,7 +94,7 @@ fn s_147_the_set_ups_of_the_page_run_as_printed() {
     assert!(rules_the_cluster(log_in(Client::encrypted(broker.address, &servers.pem(), None))));
     let [list] = &commands("ottla topic list")[..] else { panic!("the page lists topics") };
     let port = broker.address.port();
-    let list = list.iter().skip(1).map(|word| word.replace(":9093", &format!(":{port}")));
+    let list = list.iter().skip(1).map(|word| word.replace(":9092", &format!(":{port}")));
     let listed = Command::new(env!("CARGO_BIN_EXE_ottla")).args(list).current_dir(folder.path()).output();
     let listed = listed.unwrap();
     assert!(listed.status.success(), "{}", String::from_utf8_lossy(&listed.stderr));
