@@ -9,9 +9,9 @@ use std::process::Command;
 
 pub(super) const LOST_DATABASE: &str = "The database is lost";
 pub(super) const OUTDATED_DATABASE: &str = "The database is outdated";
-pub(super) const CLONE: &str = "A node has started on a clone";
-pub(super) const OLDER_BUCKET: &str = "An older version has written the bucket";
-pub(super) const LOST_FOLDER: &str = "The folder is lost";
+pub(super) const CLONE: &str = "A node was started on a clone";
+pub(super) const OLDER_BUCKET: &str = "The bucket was written by an older version";
+pub(super) const LOST_FOLDER: &str = "The data directory is lost";
 
 const SECTIONS: [&str; 5] = [LOST_DATABASE, OUTDATED_DATABASE, CLONE, OLDER_BUCKET, LOST_FOLDER];
 
