@@ -83,13 +83,13 @@ pub fn entity_text(entity: &Entity) -> String {
 /// Why the name of a user or client id probably matches no client, although brokers accept it.
 pub fn suspicious_name(entity_type: &str, name: &str) -> Option<String> {
     if name == DEFAULT_NAME {
-        return Some(format!("{name:?} would be the name of one {entity_type}, not the default"));
+        return Some(format!("{name:?} would name one specific {entity_type}, not the default"));
     }
     if name.ends_with('*') {
-        return Some(format!("the * in the {entity_type} {name:?} is no wildcard"));
+        return Some(format!("the * in the {entity_type} {name:?} is not a wildcard"));
     }
     let user = name.strip_prefix("User:").filter(|_| entity_type == USER)?;
-    Some(format!("quotas name a user without its type: {user:?}, not {name:?}"))
+    Some(format!("quotas take a user name without the principal type: {user:?}, not {name:?}"))
 }
 
 /// Parses a limit. A byte rate may have a unit, as in `10MiB` or `10 MB/s`: `without_unit` converts the value of a

@@ -21,7 +21,7 @@ pub fn as_recent_time(number: i64) -> Option<(&'static str, i64)> {
 pub fn check_milliseconds(number: i64) -> Result<i64, String> {
     match as_recent_time(number) {
         Some((unit, millis)) if millis != number => {
-            Err(format!("{number} looks like a time in {unit}; give it in milliseconds, as {millis}"))
+            Err(format!("{number} looks like a time in {unit}; specify it in milliseconds, as {millis}"))
         }
         _ => Ok(number),
     }

@@ -33,7 +33,7 @@ fn wire_number(mechanism: Mechanism) -> i8 {
 pub fn check_name(name: &str) -> Result<(), &'static str> {
     match !name.is_empty() && name.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
         true => Ok(()),
-        false => Err("the name of a user must be printable ASCII, else it could not log in"),
+        false => Err("a user name must be printable ASCII, or the user could not log in"),
     }
 }
 

@@ -36,8 +36,8 @@ struct Arguments {
 enum AnyCommand {
     /// Run a broker (the default)
     ///
-    /// Configuration comes from built-in defaults, the file of --config, KAFKA_... variables and flags; a later source
-    /// overrides an earlier one. `ottla config` lists every key.
+    /// Configuration is read from the built-in defaults, the --config file, KAFKA_... environment variables and flags,
+    /// with later sources overriding earlier ones. Run `ottla config` to list every key.
     Serve(serve::ServeArgs),
     #[command(flatten)]
     Cluster(Command),
@@ -78,7 +78,7 @@ enum Command {
     Apis(apis::Apis),
     Errors(errors::Errors),
     Explain(explain::Explain),
-    /// Write the reference as static pages.
+    /// Write the protocol reference as static HTML pages.
     Site(site::WriteSite),
     Encode(encode::Encode),
     Decode(decode::Decode),

@@ -15,8 +15,8 @@ use std::time::Duration;
 /// The cluster, and the form of the output.
 #[derive(Args)]
 pub(crate) struct Connect {
-    /// Brokers to connect to first, as HOST:PORT, separated by commas [default: bootstrap.servers of
-    /// --command-config, else 127.0.0.1:9092]
+    /// Comma-separated HOST:PORT list of bootstrap brokers [default: bootstrap.servers from --command-config, otherwise
+    /// 127.0.0.1:9092]
     #[arg(
         short = 'b',
         long,
@@ -26,7 +26,7 @@ pub(crate) struct Connect {
         help_heading = "Cluster"
     )]
     pub(crate) bootstrap_server: Option<String>,
-    /// How long to retry while no broker answers, in seconds; 0 fails at once.
+    /// How long to keep retrying while no broker responds, in seconds; 0 fails immediately.
     #[arg(long, global = true, value_name = "SECONDS", env = "OTTLA_TIMEOUT", default_value_t = DEFAULT_TIMEOUT_SECONDS, allow_negative_numbers = true, help_heading = "Cluster")]
     pub(crate) timeout: u32,
     #[command(flatten)]
@@ -60,7 +60,7 @@ impl Connect {
         }
         let addresses = bootstrap::addresses(self.bootstrap_server.as_deref(), &mut properties)?;
         if let Some(path) = file_without_servers {
-            say(format!("{} has no bootstrap.servers, so the broker is {addresses}", path.display()));
+            say(format!("{} does not set bootstrap.servers; using {addresses}", path.display()));
         }
         if let Some(principal) = security::principal(&properties) {
             name_principal(principal);

@@ -22,22 +22,22 @@ const MAX_WAIT: Duration = Duration::from_secs(20);
 
 /// Run a small exactly-once pipeline step by step.
 ///
-/// It reads orders and writes a receipt for each. The receipts and the offset of the orders that were read are one
-/// transaction: both take effect, or neither does. The demo shows an open transaction, a commit, an abort and the
-/// retry; and each time what a read_committed and a read_uncommitted consumer read, and where the group would continue.
-/// It fails if the broker returns anything else. Topics and group have new names in every run and are deleted at the
-/// end.
+/// The pipeline reads orders and writes a receipt for each one. The receipts and the consumer's offset are written in
+/// one transaction, so either both take effect or neither does. The demo walks through an open transaction, a commit,
+/// an abort and a retry. After each step it shows what a read_committed and a read_uncommitted consumer see, and where
+/// the group would resume. It fails if the broker returns anything unexpected. Each run uses new names for its topics
+/// and group, and deletes them at the end.
 #[derive(Args)]
 pub(crate) struct Demo {
     #[command(flatten)]
     connect: Connect,
-    /// Keep topics and group, to inspect them with the other commands.
+    /// Keep the topics and the group, so that you can inspect them with other commands.
     #[arg(long)]
     keep: bool,
-    /// Show a classic mistake instead: a worker with auto-commit loses an order, and the broker notices it.
+    /// Show a classic mistake instead: a worker with auto-commit enabled loses an order, and the broker detects it.
     #[arg(long)]
     mistake: bool,
-    /// With --mistake: the address or URL of the broker's console [default: port 9080 of a bootstrap server on port
+    /// With --mistake: address or URL of the broker's console [default: port 9080 if the bootstrap server uses port
     /// 9092]
     #[arg(long, value_name = "HOST:PORT", requires = "mistake")]
     http: Option<String>,
@@ -71,7 +71,9 @@ impl Demo {
             played.and(cleaned)?;
             let took = started.elapsed().as_millis();
             scenario.say(
-                &format!("Done in {took} ms; topics and group are deleted, --keep leaves them in place."),
+                &format!(
+                    "Done in {took} ms. The topics and the group were deleted; use --keep to keep them."
+                ),
                 out,
             )?;
         }
@@ -146,7 +148,7 @@ impl Scenario {
 
         worker.producer.commit().await?;
         let three = ["APPLES", "PEARS", "PLUMS"];
-        let what = "2. The worker commits. Receipts and offset count from here on:";
+        let what = "2. The worker commits. The receipts and the offset take effect:";
         self.step(what, View::new(&three, &three, Some(3)), out).await?;
 
         shop.send(&self.orders, None, vec![record("figs")]).await?;
@@ -163,12 +165,14 @@ impl Scenario {
         worker.handle(1).await?;
         worker.producer.commit().await?;
         worker.member.leave().await?;
-        let what =
-            "4. Another worker takes over where the group continues, reads the order again, and commits:";
+        let what = "4. Another worker resumes from the group's offset, reads the order again, and commits:";
         let all = ["APPLES", "PEARS", "PLUMS", "FIGS", "FIGS"];
         self.step(what, View::new(&all, &all[..4], Some(4)), out).await?;
         self.say("", out)?;
-        self.say("The receipt for figs was written twice, and counts once. That is exactly once.", out)
+        self.say(
+            "The receipt for figs was written twice but counts only once. That is exactly-once processing.",
+            out,
+        )
     }
 
     fn say(&self, text: &str, out: &mut Out) -> Result<(), Failure> {
@@ -186,10 +190,9 @@ impl Scenario {
         let mut seen = self.look().await?;
         while seen != expected {
             if started.elapsed() >= MAX_WAIT {
-                let what = format!("expected to see {expected:?}, and after {MAX_WAIT:?} saw {seen:?}");
-                return Err(
-                    Failure::new(what).remedy("This is a bug of the broker: please report it with its log.")
-                );
+                let what = format!("expected to see {expected:?}, but after {MAX_WAIT:?} saw {seen:?}");
+                return Err(Failure::new(what)
+                    .remedy("This is a bug in the broker; please report it and include the broker's log."));
             }
             seen = self.look().await?;
         }
@@ -260,7 +263,7 @@ impl Worker {
         let mut orders = Vec::new();
         while orders.len() < count {
             if started.elapsed() >= MAX_WAIT {
-                return Err(Failure::new(format!("{count} orders were sent, {} arrived", orders.len())));
+                return Err(Failure::new(format!("{count} orders were sent, but {} arrived", orders.len())));
             }
             orders.extend(self.member.poll(WAIT).await?.iter().map(value));
         }

@@ -175,7 +175,7 @@ impl From<SalvageError> for Failure {
         let failure = Failure::unreadable(error.to_string());
         match error {
             SalvageError::NotEmpty { .. } => {
-                failure.remedy("Name a new folder with --to; nothing was written.")
+                failure.remedy("Specify a new directory with --to; nothing was written.")
             }
             SalvageError::Open(_)
             | SalvageError::Run(_)
@@ -262,7 +262,7 @@ fn sentence(error: &ClientError) -> String {
         let principal = PRINCIPAL.get().map_or("this client", String::as_str);
         let kind = code.name().trim_end_matches("_AUTHORIZATION_FAILED").replace('_', " ").to_lowercase();
         return format!(
-            "{about}: {principal} lacks the permission {operation} on the {kind}; an ACL can grant it"
+            "{about}: {principal} lacks the {operation} permission on the {kind}; an ACL can grant it"
         );
     }
     let missing = [
@@ -281,14 +281,15 @@ fn sentence(error: &ClientError) -> String {
 
 fn remedy(error: &ClientError) -> Option<&'static str> {
     match error {
-        ClientError::Unreachable { .. } => Some(
-            "Start a broker with `ottla serve`, or name a running one with --bootstrap-server HOST:PORT.",
-        ),
+        ClientError::Unreachable { .. } => {
+            Some("Start a broker with `ottla serve`, or point --bootstrap-server HOST:PORT at a running one.")
+        }
         ClientError::ConnectionLost { peer, .. } if peer.contains("where broker") => {
             Some("Set the broker's advertised address to one that this machine can reach.")
         }
         ClientError::ConnectionLost { .. } => Some(
-            "If the listener requires a login, give --sasl-user and --sasl-password-file, or --command-config. Otherwise check the log of the broker.",
+            "If the listener requires a login, use --sasl-user and --sasl-password-file, or \
+             --command-config. Otherwise, check the broker's log.",
         ),
         ClientError::Timeout { last: Some(last), .. } => {
             remedy(last).or(Some("Try again, or wait longer with --timeout."))
@@ -297,12 +298,12 @@ fn remedy(error: &ClientError) -> Option<&'static str> {
             Some("Check whether the broker is overloaded, or wait longer with --timeout.")
         }
         ClientError::Malformed { .. } => {
-            Some("Check that the address is that of a plaintext listener of a Kafka broker.")
+            Some("Check that the address belongs to a plaintext listener of a Kafka broker.")
         }
         ClientError::Incompatible { .. } => {
-            Some("Name a Kafka listener with --bootstrap-server; if it uses TLS, check --tls-ca.")
+            Some("Point --bootstrap-server at a Kafka listener; if it uses TLS, check --tls-ca.")
         }
-        ClientError::Unsupported { .. } => Some("This needs Ottla, or Apache Kafka 4.0 or later."),
+        ClientError::Unsupported { .. } => Some("This requires Ottla, or Apache Kafka 4.0 or later."),
         ClientError::Kafka { code, .. } => remedy_for_code(*code),
         ClientError::Misuse(_) => None,
     }
@@ -310,20 +311,22 @@ fn remedy(error: &ClientError) -> Option<&'static str> {
 
 fn remedy_for_code(code: ErrorCode) -> Option<&'static str> {
     Some(match code {
-        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => "`ottla topic list` lists the topics.",
+        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => "Run `ottla topic list` to see the topics.",
         ErrorCode::TOPIC_ALREADY_EXISTS => "Use --if-not-exists to keep it as it is, or choose another name.",
         ErrorCode::INVALID_REPLICATION_FACTOR => {
-            "Give a --replication-factor that is at most the number of brokers."
+            "Use a --replication-factor no larger than the number of brokers."
         }
-        ErrorCode::OFFSET_OUT_OF_RANGE => "`ottla topic offsets` shows where partitions begin and end.",
-        ErrorCode::GROUP_ID_NOT_FOUND => "`ottla group list` lists the groups.",
-        ErrorCode::NON_EMPTY_GROUP => "`ottla group describe` shows the members to stop.",
-        ErrorCode::TRANSACTIONAL_ID_NOT_FOUND => "`ottla txn list` lists the transactional ids.",
+        ErrorCode::OFFSET_OUT_OF_RANGE => {
+            "Run `ottla topic offsets` to see where each partition begins and ends."
+        }
+        ErrorCode::GROUP_ID_NOT_FOUND => "Run `ottla group list` to see the groups.",
+        ErrorCode::NON_EMPTY_GROUP => "Run `ottla group describe` to see which members to stop.",
+        ErrorCode::TRANSACTIONAL_ID_NOT_FOUND => "Run `ottla txn list` to see the transactional ids.",
         ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_EPOCH => {
             "Another producer has taken over this transactional id, or the transaction timed out."
         }
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
-            "Log in as a user with an ACL on the cluster; `ottla acl add --cluster` gives one."
+            "Log in as a user with an ACL on the cluster; `ottla acl add --cluster` creates one."
         }
         ErrorCode::SECURITY_DISABLED => "Start the broker with authorizer.class.name to use ACLs.",
         ErrorCode::MESSAGE_TOO_LARGE => {

@@ -6,7 +6,7 @@ mod kafka;
 use crate::failure::Failure;
 use crate::output::out::Out;
 
-/// Copy a Kafka cluster, or the folder of a single broker, with the same offsets.
+/// Copy a Kafka cluster, or a single broker's data directory, preserving offsets.
 #[derive(clap::Args)]
 pub(crate) struct Import {
     #[command(subcommand)]

@@ -70,7 +70,7 @@ fn log_configuration(config: &Config, unknown: &[String]) {
         tracing::info!(
             target: LOG_TARGET,
             keys,
-            "these settings of Kafka have no meaning here and are ignored"
+            "these Kafka settings do not apply to Ottla and are ignored"
         );
     }
     if let Some(requested) = config

@@ -87,7 +87,7 @@ impl<S: Read + Write> BlockingConnection<S> {
         self.stream.read_exact(&mut size)?;
         let length =
             usize::try_from(i32::from_be_bytes(size)).ok().filter(|length| *length <= LARGEST_ANSWER);
-        let end = 4 + length.ok_or_else(|| invalid("a frame of an impossible size"))?;
+        let end = 4 + length.ok_or_else(|| invalid("invalid frame size"))?;
         // Allocating memory costs more than reading the bytes into it.
         let last = std::mem::take(&mut self.memory).try_into_mut();
         let mut memory = last.map(Vec::from).unwrap_or_default();

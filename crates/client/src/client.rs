@@ -229,8 +229,8 @@ impl Client {
             });
         }
         let found = answer.coordinators.into_iter().next().ok_or_else(|| ClientError::Malformed {
-            what: format!("answer to FindCoordinator for {key:?}"),
-            reason: "it names no coordinator".to_owned(),
+            what: format!("response to FindCoordinator for {key:?}"),
+            reason: "it contains no coordinator".to_owned(),
         })?;
         check_with(
             found.error_code,
@@ -399,7 +399,7 @@ fn with_port(address: &str) -> Result<String, ClientError> {
     let is_name =
         !host.contains([':', '/', '[', ']', ' ']) && !host.bytes().all(|byte| byte.is_ascii_digit());
     if address.contains("://") {
-        wrong("expected HOST:PORT without a protocol before it")
+        wrong("expected HOST:PORT without a protocol prefix")
     } else if !is_name && !in_brackets.is_some_and(is_ipv6) {
         wrong("expected HOST:PORT, such as localhost:9092 or [::1]:9092")
     } else if !matches!(port.parse::<u16>(), Ok(1..)) {

@@ -96,7 +96,7 @@ impl Connection {
         let answer = self.call(&request, 1, limit).await?;
         if answer.error_code != 0 {
             let enabled: Vec<&str> = answer.mechanisms.iter().map(|name| &name[..]).collect();
-            let message = format!("the broker takes {}", enabled.join(", "));
+            let message = format!("the broker supports {}", enabled.join(", "));
             return Err(refused(answer.error_code, "SaslHandshake", Some(message)));
         }
         let (mut exchange, mut token) = login.begin()?;
@@ -131,7 +131,7 @@ impl Connection {
 
     /// The broker did not prove that it knows the user.
     fn untrusted(&self, error: &ScramError) -> ClientError {
-        let what = format!("answer to SaslAuthenticate (with {})", self.peer);
+        let what = format!("response to SaslAuthenticate (with {})", self.peer);
         ClientError::Malformed { what, reason: error.to_string() }
     }
 
@@ -180,7 +180,7 @@ impl Connection {
         limit: Duration,
     ) -> Result<R::Response, ClientError> {
         let answer = self.exchange(request, version, limit).await?;
-        body::<R>(&answer, version).map_err(|error| self.malformed::<R>("answer to", error))
+        body::<R>(&answer, version).map_err(|error| self.malformed::<R>("response to", error))
     }
 
     /// As [`Connection::call`], but the response stays undecoded: all bytes after the size.
@@ -204,9 +204,9 @@ impl Connection {
             Err(_) => {
                 // Responses arrive in order, so later ones would wait too: permanently, if the peer disappeared without
                 // closing.
-                let reason = format!("no answer to {} within {} ms", R::KEY.name(), limit.as_millis());
+                let reason = format!("no response to {} within {} ms", R::KEY.name(), limit.as_millis());
                 self.waiting.close(io::Error::other(reason));
-                Err(waited(format!("the answer to {} from {}", R::KEY.name(), self.peer), limit))
+                Err(waited(format!("the response to {} from {}", R::KEY.name(), self.peer), limit))
             }
         }
     }
@@ -224,7 +224,7 @@ impl Connection {
             let decoded = body::<ApiVersionsRequest>(&answer, version)
                 .or_else(|_| body::<ApiVersionsRequest>(&answer, 0));
             let answer = decoded.map_err(|error| ClientError::Malformed {
-                what: format!("answer to ApiVersions of {}", self.peer()),
+                what: format!("response to ApiVersions from {}", self.peer()),
                 reason: error.to_string(),
             })?;
             match ErrorCode(answer.error_code) {
@@ -325,7 +325,7 @@ async fn read_frame(socket: &mut (impl AsyncRead + Unpin)) -> io::Result<(i32, B
     let mut rest = (&mut *socket).take(size as u64);
     while frame.len() < size {
         if rest.read_buf(&mut frame).await? == 0 {
-            return Err(io::Error::other("the broker closed the connection within a frame"));
+            return Err(io::Error::other("the broker closed the connection in the middle of a frame"));
         }
     }
     let mut id = [0; 4];
@@ -342,10 +342,10 @@ fn body<R: Request>(answer: &Bytes, version: i16) -> Result<R::Response, DecodeE
 /// Explains four bytes that cannot be the size of a frame.
 fn guess_protocol(size: i32) -> &'static str {
     match &size.to_be_bytes() {
-        b"HTTP" => "it answers in HTTP, so this may be the port of the broker's web pages",
+        b"HTTP" => "it responds with HTTP, so this may be the port of the broker's web console",
         // An alert or a handshake record.
-        [0x15 | 0x16, 3, ..] => "it answers in TLS, and this client connects without TLS",
-        _ => "its answer is not a Kafka frame",
+        [0x15 | 0x16, 3, ..] => "it responds with TLS, but this client is not using TLS",
+        _ => "its response is not a Kafka frame",
     }
 }
 

@@ -48,7 +48,7 @@ pub enum ClientError {
         reason: String,
     },
     /// Broker and client have no version of an API in common.
-    #[error("{peer} does not offer {api} in a version from {ours} (it offers {theirs})")]
+    #[error("{peer} does not support {api} in versions {ours} (it supports {theirs})")]
     Unsupported {
         /// Address of the broker.
         peer: String,
@@ -77,7 +77,7 @@ pub enum ClientError {
 }
 
 fn last_words(last: &Option<Box<ClientError>>) -> String {
-    last.as_ref().map(|error| format!("; the last attempt: {error}")).unwrap_or_default()
+    last.as_ref().map(|error| format!("; last attempt: {error}")).unwrap_or_default()
 }
 
 fn detail(message: &Option<String>) -> String {

@@ -184,7 +184,7 @@ impl GroupConsumer {
 
     async fn heartbeat(&mut self) -> Result<(), ClientError> {
         self.last_heartbeat = Instant::now();
-        let beaten = self.client.retrying("a heartbeat to be heard", || self.heartbeat_once()).await;
+        let beaten = self.client.retrying("a heartbeat to be acknowledged", || self.heartbeat_once()).await;
         match beaten {
             Err(error) if !self.is_lost(&error) => Err(error),
             _ => Ok(()),

@@ -20,8 +20,8 @@ impl Client {
         };
         let found = self.metadata(request).await?.topics.into_iter().next();
         let found = found.ok_or_else(|| ClientError::Malformed {
-            what: "answer to Metadata".to_owned(),
-            reason: format!("it leaves out topic {name:?}"),
+            what: "response to Metadata".to_owned(),
+            reason: format!("it omits topic {name:?}"),
         })?;
         check(found.error_code, "Metadata", || format!("topic {name:?}"))?;
         let topic = Topic::from(found);

@@ -133,7 +133,7 @@ impl Producer {
         let answer = self.client.call(node, request).await?;
         check(answer.error_code, "InitProducerId", || match transactional_id {
             Some(id) => format!("transactional id {id:?}"),
-            None => "a producer without transactional id".to_owned(),
+            None => "a producer without a transactional id".to_owned(),
         })?;
         Ok((ProducerId(answer.producer_id), ProducerEpoch(answer.producer_epoch)))
     }
@@ -174,10 +174,10 @@ impl Producer {
     fn check_usable(&self) -> Result<(), ClientError> {
         match &self.broken {
             Some(reason) if self.transaction.is_some() => Err(ClientError::Misuse(format!(
-                "the transaction has to be aborted, because something in it failed: {reason}"
+                "the transaction must be aborted, because one of its operations failed: {reason}"
             ))),
             Some(reason) => Err(ClientError::Misuse(format!(
-                "the producer cannot go on, start another one; an earlier send failed: {reason}"
+                "the producer cannot continue, so create a new one; an earlier send failed: {reason}"
             ))),
             None if self.options.transactional_id.is_some() && self.transaction.is_none() => {
                 Err(ClientError::Misuse("no transaction is open; begin one before sending".to_owned()))

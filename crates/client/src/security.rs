@@ -112,7 +112,7 @@ impl Security {
             "SASL_PLAINTEXT" => Ok((false, true)),
             "SASL_SSL" => Ok((true, true)),
             _ => {
-                let why = format!("'{name}' is none of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL");
+                let why = format!("'{name}' is not one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL");
                 Err(SecurityError::new("security.protocol", why))
             }
         }
@@ -208,13 +208,13 @@ fn login(properties: &Properties) -> Result<Login, SecurityError> {
         "SCRAM-SHA-512" => LoginMechanism::Scram(Mechanism::Sha512),
         "OAUTHBEARER" => return bearer(text(TOKEN_URL)),
         other => {
-            let why = format!("'{other}' is none of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER");
+            let why = format!("'{other}' is not one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER");
             return Err(SecurityError::new(first_given(properties, MECHANISM).unwrap_or(MECHANISM[0]), why));
         }
     };
     if text(JAAS).is_empty() {
         let missing = |key| {
-            SecurityError::new(key, format!("a login needs sasl.username and sasl.password, or {JAAS}"))
+            SecurityError::new(key, format!("a login requires sasl.username and sasl.password, or {JAAS}"))
         };
         let given = |key| properties.get(key).ok_or_else(|| missing(key));
         let user = given("sasl.username")?.clone();
@@ -241,7 +241,8 @@ fn login(properties: &Properties) -> Result<Login, SecurityError> {
 fn bearer(url: &str) -> Result<Login, SecurityError> {
     let wrong = |why: String| SecurityError::new(TOKEN_URL, why);
     let path = url.strip_prefix("file://").or(url.strip_prefix("file:"));
-    let path = path.ok_or_else(|| wrong(format!("{url:?} must be file:// and the path of a token here")))?;
+    let path =
+        path.ok_or_else(|| wrong(format!("{url:?} must be a file:// URL that points to a token file")))?;
     let token = std::fs::read(path).map_err(|error| wrong(format!("{path}: {error}")))?;
     let token = ottla_text::decode(path, &token).map_err(|error| wrong(error.to_string()))?;
     let mechanism = LoginMechanism::OauthBearer;
@@ -268,7 +269,7 @@ mod tests {
             ),
             (
                 vec![("security.protocol", "SASL_PLAINTEXT"), ("sasl.mechanisms", "plain")],
-                "needs sasl.username",
+                "requires sasl.username",
             ),
             (vec![("security.protocol", "SASL_PLAINTEXT")], "sasl.mechanism"),
             (
@@ -284,7 +285,10 @@ mod tests {
                 "/no/such/file",
             ),
             (vec![("security.protocol", "SSL"), ("ssl.ca.pem", "none")], "the truststore has no certificate"),
-            (vec![("security.protocol", "SSL"), ("ssl.ca.location", "-----BEGIN x")], "and is PEM text"),
+            (
+                vec![("security.protocol", "SSL"), ("ssl.ca.location", "-----BEGIN x")],
+                "but contains PEM text",
+            ),
             (vec![("security.protocol", "SSL"), ("ssl.enabled.protocols", "TLSv1.1")], "must allow TLSv1.2"),
             (
                 vec![("security.protocol", "SSL"), ("enable.ssl.certificate.verification", "no")],

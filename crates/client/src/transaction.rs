@@ -38,7 +38,7 @@ impl Producer {
         }
         if let Some(reason) = &self.broken {
             return Err(ClientError::Misuse(format!(
-                "the producer cannot go on, start another one: {reason}"
+                "the producer cannot continue, so create a new one: {reason}"
             )));
         }
         let level = self.client.finalized_feature("transaction.version").await?;
@@ -58,7 +58,7 @@ impl Producer {
     ) -> Result<(), ClientError> {
         self.check_open()?;
         self.join_group(&group.group_id).await?;
-        let what = format!("offsets of group {:?} to be taken", group.group_id);
+        let what = format!("offsets of group {:?} to be accepted", group.group_id);
         let sent = self.client.retrying(&what, || self.offsets_once(group, offsets)).await;
         sent.map_err(|error| self.breaks(error))
     }
@@ -81,7 +81,7 @@ impl Producer {
         match (&self.transaction, &self.broken) {
             (None, _) => Err(ClientError::Misuse("no transaction is open".to_owned())),
             (_, Some(reason)) => Err(ClientError::Misuse(format!(
-                "the transaction has to be aborted, because something in it failed: {reason}"
+                "the transaction must be aborted, because one of its operations failed: {reason}"
             ))),
             _ => Ok(()),
         }

@@ -125,7 +125,7 @@ async fn a_silent_broker_is_a_timeout_that_names_what_was_waited_for_and_is_left
     let (_sockets, (waited, served)) = tokio::join!(peer, calls);
     let waited = waited.unwrap_err();
     assert!(matches!(waited, ClientError::Timeout { .. }), "{waited}");
-    assert!(waited.to_string().contains("the answer to ListGroups from 127.0.0.1"), "{waited}");
+    assert!(waited.to_string().contains("the response to ListGroups from 127.0.0.1"), "{waited}");
     served.unwrap();
 }
 
@@ -190,8 +190,8 @@ async fn garbage_fails_the_connection_and_other_protocols_are_named() {
         (b"\0\0\0\x02ab", "not a Kafka frame"),
         (b"\xff\xff\xff\xff", "not a Kafka frame"),
         (b"\0\0\0\x08\0\0\0\0\x12\x34\x56\x78", "malformed"),
-        (b"HTTP/1.1 400\r\n", "in HTTP"),
-        (b"\x15\x03\x03\0\x02\x02\x32", "in TLS"),
+        (b"HTTP/1.1 400\r\n", "with HTTP"),
+        (b"\x15\x03\x03\0\x02\x02\x32", "with TLS"),
     ];
     for (body, expected) in bodies {
         let listener = listener().await;

@@ -145,8 +145,13 @@ impl Importer {
         let mut state = target.begin(&source.cluster_id, topics.clone(), config.is_cluster()).await?;
         if state.stage != ImportStage::Copying && (!matches!(mode, Mode::Finish { .. }) || !recopy.is_empty())
         {
-            return Err(ImportFailure::new(format!("the import into {} has been finished", target.place())).remedy(
-                "Repeat --finish to compare the copy with the source. For another import, name a new folder or prefix.",
+            return Err(ImportFailure::new(format!(
+                "the import into {} is already finished",
+                target.place()
+            ))
+            .remedy(
+                "Repeat --finish to compare the copy with the source. For another import, specify a new \
+                 directory or prefix.",
             ));
         }
         if !recopy.is_empty() {
@@ -204,7 +209,7 @@ impl Importer {
             match self.follow_once(&mut metadata_due).await {
                 Ok(()) if is_announced => {}
                 Ok(()) => {
-                    (self.output.say)("the copy has caught up, and follows the source until Ctrl-C");
+                    (self.output.say)("the copy has caught up; following the source until Ctrl-C");
                     is_announced = true;
                 }
                 Err(failure) if failure.is_outage() => {

@@ -24,7 +24,7 @@ impl Target {
             StartError::Config(error) => ImportFailure::usage(error.to_string()),
             StartError::Bucket { .. } => ImportFailure::new(error.to_string()),
             _ => ImportFailure::new(error.to_string())
-                .remedy("If a broker or another import runs there, stop it first."),
+                .remedy("If a broker or another import is running there, stop it first."),
         })
     }
 
@@ -48,13 +48,13 @@ impl Target {
             // A crash may have separated the first records of an import.
             Some(state) if is_empty && state.stage == ImportStage::Copying => None,
             Some(_) => {
-                Some(format!("{place} is a copy of cluster {known_id}, and the source is {cluster_id}"))
+                Some(format!("{place} is a copy of cluster {known_id}, but the source is {cluster_id}"))
             }
             None if is_empty => None,
-            None => Some(format!("{place} has the data of a broker")),
+            None => Some(format!("{place} already contains a broker's data")),
         };
         if let Some(refusal) = refusal {
-            return Err(ImportFailure::new(refusal).remedy("Import into a new folder or prefix."));
+            return Err(ImportFailure::new(refusal).remedy("Import into a new directory or prefix."));
         }
         let caught_up = self.wall().await?;
         let state = ImportUpdated { stage: ImportStage::Copying, topics, caught_up, late_topics: Vec::new() };
@@ -97,7 +97,7 @@ impl Target {
         command: ImportRecords,
     ) -> Result<impl Future<Output = Result<(), ImportFailure>>, ImportFailure> {
         let room = self.0.host.wait_for_tail().await.map_err(|error| self.failure(error))?;
-        room.map_err(|_| self.failure("it is full, or cannot be written"))?;
+        room.map_err(|_| self.failure("it is full or not writable"))?;
         let reply = self.0.host.import(command);
         Ok(async move { self.accepted(reply.await.map_err(|error| self.failure(error))?) })
     }
@@ -146,7 +146,7 @@ impl Target {
     fn failure(&self, error: impl Display) -> ImportFailure {
         let why = self.0.failure().unwrap_or_else(|| error.to_string());
         ImportFailure::new(format!("{}: {why}", self.place()))
-            .remedy("Remove the cause; the same command then continues.")
+            .remedy("Fix the cause, then run the same command again to resume.")
     }
 }
 

@@ -126,7 +126,7 @@ fn a_topic_is_created_described_changed_and_deleted() {
     let world = TestBroker::new();
     assert_eq!(world.out("topic create t -p 2 --config retention.ms=60000", ""), "topic t created\n");
     assert!(world.err("topic create t").contains("--if-not-exists"));
-    assert_eq!(world.out("topic create t --if-not-exists", ""), "topic t exists already\n");
+    assert_eq!(world.out("topic create t --if-not-exists", ""), "topic t already exists\n");
     assert!(world.out("topic list", "").lines().any(|line| line.starts_with("t ")));
     let described = world.out("topic describe t", "");
     assert!(described.contains("config retention.ms=60000"), "{described}");
@@ -287,7 +287,7 @@ fn the_demo_can_be_given_again_and_again_and_cleans_up() {
         topics.as_array().unwrap().iter().filter(|topic| topic["internal"] == false).count()
     };
     let told = world.out("demo", "");
-    assert!(told.contains("That is exactly once."), "{told}");
+    assert!(told.contains("That is exactly-once processing."), "{told}");
     assert!(told.lines().all(|line| line.chars().count() <= 110), "{told}");
     assert_eq!(topics(), 0);
     let steps = world.json("demo --keep");

@@ -24,7 +24,7 @@ pub(crate) fn check_batch(record: &BatchAppended, bytes: &Bytes) -> Result<(), S
     match pairs.into_iter().find(|(_, batch, record)| batch != record) {
         None => Ok(()),
         Some((what, batch, record)) => {
-            Err(format!("the {what} of the batch is {batch}, that of its record {record}"))
+            Err(format!("the {what} is {batch} in the batch, but {record} in its record"))
         }
     }
 }
@@ -37,7 +37,7 @@ pub(crate) fn check_reference(stored: &StoredBatch, size: u32, head: &[u8]) -> R
     let header = BatchHeader::parse(head).map_err(|error| error.to_string())?;
     let found = (header.base_offset, header.last_offset(), header.size());
     let wanted = (stored.base_offset.0, stored.last_offset.0, size as usize);
-    if found == wanted { Ok(()) } else { Err("another batch is here".to_owned()) }
+    if found == wanted { Ok(()) } else { Err("a different batch is here".to_owned()) }
 }
 
 /// Reads a batch of the log; none for a marker. The inner error means that another batch is there or that it is

@@ -27,9 +27,9 @@ pub enum SalvageError {
         source: io::Error,
     },
     /// A batch that was readable before cannot be read any more.
-    #[error("a batch changed while it was copied")]
+    #[error("a batch changed while it was being copied")]
     Changed,
     /// The new folder could not be written.
-    #[error("the new folder could not be written: {0}")]
+    #[error("the new directory could not be written: {0}")]
     Write(Box<dyn std::error::Error + Send + Sync>),
 }

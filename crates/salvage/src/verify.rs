@@ -90,7 +90,7 @@ fn check(folder: &Folder) -> Result<Findings, SalvageError> {
     findings.references(folder)?;
     findings.runs(folder)?;
     for name in folder.temporary() {
-        findings.note(Location::new(name, 0), "incomplete, a start removes it");
+        findings.note(Location::new(name, 0), "incomplete, will be removed on startup");
     }
     Ok(findings)
 }
@@ -236,7 +236,7 @@ impl Findings {
             if shard.partitions().run(run).is_none() {
                 self.note(
                     Location::new(Folder::run_name(run), 0),
-                    "nothing refers to it, a start removes it unless the history needs it",
+                    "nothing refers to it, so it will be removed on startup unless the history needs it",
                 );
             }
         }
@@ -254,7 +254,11 @@ impl Findings {
             }
         }
         for run in self.missing.clone() {
-            self.fault(&Folder::run_name(run), 0, "the file is missing, and its data is nowhere else");
+            self.fault(
+                &Folder::run_name(run),
+                0,
+                "the file is missing, and there is no other copy of its data",
+            );
         }
         Ok(())
     }
@@ -273,7 +277,7 @@ impl Findings {
         match self.missing.first() {
             None => Ok(recovered),
             Some(run) => {
-                let why = "the log has data in it that is nowhere else".to_owned();
+                let why = "the log has data in it that exists nowhere else".to_owned();
                 Err(OpenError::Missing { file: Folder::run_name(*run), why })
             }
         }

@@ -235,7 +235,7 @@ impl TapState {
             }
             Err(why) => {
                 let text = format!(
-                    "clients connect to {} directly, because no port is free for it: {why}",
+                    "clients connect to {} directly, because there is no free port for it: {why}",
                     host_and_port(&broker)
                 );
                 self.note(None, text).await;

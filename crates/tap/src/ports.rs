@@ -60,7 +60,7 @@ impl BrokerPorts {
         let opened = if self.lock().len() < MAX_BROKERS {
             self.bind(&mut last).await
         } else {
-            Err(io::Error::other(format!("{MAX_BROKERS} brokers have a port already")))
+            Err(io::Error::other(format!("{MAX_BROKERS} brokers already have a port")))
         };
         if let Ok(listener) = &opened {
             *last = listener.local_addr()?.port();

@@ -174,7 +174,7 @@ impl Relay {
     async fn response(&self, kept: &KeptFrame, asked: Option<PendingRequest>) -> Option<Frame> {
         let whole = &kept.bytes;
         let Some(PendingRequest { head, at }) = asked else {
-            let note = Some("answers no known request".to_owned());
+            let note = Some("matches no known request".to_owned());
             self.report(
                 false,
                 kept,
@@ -192,7 +192,7 @@ impl Relay {
         };
         let (frame, note) = match self.local(&head, kept).await {
             Ok(frame) => (frame, None),
-            Err(why) => (None, Some(format!("relayed with its own addresses: {why}"))),
+            Err(why) => (None, Some(format!("relayed with its original addresses: {why}"))),
         };
         let masked = mask::response(head.key, head.version, whole);
         let about = FrameFacts { head: Some(head), latency, rewritten: frame.is_some(), note };
@@ -238,13 +238,15 @@ impl Relay {
             StreamItem::NotAFrame(bytes) => (
                 bytes,
                 Some(format!(
-                    "{who} sent bytes that are no frame: relayed from here on without being decoded"
+                    "{who} sent bytes that are not a frame: the rest is relayed without being decoded"
                 )),
             ),
             StreamItem::End(bytes) if bytes.is_empty() => (bytes, None),
             StreamItem::End(bytes) => {
-                let text =
-                    format!("the last frame of {who} ends after {} bytes, before its size says", bytes.len());
+                let text = format!(
+                    "the last frame from {who} ends after {} bytes, short of its declared size",
+                    bytes.len()
+                );
                 (bytes, Some(text))
             }
         };
@@ -303,7 +305,7 @@ async fn protocol(client: &mut Socket, broker: &mut Socket) -> io::Result<Protoc
         first = client.from.peek(FIRST_BYTES) => Ok(not_kafka(first?).map_or(Protocol::Kafka, Protocol::Other)),
         first = broker.from.peek(1) => Ok(match first? {
             [] => Protocol::Kafka,
-            _ => Protocol::Other("the broker spoke first"),
+            _ => Protocol::Other("the broker sent data first"),
         })
     }
 }
@@ -315,7 +317,7 @@ fn not_kafka(first: &[u8]) -> Option<&'static str> {
     match usize::try_from(i32::from_be_bytes([s0, s1, s2, s3])) {
         _ if (s0, s1) == (0x16, 3) => Some("TLS"),
         Ok(size) if size <= MAX_KEPT || is_known => None,
-        _ => Some("not Kafka's protocol"),
+        _ => Some("not the Kafka protocol"),
     }
 }
 

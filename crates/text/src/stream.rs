@@ -62,7 +62,7 @@ impl<R: BufRead> Utf8Reader<R> {
                 return Ok(());
             }
             if !is_valid {
-                return Err(self.malformed(encoding, "has an invalid character"));
+                return Err(self.malformed(encoding, "contains an invalid character"));
             }
             let input = self.input.fill_buf()?;
             let length = input.len().min(STEP_BYTES);
@@ -70,7 +70,7 @@ impl<R: BufRead> Utf8Reader<R> {
             self.input.consume(length);
             match (length, self.pending.len()) {
                 (0, 0) => return Ok(()),
-                (0, _) => return Err(self.malformed(encoding, "ends inside a character")),
+                (0, _) => return Err(self.malformed(encoding, "ends in the middle of a character")),
                 _ => {}
             }
         }
@@ -101,7 +101,7 @@ impl<R: BufRead> Utf8Reader<R> {
 
     fn malformed(&self, encoding: Encoding, fault: &str) -> io::Error {
         let line = self.line;
-        let reason = format!("line {line}: the text begins as {encoding}, but {fault}; save it as UTF-8");
+        let reason = format!("line {line}: the text starts as {encoding}, but {fault}; save it as UTF-8");
         io::Error::new(io::ErrorKind::InvalidData, reason)
     }
 }
@@ -166,7 +166,9 @@ mod tests {
 
     #[test]
     fn the_text_before_a_malformed_character_is_delivered() {
-        for (end, fault) in [(&b"\0\xd8a\0"[..], "invalid"), (b"\0\xdc", "invalid"), (b"b", "ends inside")] {
+        for (end, fault) in
+            [(&b"\0\xd8a\0"[..], "invalid"), (b"\0\xdc", "invalid"), (b"b", "ends in the middle")]
+        {
             let (output, result) = read(&[b"\xff\xfea\0\n\0", end].concat(), 64);
             let error = result.unwrap_err().to_string();
             assert_eq!(output, b"a\n");

@@ -77,7 +77,7 @@ fn join_lines(name: &str, bytes: &[u8], fallback: fn(&[u8]) -> Option<String>) -
         let line = line.strip_prefix(Encoding::Utf8.bom()).unwrap_or(line);
         if line.contains(&0) {
             return Err(wrong(
-                "it has a zero byte, so this is no text, or is partly UTF-16; check the file, and save it as UTF-8",
+                "it contains a zero byte, so it is not text, or is partly UTF-16; check the file, and save it as UTF-8",
             ));
         }
         if index > 0 {
@@ -86,7 +86,7 @@ fn join_lines(name: &str, bytes: &[u8], fallback: fn(&[u8]) -> Option<String>) -
         match str::from_utf8(line) {
             Ok(line) => text.push_str(line),
             Err(_) => text.push_str(&fallback(line).ok_or_else(|| {
-                wrong("it is not UTF-8, but perhaps Latin-1 or Windows-1252; save the text as UTF-8")
+                wrong("it is not UTF-8, but may be Latin-1 or Windows-1252; save the text as UTF-8")
             })?),
         }
     }

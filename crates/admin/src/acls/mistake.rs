@@ -37,16 +37,16 @@ fn in_name(acl: &Acl) -> Option<Mistake> {
     let is_topic = acl.resource_type == ResourceType::Topic;
     let illegal = name.chars().find(|c| is_topic && !is_legal_in_topic(*c));
     if name.contains('*') {
-        let cause = format!("the * in the name {name:?} is no wildcard");
-        let advice = "An ACL has a whole name, a prefix, or * alone.";
+        let cause = format!("the * in the name {name:?} is not a wildcard");
+        let advice = "An ACL takes a full name, a prefix, or a single *.";
         let intended_resource = without_star(name, is_topic);
         return Some(Mistake { intended_resource, ..Mistake::new(cause, advice, is_topic) });
     }
     let advice = match illegal? {
-        ',' | ' ' => "Give each topic an ACL of its own.",
-        _ => "Topic names have letters, digits, dots, underscores and hyphens.",
+        ',' | ' ' => "Add a separate ACL for each topic.",
+        _ => "Topic names may only contain letters, digits, dots, underscores and hyphens.",
     };
-    Some(Mistake::new(format!("the name {name:?} would match no topic"), advice, true))
+    Some(Mistake::new(format!("the name {name:?} would not match any topic"), advice, true))
 }
 
 fn is_legal_in_topic(character: char) -> bool {
@@ -66,21 +66,21 @@ fn without_star(name: &str, is_topic: bool) -> Option<(PatternType, String)> {
 }
 
 fn in_principal(principal: &str) -> Option<Mistake> {
-    let cause = || format!("the principal {principal:?} would match no client");
+    let cause = || format!("the principal {principal:?} would not match any client");
     let Some((kind, name)) = principal.split_once(':') else {
-        return Some(Mistake::new(cause(), format!("Write User:{principal}."), true));
+        return Some(Mistake::new(cause(), format!("Use User:{principal}."), true));
     };
     if name.is_empty() {
-        return Some(Mistake::new(cause(), "Write the name of a user after the colon.", true));
+        return Some(Mistake::new(cause(), "Add a user name after the colon.", true));
     }
     let is_misspelled = kind != "User" && kind.trim().eq_ignore_ascii_case("User");
     if is_misspelled || name != name.trim() {
-        return Some(Mistake::new(cause(), format!("Write User:{}.", name.trim()), false));
+        return Some(Mistake::new(cause(), format!("Use User:{}.", name.trim()), false));
     }
     // A star elsewhere is common: certificates for several hosts have names such as CN=*.example.com.
     (principal != EVERY_PRINCIPAL && name.ends_with('*')).then(|| {
-        let cause = format!("the * in the principal {principal:?} is no wildcard");
-        Mistake::new(cause, "Name each user, or write User:* for all.", false)
+        let cause = format!("the * in the principal {principal:?} is not a wildcard");
+        Mistake::new(cause, "List each user, or use User:* for all users.", false)
     })
 }
 
@@ -90,9 +90,9 @@ fn in_host(host: &str) -> Option<Mistake> {
         _ if host == WILDCARD => return None,
         Ok(address) if address == address.to_canonical() => return None,
         Ok(address) => format!("Use the IPv4 address {}.", address.to_canonical()),
-        Err(_) => "Use an IP address or a block.".to_owned(),
+        Err(_) => "Use an IP address or a CIDR block.".to_owned(),
     };
-    Some(Mistake::new(format!("the host {host:?} would match no client"), advice, true))
+    Some(Mistake::new(format!("the host {host:?} would not match any client"), advice, true))
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ const MAX_FILTER_BYTES: usize = 16 << 10;
 const MAX_CONDITIONS: usize = 200;
 const MAX_STEPS: usize = 128;
 const FORM: &str =
-    "write PATH=VALUE, or compare with !=, <, <=, > or >=, as in customer.country=CZ or items[0].count>2";
+    "use PATH=VALUE, or compare with !=, <, <=, > or >=, as in customer.country=CZ or items[0].count>2";
 
 /// The longer spellings come first.
 const OPERATORS: [(&str, Operator); 8] = [
@@ -31,7 +31,7 @@ const OPERATORS: [(&str, Operator); 8] = [
 
 pub(super) fn parse(text: &str) -> Result<Vec<Vec<Condition>>, String> {
     if text.len() > MAX_FILTER_BYTES {
-        return Err(format!("the filter has more than {MAX_FILTER_BYTES} bytes; shorten it"));
+        return Err(format!("the filter is longer than {MAX_FILTER_BYTES} bytes; shorten it"));
     }
     let conjunction =
         |text| split(text, "&&", " and ").into_iter().map(condition).collect::<Result<Vec<_>, _>>();
@@ -112,7 +112,7 @@ fn condition(text: &str) -> Result<Condition, String> {
     let operand = operand(rest.trim())?;
     let is_order = !matches!(operator, Operator::Equal | Operator::NotEqual);
     if is_order && (operand.json.is_some() || operand.text.is_empty()) {
-        return Err(format!("{text:?} needs a number or a text to compare with"));
+        return Err(format!("{text:?} needs a number or a string to compare with"));
     }
     Ok(Condition { path_text: path_text.to_owned(), path, operator, operand })
 }
@@ -161,7 +161,7 @@ fn unquoted(text: &str) -> Option<String> {
 fn operand(text: &str) -> Result<Operand, String> {
     if text.starts_with(['"', '\'']) {
         let unclosed =
-            || format!("the value {text} does not end with its closing quote; join conditions with `and`");
+            || format!("the value {text} does not end at its closing quote; join conditions with `and`");
         return Ok(Operand { text: unquoted(text).ok_or_else(unclosed)?, number: None, json: None });
     }
     let number = ExactNumber::parse(text);

@@ -28,26 +28,26 @@ pub(crate) struct AclCommand {
 
 #[derive(Subcommand)]
 enum Command {
-    /// List all ACLs, or those that apply to a principal or to resources, prefixes and wildcards included.
+    /// List all ACLs, or only those that apply to a principal or resource, including prefix and wildcard matches.
     #[command(visible_alias = "ls")]
     List(List),
     /// Add an ACL for each combination of principal, host, resource and operation.
     Add {
         #[command(flatten)]
         flags: AclFlags,
-        /// Accept a name that looks like a pattern, for a group, id or user that really has it.
+        /// Accept a name that looks like a pattern, for a group, id or user that really has that name.
         #[arg(long)]
         literal: bool,
     },
-    /// Remove exactly the ACLs that `add` creates with the same flags.
+    /// Remove exactly the ACLs that `add` would create with the same flags.
     Remove(AclFlags),
-    /// Show what the ACLs decide about one operation, and which ACL decides.
+    /// Show whether the ACLs allow an operation, and which ACL decides it.
     Explain(Explain),
 }
 
 #[derive(Args)]
 struct List {
-    /// Only ACLs of this principal and of User:*.
+    /// Only list the ACLs for this principal and for User:*.
     #[arg(long, value_name = "User:NAME", value_parser = parse_principal)]
     principal: Option<String>,
     #[command(flatten)]
@@ -56,13 +56,13 @@ struct List {
 
 #[derive(Args)]
 struct Explain {
-    /// Principal of the client.
+    /// The client's principal.
     #[arg(long, value_name = "User:NAME", value_parser = parse_principal, requires = RESOURCES)]
     principal: String,
-    /// Operation of the client, such as read, write or describe.
+    /// The operation to check, such as read, write or describe.
     #[arg(long, value_parser = parse_operation)]
     operation: Operation,
-    /// IP address of the client, as the broker sees it.
+    /// The client's IP address, as the broker sees it.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1")]
     host: IpAddr,
     #[command(flatten)]
@@ -89,9 +89,8 @@ impl AclCommand {
             Command::Remove(flags) => {
                 let removed = requests::delete(&client, flags.acls()?).await?;
                 if removed.is_empty() {
-                    return Err(
-                        Failure::new("none of these ACLs exists").remedy("`ottla acl list` lists the ACLs.")
-                    );
+                    return Err(Failure::new("none of these ACLs exists")
+                        .remedy("Run `ottla acl list` to see the ACLs."));
                 }
                 removed
             }
@@ -131,8 +130,8 @@ impl Explain {
             return Err(Failure::new("explain takes exactly one resource"));
         };
         if self.operation == Operation::All {
-            return Err(Failure::new("no request needs the operation ALL")
-                .remedy("Name one operation, such as read."));
+            return Err(Failure::new("no request requires the operation ALL")
+                .remedy("Specify a single operation, such as read."));
         }
         let host = self.host.to_canonical();
         Ok(Access {

@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 /// The feature whose version is the level of an Ottla cluster.
 const LEVEL_FEATURE: &str = "ottla.level";
 
-/// Show the nodes, their connections and their disks; show and change their configuration and log levels.
+/// Show nodes, connections and disks, and view or change broker configuration and log levels.
 #[derive(Args)]
 pub(crate) struct Cluster {
     #[command(flatten)]
@@ -33,24 +33,25 @@ pub(crate) struct Cluster {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Show the cluster id, the brokers, and how many partitions lack a leader or replicas.
+    /// Show the cluster id, the brokers, and the number of leaderless and under-replicated partitions.
     #[command(visible_alias = "info")]
     Describe,
-    /// List the nodes with their role and zone, and ask each whether it answers and which level it supports.
+    /// List the nodes with their role and zone, whether they are reachable, and the highest level they support.
     Nodes,
     Connections(connections::Connections),
     Config(Config),
     #[command(visible_alias = "log-level")]
     LogLevels(log_levels::LogLevels),
-    /// Show the data folders of the brokers, their free space, and the size of each partition.
+    /// Show each broker's data directory, its free space, and the size of each partition.
     LogDirs {
-        /// Only the partitions of these topics.
+        /// Only show the partitions of these topics.
         #[arg(value_name = "TOPIC")]
         topics: Vec<String>,
     },
-    /// Show or raise the level of a cluster on a bucket, which says what its nodes may write.
+    /// Show or raise the level of a bucket-backed cluster. The level determines what the nodes may write.
     ///
-    /// Raise it when all nodes run the new version. After that, no node can go back to a version with a lower level.
+    /// Raise it once all nodes run the new version. After that, no node can be downgraded to a version that only
+    /// supports a lower level.
     Level {
         /// The new level.
         #[arg(value_name = "LEVEL")]
@@ -60,22 +61,22 @@ enum Command {
 
 /// Show or change the configuration of running brokers.
 ///
-/// Without flags it shows the keys that are set. `ottla config` explains all keys.
+/// Without flags, shows the keys that are set. Run `ottla config` for a description of every key.
 #[derive(Args)]
 struct Config {
     /// Show these keys.
     #[arg(value_name = "NAME", conflicts_with_all = ["set", "delete", "all"])]
     names: Vec<String>,
-    /// Show the keys that have their default too.
+    /// Include keys that are at their default value.
     #[arg(short, long, conflicts_with_all = ["set", "delete"])]
     all: bool,
-    /// Set a key; may be repeated. The value survives restarts.
+    /// Set a key; may be repeated. The value persists across restarts.
     #[arg(long, value_name = "NAME=VALUE", value_parser = config_entry)]
     set: Vec<(String, String)>,
     /// Remove a value that was set with --set; may be repeated.
     #[arg(long, value_name = "NAME")]
     delete: Vec<String>,
-    /// The id of one broker [default: show the first broker, change all]
+    /// A single broker's id [default: show the first broker, change all brokers]
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     broker: Option<i32>,
 }
@@ -113,8 +114,9 @@ async fn level(client: &Client, new_level: Option<i16>, json: bool, out: &mut Ou
         .iter()
         .find(|one| &*one.name == LEVEL_FEATURE)
         .map(|one| one.max_version_level);
-    let (level, highest) =
-        level.zip(highest).ok_or_else(|| Failure::new("only an Ottla cluster on a bucket has a level"))?;
+    let (level, highest) = level
+        .zip(highest)
+        .ok_or_else(|| Failure::new("only Ottla clusters that run on a bucket have a level"))?;
     if let Some(max_version_level) = new_level {
         let update =
             FeatureUpdateKey { feature: LEVEL_FEATURE.into(), max_version_level, ..Default::default() };
@@ -132,7 +134,7 @@ async fn level(client: &Client, new_level: Option<i16>, json: bool, out: &mut Ou
         return Ok(out.json(&json!({ "level": level, "highest": highest }))?);
     }
     Ok(out.line(format!(
-        "the cluster has level {level}; this version of the broker has levels up to {highest}"
+        "the cluster is at level {level}; this broker version supports levels up to {highest}"
     ))?)
 }
 
@@ -193,7 +195,7 @@ async fn chosen_brokers(client: &Client, flag: Option<i32>) -> Result<Vec<i32>, 
         None => Ok(ids),
         Some(id) if ids.contains(&id) => Ok(vec![id]),
         Some(id) => Err(Failure::new(format!("broker {id} does not exist"))
-            .remedy(format!("The ids of the brokers are: {}.", numbers(&ids)))),
+            .remedy(format!("The broker ids are: {}.", numbers(&ids)))),
     }
 }
 
@@ -228,7 +230,7 @@ async fn log_dirs(client: &Client, topics: &[String], json: bool, out: &mut Out)
             client.call(Node::Id(id), DescribeLogDirsRequest { topics: None, ..Default::default() }).await?;
         refused(answer.error_code, "DescribeLogDirs", || format!("broker {id}"), None)?;
         for folder in &answer.results {
-            let name = format!("broker {id}, folder {}", folder.log_dir);
+            let name = format!("broker {id}, directory {}", folder.log_dir);
             refused(folder.error_code, "DescribeLogDirs", || name.clone(), None)?;
             let [free, total] =
                 [folder.usable_bytes, folder.total_bytes].map(|bytes| u64::try_from(bytes).ok());

@@ -79,9 +79,9 @@ impl Resource<'_> {
             return Ok(settings);
         };
         let (noun, remedy) = match self {
-            Resource::Loggers(_) => ("logger", "`ottla cluster log-levels` lists the loggers."),
-            Resource::Group(_) => ("configuration key", "`ottla config --group` lists the keys."),
-            _ => ("configuration key", "`ottla config` lists the keys."),
+            Resource::Loggers(_) => ("logger", "Run `ottla cluster log-levels` to see the loggers."),
+            Resource::Group(_) => ("configuration key", "Run `ottla config --group` to see the keys."),
+            _ => ("configuration key", "Run `ottla config` to see the keys."),
         };
         Err(Failure::new(format!("{self} has no {noun} {name:?}")).remedy(remedy).suggest(name, known()))
     }

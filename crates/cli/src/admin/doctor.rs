@@ -10,20 +10,20 @@ use ottla_doctor::Finding;
 use ottla_wire::messages::MetadataRequest;
 use serde_json::Value;
 
-/// Show the mistakes that keep applications from processing each record exactly once.
+/// Show mistakes that prevent applications from processing each record exactly once.
 ///
-/// The broker watches how clients use transactions, offsets and fetches, and keeps what it finds for an hour. A warning
-/// is almost certainly a bug. A note needs a look, because a correct application can behave the same way.
+/// The broker watches how clients use transactions, offsets and fetches, and keeps its findings for an hour. A warning
+/// is almost certainly a bug. A note is worth checking, but a correct application can behave the same way.
 ///
 /// The exit status is 1 if there is a warning, and 2 if the findings cannot be read.
 #[derive(Args)]
 pub(crate) struct Doctor {
     #[command(flatten)]
     connect: Connect,
-    /// The address or URL of a node's console [default: port 9080 of a bootstrap server on port 9092]
+    /// Address or URL of any node's console [default: port 9080 if the bootstrap server uses port 9092]
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
-    /// Exit with status 1 for notes too.
+    /// Also exit with status 1 if there are notes.
     #[arg(long)]
     strict: bool,
 }
@@ -51,7 +51,7 @@ impl Doctor {
 
 /// The JSON of the findings. `http` is the address of the console, if the user has given it.
 pub(crate) async fn read_page(cluster: &ClusterAccess, http: Option<&str>) -> Result<Value, Failure> {
-    let give_address = "Give the address of the broker's console with --http HOST:PORT.";
+    let give_address = "Specify the address of the broker's console with --http HOST:PORT.";
     let address = http.map(str::to_owned).or_else(|| console::default_address(&cluster.addresses));
     let address = address
         .ok_or_else(|| Failure::usage("the address of the console is unknown").remedy(give_address))?;
@@ -71,7 +71,7 @@ pub(crate) async fn read_page(cluster: &ClusterAccess, http: Option<&str>) -> Re
 pub(crate) fn parse(page: &Value) -> Result<Vec<Finding>, Failure> {
     serde_json::from_value(page["findings"].clone()).map_err(|error| {
         Failure::unreadable(format!("the broker's findings cannot be read: {error}"))
-            .remedy("Use the version of this command that the broker has.")
+            .remedy("Run this command with the same Ottla version as the broker.")
     })
 }
 

@@ -20,7 +20,7 @@ use ottla_wire::messages::list_groups_response::ListedGroup;
 use ottla_wire::messages::{DeleteGroupsRequest, ListGroupsRequest};
 use serde_json::{Value, json};
 
-/// List, describe and delete groups; show and change their offsets and configuration.
+/// List, describe and delete groups, and view or change their offsets and configuration.
 #[derive(Args)]
 pub(crate) struct Group {
     #[command(flatten)]
@@ -31,20 +31,20 @@ pub(crate) struct Group {
 
 #[derive(Subcommand)]
 enum Command {
-    /// List all groups with their state, number of members and total lag.
+    /// List all groups with their state, member count and total lag.
     #[command(visible_alias = "ls")]
     List,
-    /// Show the state of a group, its members, and the lag and the member of each partition.
+    /// Show a group's state and members, and the lag and assigned member of each partition.
     Describe {
         /// Name of the group.
         group: String,
     },
-    /// Delete a group with its committed offsets. It must have no members.
+    /// Delete a group and its committed offsets. The group must have no members.
     Delete {
         /// Name of the group.
         group: String,
     },
-    /// Show the committed offsets of a group, and their lag to the end of each partition.
+    /// Show a group's committed offsets and its lag on each partition.
     Offsets {
         /// Name of the group.
         group: String,
@@ -173,9 +173,9 @@ async fn describe(client: &Client, name: &str, json: bool, out: &mut Out) -> Res
     if lag::total_held_back(&lags) > Some(0) {
         out.line("")?;
         out.line(
-            "An open transaction holds back part of the lag: read_committed consumers cannot read it yet.",
+            "Part of the lag is held back by an open transaction: read_committed consumers cannot read it yet.",
         )?;
-        out.line("`ottla txn find-hanging --older-than 0s` names the transaction.")?;
+        out.line("Run `ottla txn find-hanging --older-than 0s` to find the transaction.")?;
     }
     Ok(())
 }

@@ -11,17 +11,17 @@ use std::time::{Duration, Instant};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Check that a broker is ready and its log accepts records: exit status 0, else 1.
+/// Check that a broker is ready and its log accepts records. Exits with status 0 if so, and 1 otherwise.
 #[derive(clap::Args)]
 pub(crate) struct Health {
-    /// The HTTP address of the broker.
+    /// The broker's HTTP address.
     #[arg(long, value_name = "HOST:PORT", env = "OTTLA_HTTP", default_value = Http::DEFAULT)]
     http: Http,
-    /// The address of the broker's metrics, to ask in place of --http [default: OTTLA_METRICS, if --http is off or
-    /// has its default]
+    /// The broker's metrics address, to query instead of --http [default: OTTLA_METRICS, if --http is off or left at
+    /// its default]
     #[arg(long, value_name = "HOST:PORT")]
     metrics: Option<Http>,
-    /// Retry for this long, for a broker that is starting.
+    /// Keep retrying for this long, to wait for a broker that is starting.
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     wait: u64,
     #[command(flatten)]
@@ -35,7 +35,7 @@ impl Health {
         let of_environment = metrics_page::address_in_environment().filter(|_| !is_chosen);
         let Some(address) = &self.metrics.and_then(Http::into_address).or(of_environment).or(http) else {
             return Err(Failure::new(
-                "the check needs the broker's HTTP address, and --http or OTTLA_HTTP is off; give it --metrics",
+                "the check needs the broker's HTTP address, but --http or OTTLA_HTTP is off; use --metrics instead",
             ));
         };
         let begun = Instant::now();

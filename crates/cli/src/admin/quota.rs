@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 /// The name of the group of [`EntityFlags`], for arguments that require one of them.
 const ENTITY: &str = "entity";
 
-/// List, set and delete the quotas of users, client ids and addresses.
+/// List, set and delete quotas for users, client ids and IP addresses.
 #[derive(Args)]
 pub(crate) struct Quota {
     #[command(flatten)]
@@ -25,33 +25,33 @@ pub(crate) struct Quota {
 
 #[derive(Subcommand)]
 enum Command {
-    /// List all quotas, or those of the entities that have the given user, client id or address.
+    /// List all quotas, or only those of entities with the given user, client id or IP address.
     #[command(visible_alias = "ls")]
     List(EntityFlags),
     Set(Set),
     Delete(Delete),
 }
 
-/// Set quotas of one entity: a user, a client id, both together, or an address.
+/// Set quotas for one entity: a user, a client id, a combination of the two, or an IP address.
 ///
-/// Users and client ids have producer_byte_rate, consumer_byte_rate, request_percentage and controller_mutation_rate.
-/// Addresses have connection_creation_rate.
+/// Users and client ids support producer_byte_rate, consumer_byte_rate, request_percentage and
+/// controller_mutation_rate. IP addresses support connection_creation_rate.
 #[derive(Args)]
 struct Set {
-    /// The quotas, such as producer_byte_rate=10MiB. Rates are per second.
+    /// The quotas to set, such as producer_byte_rate=10MiB. Rates are per second.
     #[arg(value_name = "QUOTA=LIMIT", required = true, requires = ENTITY, value_parser = name_and_value)]
     limits: Vec<(String, String)>,
-    /// Accept a name that looks like a pattern or a principal, for a client that really has it.
+    /// Accept a name that looks like a pattern or a principal, for a client that really has that name.
     #[arg(long)]
     literal: bool,
     #[command(flatten)]
     entity: EntityFlags,
 }
 
-/// Delete quotas of exactly one entity, and print them.
+/// Delete quotas from exactly one entity, and print the deleted quotas.
 #[derive(Args)]
 struct Delete {
-    /// The quotas [default: all of the entity]
+    /// The quotas to delete [default: all of the entity's quotas]
     #[arg(value_name = "QUOTA")]
     keys: Vec<String>,
     #[command(flatten)]
@@ -61,23 +61,23 @@ struct Delete {
 #[derive(Args)]
 #[group(id = ENTITY)]
 struct EntityFlags {
-    /// A user, without "User:".
+    /// A user name, without the "User:" prefix.
     #[arg(long, value_name = "NAME", help_heading = "Entity")]
     user: Option<String>,
-    /// Each user that has no quota of its own.
+    /// The default for users that have no quota of their own.
     #[arg(long, conflicts_with = "user", help_heading = "Entity")]
     default_user: bool,
     /// A client id.
     #[arg(long, value_name = "ID", help_heading = "Entity")]
     client_id: Option<String>,
-    /// Each client id that has no quota of its own.
+    /// The default for client ids that have no quota of their own.
     #[arg(long, conflicts_with = "client_id", help_heading = "Entity")]
     default_client_id: bool,
     /// An IP address.
     #[arg(long, value_name = "ADDRESS", help_heading = "Entity")]
     #[arg(conflicts_with_all = ["user", "default_user", "client_id", "default_client_id"])]
     ip: Option<String>,
-    /// Each address that has no quota of its own.
+    /// The default for IP addresses that have no quota of their own.
     #[arg(long, help_heading = "Entity")]
     #[arg(conflicts_with_all = ["ip", "user", "default_user", "client_id", "default_client_id"])]
     default_ip: bool,
@@ -118,7 +118,8 @@ impl Set {
         for (entity_type, name) in entity.iter().filter(|(kind, _)| *kind != IP && !self.literal) {
             if let Some(cause) = name.as_deref().and_then(|name| quotas::suspicious_name(entity_type, name)) {
                 return Err(Failure::new(cause).remedy(format!(
-                    "Give one name, --default-{entity_type} for all, or --literal if a client has exactly this name."
+                    "Specify a single name, use --default-{entity_type} for all, or add --literal if a \
+                     client has exactly this name."
                 )));
             }
         }
@@ -126,9 +127,9 @@ impl Set {
         for (key, text) in &self.limits {
             check_key(&entity, key)?;
             let limit = quotas::parse_limit(key, text, ottla_node::without_unit)
-                .map_err(|why| Failure::new(why).remedy("`ottla quota delete` removes a limit."))?;
+                .map_err(|why| Failure::new(why).remedy("Use `ottla quota delete` to remove a limit."))?;
             if limits.insert(key.clone(), limit).is_some() {
-                return Err(Failure::usage(format!("{key} is given twice")));
+                return Err(Failure::usage(format!("{key} is specified twice")));
             }
         }
         let changes: Vec<_> = limits.iter().map(|(key, limit)| (key.clone(), Some(*limit))).collect();
@@ -141,13 +142,13 @@ impl Delete {
     async fn run(self, client: &Client) -> Result<(Entity, Limits), Failure> {
         let entity = self.entity.entity();
         if entity.is_empty() {
-            return Err(Failure::usage("no entity is named")
-                .remedy("Give --user, --client-id or --ip, or one of the flags for their defaults."));
+            return Err(Failure::usage("no entity was specified")
+                .remedy("Use --user, --client-id or --ip, or one of their --default-* flags."));
         }
         let mut limits = describe(client).await?.remove(&entity).unwrap_or_default();
         let missing = |what: &str| {
             Failure::new(format!("{} has no {what}", quotas::entity_text(&entity)))
-                .remedy("`ottla quota list` lists the quotas.")
+                .remedy("Run `ottla quota list` to see the quotas.")
         };
         if let Some(key) = self.keys.iter().find(|key| !limits.contains_key(*key)) {
             return Err(missing(key).suggest(key, limits.keys()));
@@ -167,8 +168,8 @@ fn check_key(entity: &Entity, key: &str) -> Result<(), Failure> {
     if keys.contains(&key) {
         return Ok(());
     }
-    Err(Failure::new(format!("{key:?} is not a quota of {}", quotas::entity_text(entity)))
-        .remedy(format!("It can have {}.", keys.join(", ")))
+    Err(Failure::new(format!("{key:?} is not a valid quota for {}", quotas::entity_text(entity)))
+        .remedy(format!("Valid quotas: {}.", keys.join(", ")))
         .suggest(key, keys))
 }
 

@@ -14,10 +14,10 @@ use crate::output::out::Out;
 use crate::registry::locator::{Need, RegistryFlags};
 use clap::{Args, Subcommand};
 
-/// List, show, register, check, compare and delete the schemas of a schema registry.
+/// List, show, register, check, compare and delete schemas in a schema registry.
 ///
-/// It works with every registry that has Confluent's REST API. The values of a topic usually have the subject
-/// TOPIC-value, and its keys TOPIC-key. A VERSION is a number or latest.
+/// Works with any registry that implements Confluent's REST API. By convention, a topic's values use the subject
+/// TOPIC-value and its keys use TOPIC-key. A VERSION is a number or latest.
 #[derive(Args)]
 pub(crate) struct SchemaCommand {
     #[command(flatten)]

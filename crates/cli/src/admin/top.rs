@@ -25,19 +25,19 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use view::View;
 
-/// Show rates of topics, lag of groups, open transactions and the slowest requests, live.
+/// Show a live view of topic throughput, group lag, open transactions and the slowest requests.
 ///
-/// Keys: 1 to 4 enlarge a table and 0 shows all, arrows scroll, p pauses, q quits. Without a terminal, or with JSON
-/// output, it measures one interval and prints the result.
+/// Keys: 1 to 4 enlarge a table, 0 shows all tables, the arrow keys scroll, p pauses and q quits. Without a terminal,
+/// or with JSON output, the command measures one interval and prints the result.
 #[derive(Args)]
 pub(crate) struct Top {
     #[command(flatten)]
     connect: Connect,
-    /// The HTTP address of an Ottla broker, for byte rates and requests [default: OTTLA_METRICS for a broker on this
-    /// machine, else port 9080 of a bootstrap server on port 9092]
+    /// HTTP address of an Ottla broker, used for byte rates and request statistics [default: OTTLA_METRICS for a local
+    /// broker, otherwise port 9080 if the bootstrap server uses port 9092]
     #[arg(long, value_name = "HOST:PORT", visible_alias = "metrics")]
     http: Option<String>,
-    /// The time between two measurements.
+    /// The time between measurements.
     #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = interval)]
     interval: Duration,
     /// Measure one interval and print the result.
@@ -72,7 +72,8 @@ impl Top {
         let result = async { self.show(&mut ratatui::try_init()?, &client, first).await }.await;
         let restored = ratatui::try_restore();
         result.and(restored).map_err(|error| {
-            Failure::new(format!("cannot use the terminal: {error}")).remedy("--once prints plain text.")
+            Failure::new(format!("cannot use the terminal: {error}"))
+                .remedy("Use --once for plain text output.")
         })
     }
 

@@ -24,7 +24,7 @@ const CHANGE_TIMEOUT: i32 = 30_000;
 /// The number that stands for the default of the broker.
 pub(crate) const BROKER_DEFAULT: i16 = -1;
 
-/// List, create, describe, change and delete topics.
+/// List, create, describe, alter and delete topics.
 #[derive(Args)]
 pub(crate) struct Topic {
     #[command(flatten)]
@@ -35,7 +35,7 @@ pub(crate) struct Topic {
 
 #[derive(Subcommand)]
 enum Command {
-    /// List all topics with their number of partitions.
+    /// List all topics with their partition counts.
     #[command(visible_alias = "ls")]
     List,
     Create(Create),
@@ -50,40 +50,40 @@ enum Command {
 
 /// Create topics.
 ///
-/// `ottla config --topic` lists the keys of --config with their defaults and meanings.
+/// Run `ottla config --topic` to see the keys that --config accepts, with their defaults and descriptions.
 #[derive(Args)]
 struct Create {
     /// Names of the new topics: letters, digits, `.`, `_` and `-`.
     #[arg(required = true, value_name = "TOPIC")]
     names: Vec<String>,
-    /// Number of partitions [default: that of the broker]
+    /// Number of partitions [default: the broker's default]
     #[arg(short, long, value_name = "N", allow_negative_numbers = true,
         value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
-    /// Number of replicas [default: that of the broker]
+    /// Number of replicas [default: the broker's default]
     #[arg(short, long, value_name = "N", allow_negative_numbers = true,
         value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
-    /// A configuration for this topic under Kafka's name, such as retention.ms=60000; may be repeated.
+    /// Set a topic config by its Kafka name, such as retention.ms=60000; may be repeated.
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = config_entry)]
     config: Vec<(String, String)>,
-    /// Succeed without a change if the topic exists already.
+    /// Do nothing if the topic already exists.
     #[arg(long)]
     if_not_exists: bool,
 }
 
-/// Show partitions, leaders and configuration of the given topics, or of all.
+/// Show the partitions, leaders and configuration of the given topics, or of all topics.
 #[derive(Args)]
 #[command(mut_arg("topics", |topics| topics.required(false)))]
 struct Describe {
     #[command(flatten)]
     selection: TopicSelection,
-    /// Show every configuration key with the source of its value, defaults included.
+    /// Show every configuration key, including defaults, and where its value comes from.
     #[arg(short, long)]
     all: bool,
 }
 
-/// Delete topics with all their records. If one of them does not exist, none is deleted.
+/// Delete topics and all their records. If any of the topics does not exist, nothing is deleted.
 #[derive(Args)]
 struct Delete {
     #[command(flatten)]
@@ -91,29 +91,29 @@ struct Delete {
     /// Skip topics that do not exist.
     #[arg(long)]
     if_exists: bool,
-    /// Show which topics would be deleted, and delete none.
+    /// Show which topics would be deleted without deleting them.
     #[arg(long)]
     dry_run: bool,
 }
 
-/// Change topics: more partitions, other configuration.
+/// Add partitions to topics, or change their configuration.
 #[derive(Args)]
 #[group(required = true, multiple = true)]
 #[command(arg_required_else_help = true)]
 struct Changes {
-    /// New number of partitions. It can only grow, and records with equal keys may go to other partitions afterwards.
+    /// New number of partitions. It can only be increased, and afterwards a key may map to a different partition.
     #[arg(short, long, value_name = "N", allow_negative_numbers = true,
         value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
-    /// Set a configuration under Kafka's name, such as retention.ms=60000; may be repeated.
+    /// Set a topic config by its Kafka name, such as retention.ms=60000; may be repeated.
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = config_entry)]
     config: Vec<(String, String)>,
-    /// Reset a configuration to the default of the broker; may be repeated.
+    /// Reset a topic config to the broker's default; may be repeated.
     #[arg(long, value_name = "NAME")]
     delete_config: Vec<String>,
 }
 
-/// Change topics: more partitions, other configuration.
+/// Add partitions to topics, or change their configuration.
 #[derive(Args)]
 struct Alter {
     #[command(flatten)]
@@ -189,7 +189,7 @@ impl Create {
             let keys = self.config.iter().map(|(key, _)| key);
             let created = create(client, topic, self.if_not_exists).await;
             let created = created.map_err(|failure| Resource::Topic(name).suggest_key(failure, keys))?;
-            Ok((created, if created { "created" } else { "exists already" }))
+            Ok((created, if created { "created" } else { "already exists" }))
         };
         change_each(&self.names, "created", create_one, json, out).await
     }

@@ -34,7 +34,7 @@ const STATES: [&str; 8] = [
     "Dead",
 ];
 
-/// List and describe transactions, show the producers of a topic, end hanging transactions.
+/// List and describe transactions, show a topic's producers, and end hanging transactions.
 #[derive(Args)]
 pub(crate) struct Txn {
     #[command(flatten)]
@@ -47,22 +47,22 @@ pub(crate) struct Txn {
 enum Command {
     #[command(visible_alias = "ls")]
     List(List),
-    /// Show a transactional id: its state, its producer, the partitions in its transaction.
+    /// Show a transactional id's state, its producer, and the partitions in its transaction.
     Describe {
         /// The transactional id.
         id: String,
     },
-    /// Show the idempotent and transactional producers of each partition of a topic.
+    /// Show the idempotent and transactional producers on each partition of a topic.
     ///
-    /// TXN-START is the first offset of the open transaction of a producer. While it is open, read_committed consumers
-    /// wait before it; `ottla txn abort` ends a hanging one.
+    /// TXN-START is the first offset of a producer's open transaction. While the transaction is open, read_committed
+    /// consumers cannot read past that offset. Use `ottla txn abort` to end a hanging transaction.
     Producers {
         /// Name of the topic.
         topic: String,
     },
     FindHanging(open::FindHanging),
     Abort(Abort),
-    /// Fence the producer of a transactional id: its open transaction is aborted, and it cannot begin another.
+    /// Fence the producer of a transactional id: abort its open transaction and prevent it from starting another.
     Fence {
         /// The transactional id.
         id: String,
@@ -72,24 +72,24 @@ enum Command {
 /// List transactional ids with their state.
 #[derive(Args)]
 struct List {
-    /// Only ids in this state, in upper or lower case; may be repeated.
+    /// Only list ids in this state (case-insensitive); may be repeated.
     #[arg(long, ignore_case = true, value_parser = STATES)]
     state: Vec<String>,
 }
 
-/// End a hanging transaction on one partition, by writing an abort marker there.
+/// End a hanging transaction on one partition by writing an abort marker to it.
 ///
-/// Use this for transactions that no coordinator knows. Fence a transaction that is in progress instead (`ottla txn
-/// fence`): the marker would abort only the records before it.
+/// Use this for transactions that no coordinator knows about. For a transaction that is still in progress, use
+/// `ottla txn fence` instead, because the marker would only abort the records written before it.
 #[derive(Args)]
 struct Abort {
-    /// Topic on which the transaction hangs.
+    /// The topic with the hanging transaction.
     #[arg(short, long)]
     topic: String,
-    /// Partition on which it hangs.
+    /// The partition with the hanging transaction.
     #[arg(short, long, value_name = "NUMBER")]
     partition: i32,
-    /// Its first offset there, TXN-START in `ottla txn producers`.
+    /// The transaction's first offset in that partition, shown as TXN-START by `ottla txn producers`.
     #[arg(long, value_name = "OFFSET")]
     start_offset: i64,
 }
@@ -146,8 +146,11 @@ async fn list(client: &Client, states: &[&str]) -> Result<Vec<ListedTransaction>
         let answer = client.call(node, request).await?;
         refused(answer.error_code, "ListTransactions", || "all transactional ids".to_owned(), None)?;
         if let Some(unknown) = answer.unknown_state_filters.first() {
-            return Err(Failure::new(format!("the broker knows no transaction state {:?}", &**unknown))
-                .remedy("`ottla txn list --help` names the states."));
+            return Err(Failure::new(format!(
+                "the broker does not recognize the transaction state {:?}",
+                &**unknown
+            ))
+            .remedy("Run `ottla txn list --help` to see the states."));
         }
         found.extend(answer.transaction_states);
     }
@@ -160,7 +163,7 @@ async fn describe(client: &Client, id: &str) -> Result<DescribedTransaction, Fai
     let request = DescribeTransactionsRequest { transactional_ids: vec![id.into()], ..Default::default() };
     let answer = client.call(node, request).await?;
     let Some(found) = answer.transaction_states.into_iter().next() else {
-        return Err(Failure::new(format!("the broker does not describe transactional id {id:?}")));
+        return Err(Failure::new(format!("the broker returned no description for transactional id {id:?}")));
     };
     match refused(found.error_code, "DescribeTransactions", || format!("transactional id {id:?}"), None) {
         Err(failure) if failure.code() == Some(ErrorCode::TRANSACTIONAL_ID_NOT_FOUND) => {
@@ -262,7 +265,8 @@ impl Abort {
             let what = format!(
                 "no open transaction starts at offset {start_offset} of partition {partition} of topic {topic:?}"
             );
-            return Err(Failure::new(what).remedy("`ottla txn producers` shows the open ones as TXN-START."));
+            return Err(Failure::new(what)
+                .remedy("Run `ottla txn producers` and look at TXN-START to see the open ones."));
         };
         let marker = WritableTxnMarker {
             producer_id: hanging.producer_id,
@@ -313,5 +317,6 @@ async fn fence(client: Client, id: &str, json: bool, out: &mut Out) -> Result<()
             "producer_epoch": epoch.0,
         }))?);
     }
-    Ok(out.line(format!("fenced {id}: epochs below {} of producer {} are refused", epoch.0, producer_id.0))?)
+    Ok(out
+        .line(format!("fenced {id}: epochs below {} of producer {} are rejected", epoch.0, producer_id.0))?)
 }

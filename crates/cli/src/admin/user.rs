@@ -18,21 +18,22 @@ use std::io::{BufReader, IsTerminal};
 use std::path::PathBuf;
 use store::UserStore;
 
-/// Add, delete and list SCRAM users: in a running cluster, or with --data or --bucket while it is stopped.
+/// Add, delete and list SCRAM users, either in a running cluster or offline with --data or --bucket.
 #[derive(Args)]
 pub(crate) struct User {
-    /// Use this data folder of a stopped broker instead of a cluster; created if it does not exist.
-    #[arg(long, global = true, value_name = "FOLDER")]
+    /// Work on a stopped broker's data directory instead of a running cluster; created if it does not exist.
+    #[arg(long, global = true, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Use this bucket of a cluster whose nodes are all stopped; a new prefix gets an empty log.
+    /// Work on the bucket of a cluster whose nodes are all stopped; a new prefix is initialized with an empty log.
     #[arg(long, global = true, value_name = "s3://BUCKET/PREFIX")]
     bucket: Option<String>,
-    /// Address of the store [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud]
+    /// Object store endpoint [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, otherwise the
+    /// cloud provider's own]
     #[arg(long, global = true, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
     #[command(flatten)]
     wal: WalFlags,
-    /// The bucket is the archive of the data folder, as for `ottla serve`.
+    /// Treat the bucket as the data directory's archive, as in `ottla serve`.
     #[arg(long, global = true)]
     archive: bool,
     #[command(flatten)]
@@ -44,28 +45,29 @@ pub(crate) struct User {
 #[derive(Subcommand)]
 enum UserCommand {
     Add(Add),
-    /// Remove all credentials of a user.
+    /// Remove all of a user's credentials.
     Delete {
         /// Name of the user.
         name: String,
     },
-    /// List the users with their mechanisms.
+    /// List the users and their SCRAM mechanisms.
     #[command(visible_alias = "ls")]
     List,
 }
 
-/// Store a user's SCRAM credential. Only keys that follow from the password are kept.
+/// Store a user's SCRAM credential. Only keys derived from the password are stored.
 #[derive(Args)]
 struct Add {
     /// Name of the user.
     name: String,
-    /// File with the password; without it, the password is read from standard input.
+    /// File containing the password; if omitted, the password is read from standard input.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
     /// SASL mechanism that the user logs in with.
     #[arg(long, value_enum, default_value_t = ScramName::ScramSha512)]
     mechanism: ScramName,
-    /// Rounds of hashing. More rounds slow down an attacker who has stolen the data folder, and each login.
+    /// Number of hash iterations. More iterations slow down an attacker who has stolen the data directory, but also
+    /// slow down every login.
     #[arg(long, value_name = "N", default_value_t = users::DEFAULT_ITERATIONS, value_parser = clap::value_parser!(u32).range(4096..=16384))]
     iterations: u32,
 }
@@ -94,11 +96,11 @@ impl User {
                 let store = self.open().await?;
                 if !store.remove(name).await? {
                     let known = store.users().await.unwrap_or_default();
-                    return Err(Failure::new(format!("there is no user {name}"))
-                        .remedy("`ottla user list` lists the users.")
+                    return Err(Failure::new(format!("user {name} does not exist"))
+                        .remedy("Run `ottla user list` to see the users.")
                         .suggest(name, known.iter().map(|user| &user.name)));
                 }
-                (json!({ "user": name, "deleted": true }), format!("user {name} is deleted"))
+                (json!({ "user": name, "deleted": true }), format!("user {name} deleted"))
             }
             UserCommand::List => {
                 return list(&self.open().await?.users().await?, self.connect.is_json(), out);
@@ -122,7 +124,7 @@ impl User {
         }
         match &self.data {
             Some(folder) => config.set_folder("--data", folder.clone()),
-            None if self.archive => return Err(Failure::usage("--archive needs --data and --bucket")),
+            None if self.archive => return Err(Failure::usage("--archive requires --data and --bucket")),
             None => {}
         }
         UserStore::open_offline(&config)
@@ -151,7 +153,7 @@ impl Add {
             None => {
                 let _hidden = std::io::stdin().is_terminal().then(|| {
                     let hidden = HiddenInput::begin();
-                    eprintln!("Password, then Enter:");
+                    eprintln!("Type the password and press Enter:");
                     hidden
                 });
                 ottla_text::first_line("standard input", std::io::stdin().lock())
@@ -160,7 +162,7 @@ impl Add {
         let password = read.map_err(|error| Failure::new(error.to_string()))?;
         if password.is_empty() {
             return Err(Failure::new("the password is empty")
-                .remedy("Give it in the first line of --password-file or of standard input."));
+                .remedy("Put it on the first line of the password file or of standard input."));
         }
         Ok(Secret::new(password))
     }

@@ -10,17 +10,17 @@ use std::collections::BTreeSet;
 
 #[derive(Args)]
 pub(crate) struct TopicSelection {
-    /// Names of topics.
+    /// Topic names.
     #[arg(required = true, value_name = "TOPIC")]
     topics: Vec<String>,
-    /// The names are regular expressions. Each must match a whole name; internal topics never match.
+    /// Treat the names as regular expressions. Each must match a whole topic name; internal topics never match.
     #[arg(short, long, requires = "topics")]
     regex: bool,
 }
 
 #[derive(Args)]
 pub(crate) struct PartitionFlag {
-    /// Only these partitions, separated by commas.
+    /// Only use these partitions (comma-separated).
     #[arg(short, long, value_name = "NUMBERS", value_delimiter = ',', allow_negative_numbers = true)]
     partition: Vec<i32>,
 }
@@ -37,8 +37,9 @@ impl TopicSelection {
         }
         let found = self.existing(client).await?;
         if found.is_empty() {
-            return Err(Failure::new(format!("no topic matches {}", self.topics.join(" or ")))
-                .remedy("An expression must match the whole name; `ottla topic list` lists the topics."));
+            return Err(Failure::new(format!("no topic matches {}", self.topics.join(" or "))).remedy(
+                "An expression must match the whole name; run `ottla topic list` to see the topics.",
+            ));
         }
         Ok(found)
     }
@@ -64,7 +65,7 @@ fn whole_match(text: &str) -> Result<NameFilter, Failure> {
         return Ok(Box::new(move |name| pattern.matches(name)));
     }
     let pattern = JavaPattern::compile(text)
-        .map_err(|error| Failure::usage(format!("{text:?} is not a regular expression: {error}")))?;
+        .map_err(|error| Failure::usage(format!("{text:?} is not a valid regular expression: {error}")))?;
     Ok(Box::new(move |name| pattern.matches(name) == Ok(true)))
 }
 

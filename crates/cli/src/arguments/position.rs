@@ -8,7 +8,8 @@ use ottla_admin::times::{as_recent_time, check_milliseconds};
 use ottla_client::{Client, Isolation, Start};
 use std::str::FromStr;
 
-const TIME_FORMS: &str = "a time from 1970 on, such as now, -15m, -7d, 2026-01-31T12:00Z or @MILLISECONDS";
+const TIME_FORMS: &str =
+    "a time in 1970 or later, such as now, -15m, -7d, 2026-01-31T12:00Z or @MILLISECONDS";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Position {
@@ -79,7 +80,7 @@ impl Position {
             && ends.values().all(|end| offset > *end)
         {
             return Err(Failure::usage(format!(
-                "offset {offset} is after the end of topic {topic:?}, and looks like a time in {unit}"
+                "offset {offset} is past the end of topic {topic:?} and looks like a time in {unit}"
             ))
             .remedy(format!("Write that time as @{millis}.")));
         }
@@ -146,7 +147,7 @@ pub(crate) fn parse_duration_ms(text: &str) -> Result<i64, String> {
     let before_epoch = time_at(&format!("-{text}"), Timestamp::UNIX_EPOCH);
     before_epoch
         .map(i64::abs)
-        .ok_or_else(|| "expected a duration with its unit, such as 500ms, 30s, 15m or 7d".to_owned())
+        .ok_or_else(|| "expected a duration with a unit, such as 500ms, 30s, 15m or 7d".to_owned())
 }
 
 pub(crate) fn now_ms() -> i64 {

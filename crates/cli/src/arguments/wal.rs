@@ -7,11 +7,11 @@ use ottla_store::WalAccess;
 
 #[derive(clap::Args, Clone, Debug, Default)]
 pub(crate) struct WalFlags {
-    /// The fast store that has the newest part of the bucket's log: postgres://USER@HOST/DATABASE, with the password in
-    /// PGPASSWORD or PGPASSFILE; or a second bucket
+    /// Fast store that holds the newest part of the bucket's log: either postgres://USER@HOST/DATABASE, with the
+    /// password in PGPASSWORD or PGPASSFILE, or a second bucket
     #[arg(long, global = true, value_name = "URL", env = "OTTLA_WAL", hide_env_values = true)]
     wal: Option<String>,
-    /// Address of the store of that second bucket [default: that of the first]
+    /// Object store endpoint for that second bucket [default: the same as for the first]
     #[arg(long, global = true, value_name = "URL", env = "OTTLA_WAL_ENDPOINT")]
     wal_endpoint: Option<String>,
 }
@@ -57,5 +57,6 @@ impl WalFlags {
 }
 
 pub(crate) fn new_wal_id() -> Result<u64, Failure> {
-    getrandom::u64().map_err(|error| Failure::new(format!("the system refuses random bytes: {error}")))
+    getrandom::u64()
+        .map_err(|error| Failure::new(format!("cannot get random bytes from the operating system: {error}")))
 }

@@ -9,7 +9,7 @@ use serde_json::json;
 use std::fs;
 use std::path::PathBuf;
 
-/// Print a script with which a shell completes commands and flags.
+/// Print a shell completion script for commands and flags.
 ///
 /// For bash, add `source <(ottla completions bash)` to ~/.bashrc.
 #[derive(Args)]
@@ -18,10 +18,10 @@ pub(crate) struct Completions {
     shell: Shell,
 }
 
-/// Write a man page for every command into a folder.
+/// Write a man page for every command to a directory.
 #[derive(Args)]
 pub(crate) struct Man {
-    /// The folder, such as ~/.local/share/man/man1; created if it does not exist.
+    /// The directory, such as ~/.local/share/man/man1; created if it does not exist.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
     #[command(flatten)]
@@ -43,12 +43,12 @@ impl Man {
         fs::create_dir_all(&self.folder)
             .and_then(|()| clap_mangen::generate_to(Arguments::command(), &self.folder))
             .map_err(|error| {
-                Failure::new(format!("cannot write man pages into {folder}: {error}"))
-                    .remedy("Name a folder that can be written to.")
+                Failure::new(format!("cannot write man pages to {folder}: {error}"))
+                    .remedy("Specify a writable directory.")
             })?;
         match self.output.is_json() {
             true => Ok(out.json(&json!({ "folder": folder }))?),
-            false => Ok(out.line(format!("man pages written into {folder}"))?),
+            false => Ok(out.line(format!("man pages written to {folder}"))?),
         }
     }
 }

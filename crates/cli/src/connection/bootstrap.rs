@@ -20,11 +20,11 @@ pub(crate) fn check_file_without_servers(path: &Path, properties: &Properties) -
     let is_known = |key: &String| KNOWN_KEYS.iter().any(|known| key.starts_with(known));
     let problem = match properties.keys().find(names_servers) {
         Some(key) => format!("has the key {key:?}, but not bootstrap.servers"),
-        None if !properties.keys().any(is_known) => "has no client property that Ottla knows".to_owned(),
+        None if !properties.keys().any(is_known) => "has no client property that Ottla recognizes".to_owned(),
         None => return Ok(()),
     };
-    Err(Failure::usage(format!("{} {problem}, so it names no cluster", path.display()))
-        .remedy("Write bootstrap.servers=HOST:PORT in it, or give --bootstrap-server."))
+    Err(Failure::usage(format!("{} {problem}, so it does not identify a cluster", path.display()))
+        .remedy("Add bootstrap.servers=HOST:PORT to it, or use --bootstrap-server."))
 }
 
 /// The addresses of the flag, else of the properties, without the names of listeners.
@@ -40,13 +40,13 @@ pub(crate) fn addresses(flag: Option<&str>, properties: &mut Properties) -> Resu
         let listener = listener.to_ascii_uppercase();
         if ["HTTP", "HTTPS"].contains(&listener.as_str()) {
             return Err(Failure::new(format!("{item:?} is the address of a web server, not of a broker"))
-                .remedy("Give the HOST:PORT that Kafka clients use, such as localhost:9092."));
+                .remedy("Specify the HOST:PORT that Kafka clients use, such as localhost:9092."));
         }
         has_tls |= ["SSL", "SASL_SSL", "KAFKA+SSL"].contains(&listener.as_str());
         if ["SASL_PLAINTEXT", "SASL_SSL"].contains(&listener.as_str()) {
             if !properties.keys().any(|key| key.starts_with("sasl.")) {
-                return Err(Failure::new(format!("{item} needs a login"))
-                    .remedy("Give --sasl-user and --sasl-password-file, or --command-config."));
+                return Err(Failure::new(format!("{item} requires a login"))
+                    .remedy("Use --sasl-user and --sasl-password-file, or --command-config."));
             }
             has_sasl = true;
         }

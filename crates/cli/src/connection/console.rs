@@ -62,20 +62,20 @@ impl Console {
                 Failure::new(format!("{}: {}", self.root, document["error"].as_str().unwrap_or_default())),
             ),
             _ => Err(Failure::new(format!("{} has no page {page} ({status})", self.root))
-                .remedy("Give --http the address of the console of an Ottla broker of this version.")),
+                .remedy("Point --http at the console of an Ottla broker of the same version.")),
         }
     }
 
     fn with_login(&self, request: RequestBuilder) -> Result<RequestBuilder, Failure> {
-        let needs_login = || Failure::new(format!("{} needs a login", self.root));
+        let needs_login = || Failure::new(format!("{} requires a login", self.root));
         let Some((user, secret)) = self.security.credentials() else {
             return Err(
-                needs_login().remedy("Give --sasl-user and --sasl-password-file, or --command-config.")
+                needs_login().remedy("Use --sasl-user and --sasl-password-file, or --command-config.")
             );
         };
         if !self.may_log_in {
             return Err(needs_login().remedy(format!(
-                "It would cross the network unencrypted: use TLS, or allow that with --http {}.",
+                "The credentials would cross the network unencrypted: use TLS, or allow this with --http {}.",
                 self.root
             )));
         }
@@ -104,7 +104,7 @@ impl Console {
 
     fn unreadable(&self, error: &reqwest::Error) -> Failure {
         Failure::new(format!("cannot read {}: {}", self.root, root_cause(error)))
-            .remedy("Give --http the address of the console of an Ottla broker.")
+            .remedy("Point --http at the console of an Ottla broker.")
     }
 }
 

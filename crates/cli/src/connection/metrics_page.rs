@@ -19,9 +19,9 @@ pub(crate) fn fetch(address: &str) -> Result<String, String> {
         .and_then(|mut response| response.body_mut().with_config().limit(LARGEST_BODY_BYTES).read_to_string())
     {
         Ok(text) if text.contains("\nottla_") => Ok(text),
-        Ok(_) => Err(format!("{url} has no metrics of Ottla; check --http")),
+        Ok(_) => Err(format!("{url} does not serve Ottla metrics; check --http")),
         Err(ureq::Error::StatusCode(401 | 403)) => {
-            Err(format!("{url} needs a login; give --http the address of the broker's --metrics"))
+            Err(format!("{url} requires a login; point --http at the broker's --metrics address"))
         }
         Err(error) => Err(format!("cannot read {url}: {error}; check --http")),
     }

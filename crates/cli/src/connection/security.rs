@@ -11,19 +11,19 @@ use std::path::{Path, PathBuf};
 /// How to reach a cluster with TLS.
 #[derive(Args)]
 pub(crate) struct TlsFlags {
-    /// Client properties of Java or librdkafka: bootstrap.servers, client.id, security.protocol, sasl.*, ssl.*.
+    /// Java or librdkafka client config file: bootstrap.servers, client.id, security.protocol, sasl.*, ssl.*.
     #[arg(long, global = true, value_name = "FILE", env = "OTTLA_COMMAND_CONFIG", help_heading = "Security")]
     command_config: Option<PathBuf>,
-    /// Use TLS, and trust brokers whose certificates the system's roots sign.
+    /// Use TLS, and verify broker certificates against the system's root certificates.
     #[arg(long, global = true, help_heading = "Security")]
     tls: bool,
-    /// Use TLS, and trust brokers whose certificates these sign (PEM, DER or JKS).
+    /// Use TLS, and verify broker certificates against the CA certificates in this file (PEM, DER or JKS).
     #[arg(long, global = true, value_name = "FILE", help_heading = "Security")]
     tls_ca: Option<PathBuf>,
-    /// Certificate of this client, with those that signed it (PEM).
+    /// Client certificate and its chain (PEM).
     #[arg(long, global = true, value_name = "FILE", requires = "tls_key", help_heading = "Security")]
     tls_cert: Option<PathBuf>,
-    /// Private key of this client (PEM).
+    /// Client private key (PEM).
     #[arg(long, global = true, value_name = "FILE", requires = "tls_cert", help_heading = "Security")]
     tls_key: Option<PathBuf>,
 }
@@ -42,13 +42,13 @@ pub(crate) struct SecurityFlags {
         help_heading = "Security"
     )]
     sasl_user: Option<String>,
-    /// File with the password of the user, in its first line.
+    /// File with the user's password on its first line.
     #[arg(long, global = true, value_name = "FILE", requires = "sasl_user", help_heading = "Security")]
     sasl_password_file: Option<PathBuf>,
-    /// Log in with SASL OAUTHBEARER and the token in this file.
+    /// Log in with SASL OAUTHBEARER, using the token in this file.
     #[arg(long, global = true, value_name = "FILE", conflicts_with = "sasl_user", help_heading = "Security")]
     sasl_token_file: Option<PathBuf>,
-    /// Mechanism of the login: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512.
+    /// SASL mechanism: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512.
     #[arg(
         long,
         global = true,

@@ -15,7 +15,7 @@ impl Scenario {
         out: &mut Out,
     ) -> Result<(), Failure> {
         self.say(
-            "A worker writes receipts in transactions, but its consumer still has auto-commit on.",
+            "A worker writes receipts in transactions, but its consumer still has auto-commit enabled.",
             out,
         )?;
         let mut shop = self.prepare(out).await?;
@@ -39,8 +39,8 @@ impl Scenario {
         let mut findings = doctor::parse(&doctor::read_page(cluster, http).await?)?;
         findings.retain(|finding| finding.group.as_ref() == Some(&self.name));
         if findings.is_empty() {
-            return Err(Failure::new("the broker has not reported the mistake")
-                .remedy("Check whether ottla.findings.silence covers the code auto-commit."));
+            return Err(Failure::new("the broker did not report the mistake")
+                .remedy("Check whether ottla.findings.silence includes the code auto-commit."));
         }
         let what = "3. The lag is 0 and no request has failed, but `ottla doctor` reports:";
         self.steps.push(json!({ "step": what, "findings": findings }));

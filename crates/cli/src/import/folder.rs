@@ -23,23 +23,24 @@ use std::sync::Arc;
 /// About this many rows of the snapshot are in memory at a time.
 const PIECE_ROWS: usize = 4096;
 
-/// Make a cluster from the folder of a stopped broker, a backup or an archive.
+/// Create a cluster from a stopped broker's data directory, a backup or an archive.
 ///
-/// The bucket gets all that the source has, with the same offsets: records, groups, producers, open transactions,
-/// users, schemas and dynamic configuration. The source is only read. No node starts on the bucket before the copy is
-/// complete and verified; after an interruption, run the command again.
+/// Everything in the source is copied to the bucket with the same offsets: records, groups, producers, open
+/// transactions, users, schemas and dynamic configuration. The source is never modified. No node can start on the
+/// bucket until the copy is complete and verified. If the command is interrupted, run it again.
 #[derive(clap::Args)]
 pub(crate) struct ImportFolder {
-    /// A data folder or a backup; or the bucket (s3://, gs:// or az://) of an archive whose folder is lost.
+    /// A data directory or a backup, or the bucket (s3://, gs:// or az://) of an archive whose data directory is lost.
     #[arg(value_name = "SOURCE")]
     source: OsString,
-    /// The bucket and an empty prefix for the cluster.
+    /// The bucket and an empty prefix for the new cluster.
     #[arg(long, value_name = "s3://BUCKET/PREFIX")]
     bucket: String,
-    /// The archive of the folder, if it has one.
+    /// The data directory's archive, if it has one.
     #[arg(long, value_name = "s3://BUCKET/PREFIX")]
     archive: Option<String>,
-    /// Address of the store [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud]
+    /// Object store endpoint [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, otherwise the
+    /// cloud provider's own]
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
     #[command(flatten)]
@@ -94,7 +95,7 @@ impl ImportFolder {
         let archive = self.archive.as_deref().map(|url| self.client(url)).transpose()?;
         let log = match self.source.to_str().filter(|source| source.contains("://")) {
             Some(_) if archive.is_some() => {
-                return Err(Failure::usage("--archive needs a folder as the source"));
+                return Err(Failure::usage("--archive requires a directory as the source"));
             }
             Some(url) => StoppedLog::of_archive(&self.client(url)?, &mut apply),
             None => {
@@ -103,9 +104,8 @@ impl ImportFolder {
         };
         let log = log.map_err(|error| Failure::new(error.to_string()))?;
         if shard.partitions().object_bytes() > 0 {
-            return Err(
-                Failure::new("`ottla restore` has not finished this folder").remedy("Restore it again.")
-            );
+            return Err(Failure::new("`ottla restore` did not finish writing this directory")
+                .remedy("Restore it again."));
         }
         if shard.import().is_unfinished() {
             return Err(Failure::new("`ottla import kafka` has not finished this copy")
@@ -138,7 +138,7 @@ impl ImportFolder {
         out.line(format!("copied and verified {}: {}", ByteSize(bytes), counts.join(", ")))?;
         let endpoint = self.bucket_endpoint.as_ref().map(|url| format!(" --bucket-endpoint {url}"));
         Ok(out.line(format!(
-            "start each node with the settings of the broker, and: ottla serve --bucket {}{}{}",
+            "start each node with the broker's settings and: ottla serve --bucket {}{}{}",
             self.bucket,
             endpoint.unwrap_or_default(),
             self.wal.text()
@@ -150,12 +150,12 @@ impl ImportFolder {
 fn lock(folder: &Path) -> Result<DiskMedium, Failure> {
     if folder.join("meta.properties").exists() {
         let failure =
-            Failure::new("this is a log directory of Apache Kafka, whose files Ottla does not read");
-        return Err(failure.remedy("`ottla import kafka` copies a running cluster."));
+            Failure::new("this is an Apache Kafka log directory, and Ottla cannot read Kafka's files");
+        return Err(failure.remedy("Use `ottla import kafka` to copy a running cluster."));
     }
     if let Ok(false) = folder.join("identity").try_exists() {
-        let failure = Failure::new("there is no data folder of Ottla");
-        return Err(failure.remedy("Name the folder of the broker's --data, or a complete backup."));
+        let failure = Failure::new("this is not an Ottla data directory");
+        return Err(failure.remedy("Specify the broker's --data directory, or a complete backup."));
     }
     DiskMedium::open_to_read(folder).map_err(|error| Failure::new(error.to_string()))
 }
@@ -211,5 +211,6 @@ fn unfinished(error: OpenError) -> Failure {
 }
 
 fn interrupted(error: impl ToString) -> Failure {
-    Failure::new(error.to_string()).remedy("The import is not finished; the same command continues it.")
+    Failure::new(error.to_string())
+        .remedy("The import is not finished; run the same command again to resume it.")
 }

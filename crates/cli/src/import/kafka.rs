@@ -21,57 +21,60 @@ use std::path::PathBuf;
 /// The least rate in bytes a second. A smaller number probably lacks its unit.
 const MIN_RATE: u64 = 1000;
 
-/// Copy a running Kafka cluster with the same offsets: records, groups, configurations, ACLs, quotas and schemas.
+/// Copy a running Kafka cluster, preserving offsets: records, groups, configuration, ACLs, quotas and schemas.
 ///
-/// It only reads the source. Run it again to catch up, also after a crash. Then stop the source's clients, run it with
-/// --finish, and start `ottla serve` on the copy.
+/// The source is never modified. Run the command again to catch up, or to resume after a crash. To switch over, stop
+/// the source's clients, run it with --finish, and start `ottla serve` on the copy.
 #[derive(clap::Args)]
 pub(crate) struct ImportKafka {
-    /// Brokers of the source, as HOST:PORT, separated by commas.
+    /// Comma-separated HOST:PORT list of brokers in the source cluster.
     #[arg(value_name = "BOOTSTRAP")]
     bootstrap: String,
-    /// Folder of the copy; created if it does not exist.
-    #[arg(long, value_name = "FOLDER", required_unless_present_any = ["bucket", "dry_run"])]
+    /// Data directory to copy into; created if it does not exist.
+    #[arg(long, value_name = "DIR", required_unless_present_any = ["bucket", "dry_run"])]
     data: Option<PathBuf>,
-    /// Bucket of the copy, for a cluster.
+    /// Bucket to copy into, for a cluster.
     #[arg(long, value_name = "s3://BUCKET/PREFIX")]
     bucket: Option<String>,
-    /// Address of the store [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud]
+    /// Object store endpoint [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, otherwise the
+    /// cloud provider's own]
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
     #[command(flatten)]
     wal: WalFlags,
-    /// The bucket is the archive of the data folder, as for `ottla serve`.
+    /// Treat the bucket as the data directory's archive, as in `ottla serve`.
     #[arg(long, requires_all = ["data", "bucket"])]
     archive: bool,
-    /// Only the topics whose whole name matches; later runs remember it [default: all but Kafka's internal ones]
+    /// Only copy topics whose whole name matches; remembered for later runs [default: all except Kafka's internal
+    /// topics]
     #[arg(long, value_name = "REGEX")]
     topics: Option<String>,
-    /// Keep copying until Ctrl-C, also through outages of the source.
+    /// Keep copying until Ctrl-C, and wait out any outages of the source.
     #[arg(long, conflicts_with_all = ["finish", "verify"])]
     follow: bool,
-    /// Catch up a last time, and let `ottla serve` serve the copy. The source's clients must have stopped.
+    /// Catch up one last time and make the copy ready for `ottla serve`. Stop the source's clients first.
     #[arg(long)]
     finish: bool,
-    /// Finish despite active or hidden groups or a copy that has lagged too long, and abort open transactions in it.
+    /// Finish even if groups are active or hidden, or the copy has lagged for too long. Open transactions are aborted
+    /// in the copy.
     #[arg(long, requires = "finish")]
     force: bool,
-    /// Say what would be copied, what would not, and what will behave differently. Nothing is written.
+    /// Show what would and would not be copied, and what will behave differently, without writing anything.
     #[arg(long, conflicts_with_all = ["finish", "follow", "recopy"])]
     dry_run: bool,
-    /// Read at most this many bytes of records a second, such as 50MB.
+    /// Read at most this many bytes of records per second, such as 50MB.
     #[arg(long, value_name = "BYTES", value_parser = parse_rate)]
     rate: Option<u64>,
     /// How much of each partition to compare with the source at the end.
     #[arg(long, value_enum, default_value = "ends")]
     verify: Depth,
-    /// Remove a topic from the copy first, so that it is copied from its start; may be repeated.
+    /// Remove a topic from the copy first, so that it is copied again from the beginning; may be repeated.
     #[arg(long, value_name = "TOPIC")]
     recopy: Vec<String>,
-    /// Broker configuration for writing the copy, as for `ottla serve`; may be repeated.
+    /// Broker configuration to use while writing the copy, as in `ottla serve`; may be repeated.
     #[arg(long = "set", value_name = "NAME=VALUE")]
     settings: Vec<String>,
-    /// How long to retry while the source does not answer, in seconds.
+    /// How long to keep retrying while the source does not respond, in seconds.
     #[arg(long, value_name = "SECONDS", env = "OTTLA_TIMEOUT", default_value_t = DEFAULT_TIMEOUT_SECONDS)]
     timeout: u32,
     #[command(flatten)]
@@ -85,7 +88,7 @@ pub(crate) struct ImportKafka {
 /// How much of each partition is compared.
 #[derive(Clone, Copy, clap::ValueEnum)]
 enum Depth {
-    /// The bounds, and the first and the last batch.
+    /// The start and end offsets, and the first and last batch.
     Ends,
     /// Every batch; this reads the source a second time.
     All,
@@ -97,7 +100,7 @@ impl ImportKafka {
         let access = self.access()?;
         let schemas = self.schemas.origin(&access).await?;
         let client = access.client().await.map_err(|failure| match failure.is_outage() {
-            true => failure.remedy("Check the address of the source, and whether it needs TLS or a login."),
+            true => failure.remedy("Check the source's address, and whether it requires TLS or a login."),
             false => failure,
         })?;
         let verify = match self.verify {
@@ -180,5 +183,5 @@ fn progress_bar(verb: &str, total: u64) -> Option<ProgressBar> {
 
 fn parse_rate(text: &str) -> Result<u64, &'static str> {
     let rate = text.trim_end_matches("/s").parse::<ByteSize>().ok().map(|size| size.as_u64());
-    rate.filter(|rate| *rate >= MIN_RATE).ok_or("expected bytes a second, at least 1kB, such as 50MB")
+    rate.filter(|rate| *rate >= MIN_RATE).ok_or("expected bytes per second, at least 1kB, such as 50MB")
 }

@@ -13,10 +13,10 @@ use unicode_width::UnicodeWidthStr;
 /// The flags that choose between text and JSON.
 #[derive(Args)]
 pub(crate) struct OutputFlags {
-    /// Form of the output: text, or JSON for programs.
+    /// Output format: text, or JSON for scripts.
     #[arg(short, long, global = true, value_enum, default_value_t = Output::Text, help_heading = "Output")]
     output: Output,
-    /// The same as --output json.
+    /// Same as --output json.
     #[arg(long, global = true, help_heading = "Output")]
     json: bool,
 }

@@ -10,12 +10,12 @@ use ottla_wire::tables::Direction;
 use ottla_wire::{API_TABLE, ApiInfo, Versions, request_header_version, response_header_version};
 use serde_json::{Value, json};
 
-/// List every API: number, name, versions, header versions, what this broker serves, smallest frames.
+/// List every API with its number, name, versions, header versions, supported versions and smallest frames.
 ///
-/// FLEXIBLE is the first version with compact lengths and tagged fields. HEADERS are the versions of the request's and
-/// the response's header, REQUEST and RESPONSE BYTES the sizes of the smallest frames, size prefix included, all at the
-/// version AT: the highest stable one. SERVED are the versions that this broker answers. `--json` has headers and sizes
-/// of every version.
+/// FLEXIBLE is the first version with compact lengths and tagged fields. HEADERS shows the request and response header
+/// versions, and REQUEST BYTES and RESPONSE BYTES show the sizes of the smallest frames, including the size prefix.
+/// These three columns refer to the version under AT, which is the highest stable one. SERVED lists the versions that
+/// this broker supports. `--json` includes the headers and sizes of every version.
 #[derive(Args)]
 pub(crate) struct Apis {
     #[command(flatten)]

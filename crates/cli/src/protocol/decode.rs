@@ -28,40 +28,40 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::PathBuf;
 
-/// Decode frames, given as hex, base64, a dump, raw bytes or a capture file, to trees, JSON or lines.
+/// Decode frames from hex, base64, a dump, raw bytes or a capture file, and print them as trees, JSON or summary lines.
 ///
-/// It reads what xxd, hexdump, od, tcpdump, Wireshark, strace and Netty print, and the arrays and byte strings of
-/// programming languages.
+/// Accepts the output of xxd, hexdump, od, tcpdump, Wireshark, strace and Netty, as well as array and byte string
+/// literals from programming languages.
 ///
-/// The input may have several frames. The header of a request names its API; a response is matched with a request
-/// before it by its correlation id, or described by --api, --version and --response. A malformed frame is shown up to
-/// the fault, with the byte and the field of the fault, and what was expected and found there; the exit status is then
-/// 3.
+/// The input may contain several frames. A request's header identifies its API. A response is matched to an earlier
+/// request by correlation id, or you can describe it with --api, --version and --response. A malformed frame is shown
+/// up to the error, along with the byte offset, the field, and the expected and actual values; the exit status is
+/// then 3.
 #[derive(Args)]
 pub(crate) struct Decode {
-    /// The file; `-` or nothing for standard input.
+    /// The input file; omit it or use `-` for standard input.
     file: Option<PathBuf>,
-    /// Form of the input, if it is ambiguous; dump-le is a dump of little-endian words [default: by its content]
+    /// Input format, if it is ambiguous; dump-le is a dump of little-endian words [default: detected from the content]
     #[arg(short, long, value_name = "FORM")]
     #[arg(value_parser = PossibleValuesParser::new(Form::ALL.map(Form::name)).try_map(form_by_name))]
     input: Option<Form>,
-    /// The API of the responses or of a body alone; or another message, which has no frame.
+    /// The API of the responses or of a bare message body, or the name of another message type that has no frame.
     #[arg(long, value_name = "NAME")]
     api: Option<String>,
     /// The version of --api [default: the highest stable one]
     #[arg(long, value_name = "N", requires = "api")]
     version: Option<i16>,
-    /// Every frame is a response to --api.
+    /// Treat every frame as a response to --api.
     #[arg(long, requires = "api")]
     response: bool,
-    /// The input is the message of --api alone, without size and header.
+    /// Treat the input as a bare --api message, without the size prefix and header.
     #[arg(long, requires = "api")]
     body_only: bool,
-    /// Port of the broker in a capture file, if the packets do not show which side is the broker.
+    /// The broker's port in a capture file, if the packets do not show which side is the broker.
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
-    /// Show only matching frames of a capture file: api=Fetch, client=ID, topic=NAME, several separated by commas. A
-    /// name may end in *. Conditions with the same key are alternatives; with different keys all must hold.
+    /// Only show matching frames from a capture file: a comma-separated list of api=Fetch, client=ID or topic=NAME. A
+    /// name may end in *. Conditions with the same key are combined with OR, and different keys with AND.
     #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',')]
     filter: Vec<Filter>,
     #[command(flatten)]
@@ -76,10 +76,10 @@ pub(crate) struct Decode {
 struct ShowFlags {
     #[command(flatten)]
     output: OutputFlags,
-    /// Print a tree for each frame: the default, except for capture files.
+    /// Print a tree for each frame (the default, except for capture files).
     #[arg(long)]
     tree: bool,
-    /// Print one line per frame: the default for capture files.
+    /// Print one line per frame (the default for capture files).
     #[arg(long)]
     summary: bool,
 }
@@ -126,8 +126,10 @@ impl Decode {
 
     fn capture(&self, schemas: &Schemas, from: &mut dyn Read, out: &mut Out) -> Result<FrameCount, Failure> {
         if self.api.is_some() {
-            return Err(Failure::new("--api cannot be used with a capture file, whose frames are known")
-                .remedy("Leave out --api; --filter api=NAME shows only one API."));
+            return Err(Failure::new(
+                "--api cannot be used with a capture file, where each frame's API is already known",
+            )
+            .remedy("Omit --api; use --filter api=NAME to show only one API."));
         }
         let reading = CaptureReader::new(Settings { port: self.port, ..Settings::default() });
         let shown = CaptureInput {
@@ -151,7 +153,9 @@ impl Decode {
             return self.capture(schemas, &mut &bytes[..], out);
         }
         if self.port.is_some() || !self.filter.is_empty() {
-            return Err(Failure::new("--port and --filter are for capture files, and the input is none"));
+            return Err(Failure::new(
+                "--port and --filter only apply to capture files, and the input is not one",
+            ));
         }
         let mut count = FrameCount::default();
         for bytes in parts {
@@ -172,7 +176,7 @@ impl Decode {
         let content = input::read(input, &options).map_err(unreadable)?;
         if content.size() == 0 {
             return Err(Failure::new("there are no bytes to decode")
-                .remedy("Give hex, base64, a dump, raw bytes or a capture file."));
+                .remedy("Provide hex, base64, a dump, raw bytes or a capture file."));
         }
         if self.input.is_none() && !matches!(content.form, Form::Raw | Form::Hex | Form::Base64) {
             say(format!("{} bytes, read as {}", content.size(), content.form.description()));
@@ -266,15 +270,15 @@ impl Decode {
 }
 
 fn form_by_name(name: String) -> Result<Form, &'static str> {
-    Form::from_name(&name).ok_or("there is no such form")
+    Form::from_name(&name).ok_or("unknown input format")
 }
 
 fn unreadable(InputError { reason, forms }: InputError) -> Failure {
     let flags: Vec<String> = forms.iter().map(|form| format!("--input {}", form.name())).collect();
     match &flags[..] {
         [] => Failure::new(reason),
-        [flag] => Failure::new(reason).remedy(format!("To decode it all the same, add {flag}.")),
-        _ => Failure::new(reason).remedy(format!("Choose with {}.", flags.join(" or "))),
+        [flag] => Failure::new(reason).remedy(format!("To decode it anyway, add {flag}.")),
+        _ => Failure::new(reason).remedy(format!("Choose one with {}.", flags.join(" or "))),
     }
 }
 

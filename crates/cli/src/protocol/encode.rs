@@ -15,15 +15,15 @@ use ottla_wire::tables::{Direction, MessageTable};
 use serde_json::Value;
 use std::io::{self, Read};
 
-/// Encode a message: JSON on standard input becomes the frame that a client or broker would send.
+/// Encode JSON from standard input into the frame that a client or broker would send.
 ///
-/// Field names are those of the schema with a lower-case first letter, as `ottla decode --json` prints them; omitted
-/// fields have their defaults. A whole frame as `ottla decode --json` prints it is accepted too: its message is under
+/// Field names are the schema's names with a lowercase first letter, as printed by `ottla decode --json`. Omitted
+/// fields get their defaults. A whole frame from `ottla decode --json` is accepted too: the message is taken from
 /// `body`, and correlationId and clientId are kept.
 #[derive(Args)]
 pub(crate) struct Encode {
-    /// Name of the API, optionally with Request or Response appended; its number; or another message, which has no
-    /// frame.
+    /// The API's name (optionally ending in Request or Response) or number, or the name of another message type that
+    /// has no frame.
     name: String,
     /// The version [default: the highest stable one]
     #[arg(long, value_name = "N")]
@@ -31,13 +31,13 @@ pub(crate) struct Encode {
     /// Encode the response rather than the request.
     #[arg(long)]
     response: bool,
-    /// Encode the message alone, without size and header.
+    /// Encode only the message, without the size prefix and header.
     #[arg(long)]
     body_only: bool,
-    /// Correlation id in the header [default: that of the JSON, or 0]
+    /// Correlation id for the header [default: the one in the JSON, or 0]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     correlation_id: Option<i32>,
-    /// Client id in the header of a request [default: that of the JSON, or null]
+    /// Client id for the request header [default: the one in the JSON, or null]
     #[arg(long, value_name = "TEXT")]
     client_id: Option<String>,
     #[command(flatten)]
@@ -50,7 +50,7 @@ pub(crate) struct Encode {
 #[derive(Args)]
 #[group(multiple = false)]
 struct FormFlags {
-    /// Print hex: the default.
+    /// Print hex (the default).
     #[arg(long)]
     hex: bool,
     /// Print base64.
@@ -89,7 +89,7 @@ impl Encode {
         let version = self.version.or_else(|| highest_version(api, Some(direction)));
         let (Some(table), Some(version)) = (table, version) else {
             return Err(Failure::new(format!(
-                "{} was removed from the protocol and has no version",
+                "{} was removed from the protocol and has no versions",
                 api.name
             )));
         };
@@ -102,8 +102,8 @@ impl Encode {
         let header = |name| json.get(name).filter(|_| whole.is_some());
         let id =
             self.correlation_id.map(i64::from).or_else(|| header("correlationId")?.as_i64()).unwrap_or(0);
-        let id =
-            i32::try_from(id).map_err(|_| Failure::new(format!("correlationId: {id} does not fit int32")))?;
+        let id = i32::try_from(id)
+            .map_err(|_| Failure::new(format!("correlationId: {id} does not fit in an int32")))?;
         let encoded = match direction {
             Direction::Request => {
                 let client = self.client_id.as_deref().or_else(|| header("clientId")?.as_str());

@@ -6,10 +6,10 @@ use clap::Args;
 use ottla_wire::ErrorCode;
 use serde_json::{Value, json};
 
-/// List every error code: number, name, whether clients try again, meaning.
+/// List every error code with its number, name and meaning, and whether clients retry it.
 #[derive(Args)]
 pub(crate) struct Errors {
-    /// Only these: a number, a name or a part of it in any case, or a Java exception of the same name.
+    /// Only show these errors, given by number, full or partial name (case-insensitive), or matching Java exception.
     #[arg(value_name = "ERROR", allow_negative_numbers = true)]
     errors: Vec<String>,
     #[command(flatten)]
@@ -56,7 +56,7 @@ fn find(error: &str) -> Result<Vec<ErrorCode>, Failure> {
     }
     if codes.is_empty() {
         return Err(Failure::new(format!("no error code has the name or number {error:?}"))
-            .remedy("`ottla errors` lists all.")
+            .remedy("Run `ottla errors` to list them all.")
             .suggest(name, ErrorCode::all().map(ErrorCode::name)));
     }
     Ok(codes)

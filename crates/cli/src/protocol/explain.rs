@@ -15,14 +15,14 @@ use ottla_wire::tables::{Direction, MessageTable};
 use ottla_wire::{ApiInfo, Versions};
 use serde_json::{Value, json};
 
-/// Show an API byte by byte: its smallest request and response as a grid and as a tree, and its schema.
+/// Explain an API byte by byte: its smallest request and response as a grid and a tree, and its schema.
 ///
-/// The default is the highest stable version, and both request and response. With one of --request and --response and
-/// one of
-/// --bytes, --tree and --schema, that part alone is printed, without headings.
+/// By default, shows both the request and the response at the highest stable version. Combine --request or --response
+/// with one of --bytes, --tree and --schema to print only that part, without headings.
 #[derive(Args)]
 pub(crate) struct Explain {
-    /// Name of the API in any case, optionally with Request or Response appended; its number; or another message.
+    /// The API's name (case-insensitive, optionally ending in Request or Response) or number, or the name of another
+    /// message type.
     name: String,
     /// The version [default: the highest stable one]
     #[arg(long, value_name = "N")]
@@ -37,7 +37,7 @@ pub(crate) struct Explain {
     parts: PartFlags,
     #[command(flatten)]
     output: OutputFlags,
-    /// Print one self-contained HTML page: grid and tree, linked with each other, and schema.
+    /// Print a self-contained HTML page with the grid and tree linked to each other, plus the schema.
     #[arg(long, conflicts_with_all = ["json", "output", "diff", "bytes", "tree", "schema"])]
     html: bool,
     /// Show what changed from version A to version B: fields, nullability, tags, headers, sizes.
@@ -45,7 +45,7 @@ pub(crate) struct Explain {
     diff: Vec<i16>,
     #[command(flatten)]
     schemas: SchemaFiles,
-    /// When to colour the grid.
+    /// When to color the grid.
     #[arg(long, value_enum, default_value_t = Color::Auto)]
     color: Color,
 }
@@ -54,7 +54,7 @@ pub(crate) struct Explain {
 #[derive(Args)]
 #[group(conflicts_with_all = ["json", "output"])]
 struct PartFlags {
-    /// Show the grid of bytes.
+    /// Show the byte grid.
     #[arg(long)]
     bytes: bool,
     /// Show the tree.
@@ -169,7 +169,7 @@ impl Explain {
             || self.response
         {
             return Err(Failure::new(format!("{} has no frame of its own", table.name))
-                .remedy("Leave out the flags to see its fields and schema."));
+                .remedy("Omit the flags to see its fields and schema."));
         }
         let version = self.version.unwrap_or(table.versions.max);
         if !table.versions.contains(version) {
@@ -208,10 +208,10 @@ fn message_json(table: &'static MessageTable, version: i16, schema: &str) -> Val
 
 fn removed(api: &ApiInfo) -> Failure {
     Failure::new(format!(
-        "{} was removed from the protocol: its number {} is kept, no version is left",
+        "{} was removed from the protocol: its number {} is reserved, but it has no versions",
         api.name, api.key.0
     ))
-    .remedy("Schemas of an older Kafka may have it: --schemas kafka-clients.jar.")
+    .remedy("An older Kafka's schemas may include it; try --schemas kafka-clients.jar.")
 }
 
 fn no_version(api: &ApiInfo, version: i16) -> Failure {

@@ -14,9 +14,9 @@ const IN_JAR: &str = "common/message/";
 /// The schemas to use.
 #[derive(Args)]
 pub(super) struct SchemaFiles {
-    /// Schemas that replace built-in ones: a file, a folder of .json files, or a kafka-clients jar; may be repeated.
-    /// Other messages keep their built-in schemas.
-    #[arg(long, value_name = "FILE|FOLDER|JAR")]
+    /// Schemas to use instead of the built-in ones: a file, a directory of .json files, or a kafka-clients jar; may be
+    /// repeated. Other messages keep their built-in schemas.
+    #[arg(long, value_name = "FILE|DIR|JAR")]
     schemas: Vec<PathBuf>,
 }
 
@@ -31,8 +31,8 @@ impl SchemaFiles {
                 Failure::new(format!("cannot read schemas from {}: {error}", path.display()))
             })?;
             if texts.len() == before {
-                return Err(Failure::new(format!("{} has no schemas", path.display()))
-                    .remedy("Name a file, a folder of .json files, or a kafka-clients jar."));
+                return Err(Failure::new(format!("{} contains no schemas", path.display()))
+                    .remedy("Specify a file, a directory of .json files, or a kafka-clients jar."));
             }
         }
         Schemas::read(&texts).map_err(|error| Failure::new(error.to_string()))
@@ -81,7 +81,7 @@ pub(super) fn find(schemas: &Schemas, name: &str) -> Result<Subject, Failure> {
     names::find(schemas.tables(), name).map_err(|unknown| {
         let failure = Failure::new(format!("there is no API or message {:?}", unknown.name));
         match unknown.near.as_slice() {
-            [] => failure.remedy("`ottla apis` lists all."),
+            [] => failure.remedy("Run `ottla apis` to list them all."),
             near => failure.remedy(format!("Did you mean {}?", near.join(", "))),
         }
     })

@@ -9,13 +9,14 @@ use serde_json::json;
 use std::fs;
 use std::path::PathBuf;
 
-/// Write the reference as static pages: every API at every version, error codes, other messages.
+/// Write the protocol reference as static HTML pages: every version of every API, error codes and other messages.
 ///
-/// The pages link only to each other and work from a folder or any web server, also without JavaScript. A running
-/// broker serves the same pages at its HTTP address.
+/// The pages only link to each other, so they work from a local directory or any web server, even without JavaScript. A
+/// running broker serves the same pages at its HTTP address.
 #[derive(Args)]
 pub(crate) struct WriteSite {
-    /// The folder; created if it does not exist. Files of the same names are overwritten, others are kept.
+    /// The output directory; created if it does not exist. Files with the same names are overwritten, and other files
+    /// are kept.
     out: PathBuf,
     #[command(flatten)]
     schemas: SchemaFiles,
@@ -36,7 +37,7 @@ impl WriteSite {
                 path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(&path, &content));
             written.map_err(|why| {
                 Failure::new(format!("{} cannot be written: {why}", path.display()))
-                    .remedy("Name a folder that can be written to.")
+                    .remedy("Specify a writable directory.")
             })?;
             files += 1;
             bytes += content.len();
@@ -45,7 +46,7 @@ impl WriteSite {
             return Ok(out.json(&json!({ "files": files, "bytes": bytes }))?);
         }
         Ok(out.line(format!(
-            "{files} files, {bytes} bytes; begin at {}",
+            "{files} files, {bytes} bytes; start at {}",
             self.out.join("index.html").display()
         ))?)
     }

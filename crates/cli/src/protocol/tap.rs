@@ -36,52 +36,52 @@ use tokio::sync::mpsc::Receiver;
 /// How long the frames that are not yet printed at the end may wait for their records.
 const LAST_WAIT: Duration = Duration::from_secs(3);
 
-/// Relay frames between clients and a cluster, and show them.
+/// Proxy the traffic between clients and a cluster, and show each frame.
 ///
-/// Point clients at the address of --listen. In responses that name brokers, each address is replaced by that of the
-/// tap, with the next free port for each further broker, so that all connections go through the tap. Everything else is
-/// relayed as it is. Frames are shown as they were received. Ctrl-C ends it with a table of counts.
+/// Point your clients at the --listen address. In responses that list brokers, each address is replaced with the tap's
+/// own, using the next free port for each additional broker, so that all connections go through the tap. Everything
+/// else is relayed unchanged. Frames are shown as they were received. Press Ctrl-C to stop and print a summary table.
 ///
-/// Records that have a schema of a registry are shown as JSON below their frame. The mistakes that `ottla doctor`
-/// reports are written to standard error when they occur, for any Kafka cluster.
+/// Records that use a registry schema are shown as JSON below their frame. The mistakes that `ottla doctor` detects are
+/// written to standard error as they occur, whichever Kafka cluster is behind the tap.
 #[derive(Args)]
 pub(crate) struct Tap {
-    /// Address that clients connect to; port 0 takes a free port. Further brokers get the next free ports.
+    /// Address for clients to connect to; port 0 picks a free port. Additional brokers get the next free ports.
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:19092")]
     listen: String,
-    /// A broker of the cluster; the others are found in its responses.
+    /// Any broker in the cluster; the others are discovered from its responses.
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:9092")]
     to: String,
-    /// Show only matching frames: api=Fetch, client=ID, topic=NAME, several separated by commas. A name may end in *.
-    /// Conditions with the same key are alternatives; with different keys all must hold.
+    /// Only show matching frames: a comma-separated list of api=Fetch, client=ID or topic=NAME. A name may end in *.
+    /// Conditions with the same key are combined with OR, and different keys with AND.
     #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',')]
     filter: Vec<Filter>,
-    /// Show each frame as a tree, every byte explained.
+    /// Show each frame as a tree that explains every byte.
     #[arg(long, conflicts_with_all = ["json", "output"])]
     tree: bool,
-    /// Show the bytes of each frame in hexadecimal, its size in front included.
+    /// Show each frame's bytes in hexadecimal, including the size prefix.
     #[arg(long)]
     bytes: bool,
-    /// Do not decode records, and make no request to a schema registry.
+    /// Do not decode records or contact a schema registry.
     #[arg(long, conflicts_with = "registry")]
     raw: bool,
     #[command(flatten)]
     registry: RegistryFlags,
     #[command(flatten)]
     output: OutputFlags,
-    /// Do not report these findings: CODE or CODE:NAME, separated by commas.
+    /// Suppress these findings: a comma-separated list of CODE or CODE:NAME.
     #[arg(long, value_name = "CODE[:NAME],...", value_parser = Silences::parse)]
     silence: Option<Silences>,
     /// Also write the frames to a capture file for Wireshark and `ottla decode`.
     #[arg(long, value_name = "FILE")]
     pcapng: Option<PathBuf>,
-    /// Accept clients with TLS, and present this certificate chain to them (PEM, PKCS12 or JKS).
+    /// Accept TLS connections from clients, and present this certificate chain (PEM, PKCS12 or JKS).
     #[arg(long, value_name = "FILE", requires = "listen_key", help_heading = "Security")]
     listen_cert: Option<PathBuf>,
-    /// Private key of --listen-cert; for PKCS12 and JKS the same file.
+    /// Private key for --listen-cert; for PKCS12 and JKS, use the same file.
     #[arg(long, value_name = "FILE", requires = "listen_cert", help_heading = "Security")]
     listen_key: Option<PathBuf>,
-    /// File with the password of --listen-key, in its first line.
+    /// File with the password for --listen-key on its first line.
     #[arg(long, value_name = "FILE", requires = "listen_key", help_heading = "Security")]
     listen_password_file: Option<PathBuf>,
     #[command(flatten)]
@@ -116,10 +116,10 @@ impl Tap {
         let (tap, events) = Proxy::start_with(&self.listen, &self.to, tls)
             .await
             .map_err(|error| Failure::new(error.to_string()))?;
-        say(format!("clients connect to {}, the tap to {}; Ctrl-C ends it", tap.address(), self.to));
+        say(format!("clients connect to {}, the tap to {}; press Ctrl-C to stop", tap.address(), self.to));
         if has_identity {
             say(format!(
-                "every client that reaches {} uses the tap's certificate towards the cluster",
+                "any client that can reach {} authenticates to the cluster with the tap's certificate",
                 tap.address()
             ));
         }
@@ -210,7 +210,7 @@ impl Session<'_> {
                 self.filters.closed(connection);
                 self.captured(|capture| capture.closed(connection))?;
             }
-            Event::PortOpened { local, broker } => say(format!("{local} stands for the broker {broker}")),
+            Event::PortOpened { local, broker } => say(format!("{local} forwards to the broker {broker}")),
             Event::Note { connection: Some(number), text } => say(format!("connection {number}: {text}")),
             Event::Note { connection: None, text } => say(text),
         }
@@ -258,7 +258,9 @@ impl Session<'_> {
 /// Names the security properties that the tap does not use.
 fn warn_of(mut properties: Properties) {
     for (key, _) in properties.extract_if(.., |key, _| key.starts_with("sasl.")) {
-        say(format!("the property {key} has no effect: the clients of the tap log in themselves"));
+        say(format!(
+            "the property {key} has no effect: each client of the tap logs in with its own credentials"
+        ));
     }
     Security::warnings(&properties).iter().for_each(say);
 }

@@ -35,13 +35,13 @@ const SHORT_WAIT: Duration = Duration::from_millis(20);
 /// How long an interrupted or failed member tries to leave its group.
 const LEAVE_WAIT: Duration = Duration::from_secs(2);
 
-/// Print the records of topics, from the beginning, and then new records as they arrive.
+/// Print records from topics, starting at the beginning, then wait for new records.
 ///
-/// Ends with Ctrl-C, after --count records, at --until, or with --exit-at-end. A terminal gets control
-/// characters of records escaped; a pipe or file gets the bytes as they are.
+/// Stops on Ctrl-C, after --count records, at --until, or with --exit-at-end. On a terminal, control characters in
+/// records are escaped; a pipe or file gets the bytes unchanged.
 ///
-/// Keys and values with a schema of a registry are printed as JSON on a terminal, and with --decode, --registry or
-/// --pretty. JSON output has them in the fields key_decoded and value_decoded.
+/// Keys and values that use a registry schema are printed as JSON on a terminal, or when --decode, --registry or
+/// --pretty is given. With JSON output, they appear in the key_decoded and value_decoded fields.
 #[derive(Args)]
 #[command(mut_arg("command_config", |flag| flag.alias("consumer.config")))]
 #[command(mut_arg("topics", |names| names.required(false).required_unless_present_any(["topic", "include"])))]
@@ -51,49 +51,49 @@ pub(crate) struct Consume {
     #[command(flatten)]
     selection: TopicSelection,
     /// Where to start: beginning, end, an offset, -N for N offsets before the end, or a time (-15m, 2026-01-31T12:00Z,
-    /// @MILLISECONDS). With --group it applies only where the group has no committed offset.
+    /// @MILLISECONDS). With --group, this only applies to partitions without a committed offset.
     #[arg(long, value_name = "POSITION", default_value = "beginning", allow_hyphen_values = true)]
     #[arg(visible_alias = "offset")]
     from: Position,
-    /// Stop before this position, written as for --from, or at the current end if that is earlier.
+    /// Stop before this position (same syntax as --from), or at the current end if that comes first.
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true, conflicts_with = "group")]
     until: Option<Position>,
-    /// Start at the last N records of each partition that pass the filters.
+    /// Start with the last N records in each partition that match the filters.
     #[arg(short = 'n', long, value_name = "N", allow_negative_numbers = true)]
     #[arg(conflicts_with_all = ["from", "group"])]
     last: Option<u32>,
     #[command(flatten)]
     partitions: PartitionFlag,
-    /// Read as a member of this consumer group: partitions are shared with the other members, offsets are committed as
-    /// records are printed.
+    /// Consume as a member of this consumer group: partitions are shared with the other members, and offsets are
+    /// committed as records are printed.
     #[arg(short, long, value_name = "GROUP", conflicts_with = "partition")]
     group: Option<String>,
-    /// Which records of transactions to print.
+    /// Which transactional records to print.
     #[arg(short, long, value_enum, value_name = "LEVEL", default_value_t = IsolationLevel::ReadCommitted)]
     #[arg(visible_alias = "isolation-level")]
     isolation: IsolationLevel,
-    /// End after N records.
+    /// Exit after N records.
     #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
     #[arg(visible_alias = "max-messages")]
     count: Option<usize>,
-    /// End when all partitions are read to their end.
+    /// Exit after reaching the end of every partition.
     #[arg(short, long)]
     exit_at_end: bool,
-    /// Print each record by this pattern: %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T
-    /// timestamp, %d date and time, %K and %S sizes of key and value, %V and %v their subject and version; \n, \t and
-    /// \xNN as usual.
+    /// Format each record with this pattern: %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T
+    /// timestamp, %d date and time, %K and %S key and value size, %V and %v key and value subject and version. The
+    /// escapes \n, \t and \xNN work as usual.
     #[arg(short, long, value_name = "PATTERN", default_value = format::DEFAULT)]
     format: Pattern,
-    /// Indent values that are JSON; other values are printed as they are.
+    /// Pretty-print JSON values; other values are printed unchanged.
     #[arg(long, conflicts_with = "hex")]
     pretty: bool,
     /// Print keys, values and header values in hexadecimal.
     #[arg(long)]
     hex: bool,
-    /// Print keys and values that have a schema as JSON, also into a pipe or file.
+    /// Decode keys and values that have a schema to JSON, even when writing to a pipe or file.
     #[arg(long, conflicts_with_all = ["hex", "raw"])]
     decode: bool,
-    /// Print neither the JSON of keys and values that have a schema, nor hex dumps. Filters still see the JSON.
+    /// Print keys and values as they are, without schema decoding or hex dumps. Filters still see the decoded JSON.
     #[arg(long)]
     raw: bool,
     #[command(flatten)]
@@ -110,9 +110,9 @@ pub(crate) struct Consume {
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "snake_case")]
 enum IsolationLevel {
-    /// Records of committed transactions, and records outside of transactions.
+    /// Records from committed transactions, and non-transactional records.
     ReadCommitted,
-    /// All records, those of open and aborted transactions too.
+    /// All records, including those from open and aborted transactions.
     ReadUncommitted,
 }
 
@@ -202,7 +202,7 @@ impl Consume {
 
     fn member(&self, client: &Client, group: &str, topics: &[Topic]) -> Result<Reader, Failure> {
         let Position::Query(start) = self.from else {
-            return Err(Failure::new("a group cannot start from an offset given here")
+            return Err(Failure::new("a group cannot start from an explicit offset")
                 .remedy("Set it with `ottla group reset`, or start from beginning, end or a time."));
         };
         let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
@@ -312,7 +312,7 @@ impl Consume {
         match held_back::describe(client, &partitions).await {
             Ok(Some(sentence)) => say(sentence),
             _ if !ends && io::stderr().is_terminal() => {
-                say("reached the end, waiting for new records; Ctrl-C stops")
+                say("reached the end, waiting for new records; press Ctrl-C to stop")
             }
             _ => {}
         }

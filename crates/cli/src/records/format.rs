@@ -116,7 +116,7 @@ fn part(letter: Option<char>) -> Result<Part, String> {
         Some('%') => Part::Text(b"%".to_vec()),
         Some(other) => {
             return Err(format!(
-                "%{other} is not known; there are %t %p %o %k %s %h %T %d %K %S %v %V and %%"
+                "%{other} is not a known placeholder; use %t %p %o %k %s %h %T %d %K %S %v %V or %%"
             ));
         }
         None => return Err("the pattern ends with %; write %% for a percent sign".to_owned()),
@@ -148,11 +148,11 @@ fn escaped(rest: &mut std::str::Chars<'_>) -> Result<u8, String> {
             let number = u8::from_str_radix(&digits, 16)
                 .ok()
                 .filter(|_| digits.len() == 2 && !digits.starts_with('+'));
-            number.ok_or_else(|| format!("\\x{digits} is not a byte; write two hexadecimal digits"))?
+            number.ok_or_else(|| format!("\\x{digits} is not a byte; use two hexadecimal digits"))?
         }
         other => {
             let other = other.map(String::from).unwrap_or_default();
-            return Err(format!("\\{other} is not known; there are \\n \\t \\r \\0 \\\\ and \\xNN"));
+            return Err(format!("\\{other} is not a known escape; use \\n \\t \\r \\0 \\\\ or \\xNN"));
         }
     })
 }
@@ -241,7 +241,7 @@ fn dump(bytes: &[u8]) -> String {
     let (shown, rest) = bytes.split_at(bytes.len().min(LONGEST_DUMP_BYTES));
     match (hex_dump(shown), rest.len()) {
         (lines, 0) => lines.trim_end().to_owned(),
-        (lines, more) => format!("{lines}and {}; --hex prints all", counted(more, "more byte")),
+        (lines, more) => format!("{lines}and {}; use --hex to print everything", counted(more, "more byte")),
     }
 }
 
@@ -358,7 +358,7 @@ mod tests {
             assert!(shown.starts_with("00000000  00 ff 61 62 ") && shown.contains("|..ab|\n"), "{shown}");
         }
         assert_eq!(print("é\x1b".as_bytes(), None), "é\\u{1b}\n");
-        assert!(print(&[0; 5000], None).ends_with("|\nand 904 more bytes; --hex prints all\n"));
+        assert!(print(&[0; 5000], None).ends_with("|\nand 904 more bytes; use --hex to print everything\n"));
     }
 
     #[test]

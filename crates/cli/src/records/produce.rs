@@ -34,70 +34,72 @@ use std::time::Duration;
 /// The most records in one call of the producer.
 const RECORDS_AT_ONCE: usize = 5_000;
 
-/// Send lines from standard input or from files, each as one record.
+/// Send each line of standard input, or of the given files, as a record.
 ///
-/// With --schema each value is JSON, and is sent in the encoding of that schema, with its id in front.
+/// With --schema, each value is read as JSON, encoded with that schema, and prefixed with the schema id.
 ///
-/// Every record is acknowledged by all replicas before the command ends, and retries do not duplicate records. With a
-/// transactional id all lines are one transaction: it commits when the input ends, and aborts if the command fails.
+/// The command only exits once all replicas have acknowledged every record, and retries never create duplicates. With a
+/// transactional id, all lines are sent in one transaction, which commits at the end of the input and aborts if the
+/// command fails.
 ///
-/// Text with a byte order mark is sent as UTF-8 without it. Other bytes, and all of --input whole, are not converted.
+/// Text with a byte order mark is sent as UTF-8 without the mark. Any other input, and everything read with --input
+/// whole, is sent unconverted.
 #[derive(Args)]
 #[command(mut_arg("command_config", |flag| flag.alias("producer.config")))]
 pub(crate) struct Produce {
     #[command(flatten)]
     connect: Connect,
-    /// Topic to send to; created if the broker creates topics automatically.
+    /// Topic to send to; created if the broker allows automatic topic creation.
     #[arg(required_unless_present = "topic_flag", default_value = "", hide_default_value = true)]
     topic: String,
     /// Read these files instead of standard input.
     #[arg(short, long, value_name = "FILE", num_args = 1..)]
     file: Vec<PathBuf>,
-    /// Form of the input.
+    /// Input format.
     #[arg(short, long, value_enum, value_name = "FORM", default_value_t = InputForm::Text)]
     input: InputForm,
-    /// End records at DELIM, instead of at \n or \r\n. It may contain \n, \t, \0 and \xNN.
+    /// Split records at DELIM instead of at \n or \r\n. DELIM may contain \n, \t, \0 and \xNN.
     #[arg(short = 'D', long, value_name = "DELIM", value_parser = delimiter)]
     delimiter: Option<Bytes>,
     /// Do not treat the input as text: keep byte order marks, UTF-16, and the \r before \n.
     #[arg(long)]
     exact: bool,
-    /// Key of every record. Equal keys go to the same partition and stay in order.
+    /// Key for every record. Records with the same key go to the same partition and stay in order.
     #[arg(short, long, group = "key_source")]
     key: Option<OsString>,
-    /// Use the bytes of this file as the key of every record.
+    /// Use the contents of this file as the key for every record.
     #[arg(long, value_name = "FILE", group = "key_source")]
     key_file: Option<PathBuf>,
-    /// Split each line at the first DELIM, such as : or \t, into key and value. A line without it has no key.
+    /// Split each line into key and value at the first DELIM, such as : or \t. A line without DELIM has no key.
     #[arg(short = 'K', long, value_name = "DELIM", value_parser = delimiter, group = "key_source")]
     key_delimiter: Option<Bytes>,
     /// Send empty values as null, which deletes their keys from a compacted topic.
     #[arg(short = 'Z', long)]
     tombstones: bool,
-    /// Timestamp of every record: now, -15m, 2026-01-31T12:00Z or @MILLISECONDS.
+    /// Timestamp for every record: now, -15m, 2026-01-31T12:00Z or @MILLISECONDS.
     #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true)]
     timestamp: Option<i64>,
-    /// With --input json: send each record to the partition that its object names.
+    /// With --input json: send each record to the partition given in its JSON object.
     #[arg(long, conflicts_with = "partition")]
     keep_partitions: bool,
-    /// Send to this partition, instead of choosing by key.
+    /// Send to this partition instead of partitioning by key.
     #[arg(short, long, value_name = "NUMBER", allow_negative_numbers = true)]
     partition: Option<i32>,
-    /// A header for every record; may be repeated.
+    /// Add a header to every record; may be repeated.
     #[arg(short = 'H', long, value_name = "NAME=VALUE", value_parser = name_and_value)]
     header: Vec<(String, String)>,
     /// Compress batches with this codec.
     #[arg(short = 'z', long, visible_alias = "compression-codec", value_name = "CODEC", default_value = "none",
         value_parser = PossibleValuesParser::new(["none", "gzip", "snappy", "lz4", "zstd"]))]
     compression: String,
-    /// Send everything in one transaction under this id; another producer with this id is fenced.
+    /// Send everything in one transaction with this transactional id; any other producer using the id is fenced.
     #[arg(long, value_name = "ID")]
     transactional_id: Option<String>,
-    /// The broker aborts the transaction if it is open for longer than this.
+    /// The broker aborts the transaction if it stays open for longer than this.
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_duration_ms)]
     #[arg(requires = "transactional_id")]
     transaction_timeout: i64,
-    /// Print partition and offset of every record.
+    /// Print the partition and offset of every record.
     #[arg(short, long)]
     verbose: bool,
     #[command(flatten)]
@@ -112,7 +114,7 @@ pub(crate) struct Produce {
 enum InputForm {
     /// Each line is a value.
     Text,
-    /// Objects with key, value, headers and timestamp, as `ottla consume -o json`, kcat -J and rpk print them.
+    /// Objects with key, value, headers and timestamp, as printed by `ottla consume -o json`, kcat -J and rpk.
     Json,
     /// Each file, or all of standard input, is one value.
     Whole,
@@ -159,7 +161,9 @@ impl Produce {
             Ok(()) => Ok(producer.commit().await?),
             Err(failure) => {
                 if let Err(error) = producer.abort().await {
-                    say(format!("cannot abort the transaction, so it stays open until its timeout: {error}"));
+                    say(format!(
+                        "cannot abort the transaction, so it stays open until it times out: {error}"
+                    ));
                 }
                 Err(failure)
             }
@@ -185,11 +189,13 @@ impl Produce {
 
     fn check_flags(&self) -> Result<(), Failure> {
         let conflict = match self.input {
-            InputForm::Json if self.key_delimiter.is_some() => "--input json takes no --key-delimiter",
-            InputForm::Json if self.exact => "--input json is text, and takes no --exact",
-            InputForm::Whole if self.delimiter.is_some() => "--input whole takes no --delimiter",
+            InputForm::Json if self.key_delimiter.is_some() => {
+                "--input json cannot be used with --key-delimiter"
+            }
+            InputForm::Json if self.exact => "--input json is text and cannot be used with --exact",
+            InputForm::Whole if self.delimiter.is_some() => "--input whole cannot be used with --delimiter",
             InputForm::Text | InputForm::Whole if self.keep_partitions => {
-                "--keep-partitions needs --input json"
+                "--keep-partitions requires --input json"
             }
             _ => return Ok(()),
         };
@@ -221,7 +227,10 @@ impl Produce {
         out: &mut Out,
     ) -> Result<(), Failure> {
         if self.file.is_empty() && io::stdin().is_terminal() {
-            say(format!("reading records for topic {} from the terminal; Ctrl-D ends the input", self.topic));
+            say(format!(
+                "reading records for topic {} from the terminal; press Ctrl-D to finish",
+                self.topic
+            ));
         }
         let prints = (self.verbose || self.connect.is_json()) && io::stdout().is_terminal();
         let progress =

@@ -199,7 +199,8 @@ impl Endpoint {
         if !status.is_success() {
             return Err(self.refusal(status, &serde_json::from_slice(&body).unwrap_or_default()));
         }
-        serde_json::from_slice(&body).map_err(|_| self.not_a_registry("its answer has another form"))
+        serde_json::from_slice(&body)
+            .map_err(|_| self.not_a_registry("its response has an unexpected format"))
     }
 
     fn current_login(&self) -> Option<&Login> {
@@ -229,7 +230,7 @@ impl Endpoint {
         let mut body = Vec::new();
         while let Some(chunk) = response.chunk().await.map_err(|error| self.unreachable(&error))? {
             if body.len() + chunk.len() > LARGEST_BODY_MIB << 20 {
-                return Err(self.not_a_registry(&format!("its answer exceeds {LARGEST_BODY_MIB} MiB")));
+                return Err(self.not_a_registry(&format!("its response exceeds {LARGEST_BODY_MIB} MiB")));
             }
             body.extend_from_slice(&chunk);
         }
@@ -240,12 +241,14 @@ impl Endpoint {
         let socket = socket_error(error);
         let is_tls = socket.and_then(io::Error::get_ref).is_some_and(|inner| inner.is::<rustls::Error>());
         let (cause, remedy) = match socket {
-            _ if error.is_timeout() => ("it does not answer".to_owned(), "Check its address and its load."),
+            _ if error.is_timeout() => {
+                ("it does not respond".to_owned(), "Check its address, and whether it is overloaded.")
+            }
             Some(socket) if is_tls => (
                 ottla_tls::explain(socket),
-                "Check the scheme of the URL, and --registry-ca or schema.registry.ssl.* in the client properties.",
+                "Check the URL scheme, and --registry-ca or schema.registry.ssl.* in the client properties.",
             ),
-            _ => (root_cause(error), "Start it, or name a running one with --registry URL."),
+            _ => (root_cause(error), "Start it, or point --registry URL at a running one."),
         };
         let kind = match socket.map(io::Error::kind) {
             Some(io::ErrorKind::ConnectionRefused) => ErrorKind::NotReady,
@@ -258,8 +261,8 @@ impl Endpoint {
     }
 
     fn not_a_registry(&self, why: &str) -> RegistryError {
-        let failure = Failure::new(format!("{} does not answer as a schema registry: {why}", self.root))
-            .remedy("Check --registry; on the address of Ottla's console the URL ends in /registry.");
+        let failure = Failure::new(format!("{} does not respond like a schema registry: {why}", self.root))
+            .remedy("Check --registry; on Ottla's console address, the URL ends in /registry.");
         RegistryError::new(ErrorKind::Unusable, failure)
     }
 
@@ -268,7 +271,7 @@ impl Endpoint {
         let message = body["message"].as_str().or(body["error"].as_str());
         let message =
             message.map_or(status.to_string(), |text| text.chars().take(LONGEST_MESSAGE_CHARS).collect());
-        let failure = Failure::new(format!("the schema registry at {} answers: {message}", self.root));
+        let failure = Failure::new(format!("the schema registry at {} responded: {message}", self.root));
         let kind = match (status.as_u16(), code) {
             (401, _) => return RegistryError::new(ErrorKind::Login, self.needs_login(&message)),
             (429 | 503, _) | (_, Some(code::NO_LEADER)) => ErrorKind::NotReady,
@@ -288,13 +291,14 @@ impl Endpoint {
     fn needs_login(&self, message: &str) -> Failure {
         if self.current_login().is_some() {
             return Failure::new(format!(
-                "the schema registry at {} refuses the login: {message}",
+                "the schema registry at {} rejected the login: {message}",
                 self.root
             ));
         }
-        Failure::new(format!("the schema registry at {} needs a login", self.root)).remedy(
-            "Put USER:PASSWORD@ into its URL, or give --command-config a file with its schema.registry.url and \
-             basic.auth.user.info, bearer.auth.token, or basic.auth.credentials.source=SASL_INHERIT.",
+        Failure::new(format!("the schema registry at {} requires a login", self.root)).remedy(
+            "Add USER:PASSWORD@ to its URL, or pass --command-config a file that sets schema.registry.url \
+             and one of basic.auth.user.info, bearer.auth.token or \
+             basic.auth.credentials.source=SASL_INHERIT.",
         )
     }
 }

@@ -165,7 +165,7 @@ impl Decoder {
         if let Err(why) = &json {
             let name = part.name();
             self.report(Problem::Payload, || {
-                format!("a {name} of topic {topic:?} does not fit its schema {label}: {why}")
+                format!("a {name} in topic {topic:?} does not match its schema {label}: {why}")
             });
         }
         let schema = json!({
@@ -184,12 +184,12 @@ impl Decoder {
         part: RecordPart,
     ) -> Result<Option<Rc<CachedSchema>>, Failure> {
         let place =
-            format!("a {} of topic {topic:?} seems to have the schema with {}", part.name(), lookup.key);
+            format!("a {} in topic {topic:?} appears to use the schema with {}", part.name(), lookup.key);
         let Some(client) = self.client(&place).await? else { return Ok(None) };
         if !self.lookups.allows(&lookup) {
             self.report(Problem::TooManyIds, || {
                 format!(
-                    "many {}s of topic {topic:?} name no known schema, so few others are looked up",
+                    "many {}s in topic {topic:?} refer to unknown schemas, so further lookups are limited",
                     part.name()
                 )
             });
@@ -235,7 +235,7 @@ impl Decoder {
             return Err(failure);
         }
         if self.reported.insert(Problem::Registry) {
-            say(failure.without_code().within(&format!("{place}, and is not decoded")).to_string());
+            say(failure.without_code().within(&format!("{place}, but is not decoded")).to_string());
         }
         Ok(())
     }

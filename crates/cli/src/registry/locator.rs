@@ -23,11 +23,11 @@ const LONGEST_OPTIONAL_REQUEST: Duration = Duration::from_secs(10);
 /// The flags that name a registry.
 #[derive(Args)]
 pub(crate) struct RegistryFlags {
-    /// URL of the schema registry, or several separated by commas [default: OTTLA_REGISTRY_URL, else
-    /// schema.registry.url of --command-config, else the registry in the console of an Ottla broker on port 9092]
+    /// Schema registry URL, or a comma-separated list of URLs [default: OTTLA_REGISTRY_URL, then schema.registry.url
+    /// from --command-config, then the registry built into the console of an Ottla broker on port 9092]
     #[arg(long, global = true, value_name = "URL", help_heading = "Schema registry")]
     registry: Option<String>,
-    /// Trust a registry whose certificate these sign (PEM, DER or JKS).
+    /// Verify the registry's certificate against the CA certificates in this file (PEM, DER or JKS).
     #[arg(long, global = true, value_name = "FILE", help_heading = "Schema registry")]
     registry_ca: Option<PathBuf>,
 }
@@ -133,8 +133,8 @@ impl Locator {
         timeout: Duration,
     ) -> Result<Url, Failure> {
         let unknown = |why: String| {
-            Failure::new(format!("no schema registry is known{why}"))
-                .remedy(format!("Name it with --registry URL or {URL_VARIABLE}."))
+            Failure::new(format!("no schema registry was found{why}"))
+                .remedy(format!("Specify one with --registry URL or {URL_VARIABLE}."))
         };
         let address = self.console_address().ok_or_else(|| unknown(String::new()))?;
         let request = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
@@ -203,7 +203,7 @@ impl Locator {
         if verification
             .is_some_and(|value| ["false", "f", "0"].contains(&value.trim().to_lowercase().as_str()))
         {
-            say(format!("{VERIFICATION_KEY} is false, so any server can pose as the schema registry"));
+            say(format!("{VERIFICATION_KEY} is false, so any server can impersonate the schema registry"));
         }
         let mut endpoints = choices.iter().map(|tls| endpoint(Some(tls)));
         let first = endpoints.next().transpose();

@@ -120,10 +120,10 @@ impl RegistryClient {
                 if known.contains(&of_topic) {
                     return failure.remedy(format!("Did you mean {of_topic:?}?"));
                 }
-                failure.remedy("`ottla schema list` lists the subjects.").suggest(subject, known)
+                failure.remedy("Run `ottla schema list` to see the subjects.").suggest(subject, known)
             }
             Some(code::NO_VERSION) => {
-                Failure::from(error).remedy(format!("`ottla schema list {subject}` lists the versions."))
+                Failure::from(error).remedy(format!("Run `ottla schema list {subject}` to see the versions."))
             }
             _ => error.into(),
         }
@@ -134,7 +134,7 @@ impl RegistryClient {
         let invalid =
             |why: String| RegistryError::new(ErrorKind::Refusal(code::INVALID_SCHEMA), Failure::new(why));
         let schema_type = SchemaType::from_name(body.type_name())
-            .ok_or_else(|| invalid(format!("schemas of the type {} are not supported", body.type_name())))?;
+            .ok_or_else(|| invalid(format!("schemas of type {} are not supported", body.type_name())))?;
         let mut names = BTreeSet::new();
         let mut bytes = 0;
         let mut texts = Vec::new();
@@ -145,7 +145,7 @@ impl RegistryClient {
                 Step::Fetch(reference) if names.contains(&reference.name) => {}
                 Step::Fetch(_) if names.len() >= MAX_IMPORTS || bytes > MAX_TOTAL_BYTES => {
                     return Err(invalid(format!(
-                        "the references of the schema exceed {MAX_IMPORTS} schemas or {MAX_TOTAL_BYTES} bytes"
+                        "the schema's references exceed {MAX_IMPORTS} schemas or {MAX_TOTAL_BYTES} bytes"
                     )));
                 }
                 Step::Fetch(Reference { name, subject, version }) => {

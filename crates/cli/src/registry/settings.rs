@@ -51,8 +51,10 @@ impl Login {
             || bearer_source.as_deref() == Some("SASL_OAUTHBEARER_INHERIT")
         {
             return Login::of_sasl(properties)?.map(Some).ok_or_else(|| {
-                Failure::new("the schema registry is to get the SASL login, and the command has none")
-                    .remedy("Set basic.auth.user.info=USER:PASSWORD in the client properties.")
+                Failure::new(
+                    "the schema registry is configured to reuse the SASL login, but the command has none",
+                )
+                .remedy("Set basic.auth.user.info=USER:PASSWORD in the client properties.")
             });
         }
         if let Some(info) = setting(properties, "basic.auth.user.info") {
@@ -64,9 +66,11 @@ impl Login {
         match (setting(properties, "bearer.auth.token"), bearer_source) {
             (Some(token), _) => Ok(Some(Login::bearer(token, properties))),
             (None, Some(source)) => Err(Failure::new(format!(
-                "bearer.auth.credentials.source is {source}, and there is no token"
+                "bearer.auth.credentials.source is {source}, but there is no token"
             ))
-            .remedy("The commands request no tokens; set bearer.auth.token in the client properties.")),
+            .remedy(
+                "Ottla's commands do not request tokens; set bearer.auth.token in the client properties.",
+            )),
             (None, None) => Ok(None),
         }
     }
@@ -110,8 +114,8 @@ pub(super) fn parse_urls(origin: &str, list: &str, has_tls: bool) -> Result<Vec<
     }
     let urls: Option<Vec<RegistryUrl>> = items.iter().map(|item| parse_url(item.trim(), has_tls)).collect();
     urls.ok_or_else(|| {
-        Failure::usage(format!("{origin} is not the URL of a schema registry"))
-            .remedy("Give one such as http://localhost:8081 or https://USER:PASSWORD@HOST.")
+        Failure::usage(format!("{origin} is not a valid schema registry URL"))
+            .remedy("Use a URL such as http://localhost:8081 or https://USER:PASSWORD@HOST.")
     })
 }
 

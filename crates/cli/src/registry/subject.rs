@@ -37,7 +37,7 @@ impl FromStr for VersionName {
             Some("latest" | "-1") => Version::Latest,
             Some(digits) if digits.bytes().all(|byte| byte.is_ascii_digit()) => {
                 let number = digits.parse().ok().filter(|number| *number > 0);
-                Version::Number(number.ok_or("a version is a number from 1 on, or latest")?)
+                Version::Number(number.ok_or("a version must be a positive number or latest")?)
             }
             _ => return Ok(VersionName { subject: subject(text)?, version: None }),
         };
@@ -49,7 +49,7 @@ impl FromStr for VersionName {
 /// Refuses the names that the path of a URL would lose, so that a request cannot reach another subject or all of them.
 pub(crate) fn subject(text: &str) -> Result<String, String> {
     if matches!(text, "" | "." | "..") || text.contains(char::is_control) {
-        return Err("expected the name of a subject, such as orders-value".to_owned());
+        return Err("expected a subject name, such as orders-value".to_owned());
     }
     Ok(text.to_owned())
 }

@@ -140,7 +140,9 @@ fn parse_levels(filter: &str) -> Result<LogLevels, BadConfig> {
 
 fn parse_level(word: &str) -> Result<LevelFilter, BadConfig> {
     let level = if word.eq_ignore_ascii_case("warning") { "warn" } else { word };
-    let why = || format!("'{word}' is no level; use error, warn, info, debug, trace or off, or TARGET=LEVEL");
+    let why = || {
+        format!("'{word}' is not a log level; use error, warn, info, debug, trace or off, or TARGET=LEVEL")
+    };
     level.parse().map_err(|_| BadConfig::new("--log", why()))
 }
 

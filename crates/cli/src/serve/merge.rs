@@ -113,8 +113,8 @@ pub(super) fn ignored_listen(args: &ServeArgs, config: &Config) -> Option<String
         return None;
     }
     Some(format!(
-        "{listen} of --listen or OTTLA_LISTEN is ignored, because {source} sets listeners; to use this address, \
-         add it to listeners or remove that key"
+        "{listen} from --listen or OTTLA_LISTEN is ignored, because {source} sets listeners; to use this \
+         address, add it to listeners or remove that key"
     ))
 }
 
@@ -127,7 +127,7 @@ fn check_cluster(config: &Config) -> Result<(), BadConfig> {
     ];
     match of_nodes.iter().find(|(_, value)| value.is_some() && !config.is_cluster()) {
         Some((flag, _)) => {
-            Err(BadConfig::new(*flag, "it is for nodes of a cluster: use --bucket without --archive"))
+            Err(BadConfig::new(*flag, "it only applies to cluster nodes: use --bucket without --archive"))
         }
         None => Ok(()),
     }

@@ -11,7 +11,7 @@ pub(crate) fn raise_open_files() {
     if current != maximum
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
     {
-        tracing::warn!(target: LOG_TARGET, %error, current, "cannot raise the limit of open files");
+        tracing::warn!(target: LOG_TARGET, %error, current, "cannot raise the open file limit");
     }
 }
 

@@ -53,7 +53,7 @@ pub(super) async fn serve(config: &Config, logging: &Logging, mut started: Insta
         previous = Some(broker);
         started = Instant::now();
     };
-    outcome.map_err(|failure| failed(format!("{failure}; find out why before you start again")))
+    outcome.map_err(|failure| failed(format!("{failure}; find the cause before restarting")))
 }
 
 /// Starts a node of a cluster on a thread of its own, because the start may last until the process ends.

@@ -13,31 +13,32 @@ use ottla_core::config::{
 use ottla_node::{Config, FLAG_KEYS, FlagKey, Storage};
 use serde_json::{Value, json};
 
-/// List the configuration keys: meaning, legal values, default, and the value that `ottla serve` would use.
+/// List the configuration keys with their description, valid values, default, and the value that `ottla serve` would
+/// use.
 ///
-/// It reads the same file, environment and flags as `ottla serve`, and needs no broker. `ottla cluster config` shows
-/// the values of a running one.
+/// Reads the same file, environment variables and flags as `ottla serve`, and does not need a broker. To see a running
+/// broker's values, use `ottla cluster config`.
 #[derive(Args)]
 pub(crate) struct ShowConfig {
-    /// Only the keys whose name contains this text.
+    /// Only list keys whose name contains this text.
     #[arg(default_value = "", hide_default_value = true)]
     name: String,
-    /// The keys of topics instead of the broker's.
+    /// List topic keys instead of broker keys.
     #[arg(long, conflicts_with = "group")]
     topic: bool,
-    /// The keys of groups instead of the broker's.
+    /// List group keys instead of broker keys.
     #[arg(long)]
     group: bool,
-    /// Only the keys that are set.
+    /// Only list keys that are set.
     #[arg(long)]
     changed: bool,
-    /// Form of the output.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "text", default_value_if("json", "true", "json"))]
     output: KeyFormat,
-    /// The same as --output json.
+    /// Same as --output json.
     #[arg(long)]
     json: bool,
-    #[command(flatten, next_help_heading = "As for ottla serve")]
+    #[command(flatten, next_help_heading = "Same as for ottla serve")]
     serve: ServeArgs,
 }
 
@@ -144,7 +145,7 @@ impl ShowConfig {
 /// `log.dirs`, which is no key of [`Settings`].
 fn folder_row(config: &Config) -> KeyRow {
     let name = "log.dirs";
-    let doc = "the data folder, as with --data; only one folder";
+    let doc = "the data directory, as with --data; only one directory is supported";
     let key =
         BrokerKey { name, kind: Kind::Text, default: "./ottla-data", has_effect: true, doc, dynamic: false };
     let (value, source) = match &config.storage {

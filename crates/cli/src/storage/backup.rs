@@ -11,17 +11,17 @@ use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Copy the data folder of a running or stopped broker, and verify the copy.
+/// Back up the data directory of a running or stopped broker, and verify the copy.
 ///
-/// The copy has everything that was acknowledged before the command began. To restore it, start a broker on it with
-/// --data. The broker continues to serve, but frees no disk space while the files are copied.
+/// The backup contains everything that was acknowledged before the command started. To restore it, start a broker on it
+/// with --data. A running broker keeps serving, but does not free disk space while the files are being copied.
 #[derive(clap::Args)]
 pub(crate) struct Backup {
-    /// A new or empty folder for the copy.
+    /// A new or empty directory for the backup.
     #[arg(value_name = "TARGET")]
     target: PathBuf,
-    /// The data folder of the broker.
-    #[arg(long, value_name = "FOLDER", env = "OTTLA_DATA", default_value = "ottla-data")]
+    /// The broker's data directory.
+    #[arg(long, value_name = "DIR", env = "OTTLA_DATA", default_value = "ottla-data")]
     data: PathBuf,
     #[command(flatten)]
     output: OutputFlags,
@@ -45,10 +45,9 @@ impl Backup {
     /// Returns the number of bytes, and the time of the source if that is a backup itself.
     fn copy(&self) -> Result<(u64, Option<Millis>), Failure> {
         let source = DiskMedium::open_for_backup(&self.data);
-        let source: Arc<dyn Medium> = Arc::new(
-            source
-                .map_err(|error| Failure::new(format!("{error}; --data names the broker's data folder")))?,
-        );
+        let source: Arc<dyn Medium> = Arc::new(source.map_err(|error| {
+            Failure::new(format!("{error}; use --data to specify the broker's data directory"))
+        })?);
         let progress = Progress::bytes("copying", None);
         let mut bytes = 0;
         let time = ottla_store::back_up(&source, &new_folder(&self.target)?, &mut |chunk| {
@@ -66,7 +65,7 @@ pub(super) fn new_folder(folder: &Path) -> Result<DiskMedium, Failure> {
 
 pub(super) fn check_is_empty(folder: &Path) -> Result<(), Failure> {
     if folder.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
-        let why = "the folder is not empty; each copy needs a folder of its own";
+        let why = "the directory is not empty; each copy needs its own directory";
         return Err(Failure::new(format!("{}: {why}", folder.display())));
     }
     Ok(())
@@ -83,7 +82,8 @@ pub(super) fn complete(folder: &Path, time: Millis) -> Result<(), Failure> {
     drop(progress);
     if let Some(damage) = report.faults.first() {
         return Err(Failure::damaged(format!(
-            "the copy is damaged at {}: {}. The original may be damaged too: `ottla log verify {target}` lists all damage",
+            "the copy is damaged at {}: {}. The original may be damaged too; run `ottla log verify \
+             {target}` to list all damage",
             damage.location, damage.reason
         )));
     }

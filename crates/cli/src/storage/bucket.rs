@@ -22,19 +22,20 @@ pub(crate) struct Bucket {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Check that a store can hold the log: atomic creates, reads, listings, uploads, its clock and its rules.
+    /// Check that an object store can hold the log, by testing atomic creates, reads, listings, uploads, its clock and
+    /// its rules.
     ///
-    /// It sends about 650 PUT requests with 350 MiB below PREFIX/probe/, and deletes the objects again, also after
-    /// Ctrl-C. On a slow store it begins no further race after 45 s.
+    /// The probe sends about 650 PUT requests totalling 350 MiB under PREFIX/probe/, and deletes the objects
+    /// afterwards, even after Ctrl-C. On a slow store, it stops starting new write races after 45 s.
     Probe {
-        /// The bucket and the prefix; also gs://BUCKET/PREFIX or az://CONTAINER/PREFIX.
+        /// The bucket and prefix; gs://BUCKET/PREFIX and az://CONTAINER/PREFIX also work.
         #[arg(value_name = "s3://BUCKET/PREFIX", env = "OTTLA_BUCKET")]
         bucket: String,
-        /// Address of the store; repeat it to let writers race through several [default: AWS_ENDPOINT_URL_S3,
-        /// GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud]
+        /// Object store endpoint; repeat it to race writers across several endpoints [default: AWS_ENDPOINT_URL_S3,
+        /// GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, otherwise the cloud provider's own]
         #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
         bucket_endpoint: Vec<String>,
-        /// Also measure latency and throughput, with 256 MiB more.
+        /// Also measure latency and throughput, which writes another 256 MiB.
         #[arg(long)]
         speed: bool,
         #[command(flatten)]
@@ -81,17 +82,17 @@ async fn until_signal<T: Send + 'static>(
     let signals = async {
         stop_signal().await;
         is_stopped.store(true, Relaxed);
-        say("stopping, and deleting the objects of the probe");
+        say("stopping, and deleting the probe's objects");
         stop_signal().await;
     };
     let finished = async {
         let thread = std::thread::Builder::new().spawn(move || drop(sender.send(work(&flag))));
         thread.map_err(|error| Failure::new(format!("cannot start a thread: {error}")))?;
-        result.await.map_err(|_| Failure::new("the probe has crashed"))
+        result.await.map_err(|_| Failure::new("the probe crashed"))
     };
     tokio::select! {
         biased;
-        () = signals => Err(Failure::new("interrupted; a probe that runs an hour from now deletes the objects")),
+        () = signals => Err(Failure::new("interrupted; run a probe again in an hour to delete the remaining objects")),
         result = finished => result,
     }
 }
@@ -118,11 +119,11 @@ impl Bucket {
         out.line(format!("{bucket} can hold a log: {races} races of {writers} writers, reads, listings, uploads, deletes and the clock are correct"))?;
         if races < rounds {
             out.line(format!(
-                "the store is slow: only {races} of {rounds} races began within {time_limit:?}"
+                "the store is slow: only {races} of {rounds} races started within {time_limit:?}"
             ))?;
         }
         if versioning {
-            out.line("the bucket has versioning, so deleted objects continue to cost money")?;
+            out.line("the bucket has versioning enabled, so deleted objects continue to cost money")?;
         }
         if let Some(Speed { put, bytes_per_second }) = speed {
             out.line(format!(

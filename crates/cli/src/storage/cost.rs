@@ -16,16 +16,16 @@ const SECONDS_PER_MONTH: f64 = 30.0 * 86_400.0;
 /// Dollars for a million requests of each class, in Amazon S3 Standard in us-east-1.
 const DEFAULT_PRICES: [(&str, f64); 4] = [("put", 5.0), ("list", 5.0), ("get", 0.4), ("delete", 0.0)];
 
-/// Show what the requests of a cluster to its bucket cost in a month. Storage is not included.
+/// Show the monthly cost of a cluster's bucket requests. Storage is not included.
 ///
-/// With --rate it estimates them. With --http it counts those of running nodes.
+/// Use --rate to estimate the requests, or --http to count them on running nodes.
 #[derive(clap::Args)]
 #[command(group = clap::ArgGroup::new("source").required(true))]
 pub(crate) struct Cost {
-    /// What all producers write, for example 50MB/s.
+    /// Total write rate of all producers, for example 50MB/s.
     #[arg(long, value_name = "BYTES/s", value_parser = bytes_per_second, group = "source")]
     rate: Option<f64>,
-    /// The average size of a Produce request. It matters at a few requests a second, and with a WAL, where it stands
+    /// Average size of a Produce request. This matters at a few requests per second, and with a WAL, where it stands
     /// for one batch.
     #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "http")]
     request_bytes: u32,
@@ -35,28 +35,28 @@ pub(crate) struct Cost {
     /// The number of zones with consumers.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..), conflicts_with = "http")]
     zones: u16,
-    /// How long a write of the log takes; `ottla bucket probe --speed` measures it.
+    /// How long a log write takes; measure it with `ottla bucket probe --speed`.
     #[arg(long, value_name = "MS", default_value_t = 60, value_parser = clap::value_parser!(u16).range(1..), conflicts_with = "http")]
     put_ms: u16,
-    /// The producers run transactions, or send as fast as their requests in flight allow.
+    /// Assume that producers use transactions, or send as fast as their in-flight request limit allows.
     #[arg(long, conflicts_with = "http")]
     waiting_producers: bool,
-    /// The cluster has a WAL. Requests to that store are not included.
+    /// Assume that the cluster has a WAL. Requests to the WAL's store are not included.
     #[arg(long, conflicts_with = "http")]
     with_wal: bool,
     /// The number of partitions that receive records. With a dozen or more, the estimate includes merges.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "http")]
     partitions: u32,
-    /// What all consumers read of older records on average, for example 20MB/s.
+    /// Average total rate at which consumers read older records, for example 20MB/s.
     #[arg(long, value_name = "BYTES/s", value_parser = bytes_per_second, conflicts_with = "http")]
     backlog_rate: Option<f64>,
-    /// The HTTP address of a node; repeat it for each node.
+    /// A node's HTTP address; repeat it for each node.
     #[arg(long, value_name = "HOST:PORT", group = "source")]
     http: Vec<String>,
-    /// How long to count.
+    /// How long to count requests.
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..), conflicts_with = "rate")]
     seconds: u64,
-    /// A TOML file with the price of a million requests for any of put, list, get and delete [default: 5, 5, 0.4, 0]
+    /// A TOML file with the price per million requests for any of put, list, get and delete [default: 5, 5, 0.4, 0]
     #[arg(long, value_name = "FILE")]
     prices: Option<PathBuf>,
     #[command(flatten)]
@@ -146,7 +146,9 @@ fn count(nodes: &[String], span: Duration) -> Result<Vec<Requests>, Failure> {
     for ((node, (begun, before)), (ended, after)) in nodes.iter().zip(before).zip(read_all()?) {
         for ((class, _), (before, after)) in DEFAULT_PRICES.into_iter().zip(before.into_iter().zip(after)) {
             if after < before {
-                return Err(Failure::new(format!("the node at {node} has restarted meanwhile; count again")));
+                return Err(Failure::new(format!(
+                    "the node at {node} restarted during the measurement; try again"
+                )));
             }
             let per_second = (after - before) / (ended - begun).as_secs_f64();
             requests.extend((after > before).then(|| Requests { purpose: node.clone(), class, per_second }));

@@ -11,21 +11,22 @@ use ottla_types::Millis;
 use serde_json::{Value, json};
 use std::ops::RangeInclusive;
 
-/// Show how far back `ottla restore --until` reaches, and who has deleted or reset what in that time.
+/// Show how far back `ottla restore --until` can go, and who deleted or reset what during that time.
 ///
-/// Give the value in the column UNTIL to --until, to get the state just before that change. The command reads the log
-/// of the whole window, unless --since limits it. The source is not changed, and a broker may be using it.
+/// Pass a value from the UNTIL column to --until to get the state just before that change. The command reads the log
+/// for the whole history window unless you limit it with --since. The source is not modified, and may be in use by a
+/// broker.
 #[derive(clap::Args)]
 pub(crate) struct HistoryCommand {
     #[command(flatten)]
     source: Source,
-    /// List only the changes from this time on: -15m, 2026-01-31T12:00Z or @MILLISECONDS.
+    /// Only list changes made at or after this time: -15m, 2026-01-31T12:00Z or @MILLISECONDS.
     #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true)]
     since: Option<i64>,
-    /// List only the changes of topics, groups and other things whose name contains this text.
+    /// Only list changes to topics, groups and other resources whose name contains this text.
     #[arg(long, value_name = "TEXT")]
     subject: Option<String>,
-    /// List at most this many changes, the oldest ones.
+    /// List at most this many changes, starting with the oldest.
     #[arg(long, value_name = "COUNT", default_value_t = 1000)]
     limit: usize,
     #[command(flatten)]

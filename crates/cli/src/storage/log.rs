@@ -20,7 +20,7 @@ use clap::{Args, Subcommand};
 use ottla_salvage::{Damage, Folder};
 use std::path::PathBuf;
 
-/// Show, verify and salvage the data folder of a stopped broker.
+/// Inspect, verify and salvage a stopped broker's data directory.
 #[derive(Args)]
 pub(crate) struct Log {
     #[command(subcommand)]
@@ -47,8 +47,8 @@ impl Log {
 /// The folder.
 #[derive(Args)]
 struct FolderArgument {
-    /// The data folder of a stopped broker.
-    #[arg(value_name = "FOLDER", env = "OTTLA_DATA", default_value = "ottla-data")]
+    /// The data directory of a stopped broker.
+    #[arg(value_name = "DIR", env = "OTTLA_DATA", default_value = "ottla-data")]
     folder: PathBuf,
 }
 

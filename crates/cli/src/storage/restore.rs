@@ -21,24 +21,25 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// Make a data folder from a bucket, or from an earlier state of a folder or a bucket, and verify it.
+/// Create and verify a data directory from a bucket, or from an earlier state of a directory or bucket.
 ///
-/// The source is not changed, and a broker may be using it. If the copy of a bucket takes longer than that broker's
-/// ottla.bucket.delete.delay.ms, an object may be deleted before it is copied; the command then fails.
+/// The source is not modified, and may be in use by a broker. If copying a bucket takes longer than that broker's
+/// ottla.bucket.delete.delay.ms, an object may be deleted before it is copied, in which case the command fails.
 #[derive(clap::Args)]
 pub(crate) struct RestoreCommand {
     #[command(flatten)]
     source: Source,
-    /// A new or empty folder.
+    /// A new or empty directory.
     #[arg(value_name = "TARGET")]
     target: PathBuf,
-    /// Copy only the recent log, for a broker that continues this archive.
+    /// Copy only the recent log, for a broker that will keep using this archive.
     #[arg(long)]
     resume: bool,
-    /// Restore the state before this time: -15m, 2026-01-31T12:00Z, @MILLISECONDS, or a value from `ottla history`.
+    /// Restore the state just before this time: -15m, 2026-01-31T12:00Z, @MILLISECONDS, or a value from
+    /// `ottla history`.
     ///
-    /// A time without a zone is UTC. The time must be within the broker's ottla.history.ms. Transactions that were open
-    /// then are aborted in the copy.
+    /// A time without a zone is in UTC. The time must be within the broker's ottla.history.ms. Transactions that were
+    /// open at that time are aborted in the copy.
     #[arg(long, value_name = "TIME", value_parser = parse_point, allow_hyphen_values = true, conflicts_with = "resume")]
     until: Option<RestorePoint>,
     #[command(flatten)]
@@ -55,15 +56,16 @@ impl RestoreCommand {
                 "{} is not of the form s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX",
                 self.source.place
             ))
-            .remedy("For a folder, give --until TIME, or copy its present state with `ottla backup`."));
+            .remedy("For a directory, use --until TIME, or copy its current state with `ottla backup`."));
         }
         check_is_empty(&self.target)?;
         let begun = Millis(now_ms());
         let Some((client, may_be_short)) = self.source.log()? else { return self.salvage(out).await };
         let (bytes, last_write) =
             self.copy(&client).map_err(|failure| match may_be_short && client.bucket.has_wal() {
-                true => failure
-                    .also("The WAL is too old for this bucket: --without-wal saves what the bucket has."),
+                true => failure.also(
+                    "The WAL is too old for this bucket; use --without-wal to recover what is in the bucket.",
+                ),
                 false => failure,
             })?;
         let target = self.target.display().to_string();
@@ -71,7 +73,7 @@ impl RestoreCommand {
             complete(&self.target, last_write.filter(|_| may_be_short).unwrap_or(begun))?;
         }
         if may_be_short {
-            say(format!("the WAL has lost acknowledged writes, or is not read; {}", extent(last_write)));
+            say(format!("the WAL has lost acknowledged writes, or was not read; {}", extent(last_write)));
         }
         if self.output.is_json() {
             let last_write = last_write.map(|time| time_text(time.0));
@@ -112,7 +114,7 @@ impl RestoreCommand {
 
     /// Saves the runs and the snapshot of a bucket that has no log.
     async fn salvage(&self, out: &mut Out) -> Result<(), Failure> {
-        say("an older version has written this bucket, which has no copy of its WAL; its runs are saved");
+        say("this bucket was written by an older version and has no copy of its WAL; its runs are recovered");
         let mut config = Config::default();
         config.set_folder("TARGET", self.target.clone());
         let progress = Progress::bytes("copying", None);
@@ -134,10 +136,10 @@ impl RestoreCommand {
             out.line(format!("lost: {topic}-{partition} offsets {from} to {to}"))?;
         }
         for name in unnamed_topics {
-            out.line(format!("the name of a topic is lost; it is called {name}"))?;
+            out.line(format!("a topic's name is lost; the topic was restored as {name}"))?;
         }
         out.line(extent(last_write))?;
-        out.line("the offsets of groups may be older, and the last transactions may be incomplete")?;
+        out.line("group offsets may be outdated, and the last transactions may be incomplete")?;
         Ok(out.line(format!("copied {}; start with: ottla serve --data {target}", ByteSize(bytes)))?)
     }
 
@@ -165,10 +167,9 @@ impl RestoreCommand {
 /// Says up to when a log that has lost its end reaches.
 pub(super) fn extent(last_write: Option<Millis>) -> String {
     match last_write {
-        Some(time) => format!(
-            "the newest record that was recovered was written at {}; later ones are lost",
-            time_text(time.0)
-        ),
+        Some(time) => {
+            format!("the newest recovered record was written at {}; later ones are lost", time_text(time.0))
+        }
         None => "no record was recovered".to_owned(),
     }
 }

@@ -15,15 +15,16 @@ use std::sync::Arc;
 
 #[derive(clap::Args)]
 pub(super) struct Source {
-    /// A data folder, or the bucket (s3://, gs:// or az://) of a cluster or an archive.
+    /// A data directory, or the bucket (s3://, gs:// or az://) of a cluster or an archive.
     #[arg(value_name = "SOURCE")]
     pub(super) place: String,
-    /// Address of the store [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud]
+    /// Object store endpoint [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, otherwise the
+    /// cloud provider's own]
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
     #[command(flatten)]
     wal: WalFlags,
-    /// The WAL of the cluster is lost: read the bucket alone, which may lack the last seconds.
+    /// Read only the bucket, because the cluster's WAL is lost. The last few seconds may be missing.
     #[arg(long)]
     without_wal: bool,
 }
@@ -56,7 +57,7 @@ impl Source {
             return Ok(Some((attached, true)));
         };
         if log.source == LogSource::Bundles {
-            say("the WAL is outdated, so the copy of it in the bucket is read");
+            say("the WAL is outdated, so its copy in the bucket is read instead");
         }
         Ok(Some((log.client, log.source != LogSource::WholeWal)))
     }
@@ -64,7 +65,7 @@ impl Source {
     fn attach(&self, bucket: &Client) -> Result<Client, Failure> {
         let attached = self.wal.attach(bucket, self.bucket_endpoint.as_deref(), WalAccess::Read);
         attached.map_err(|failure| match has_wal(bucket) {
-            Ok(true) => failure.also("To read the bucket alone, add --without-wal."),
+            Ok(true) => failure.also("To read only the bucket, add --without-wal."),
             _ => failure,
         })
     }
@@ -74,14 +75,14 @@ impl Source {
     pub(super) fn history(&self) -> Result<(HistoryReader, Millis), Failure> {
         let now = Millis(now_ms());
         if !self.is_folder() {
-            let no_log = || Failure::new(format!("the history of {} is lost with its WAL", self.place));
+            let no_log = || Failure::new(format!("the history of {} was lost with its WAL", self.place));
             let (client, may_be_short) = self.log()?.ok_or_else(no_log)?;
             let history = HistoryReader::of_bucket(&client)?;
             let end = if may_be_short { last_time(&history)? } else { now };
             return Ok((history, end));
         }
         let folder = DiskMedium::open_for_backup(Path::new(&self.place)).map_err(|error| {
-            Failure::from(error).remedy("SOURCE is the data folder of a broker, or s3://BUCKET/PREFIX.")
+            Failure::from(error).remedy("SOURCE must be a broker's data directory, or s3://BUCKET/PREFIX.")
         })?;
         let history = HistoryReader::of_folder(Arc::new(folder))?;
         let end = history.backup_time().unwrap_or(now);
@@ -94,21 +95,26 @@ impl Source {
         let asked = time_text(time.0);
         match error {
             TimelineError::NoHistory => Failure::new(format!("{place} has no history")).remedy(
-                "A broker keeps one from its start with ottla.history.ms; a cluster also needs `ottla cluster level 5`.",
+                "A broker only keeps history after it is started with ottla.history.ms; a cluster also \
+                 needs `ottla cluster level 5`.",
             ),
             TimelineError::Outside(window) => Failure::new(format!(
-                "{asked} is outside of the history of {place}, which reaches from {} to {}",
+                "{asked} is outside the history of {place}, which covers {} to {}",
                 time_text(window.start().0),
                 time_text(window.end().0)
             ))
-            .remedy("Choose a time in between; one without a zone is UTC."),
+            .remedy("Choose a time in that range; a time without a zone is in UTC."),
             TimelineError::Ambiguous(ref positions) => {
-                let points = positions.iter().map(|at| point_text(RestorePoint { time, position: Some(*at) }));
-                Failure::new(format!("{asked}: {error}"))
-                    .remedy(format!("Choose one of these, oldest first: {}", Vec::from_iter(points).join(" ")))
+                let points =
+                    positions.iter().map(|at| point_text(RestorePoint { time, position: Some(*at) }));
+                Failure::new(format!("{asked}: {error}")).remedy(format!(
+                    "Choose one of these, oldest first: {}",
+                    Vec::from_iter(points).join(" ")
+                ))
             }
-            TimelineError::WrongPosition => Failure::new(format!("{asked}: {error}"))
-                .remedy(format!("Copy both from `ottla history {place}`, or give only the time.")),
+            TimelineError::WrongPosition => Failure::new(format!("{asked}: {error}")).remedy(format!(
+                "Copy the whole value from `ottla history {place}`, or specify only the time."
+            )),
             TimelineError::Log(error) => error.into(),
         }
     }

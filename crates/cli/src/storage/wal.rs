@@ -12,9 +12,9 @@ use ottla_store::{BucketOptions, WalRecovery, add_wal, recover_wal, remove_wal};
 use ottla_types::Millis;
 use serde_json::json;
 
-/// Give a stopped cluster a WAL, take it away, or recover from its loss.
+/// Add a WAL to a stopped cluster, remove it, or recover from its loss.
 ///
-/// A new cluster needs neither: `ottla serve --bucket … --wal …` makes its WAL.
+/// A new cluster does not need these commands: `ottla serve --bucket … --wal …` creates its WAL.
 #[derive(clap::Args)]
 pub(crate) struct Wal {
     #[command(subcommand)]
@@ -23,14 +23,14 @@ pub(crate) struct Wal {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Move the newest part of the log from the bucket into a WAL; after an interruption, run it again.
+    /// Move the newest part of the log from the bucket into a WAL. If interrupted, run it again.
     Add(Stores),
-    /// Move it back into the bucket, and drop the tables of the WAL; after an interruption, run it again.
+    /// Move the newest part of the log back into the bucket, and drop the WAL's tables. If interrupted, run it again.
     Remove(Stores),
-    /// Rebuild a WAL that is lost or outdated from its copy in the bucket; after an interruption, run it again.
+    /// Rebuild a lost or outdated WAL from its copy in the bucket. If interrupted, run it again.
     ///
-    /// The last few seconds before the loss may be missing, and transactions that were open are aborted. Without
-    /// --wal, the cluster continues on the bucket alone.
+    /// The last few seconds before the loss may be missing, and open transactions are aborted. Without --wal, the
+    /// cluster continues with only the bucket.
     Recover(Stores),
 }
 
@@ -39,7 +39,8 @@ struct Stores {
     /// The bucket of a cluster whose nodes are all stopped.
     #[arg(long, value_name = "s3://BUCKET/PREFIX", env = "OTTLA_BUCKET")]
     bucket: String,
-    /// Address of the store [default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, else Amazon S3]
+    /// Object store endpoint [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, otherwise the
+    /// cloud provider's own]
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
     bucket_endpoint: Option<String>,
     #[command(flatten)]
@@ -67,7 +68,7 @@ impl Stores {
         let endpoint = self.bucket_endpoint.as_deref();
         let bucket = client(&self.bucket, endpoint)?;
         let wal =
-            self.wal.connect(endpoint, true)?.ok_or_else(|| Failure::usage("name the WAL with --wal"))?;
+            self.wal.connect(endpoint, true)?.ok_or_else(|| Failure::usage("specify the WAL with --wal"))?;
         let progress = Progress::bytes("copying", None);
         let advance = |bytes| progress.advance(bytes);
         let (moved, flags) = match is_into_wal {
@@ -110,7 +111,7 @@ impl Stores {
             }))?);
         }
         let start = format!("start each node {} --wal", if wal.is_some() { "with this" } else { "without" });
-        let Some(log) = recovered else { return Ok(out.line(format!("the log is whole; {start}"))?) };
+        let Some(log) = recovered else { return Ok(out.line(format!("the log is intact; {start}"))?) };
         out.line(extent(log.last_write))?;
         Ok(out.line(format!(
             "aborted {}; {start}, and then restart all clients",

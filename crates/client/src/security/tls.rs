@@ -112,7 +112,7 @@ fn store(properties: &Properties, key: &'static str) -> Result<Store, SecurityEr
     }
     if value.contains("-----BEGIN") {
         // An error about the path would print the key.
-        return Err(SecurityError::new(key, "it must be the path of a file, and is PEM text"));
+        return Err(SecurityError::new(key, "it must be a file path, but contains PEM text"));
     }
     Store::read(Path::new(value.trim())).map_err(|error| SecurityError::new(key, error.to_string()))
 }

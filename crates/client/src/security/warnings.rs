@@ -24,7 +24,7 @@ pub(super) fn warnings(properties: &Properties) -> Vec<String> {
         warnings.extend(reason.map(|reason| format!("the property {key} has no effect: {reason}")));
     }
     if has_tls && tls::verifies(properties) == Ok(false) {
-        warnings.push(format!("{} is false, so any server can pose as the broker", tls::VERIFICATION));
+        warnings.push(format!("{} is false, so any server can impersonate the broker", tls::VERIFICATION));
     }
     warnings
 }
@@ -50,5 +50,5 @@ fn why_unused(properties: &Properties, key: &str) -> Option<String> {
     }
     first_given(properties, alternatives)
         .filter(|used| *used != key)
-        .map(|used| format!("{used} is given too"))
+        .map(|used| format!("{used} is also set"))
 }

@@ -74,7 +74,9 @@ impl Importer {
                     entry.host == *"*" || entry.host.contains('/') || entry.host.parse::<IpAddr>().is_ok();
                 let denies = entry.permission_type.cast_unsigned() == Permission::Deny.number();
                 let (has_effect, why) = match acls::decode(resource, entry) {
-                    _ if !is_address => (false, "its host is a name, and Kafka matches only addresses"),
+                    _ if !is_address => {
+                        (false, "its host is a hostname, and Kafka only matches IP addresses")
+                    }
                     None => (true, "its resource type or operation is unknown"),
                     Some(acl) => {
                         copyable.insert(acl);

@@ -33,7 +33,7 @@ pub(super) async fn compare(target: &Target, chunk: &Chunk) -> Result<(), Import
             Ok(true) => {}
             // Each replica compacts by itself, so a new leader may have what the former one had removed.
             Ok(false) if is_compacted && copies.front().is_some_and(|copy| follows(copy, batch)) => {}
-            Ok(false) => return Err(pair.diverged(&format!("it has another batch at offset {base}"))),
+            Ok(false) => return Err(pair.diverged(&format!("it has a different batch at offset {base}"))),
             Err(error) => return Err(pair.diverged(&format!("at offset {base}: {error}"))),
         }
         next = batch.header().last_offset() + 1;

@@ -82,7 +82,7 @@ impl Importer {
         for result in &brokers {
             for entry in result.configs.iter().filter(|entry| entry.config_source == BROKER.own_source) {
                 let what = format!("{} of broker {}", &*entry.name, &*result.resource_name);
-                self.report.leave_out(what, "it belongs to one machine");
+                self.report.leave_out(what, "it is specific to one machine");
             }
         }
         self.compare_broker(brokers.first().map_or(&[], |broker| &broker.configs)).await

@@ -337,7 +337,7 @@ fn event_of(error: ClientError) -> Event {
 fn nothing_at(cursor: Option<&Cursor>) -> ClientError {
     let place = |cursor: &Cursor| format!(" from offset {} of {}", cursor.offsets.start, cursor.pair);
     let reason = format!("it has no batch{}", cursor.map(place).unwrap_or_default());
-    ClientError::Malformed { what: "answer to Fetch".to_owned(), reason }
+    ClientError::Malformed { what: "response to Fetch".to_owned(), reason }
 }
 
 fn unreadable(cursor: &Cursor, why: &str) -> ImportFailure {
@@ -345,5 +345,5 @@ fn unreadable(cursor: &Cursor, why: &str) -> ImportFailure {
         "{} has a damaged batch ({why}) at offset {}",
         cursor.pair, cursor.offsets.start
     ))
-    .remedy("Delete these records in the source, or leave the topic out with --topics and --recopy.")
+    .remedy("Delete these records in the source, or exclude the topic with --topics and --recopy.")
 }

@@ -29,9 +29,11 @@ impl Importer {
         if let (Some(first), false) = (self.state.late_topics.first(), force) {
             let late = some_of(&self.state.late_topics);
             return Err(ImportFailure::new(format!(
-                "the copy may keep deleted keys or aborted records of {late}"
+                "the copy may still contain deleted keys or aborted records in {late}"
             ))
-            .remedy(format!("Copy each again, as with --recopy {first}, or accept that with --force.")));
+            .remedy(format!(
+                "Copy each topic again, for example with --recopy {first}, or accept this with --force."
+            )));
         }
         self.check_essentials(force)?;
         self.verify(depth).await?;
@@ -49,7 +51,7 @@ impl Importer {
 
         let mut obstacles = Vec::new();
         for (what, names, counts) in [
-            ("topics that are being written", &written, true),
+            ("topics that are being written to", &written, true),
             ("open transactions", &open, !force),
             ("active groups", &active, !force),
         ] {
@@ -59,7 +61,7 @@ impl Importer {
         }
         if let Some(topic) = undecidable.filter(|_| written.is_empty()) {
             let what = format!(
-                "the source has compacted the end of a transaction in topic {topic:?} away before it was copied"
+                "the source removed a transaction marker in topic {topic:?} by compaction before it was copied"
             );
             return Err(ImportFailure::new(what).remedy(format!("Run again with --recopy {topic}.")));
         }
@@ -82,7 +84,8 @@ impl Importer {
         }
         let missing = Vec::from_iter(self.report.missing.iter().map(|(what, why)| format!("{what} ({why})")));
         Err(ImportFailure::new(format!("the copy lacks {}", some_of(&missing))).remedy(
-            "Give the importing user the rights that the guide to migrating lists, or finish without these parts with --force.",
+            "Grant the importing user the permissions listed in the migration guide, or use --force to \
+             finish without these parts.",
         ))
     }
 
@@ -98,13 +101,13 @@ impl Importer {
     /// Completes an interrupted `--finish`, and compares the copy with the source. It copies nothing, because a broker
     /// may have given the same offsets to other records.
     pub(super) async fn finish_again(&mut self, depth: Verification) -> Result<(), ImportFailure> {
-        const REMEDY: &str = "A client has continued to use the source. Stop it, and then mirror its records, or import \
-                              again into a new folder or prefix.";
+        const REMEDY: &str = "A client has kept using the source. Stop it, and then mirror its records, or \
+                              import again into a new directory or prefix.";
         self.close().await?;
         let written = self.written_topics(|source, copy| Some(source) > copy).await?;
         if !written.is_empty() {
             let what = format!(
-                "since the import was finished, the source has got records that the copy lacks, in {}",
+                "since the import was finished, the source has received records that the copy lacks, in {}",
                 some_of(&written)
             );
             return Err(ImportFailure::new(what).remedy(REMEDY));

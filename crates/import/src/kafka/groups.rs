@@ -105,7 +105,7 @@ impl Importer {
             return Ok(SourceGroups::default());
         };
         let sees_all =
-            client.retrying("the rights of the user", || group_listing::sees_all_groups(client)).await;
+            client.retrying("the user's permissions", || group_listing::sees_all_groups(client)).await;
         let is_complete = self.report.essential("groups that may be hidden".to_owned(), sees_all)?;
         if is_complete == Some(false) {
             let why = "the user may describe neither the cluster nor all groups";

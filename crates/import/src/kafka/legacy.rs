@@ -14,7 +14,7 @@ const CODEC_BITS: u8 = 0b111;
 const LOG_APPEND_TIME: u8 = 1 << 3;
 const NO_TIMESTAMP: i64 = -1;
 const MAX_DECOMPRESSED_BYTES: usize = 256 << 20;
-const MALFORMED: &str = "a message of an old format is malformed";
+const MALFORMED: &str = "a message in a legacy format is malformed";
 
 struct Message<'a> {
     offset: i64,
@@ -88,7 +88,7 @@ fn build(
         let delta = i32::try_from(offset_of(message)? - base)
             .ok()
             .filter(|delta| (next_delta..i32::MAX).contains(delta));
-        let delta = delta.ok_or("the offsets in a message of an old format are not in order")?;
+        let delta = delta.ok_or("the offsets in a legacy-format message are out of order")?;
         builder.skip_offsets(delta.abs_diff(next_delta));
         let timestamp = if has_append_time { outer.timestamp } else { message.timestamp };
         builder.push(&NewRecord { timestamp, key: message.key, value: message.value, headers: &[] });

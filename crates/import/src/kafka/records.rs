@@ -110,7 +110,7 @@ fn add_chunk(chunk: &Chunk, appended: Millis, command: &mut ImportRecords) -> Re
     for batch in batches {
         let base = batch.header().base_offset;
         if base < free || batch.header().last_offset() < base {
-            return Err(pair.diverged(&format!("its batch at offset {base} overlaps the one before")));
+            return Err(pair.diverged(&format!("its batch at offset {base} overlaps the previous one")));
         }
         let unreadable =
             |error| ImportFailure::new(format!("{pair} has a damaged marker at offset {base}: {error}"));

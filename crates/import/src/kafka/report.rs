@@ -145,15 +145,12 @@ impl Report {
         };
         for (what, names) in [
             (
-                "set on the topics, because the source's brokers have other defaults",
+                "set on the topics, because the source's brokers have different defaults",
                 Vec::from_iter(self.inherited.clone()),
             ),
+            ("stored with the copy, and used unless the broker sets them", pairs(&self.stored_settings)),
             (
-                "stored with the copy, and kept by a broker that does not set them",
-                pairs(&self.stored_settings),
-            ),
-            (
-                "will change unless `ottla serve` gets these values of the source's brokers",
+                "will change unless you pass `ottla serve` these values from the source's brokers",
                 pairs(&self.other_settings),
             ),
             (
@@ -167,9 +164,9 @@ impl Report {
             ),
             ("users that need a password (`ottla user add`)", Vec::from_iter(self.users.clone())),
             ("transactions aborted in the copy", self.aborted.clone()),
-            ("groups that were active, and may repeat records", self.active_groups.clone()),
+            ("groups that were active and may reprocess records", self.active_groups.clone()),
             (
-                "warning: groups that have continued to read from the source, and repeat records on the copy",
+                "warning: groups that kept reading from the source and will reprocess records on the copy",
                 self.advanced_groups.clone(),
             ),
         ] {
@@ -191,13 +188,13 @@ fn refusal<T>(result: Result<T, ClientError>) -> Result<Result<T, String>, Impor
     Ok(Err(match result {
         Ok(found) => return Ok(Ok(found)),
         Err(ClientError::Unsupported { api, .. }) => {
-            format!("the source lacks {api} in a version that lists it")
+            format!("the source does not support a version of {api} that lists it")
         }
         Err(ClientError::Kafka { code, api, .. }) if DENIALS.contains(&code) => {
             format!("the source denies {api} to this user")
         }
         Err(ClientError::Kafka { code, api, .. }) if !code.retriable() => {
-            format!("the source answers {api} with {}", code.name())
+            format!("the source responds to {api} with {}", code.name())
         }
         Err(error) => return Err(error.into()),
     }))
@@ -214,8 +211,9 @@ pub(super) fn some_of(names: &[String]) -> String {
 
 pub(super) fn late_warning(topic: &str) -> String {
     format!(
-        "warning: the copy of topic {topic:?} has lagged for longer than its delete.retention.ms, so it may keep deleted \
-         keys or aborted records; raise that key in the source, and run again with --recopy {topic}"
+        "warning: the copy of topic {topic:?} has lagged for longer than its delete.retention.ms, so it \
+         may still contain deleted keys or aborted records; raise that setting in the source, and run \
+         again with --recopy {topic}"
     )
 }
 

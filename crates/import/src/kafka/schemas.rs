@@ -52,7 +52,7 @@ impl SchemaOrigin {
                 }
                 Err(failure) if failure.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => {
                     let warning = format!(
-                        "no schemas are copied, because the user may not read topic {DEFAULT_TOPIC:?}"
+                        "no schemas are copied, because the user is not allowed to read topic {DEFAULT_TOPIC:?}"
                     );
                     return Ok(SourceSchemas { state: None, warnings: vec![warning] });
                 }
@@ -75,7 +75,7 @@ impl Importer {
             let has_schemas = self.target.read(|shard| shard.registry().counts().schemas > 0).await?;
             if has_schemas && !matches!(self.schemas, SchemaOrigin::Ignored) {
                 return Err(ImportFailure::new(
-                    "the copy has schemas, and this run cannot read those of the source",
+                    "the copy has schemas, but this run cannot read the source's schemas",
                 )
                 .remedy(
                     "Repeat --registry or --schemas-topic, or keep them as they are with --no-schemas.",

@@ -55,7 +55,8 @@ impl PartitionPair {
     /// The failure for a copy that is no prefix of the source.
     pub(super) fn diverged(&self, how: &str) -> ImportFailure {
         ImportFailure::new(format!("{self} differs from its copy: {how}")).remedy(format!(
-            "The source may have been truncated, as by an unclean election. Run again with --recopy {}.",
+            "The source may have been truncated, for example by an unclean leader election. Run again \
+             with --recopy {}.",
             self.topic.name
         ))
     }
@@ -221,7 +222,7 @@ impl Source {
 fn compile(text: &str) -> Result<(String, JavaPattern), ImportFailure> {
     let pattern = JavaPattern::compile(text).map_err(|error| {
         ImportFailure::usage(format!("--topics {text:?}: {error}"))
-            .remedy("Write a regular expression such as 'orders|shop-.*'.")
+            .remedy("Use a regular expression such as 'orders|shop-.*'.")
     })?;
     Ok((text.to_owned(), pattern))
 }

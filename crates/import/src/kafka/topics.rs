@@ -79,9 +79,9 @@ impl Importer {
         }
         if let Some(pattern) = self.source.pattern() {
             if topics.is_empty() {
-                return Err(ImportFailure::new(format!("no topic of the source matches {pattern:?}"))
+                return Err(ImportFailure::new(format!("no topic in the source matches {pattern:?}"))
                     .remedy(
-                        "--topics is a regular expression for the whole name, such as 'orders|shop-.*'.",
+                        "--topics is a regular expression that must match the whole name, such as 'orders|shop-.*'.",
                     ));
             }
             if self.state.topics.as_deref() != Some(pattern) {
@@ -128,7 +128,7 @@ impl Importer {
         let name = &source.topic.name;
         if !source.topic.id.is_zero() && source.topic.id.0 != copy.id.0 {
             return Err(ImportFailure::new(format!(
-                "topic {name:?} has another id than its copy: it was deleted and created again"
+                "topic {name:?} has a different id than its copy: it was deleted and re-created"
             ))
             .remedy(format!("Run again with --recopy {name}.")));
         }
@@ -151,7 +151,7 @@ impl Importer {
             let mut id = TopicId(topic.id.0);
             if topic.id.is_zero() {
                 getrandom::fill(&mut id.0)
-                    .map_err(|error| ImportFailure::new(format!("no random bytes: {error}")))?;
+                    .map_err(|error| ImportFailure::new(format!("cannot get random bytes: {error}")))?;
             }
             let replicas = topic.partitions.values().map(|partition| partition.replicas.len()).min();
             self.created.insert(id, now);
@@ -192,7 +192,8 @@ impl Importer {
         let mut records = Vec::new();
         for pair in partitions {
             if pair.source.end < pair.copy.end {
-                let how = format!("it ends at offset {}, and the copy at {}", pair.source.end, pair.copy.end);
+                let how =
+                    format!("it ends at offset {}, but the copy ends at {}", pair.source.end, pair.copy.end);
                 return Err(pair.diverged(&how));
             }
             if pair.source.start > pair.copy.start {
@@ -229,5 +230,5 @@ fn pairs(shard: &Shard, topics: &[SourceTopic]) -> Vec<PartitionPair> {
 
 fn refused(name: &str, error: &TopicError) -> ImportFailure {
     ImportFailure::new(format!("topic {name:?} cannot be copied: {error}"))
-        .remedy("Change the limit with --set, or leave the topic out with --topics.")
+        .remedy("Change the limit with --set, or exclude the topic with --topics.")
 }

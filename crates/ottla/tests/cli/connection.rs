@@ -83,7 +83,7 @@ fn a_wrong_address_is_explained_and_not_retried() {
         ("http://h:9092", "web server"),
         ("9092", "HOST:PORT"),
         (":9092", "HOST:PORT"),
-        (&broker.0.http_address().unwrap().to_string(), "answers in HTTP"),
+        (&broker.0.http_address().unwrap().to_string(), "responds with HTTP"),
     ] {
         let error = broker.err(&format!("topic list -b {address}"));
         assert!(error.contains(address) && error.contains(expected), "{error}");

@@ -10,7 +10,7 @@ fn reset_creates_no_group_by_accident_and_stays_within_the_partition() {
     let broker = TestBroker::with_digits("t", 1);
     broker.out("group reset readers -t t --to 1 --create", "");
     let error = broker.err("group reset raeders -t t --to 1");
-    assert!(error.contains("Did you mean \"readers\"? --create"), "{error}");
+    assert!(error.contains("Did you mean \"readers\"? Add --create"), "{error}");
     assert_eq!(broker.run("group reset new -t t --to 1 --create --dry-run", "").status, 0);
     assert_eq!(broker.column("group list", "group"), "readers");
     for (flags, warning, committed) in [
@@ -81,7 +81,7 @@ async fn lag_that_an_open_transaction_holds_back_is_named() {
     for line in lines {
         let text = broker.out(line, "");
         assert!(text.contains("HELD-BACK"), "{text}");
-        assert_eq!(text.contains("An open transaction holds back"), line.contains("describe"), "{text}");
+        assert_eq!(text.contains("held back by an open transaction"), line.contains("describe"), "{text}");
     }
     open.commit().await.unwrap();
     for text in lines.map(|line| broker.out(line, "")) {
@@ -137,7 +137,7 @@ fn saved_offsets_are_restored_exactly_even_where_there_was_none() {
     assert!(saved.contains("kept"));
 
     assert_eq!(restore("t,0,1\nt,1,2\n").err, "");
-    assert!(restore("t,0,3\n").err.contains("does not name t[1]"));
+    assert!(restore("t,0,3\n").err.contains("does not include t[1]"));
     assert_eq!(broker.column("group offsets g", "committed"), "3 2");
 }
 

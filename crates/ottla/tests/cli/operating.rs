@@ -52,11 +52,11 @@ fn a_quota_that_would_limit_no_client_is_refused() {
     let broker = TestBroker::new();
     for (flags, expected) in [
         ("--user * producer_byte_rate=1", "--default-user for all"),
-        ("--client-id app-* producer_byte_rate=1", "is no wildcard"),
+        ("--client-id app-* producer_byte_rate=1", "is not a wildcard"),
         ("--client-id <default> producer_byte_rate=1", "--default-client-id for all"),
         ("--user User:a producer_byte_rate=1", "\"a\", not \"User:a\""),
         ("--user a producer_bytes_rate=1", "Did you mean \"producer_byte_rate\"?"),
-        ("--ip 10.0.0.1 producer_byte_rate=1", "It can have connection_creation_rate."),
+        ("--ip 10.0.0.1 producer_byte_rate=1", "Valid quotas: connection_creation_rate."),
         ("--ip 10.0.0.0/8 connection_creation_rate=1", "is not an IP address"),
         ("--user a request_percentage=1 producer_byte_rate=0", "`ottla quota delete`"),
         ("--user a producer_byte_rate=fast", "such as 1048576 or 10MiB"),
@@ -79,7 +79,8 @@ fn a_group_is_configured_also_before_it_exists() {
     broker.out("group reset readers -t t --to 1 --create", "");
     broker.out("group config readers --set consumer.session.timeout.ms=50s", "");
     let early = broker.run("group config raeders --set share.auto.offset.reset=earliest", "");
-    let warning = "does not exist. Did you mean \"readers\"? The configuration applies when it is created.\n";
+    let warning =
+        "does not exist. Did you mean \"readers\"? The configuration will apply once the group is created.\n";
     assert!(early.status == 0 && early.err.ends_with(warning), "{early:?}");
     assert_eq!(broker.column("group config readers", "value"), "50000");
     assert_eq!(broker.column("group config readers share.auto.offset.reset", "value"), "latest");
@@ -156,15 +157,15 @@ fn a_single_broker_is_one_node_that_is_asked_at_its_advertised_address() {
 fn an_acl_that_would_match_nothing_is_refused_with_what_to_type() {
     let broker = with_authorizer();
     for (flags, expected) in [
-        ("--principal User:a --topic orders-*", "type --topic 'orders-' --prefixed."),
-        ("--principal User:a --topic orders-* --literal", "type --topic 'orders-' --prefixed."),
-        ("--principal User:a --topic orders-* --prefixed", "type --topic 'orders-' --prefixed."),
-        ("--principal User:a --topic * --prefixed", "type --topic '*' without --prefixed."),
-        ("--principal User:a --topic t --topic a,b", "Give each topic an ACL of its own."),
+        ("--principal User:a --topic orders-*", "use --topic 'orders-' --prefixed."),
+        ("--principal User:a --topic orders-* --literal", "use --topic 'orders-' --prefixed."),
+        ("--principal User:a --topic orders-* --prefixed", "use --topic 'orders-' --prefixed."),
+        ("--principal User:a --topic * --prefixed", "use --topic '*' without --prefixed."),
+        ("--principal User:a --topic t --topic a,b", "Add a separate ACL for each topic."),
         ("--principal User:a --group app-*", "--group 'app-' --prefixed. If this is the exact name"),
         ("--principal User:a --transactional-id tx*", "--transactional-id 'tx' --prefixed."),
         ("--principal User:app-* --topic t", "User:* for all"),
-        ("--principal user:a --topic t", "Write User:a."),
+        ("--principal user:a --topic t", "Use User:a."),
         ("--principal User:a --topic t --host ::ffff:10.0.0.1", "Use the IPv4 address 10.0.0.1."),
     ] {
         let error = broker.err(&format!("acl add --operation read {flags}"));

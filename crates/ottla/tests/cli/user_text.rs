@@ -96,9 +96,9 @@ fn wrong_json_is_named_by_its_line() {
         ),
         (b"{\"value\":\"b\"\n{\"value\":\"c\"}", "line 3: the object is not valid JSON"),
         (b"[", "line 3: the input ends inside an array"),
-        (b"[1]", "line 3: expected an object"),
+        (b"[1]", "line 3: expected a JSON object"),
         (b"{\"value\":\"M\xfcller\"}", "line 3: \"value\" must be UTF-8"),
-        (b"{\"id\":1}", "leave out --input json"),
+        (b"{\"id\":1}", "omit --input json"),
     ] {
         let (ended, records) =
             produce(&broker, "-i json", &[b"{\n\"value\":\"a\"}\n", rest].concat(), "-f %s;");

@@ -12,7 +12,7 @@ pub(super) const RESOURCES: &str = "resources";
 #[derive(Args)]
 #[group(id = RESOURCES)]
 pub(super) struct ResourceFlags {
-    /// A topic; '*' stands for all topics.
+    /// A topic; '*' matches all topics.
     #[arg(short, long, value_name = "NAME", help_heading = "Resources")]
     topic: Vec<String>,
     /// A group.
@@ -34,26 +34,26 @@ pub(super) struct ResourceFlags {
 
 #[derive(Args)]
 pub(super) struct AclFlags {
-    /// Principal of the ACLs; 'User:*' stands for all. May be repeated.
+    /// The principal that the ACLs apply to; 'User:*' matches everyone. May be repeated.
     #[arg(long, required = true, value_name = "User:NAME", value_parser = parse_principal, requires = RESOURCES)]
     principal: Vec<String>,
-    /// Operations, separated by commas: read, write, create, delete, alter, describe, all, and others.
+    /// Comma-separated operations: read, write, create, delete, alter, describe, all, and others.
     #[arg(long, value_delimiter = ',', value_parser = parse_operation)]
     #[arg(required_unless_present_any = ["producer", "consumer"])]
     operation: Vec<Operation>,
-    /// Write, describe and create on the topics; write and describe on the transactional ids.
+    /// Shortcut for write, describe and create on the topics, plus write and describe on the transactional ids.
     #[arg(long, requires = "topic", conflicts_with_all = ["operation", "deny"])]
     producer: bool,
-    /// Read and describe on the topics; read on the groups.
+    /// Shortcut for read and describe on the topics, plus read on the groups.
     #[arg(long, requires_all = ["topic", "group"], conflicts_with_all = ["operation", "deny"])]
     consumer: bool,
     /// Deny the operations instead of allowing them.
     #[arg(long)]
     deny: bool,
-    /// IP address of clients, or a block such as 10.0.0.0/8. May be repeated.
+    /// A client IP address, or a CIDR block such as 10.0.0.0/8. May be repeated.
     #[arg(long, value_name = "ADDRESS", default_value = WILDCARD)]
     host: Vec<String>,
-    /// The names of the resources are prefixes.
+    /// Treat the resource names as prefixes.
     #[arg(long, conflicts_with = "cluster")]
     prefixed: bool,
     #[command(flatten)]
@@ -115,7 +115,7 @@ impl AclFlags {
         let operations: Vec<_> =
             chosen.flat_map(|(_, _, operations)| operations).chain(&self.operation).copied().collect();
         if operations.is_empty() {
-            let what = format!("the shortcut has no operation for a resource of type {resource_type}");
+            let what = format!("the shortcut does not cover resources of type {resource_type}");
             return Err(Failure::new(what).remedy("Use a separate command with --operation for it."));
         }
         Ok(operations)
@@ -134,10 +134,10 @@ pub(super) fn check(acl: &Acl, literal: bool) -> Result<(), Failure> {
     let quoted = |name: String| format!("'{}'", name.replace('\'', r"'\''"));
     let failure = Failure::new(mistake.cause).remedy(match mistake.intended_resource {
         Some((PatternType::Prefixed, name)) => {
-            format!("For a prefix, type --{flag} {} --prefixed.", quoted(name))
+            format!("To match a prefix, use --{flag} {} --prefixed.", quoted(name))
         }
         Some((PatternType::Literal, name)) => {
-            format!("For all, type --{flag} {} without --prefixed.", quoted(name))
+            format!("To match everything, use --{flag} {} without --prefixed.", quoted(name))
         }
         None => mistake.advice,
     });

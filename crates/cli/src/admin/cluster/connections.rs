@@ -8,13 +8,13 @@ use crate::output::out::Out;
 use clap::Args;
 use serde_json::Value;
 
-/// List the open connections of one Ottla node, the oldest first.
+/// List the open connections of one Ottla node, oldest first.
 #[derive(Args)]
 pub(super) struct Connections {
-    /// Only those whose principal, address, listener, client id or library contains this.
+    /// Only list connections whose principal, address, listener, client id or client library contains this text.
     #[arg(value_name = "TEXT")]
     filter: Option<String>,
-    /// The address or URL of the node's console [default: port 9080 of a bootstrap server on port 9092]
+    /// Address or URL of the node's console [default: port 9080 if the bootstrap server uses port 9092]
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
 }
@@ -24,13 +24,13 @@ impl Connections {
         let cluster = connect.access()?;
         let address = self.http.clone().or_else(|| default_address(&cluster.addresses)).ok_or_else(|| {
             Failure::usage("the address of the broker's console is unknown")
-                .remedy("Give it with --http HOST:PORT.")
+                .remedy("Specify it with --http HOST:PORT.")
         })?;
         let console = Console::new(&address, &cluster.properties, cluster.request_timeout())?;
         let query = [("q", self.filter.as_deref().unwrap_or_default()), ("count", "all")];
         let mut page = console.get("/connections", &query).await?;
         let Some(Value::Array(mut rows)) = page.get_mut("connections").map(Value::take) else {
-            return Err(Failure::new(format!("{address} sent no list of connections")));
+            return Err(Failure::new(format!("{address} did not return a list of connections")));
         };
         for row in rows.iter_mut().filter_map(Value::as_object_mut) {
             let age_ms = row.remove("age_ms").and_then(|age| age.as_i64());

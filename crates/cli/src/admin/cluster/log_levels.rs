@@ -13,16 +13,17 @@ use serde_json::json;
 /// Show or change the log levels of running brokers. A change lasts until the broker restarts.
 #[derive(Args)]
 pub(super) struct LogLevels {
-    /// Show the loggers whose names contain one of these.
+    /// Only show loggers whose names contain one of these strings.
     #[arg(value_name = "LOGGER", conflicts_with_all = ["set", "delete"])]
     names: Vec<String>,
-    /// Set a logger to trace, debug, info, warn, error or fatal; a level alone is for the root. May be repeated.
+    /// Set a logger to trace, debug, info, warn, error or fatal; a level on its own sets the root logger. May be
+    /// repeated.
     #[arg(long, value_name = "[LOGGER=]LEVEL", value_parser = logger_and_level)]
     set: Vec<(String, String)>,
-    /// Let a logger inherit its level again; may be repeated.
+    /// Reset a logger to its inherited level; may be repeated.
     #[arg(long, value_name = "LOGGER")]
     delete: Vec<String>,
-    /// The id of one broker [default: all]
+    /// A single broker's id [default: all]
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     broker: Option<i32>,
 }
@@ -31,7 +32,9 @@ fn logger_and_level(text: &str) -> Result<(String, String), String> {
     let (logger, level) = text.rsplit_once('=').unwrap_or((ROOT_LOGGER, text));
     match LOG_LEVELS.into_iter().find(|known| known.eq_ignore_ascii_case(level)) {
         Some(level) => Ok((logger.to_owned(), level.to_owned())),
-        None => Err(format!("expected LEVEL or LOGGER=LEVEL, with one of {}", LOG_LEVELS.join(", "))),
+        None => {
+            Err(format!("expected LEVEL or LOGGER=LEVEL, where LEVEL is one of {}", LOG_LEVELS.join(", ")))
+        }
     }
 }
 
@@ -44,13 +47,17 @@ impl LogLevels {
         for (done, id) in ids.iter().enumerate() {
             self.alter(client, *id).await.map_err(|failure| match done {
                 0 => failure,
-                _ => failure.also(&format!("These brokers have the new levels: {}.", numbers(&ids[..done]))),
+                _ => failure
+                    .also(&format!("These brokers already have the new levels: {}.", numbers(&ids[..done]))),
             })?;
         }
         let noun = if ids.len() == 1 { "broker" } else { "brokers" };
         match json {
             true => Ok(out.json(&json!({ "brokers": ids, "altered": true }))?),
-            false => Ok(out.line(format!("log levels of {noun} {} altered until a restart", numbers(&ids)))?),
+            false => {
+                Ok(out
+                    .line(format!("log levels of {noun} {} altered until the next restart", numbers(&ids)))?)
+            }
         }
     }
 

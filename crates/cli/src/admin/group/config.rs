@@ -16,9 +16,9 @@ use serde_json::json;
 /// The source of a key that a group has set.
 const OWN: &str = "group";
 
-/// Show or change the configuration of a group, also before its first member joins.
+/// Show or change a group's configuration, even before its first member joins.
 ///
-/// Without flags it shows the keys that are set on the group. `ottla config --group` explains all keys.
+/// Without flags, shows the keys that are set on the group. Run `ottla config --group` for a description of every key.
 #[derive(Args)]
 pub(super) struct GroupConfig {
     /// Name of the group [default: show the keys that are set on any group]
@@ -26,13 +26,13 @@ pub(super) struct GroupConfig {
     /// Show these keys.
     #[arg(value_name = "NAME", conflicts_with_all = ["set", "delete", "all"])]
     names: Vec<String>,
-    /// Show the keys that have the broker's value too.
+    /// Include keys that are inherited from the broker.
     #[arg(short, long, requires = "group", conflicts_with_all = ["set", "delete"])]
     all: bool,
     /// Set a key; may be repeated.
     #[arg(long, requires = "group", value_name = "NAME=VALUE", value_parser = config_entry)]
     set: Vec<(String, String)>,
-    /// Return a key to the broker's value; may be repeated.
+    /// Reset a key to the broker's value; may be repeated.
     #[arg(long, requires = "group", value_name = "NAME")]
     delete: Vec<String>,
 }
@@ -55,7 +55,10 @@ impl GroupConfig {
             && let Err(failure) = find(client, group).await
             && failure.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND)
         {
-            say(failure.without_code().also("The configuration applies when it is created.").to_string());
+            say(failure
+                .without_code()
+                .also("The configuration will apply once the group is created.")
+                .to_string());
         }
         match json {
             true => Ok(out.json(&json!({ "group": group, "altered": true }))?),

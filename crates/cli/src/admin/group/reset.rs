@@ -21,33 +21,33 @@ use std::path::PathBuf;
 /// Offsets by topic and partition.
 type OffsetMap = BTreeMap<String, BTreeMap<i32, i64>>;
 
-/// Set where a group continues. The group must have no members.
+/// Reset a group's offsets. The group must have no members.
 ///
-/// An offset outside of its partition is replaced with the beginning or the end, with a warning.
+/// An out-of-range offset is replaced with the beginning or end of its partition, with a warning.
 #[derive(Args)]
 #[command(group = ArgGroup::new("scope").required(true), group = ArgGroup::new("target").required(true))]
 pub(super) struct Reset {
     /// Name of the group.
     group: String,
-    /// Topics whose offsets are set, separated by commas.
+    /// Comma-separated topics to reset.
     #[arg(short, long, value_delimiter = ',', group = "scope")]
     topic: Vec<String>,
-    /// All partitions in which the group has an offset.
+    /// Reset every partition for which the group has an offset.
     #[arg(long, group = "scope")]
     all_topics: bool,
     #[command(flatten)]
     partitions: PartitionFlag,
-    /// Where to continue: earliest, latest, an offset, -N for N offsets before the end, or a time (-15m,
+    /// Where to resume: earliest, latest, an offset, -N for N offsets before the end, or a time (-15m,
     /// 2026-01-31T12:00Z, @MILLISECONDS).
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true, group = "target")]
     to: Option<Position>,
-    /// Move the group's offsets by N, backwards if N is negative. Partitions without an offset are skipped.
+    /// Shift the group's offsets by N, backwards if N is negative. Partitions without an offset are skipped.
     #[arg(long, value_name = "N", allow_negative_numbers = true, group = "target")]
     shift: Option<i64>,
-    /// Restore offsets that were saved with `ottla group offsets -o json`, or as CSV by kafka-consumer-groups.
+    /// Restore offsets saved by `ottla group offsets -o json`, or exported as CSV by kafka-consumer-groups.
     #[arg(long, value_name = "FILE", groups = ["scope", "target"], conflicts_with = "partition")]
     from_file: Option<PathBuf>,
-    /// Show the new offsets, and change nothing.
+    /// Show the new offsets without changing anything.
     #[arg(long)]
     dry_run: bool,
     /// Create the group if it does not exist.
@@ -58,7 +58,7 @@ pub(super) struct Reset {
     share: bool,
 }
 
-/// Delete the offsets of a group in one topic, which its members must not be reading.
+/// Delete a group's offsets for one topic. The group's members must not be consuming that topic.
 #[derive(Args)]
 pub(super) struct DeleteOffsets {
     /// Name of the group.
@@ -78,13 +78,13 @@ impl Reset {
         let changes = self.plan(client, &current, saved.as_ref()).await?;
         if changes.is_empty() {
             return Err(Failure::new(format!("there are no offsets to change for {}", quoted(&self.group)))
-                .remedy("Name them with --topic and --to."));
+                .remedy("Specify them with --topic and --to."));
         }
         if saved.is_some() {
             warn_of_unsaved(&current, &changes);
         }
         if self.dry_run {
-            say("dry run: nothing is changed");
+            say("dry run: nothing was changed");
         } else if is_share {
             share_offsets::reset(client, &self.group, &start_offsets(&current, &changes)).await?;
         } else {
@@ -145,19 +145,21 @@ impl Reset {
             Err(failure) if failure.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => {
                 return match self.create || self.share {
                     true => Ok((offsets, self.share)),
-                    false => Err(failure.also("--create creates the group.")),
+                    false => Err(failure.also("Add --create to create the group.")),
                 };
             }
             result => result?,
         };
         let name = quoted(&self.group);
         if self.share && !is_share(&group) {
-            return Err(Failure::new(format!("{name} is not a share group")).remedy("Leave out --share."));
+            return Err(Failure::new(format!("{name} is not a share group")).remedy("Omit --share."));
         }
         let (description, lags) = inspect(client, &group, &mut EndOffsets::default()).await?;
         if description.member_count() > 0 {
-            let failure = Failure::new(format!("{name} has members, which continue from their own offsets"))
-                .remedy("Stop them first; `ottla group describe` shows them.");
+            let failure = Failure::new(format!(
+                "{name} has active members, which would continue from their own offsets"
+            ))
+            .remedy("Stop them first; run `ottla group describe` to see them.");
             if !self.dry_run {
                 return Err(failure);
             }
@@ -199,7 +201,7 @@ impl Reset {
                 partitions.extract_if(.., |one| !takes_all && base(*one).is_none()).collect();
             if saved.is_none() && self.all_topics && !skipped.is_empty() {
                 say(format!(
-                    "{name}[{}] has no offset, and gets none; --topic sets all partitions",
+                    "{name}[{}] has no offset and is skipped; use --topic to set all partitions",
                     numbers(&skipped)
                 ));
             }
@@ -239,7 +241,8 @@ fn warn_of_unsaved(current: &OffsetMap, saved: &SavedOffsets) {
         let unsaved: Vec<i32> = offsets.keys().copied().filter(is_unsaved).collect();
         if !unsaved.is_empty() {
             say(format!(
-                "the file does not name {topic}[{}], so those offsets stay; `ottla group delete-offsets` removes them",
+                "the file does not include {topic}[{}], so those offsets are unchanged; use `ottla group \
+                 delete-offsets` to remove them",
                 numbers(&unsaved)
             ));
         }
@@ -250,9 +253,7 @@ fn warn_of_unsaved(current: &OffsetMap, saved: &SavedOffsets) {
 fn start_offsets(current: &OffsetMap, changes: &SavedOffsets) -> Vec<GroupOffset> {
     let offsets = rows(changes).filter_map(|(topic, partition, new)| {
         if new.offset.is_none() && offset_in(current, topic, partition).is_some() {
-            say(format!(
-                "{topic}[{partition}] had no start offset, but a share group keeps the one that it has"
-            ));
+            say(format!("{topic}[{partition}] had no start offset, but a share group keeps its current one"));
         }
         Some(GroupOffset { topic: topic.to_owned(), partition, offset: new.offset? })
     });
@@ -278,8 +279,8 @@ impl DeleteOffsets {
         if !is_share(&find(client, group).await?) {
             delete_committed(client, group, topic, &partitions).await?;
         } else if self.partitions.is_set() {
-            return Err(Failure::new("the offsets of a share group are deleted for a whole topic")
-                .remedy("Leave out --partition."));
+            return Err(Failure::new("a share group's offsets can only be deleted for a whole topic")
+                .remedy("Omit --partition."));
         } else {
             share_offsets::delete(client, group, topic).await?;
         }

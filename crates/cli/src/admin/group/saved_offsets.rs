@@ -28,7 +28,7 @@ pub(super) fn read(path: &Path, group: &str) -> Result<SavedOffsets, Failure> {
     let text = ottla_text::decode(&name, &bytes).map_err(|error| Failure::new(error.to_string()))?;
     parse(&text, group).map_err(|why| {
         Failure::new(format!("{name}: {why}")).remedy(
-            "Give the output of `ottla group offsets GROUP -o json`, or lines of TOPIC,PARTITION,OFFSET.",
+            "Provide the output of `ottla group offsets GROUP -o json`, or lines of TOPIC,PARTITION,OFFSET.",
         )
     })
 }
@@ -40,7 +40,7 @@ fn parse(text: &str, group: &str) -> Result<SavedOffsets, String> {
     for Entry { topic, partition, saved } in entries {
         let earlier = offsets.entry(topic.clone()).or_default().insert(partition, saved.clone());
         if earlier.is_some_and(|earlier| earlier != saved) {
-            return Err(format!("it has two different offsets for {topic}[{partition}]"));
+            return Err(format!("it contains two different offsets for {topic}[{partition}]"));
         }
     }
     Ok(offsets)
@@ -93,8 +93,8 @@ fn from_csv(text: &str, group: &str) -> Result<Vec<Entry>, String> {
         });
     }
     match (entries.is_empty(), has_other_groups) {
-        (true, true) => Err(format!("it has only the offsets of other groups than {group:?}")),
-        (true, false) => Err("it has no offsets".to_owned()),
+        (true, true) => Err(format!("it only contains offsets for groups other than {group:?}")),
+        (true, false) => Err("it contains no offsets".to_owned()),
         (false, _) => Ok(entries),
     }
 }
@@ -111,7 +111,7 @@ fn whole_number<T: TryFrom<i64>>(name: &str, text: &str) -> Result<T, String> {
     let number: Option<i64> = text.parse().ok().or_else(of_float).filter(|number| *number >= 0);
     number
         .and_then(|number| number.try_into().ok())
-        .ok_or_else(|| format!("has the {name} {text:?}, which is not a whole number from 0 on"))
+        .ok_or_else(|| format!("has the {name} {text:?}, which is not a non-negative integer"))
 }
 
 #[cfg(test)]
@@ -140,7 +140,7 @@ mod tests {
             ("t,1,9\nt,1,8", "two different offsets"),
             ("t,1,-1", "the offset \"-1\""),
             ("t,1,9.5", "the offset \"9.5\""),
-            ("other,t,1,9", "other groups"),
+            ("other,t,1,9", "groups other than"),
             (r#"[{"topic":"t","committed":null}]"#, "entry 1 needs"),
         ] {
             assert!(parse(text, "g").unwrap_err().contains(reason), "{text}");

@@ -9,21 +9,21 @@ use reqwest::Method;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
-/// Delete a subject with all its versions, or one version.
+/// Delete a subject with all its versions, or a single version.
 ///
-/// The deletion is soft: the versions are hidden, and records that have their ids can still be read.
+/// This is a soft delete: the versions are hidden, but records that use their ids can still be read.
 #[derive(Args)]
 pub(super) struct Delete {
     /// The subject, or one of its versions.
     #[arg(value_name = "SUBJECT[:VERSION]")]
     name: VersionName,
-    /// Delete permanently. Records cannot be read any more unless another subject has the same schema.
+    /// Delete permanently. Records that use the schema become unreadable, unless another subject has the same schema.
     #[arg(long)]
     permanent: bool,
-    /// Succeed without a change if it does not exist.
+    /// Do nothing if the subject or version does not exist.
     #[arg(long)]
     if_exists: bool,
-    /// Show which versions would be deleted, and delete none.
+    /// Show which versions would be deleted without deleting them.
     #[arg(long)]
     dry_run: bool,
 }

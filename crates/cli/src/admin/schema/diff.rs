@@ -22,20 +22,20 @@ use std::time::{Duration, Instant};
 const DIFF_TIMEOUT: Duration = Duration::from_secs(5);
 const CONTEXT_LINES: usize = 3;
 
-/// Show the difference between two versions, or between a version and a file, and which can read the other's data.
+/// Compare two versions, or a version and a file, and show which can read the other's data.
 ///
-/// A single version is compared with the one before it. Both schemas are printed in the same way first, so that
-/// their layout makes no difference.
+/// A single version is compared with the previous one. Both schemas are formatted the same way first, so differences in
+/// layout are ignored.
 #[derive(Args)]
 #[command(mut_arg("language", |flag| flag.requires("file")), mut_arg("reference", |flag| flag.requires("file")))]
 pub(super) struct Diff {
-    /// A version; the latest one by default.
+    /// A version; defaults to the latest.
     #[arg(value_name = "SUBJECT[:VERSION]")]
     first: VersionName,
     /// The newer version.
     #[arg(value_name = "SUBJECT[:VERSION]")]
     second: Option<VersionName>,
-    /// The newer schema is in this file; - is standard input.
+    /// Read the newer schema from this file, or from standard input if FILE is -.
     #[arg(short, long, value_name = "FILE", conflicts_with = "second")]
     file: Option<PathBuf>,
     #[command(flatten)]
@@ -77,7 +77,10 @@ impl Diff {
         {
             let Some(reasons) = reasons else { continue };
             let ability = if reasons.is_empty() { "can" } else { "cannot" };
-            out.line(format!("{direction}: {} {ability} read all data of {}", reader.label, writer.label))?;
+            out.line(format!(
+                "{direction}: {} {ability} read all data written with {}",
+                reader.label, writer.label
+            ))?;
             reasons.iter().try_for_each(|reason| out.line(format!("  {reason}")))?;
         }
         Ok(())
@@ -156,7 +159,7 @@ async fn previous(client: &RegistryClient, version: &SubjectVersion) -> Result<S
     let numbers: Vec<i32> = client.call(Request::get(&["subjects", subject, "versions"])).await?;
     let number = numbers.into_iter().filter(|number| *number < version.version).max().ok_or_else(|| {
         Failure::new(format!("subject {subject:?} has no version before {}", version.version))
-            .remedy("Name a second version, or give --file.")
+            .remedy("Specify a second version, or use --file.")
     })?;
     Ok(client.version(subject, Version::Number(number), false).await?)
 }

@@ -18,11 +18,12 @@ const AVRO_TYPES: [&str; 9] = ["record", "enum", "fixed", "map", "int", "long", 
 
 #[derive(Args)]
 pub(super) struct FileFlags {
-    /// Language of the schema [default: by the file's extension .avsc, .proto or .json, else by its content]
+    /// The schema language [default: detected from the file extension (.avsc, .proto or .json), or else from the
+    /// content]
     #[arg(short = 't', long = "type", value_enum, value_name = "TYPE", ignore_case = true)]
     language: Option<Language>,
-    /// A schema that this one uses; may be repeated. NAME is Avro's full name, Protobuf's import path, or the URL of a
-    /// $ref.
+    /// A schema that this one references; may be repeated. NAME is the Avro full name, the Protobuf import path, or the
+    /// URL of a $ref.
     #[arg(short, long, value_name = "NAME=SUBJECT[:VERSION]", value_parser = reference)]
     reference: Vec<(String, VersionName)>,
 }
@@ -88,7 +89,7 @@ fn read(path: Option<&Path>, name: &str) -> Result<String, Failure> {
         None => Box::new(io::stdin()),
     };
     if path.is_none() && io::stdin().is_terminal() {
-        say("reading the schema from the terminal; Ctrl-D ends the input");
+        say("reading the schema from the terminal; press Ctrl-D to finish");
     }
     let mut bytes = Vec::new();
     reader.take(MAX_TOTAL_BYTES as u64 + 1).read_to_end(&mut bytes).map_err(unreadable)?;
@@ -98,7 +99,7 @@ fn read(path: Option<&Path>, name: &str) -> Result<String, Failure> {
     }
     let text = ottla_text::decode(name, &bytes).map_err(|error| Failure::new(error.to_string()))?;
     if text.trim().is_empty() {
-        return Err(Failure::new(format!("{name} is empty")).remedy("Give a file with a schema."));
+        return Err(Failure::new(format!("{name} is empty")).remedy("Provide a file that contains a schema."));
     }
     Ok(text)
 }
@@ -115,9 +116,9 @@ fn infer_type(path: Option<&Path>, text: &str) -> Result<SchemaType, &'static st
         |line: &str| ["syntax", "edition", "message "].iter().any(|word| line.trim_start().starts_with(word));
     match extension.as_deref() {
         // Every object is a JSON Schema, so the registry would accept this one.
-        _ if document["schema"].is_string() && !has("type") && !has("$schema") => Err(
-            "this is a request or an answer of a registry; take the schema out of it with `jq -r .schema`",
-        ),
+        _ if document["schema"].is_string() && !has("type") && !has("$schema") => {
+            Err("this is a registry request or response; extract the schema from it with `jq -r .schema`")
+        }
         Some("avsc") => Ok(SchemaType::Avro),
         Some("proto") => Ok(SchemaType::Protobuf),
         Some("avdl") => Err("Avro IDL is not supported; convert it with `avro-tools idl2schemata`"),
@@ -126,7 +127,7 @@ fn infer_type(path: Option<&Path>, text: &str) -> Result<SchemaType, &'static st
         _ if has("$schema") || has("properties") || document["type"] == "object" => Ok(SchemaType::Json),
         _ if document.is_string() => Ok(SchemaType::Avro),
         _ if document.is_null() && text.lines().any(is_protobuf) => Ok(SchemaType::Protobuf),
-        _ => Err("the language of the schema is unknown; give --type avro, protobuf or json"),
+        _ => Err("cannot detect the schema language; use --type avro, protobuf or json"),
     }
 }
 

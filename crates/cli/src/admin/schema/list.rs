@@ -16,10 +16,10 @@ pub(super) struct List {
     /// List the versions of this subject.
     #[arg(value_parser = subject)]
     subject: Option<String>,
-    /// Only subjects whose names begin with this; :.NAME: is a context.
+    /// Only list subjects whose names start with this text; :.NAME: selects a context.
     #[arg(long, value_name = "TEXT", conflicts_with = "subject")]
     prefix: Option<String>,
-    /// Also list what is soft-deleted.
+    /// Include soft-deleted subjects and versions.
     #[arg(long)]
     deleted: bool,
 }

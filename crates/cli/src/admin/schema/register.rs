@@ -12,34 +12,36 @@ use serde::Deserialize;
 use serde_json::json;
 use std::path::PathBuf;
 
-/// Register a schema as the next version of a subject. A schema that the subject has already changes nothing.
+/// Register a schema as the next version of a subject. Does nothing if the subject already has that schema.
 #[derive(Args)]
 pub(super) struct Register {
     /// The subject, such as orders-value for the values of the topic orders.
     #[arg(value_parser = subject)]
     subject: String,
-    /// The file with the schema [default: standard input]
+    /// The schema file [default: standard input]
     file: Option<PathBuf>,
     #[command(flatten)]
     flags: FileFlags,
-    /// Have the registry sort what has no meaningful order, so that such differences make no new version.
+    /// Have the registry normalize the schema, so that insignificant differences in ordering do not create a new
+    /// version.
     #[arg(long)]
     normalize: bool,
-    /// In the mode IMPORT: the id that the schema gets.
+    /// In IMPORT mode: the id to assign to the schema.
     #[arg(long, value_name = "N")]
     id: Option<u32>,
-    /// In the mode IMPORT: the version that the schema gets.
+    /// In IMPORT mode: the version to assign to the schema.
     #[arg(long, value_name = "N", requires = "id")]
     version: Option<u32>,
 }
 
-/// Check that a subject would accept a schema: exit status 0, else 3 and the reasons.
+/// Check whether a subject would accept a schema. Exits with status 0 if so, and otherwise prints the reasons and exits
+/// with status 3.
 #[derive(Args)]
 pub(super) struct Check {
-    /// The subject. With a version, the schema is compared only with that one.
+    /// The subject. If a version is given, the schema is only compared with that version.
     #[arg(value_name = "SUBJECT[:VERSION]")]
     name: VersionName,
-    /// The file with the schema [default: standard input]
+    /// The schema file [default: standard input]
     file: Option<PathBuf>,
     #[command(flatten)]
     flags: FileFlags,
@@ -84,7 +86,7 @@ impl Register {
             );
         }
         let version = version.map(|number| format!(" version {number}")).unwrap_or_default();
-        let outcome = if is_new { "registered" } else { "exists already" };
+        let outcome = if is_new { "registered" } else { "already exists" };
         Ok(out.line(format!("subject {subject}{version} {outcome}, id {id}"))?)
     }
 }
@@ -105,8 +107,9 @@ impl Check {
         if is_compatible {
             return Ok(());
         }
-        Err(Failure::faults(format!("{} is not compatible with subject {subject:?}", file.name))
-            .remedy(format!("`ottla schema compatibility {subject}` shows and sets the level that applies.")))
+        Err(Failure::faults(format!("{} is not compatible with subject {subject:?}", file.name)).remedy(
+            format!("Use `ottla schema compatibility {subject}` to view or change the compatibility level."),
+        ))
     }
 
     async fn verdict(&self, client: &RegistryClient, file: &SchemaFile) -> Result<Verdict, Failure> {
@@ -145,9 +148,9 @@ impl Check {
 
 fn refusal(error: RegistryError, file: &SchemaFile, subject: &str) -> Failure {
     match error.code() {
-        Some(code::INCOMPATIBLE) => Failure::from(error)
-            .within(&file.name)
-            .remedy(format!("`ottla schema compatibility {subject}` shows and sets the level that applies.")),
+        Some(code::INCOMPATIBLE) => Failure::from(error).within(&file.name).remedy(format!(
+            "Use `ottla schema compatibility {subject}` to view or change the compatibility level."
+        )),
         Some(code::INVALID_SCHEMA) => {
             Failure::from(error).within(&format!("{} as {}", file.name, file.body.type_name()))
         }

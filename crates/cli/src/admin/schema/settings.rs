@@ -11,10 +11,11 @@ use reqwest::Method;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-/// Show or change what a new version must be compatible with.
+/// Show or change the compatibility level that new versions must meet.
 ///
-/// With BACKWARD the new version can read the data of the latest one, with FORWARD the latest one can read the data
-/// of the new one, and FULL is both. The levels with _TRANSITIVE compare with all versions.
+/// With BACKWARD, the new version must be able to read data written with the latest one. With FORWARD, the latest
+/// version must be able to read data written with the new one. FULL requires both. The _TRANSITIVE levels check against
+/// all versions.
 #[derive(Args)]
 pub(super) struct CompatibilityCommand {
     #[command(flatten)]
@@ -25,9 +26,9 @@ pub(super) struct CompatibilityCommand {
     set: Option<String>,
 }
 
-/// Show or change which changes the registry accepts.
+/// Show or change the mode, which determines what changes the registry accepts.
 ///
-/// READONLY refuses all changes. IMPORT accepts schemas with given ids, and checks no compatibility.
+/// READONLY rejects all changes. IMPORT accepts schemas with explicit ids and skips compatibility checks.
 #[derive(Args)]
 pub(super) struct ModeCommand {
     #[command(flatten)]
@@ -36,14 +37,14 @@ pub(super) struct ModeCommand {
     #[arg(long, value_name = "MODE", ignore_case = true, conflicts_with = "delete")]
     #[arg(value_parser = PossibleValuesParser::new(Mode::ALL.iter().map(|mode| mode.name())))]
     set: Option<String>,
-    /// Set IMPORT although there are schemas already.
+    /// Switch to IMPORT even if schemas already exist.
     #[arg(long, requires = "set")]
     force: bool,
 }
 
 #[derive(Args)]
 struct Target {
-    /// The subject, which need not exist yet; without it, the default for all subjects.
+    /// The subject, which does not have to exist yet. Omit it to use the default for all subjects.
     #[arg(value_parser = subject)]
     subject: Option<String>,
     /// Remove the subject's own setting, so that the default applies.
@@ -126,8 +127,9 @@ impl Target {
                 value = get(request).await?;
             }
         }
-        let value = value
-            .ok_or_else(|| Failure::new(format!("the schema registry does not tell its {}", setting.name)))?;
+        let value = value.ok_or_else(|| {
+            Failure::new(format!("the schema registry does not report its {}", setting.name))
+        })?;
         let object = json!({ "subject": self.subject, setting.name: value, "source": source });
         Ok(if json {
             out.json(&object)

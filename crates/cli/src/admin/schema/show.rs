@@ -10,16 +10,17 @@ use clap::Args;
 use serde_json::{Value, json};
 use std::io::{self, IsTerminal};
 
-/// Print a schema. A terminal also gets its version, id and references; a file gets only the schema.
+/// Print a schema. On a terminal, its version, id and references are shown too; redirected output contains only the
+/// schema.
 #[derive(Args)]
 pub(super) struct Show {
-    /// The version; the latest one by default.
+    /// The version; defaults to the latest.
     #[arg(value_name = "SUBJECT[:VERSION]", required_unless_present = "id")]
     name: Option<VersionName>,
-    /// Print the schema with this id, as records carry it.
+    /// Print the schema with this id (the id that records carry).
     #[arg(long, value_name = "N", conflicts_with_all = ["name", "deleted"])]
     id: Option<u32>,
-    /// Also find a version that is soft-deleted.
+    /// Include soft-deleted versions.
     #[arg(long)]
     deleted: bool,
 }

@@ -25,7 +25,7 @@ pub(super) struct Sample {
 impl Sample {
     pub(super) async fn take(client: &Client, http: Option<String>) -> Result<Sample, Failure> {
         let read =
-            move || Metrics::fetch(&http.ok_or("name the HTTP address of an Ottla broker with --http")?);
+            move || Metrics::fetch(&http.ok_or("specify the HTTP address of an Ottla broker with --http")?);
         // Not `spawn_blocking`: the runtime would wait for the request when the user quits.
         let (sender, metrics) = tokio::sync::oneshot::channel();
         std::thread::spawn(move || drop(sender.send(read())));

@@ -12,10 +12,11 @@ use ottla_wire::messages::DeleteRecordsRequest;
 use ottla_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use serde_json::json;
 
-/// Show the first and the next offset of each partition, and the offset at a time.
+/// Show the earliest and latest offset of each partition, or look up an offset by time.
 ///
-/// EARLIEST is the first offset that can be read, LATEST the offset of the next record. STABLE is the last stable
-/// offset, up to which read_committed consumers read: it is below LATEST while a transaction is open.
+/// EARLIEST is the first offset that can be read, and LATEST is the offset that the next record will get. STABLE is the
+/// last stable offset, which is as far as read_committed consumers can read; it is below LATEST while a transaction is
+/// open.
 #[derive(Args)]
 pub(super) struct Offsets {
     #[command(flatten)]
@@ -35,10 +36,10 @@ pub(super) struct DeleteRecords {
     selection: TopicSelection,
     #[command(flatten)]
     partitions: PartitionFlag,
-    /// The first position that stays: end, an offset, -N for N offsets before the end, or a time (-7d, 2026-01-31).
+    /// The first position to keep: end, an offset, -N for N offsets before the end, or a time (-7d, 2026-01-31).
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true)]
     before: Position,
-    /// Show what would be deleted, and delete nothing.
+    /// Show what would be deleted without deleting anything.
     #[arg(long)]
     dry_run: bool,
 }
@@ -90,7 +91,7 @@ impl DeleteRecords {
             }));
         }
         if self.dry_run {
-            say("dry run: nothing is deleted");
+            say("dry run: nothing was deleted");
         }
         if !rows.is_empty() {
             out.objects(json, &["topic", "partition", "deleted_offsets", "earliest", "latest"], &rows)?;
@@ -112,9 +113,8 @@ impl DeleteRecords {
                 let PartitionOffset { partition, offset, end, .. } = at;
                 if offset > end {
                     let what = format!("{name}[{partition}] ends at {end}, before offset {offset}");
-                    return Err(
-                        Failure::new(what).remedy("Nothing was deleted; --before end deletes all records.")
-                    );
+                    return Err(Failure::new(what)
+                        .remedy("Nothing was deleted; use --before end to delete all records."));
                 }
                 plan.push((topic, at));
             }

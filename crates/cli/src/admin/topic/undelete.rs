@@ -13,21 +13,21 @@ use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_wire::{ErrorCode, Uuid};
 use serde_json::json;
 
-/// Bring a deleted topic back with its records, its configuration and the offsets of its groups.
+/// Restore a deleted topic with its records, configuration and group offsets.
 ///
-/// The broker keeps a deleted topic for ottla.history.ms. Apache Kafka cannot do this.
+/// The broker keeps a deleted topic for ottla.history.ms. Apache Kafka does not support this.
 #[derive(Args)]
 pub(super) struct Undelete {
-    /// The name under which the topic was deleted.
+    /// The name that the topic had when it was deleted.
     #[arg(value_name = "TOPIC", required_unless_present = "list")]
     name: Option<String>,
-    /// Give it this name, for example because a producer has created the topic again.
+    /// Restore it under this name, for example because a producer has re-created the topic.
     #[arg(long = "as", value_name = "NEW_NAME")]
     new_name: Option<String>,
-    /// Its id, if several topics of this name were deleted.
+    /// The topic id, if several topics with this name were deleted.
     #[arg(long, allow_hyphen_values = true)]
     id: Option<Uuid>,
-    /// List the topics that can be undeleted, and undelete none.
+    /// Only list the topics that can be undeleted.
     #[arg(long, conflicts_with_all = ["new_name", "id"])]
     list: bool,
 }
@@ -58,7 +58,8 @@ impl Undelete {
 /// The deleted topics, the oldest deletion first. Any broker that could not undelete them fails here.
 async fn candidates(client: &Client) -> Result<Vec<Candidate>, Failure> {
     let unsupported = || {
-        Failure::new("this broker cannot undelete topics").remedy("That needs Ottla with ottla.history.ms.")
+        Failure::new("this broker cannot undelete topics")
+            .remedy("Undeleting requires an Ottla broker with ottla.history.ms set.")
     };
     let resources = vec![DescribeConfigsResource { resource_type: DELETED_TOPICS, ..Default::default() }];
     let response = client.call(Node::Any, DescribeConfigsRequest { resources, ..Default::default() }).await?;
@@ -93,7 +94,7 @@ fn list(candidates: &[Candidate], json: bool, out: &mut Out) -> Result<(), Failu
 
 /// The newest deletion is no default: it is often of the topic that a producer created after the mistake.
 fn choose(candidates: &[Candidate], name: &str, id: Option<Uuid>) -> Result<Uuid, Failure> {
-    const SEE_LIST: &str = "`ottla topic undelete --list` shows the topics that can be undeleted.";
+    const SEE_LIST: &str = "Run `ottla topic undelete --list` to see the topics that can be undeleted.";
     let is_meant = |one: &&Candidate| one.topic.name == name && id.is_none_or(|id| id == one.id);
     let topic = quoted(name);
     match (&candidates.iter().filter(is_meant).collect::<Vec<_>>()[..], id) {
@@ -101,7 +102,7 @@ fn choose(candidates: &[Candidate], name: &str, id: Option<Uuid>) -> Result<Uuid
         ([], Some(id)) => Err(Failure::new(format!("no deleted {topic} has the id {id}")).remedy(SEE_LIST)),
         ([], None) => {
             let names = candidates.iter().map(|one| &one.topic.name);
-            Err(Failure::new(format!("no deleted {topic} is kept")).remedy(SEE_LIST).suggest(name, names))
+            Err(Failure::new(format!("no deleted {topic} is retained")).remedy(SEE_LIST).suggest(name, names))
         }
         (several, _) => Err(Failure::new(format!("{topic} was deleted {} times", several.len()))
             .remedy("Choose one with --id.")

@@ -10,13 +10,14 @@ use ottla_client::{Client, Isolation, Start, Topic};
 use ottla_wire::messages::describe_producers_response::ProducerState;
 use serde_json::{Value, json};
 
-/// Find the open transactions that block read_committed consumers, and say how to end each.
+/// Find open transactions that block read_committed consumers, and show how to end each one.
 #[derive(Args)]
 pub(super) struct FindHanging {
     /// Search these topics [default: all]
     #[arg(value_name = "TOPIC")]
     topics: Vec<String>,
-    /// Report transactions that have been open this long. One that no transactional id owns is reported at any age.
+    /// Report transactions that have been open for at least this long. Those that belong to no transactional id are
+    /// always reported.
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_duration_ms)]
     older_than: i64,
 }

@@ -17,9 +17,9 @@ impl UserStore {
     pub(super) fn open_offline(config: &Config) -> Result<UserStore, Failure> {
         let remedy = match config.is_cluster() {
             true => {
-                "If nodes run on this bucket, stop them all, or use --bootstrap-server instead of --bucket."
+                "If nodes are running on this bucket, stop them all, or use --bootstrap-server instead of --bucket."
             }
-            false => "If a broker runs on this folder, use --bootstrap-server instead of --data.",
+            false => "If a broker is running on this directory, use --bootstrap-server instead of --data.",
         };
         let folder = UserFolder::open_storage(config).map_err(|error| match error {
             StartError::Config(error) => Failure::usage(error.to_string()),
@@ -59,7 +59,8 @@ fn folder_failure(error: StartError) -> Failure {
 
 async fn upsert(client: &Client, user: &NewUser) -> Result<(), Failure> {
     let mut random = [0; SALT_RANDOM_BYTES];
-    getrandom::fill(&mut random).map_err(|error| Failure::new(format!("no random bytes: {error}")))?;
+    getrandom::fill(&mut random)
+        .map_err(|error| Failure::new(format!("cannot get random bytes: {error}")))?;
     let request = users::store(&user.name, user.mechanism, user.iterations, &user.password, random);
     alter(client, request).await.map(drop)
 }

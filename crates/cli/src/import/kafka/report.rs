@@ -31,7 +31,7 @@ pub(super) fn print(report: &Report, serve_command: Option<&str>, out: &mut Out)
     }
     report.notes().into_iter().try_for_each(|note| out.line(note))?;
     if contents.acls > 0 {
-        out.line("the ACLs have an effect only if the broker sets authorizer.class.name")?;
+        out.line("the ACLs only take effect if the broker sets authorizer.class.name")?;
     }
     Ok(match serve_command {
         None => out.line("never copied: server.properties, passwords, delegation tokens, members of groups"),

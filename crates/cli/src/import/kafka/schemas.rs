@@ -11,10 +11,10 @@ use std::pin::Pin;
 /// The flags that say where the schemas are.
 #[derive(clap::Args)]
 pub(super) struct SchemaFlags {
-    /// Take the schemas from this topic of the source [default: _schemas, unless the URL of a registry is given]
+    /// Read the schemas from this topic in the source [default: _schemas, unless a registry URL is given]
     #[arg(long, value_name = "NAME", conflicts_with = "registry", help_heading = "Schema registry")]
     schemas_topic: Option<String>,
-    /// Copy no schemas.
+    /// Do not copy schemas.
     #[arg(long, conflicts_with_all = ["registry", "schemas_topic"], help_heading = "Schema registry")]
     no_schemas: bool,
     #[command(flatten)]

@@ -69,15 +69,15 @@ impl CaptureInput<'_> {
     /// Reports packets that were left out.
     fn left_out(&self, summary: &Summary) {
         for (link, packets) in &summary.unknown_links {
-            say(format!("{packets} packets left out: link type {link} is not supported"));
+            say(format!("{packets} packets skipped: link type {link} is not supported"));
         }
         if summary.fragments > 0 {
-            say(format!("{} packets left out: fragments of IP packets", summary.fragments));
+            say(format!("{} packets skipped: IP fragments", summary.fragments));
         }
         if summary.frames == 0 {
             let Summary { packets, connections, other_ports, .. } = summary;
             say(format!(
-                "no frames in {packets} packets, {connections} connections; {other_ports} packets of other ports"
+                "no frames in {packets} packets, {connections} connections; {other_ports} packets on other ports"
             ));
         }
     }

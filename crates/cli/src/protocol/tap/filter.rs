@@ -36,7 +36,7 @@ fn api(name: &str) -> Result<ApiKey, String> {
         return Ok(ApiKey(number));
     }
     let api = TableSet::built_in().apis().iter().find(|api| api.name.eq_ignore_ascii_case(name));
-    api.map(|api| api.key).ok_or_else(|| format!("no API {name}; `ottla apis` lists them"))
+    api.map(|api| api.key).ok_or_else(|| format!("unknown API {name}; run `ottla apis` to list them"))
 }
 
 /// True if a name equals the pattern, or begins with it if the pattern ends in `*`.

@@ -91,7 +91,7 @@ fn record_line(record: &FrameRecord) -> String {
     let mut line = format!("    {}[{}]{offset}", record.topic.as_deref().unwrap_or("?"), record.partition);
     for part in [RecordPart::Key, RecordPart::Value] {
         let Some(decoded) = record.decoded.part(part) else { continue };
-        let content = decoded.json.clone().unwrap_or_else(|why| format!("does not fit: {why}"));
+        let content = decoded.json.clone().unwrap_or_else(|why| format!("does not match the schema: {why}"));
         line += &format!("  {} {content} ({})", part.name(), decoded.label);
     }
     line

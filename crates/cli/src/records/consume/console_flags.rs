@@ -10,21 +10,21 @@ use ottla_client::ConsumedRecord;
 const FIELDS: [&str; 4] = ["print.partition", "print.offset", "print.key", "print.value"];
 
 #[derive(Args)]
-#[command(next_help_heading = "Spellings of kafka-console-consumer")]
+#[command(next_help_heading = "Compatibility with kafka-console-consumer")]
 pub(super) struct ConsoleFlags {
-    /// The same as TOPIC.
+    /// Same as TOPIC.
     #[arg(long, value_name = "TOPIC", conflicts_with_all = ["topics", "include"])]
     pub(super) topic: Option<String>,
-    /// The same as --regex TOPIC.
+    /// Same as --regex TOPIC.
     #[arg(long, value_name = "REGEX", conflicts_with = "topics")]
     pub(super) include: Option<String>,
-    /// The same as --from beginning, which is the default.
+    /// Same as --from beginning, which is the default.
     #[arg(long, conflicts_with_all = ["from", "last"])]
     from_beginning: bool,
-    /// End when no record has arrived for this long.
+    /// Exit when no record has arrived for this long.
     #[arg(long, value_name = "MILLISECONDS")]
     pub(super) timeout_ms: Option<u64>,
-    /// Instead of --format: print.key, print.value, print.partition, print.offset, key.separator or line.separator.
+    /// Alternative to --format: print.key, print.value, print.partition, print.offset, key.separator or line.separator.
     #[arg(long, visible_alias = "formatter-property", value_name = "NAME=VALUE", value_parser = name_and_value)]
     #[arg(conflicts_with_all = ["format", "json", "output", "hex", "pretty"])]
     property: Vec<(String, String)>,

@@ -13,17 +13,17 @@ use std::collections::BTreeSet;
 
 #[derive(Args)]
 pub(super) struct RecordFilter {
-    /// Only records whose value contains a match; (?i) at the start ignores ASCII case.
+    /// Only print records whose value contains a match; start with (?i) to ignore ASCII case.
     #[arg(long, value_name = "REGEX", help_heading = "Filters")]
     grep: Vec<Regex>,
-    /// Only records whose key contains a match.
+    /// Only print records whose key contains a match.
     #[arg(long, value_name = "REGEX", help_heading = "Filters")]
     grep_key: Vec<Regex>,
-    /// Only records with a header that contains a match, written as NAME=VALUE.
+    /// Only print records with a header that contains a match; headers are matched as NAME=VALUE.
     #[arg(long, value_name = "REGEX", help_heading = "Filters")]
     grep_header: Vec<Regex>,
-    /// Only records whose value, as JSON, meets a condition, such as customer.country=CZ or 'items[0].count>=2'. The
-    /// operators are =, !=, <, <=, > and >=; join conditions with `and` and `or`.
+    /// Only print records whose JSON value meets a condition, such as customer.country=CZ or 'items[0].count>=2'. The
+    /// operators are =, !=, <, <=, > and >=; combine conditions with `and` and `or`.
     #[arg(long = "where", value_name = "CONDITION", help_heading = "Filters")]
     fields: Vec<Filter>,
     /// The paths of `fields` that no record has had; none before the first record.
@@ -73,7 +73,7 @@ impl RecordFilter {
     pub(super) fn warn_of_unseen_paths(&self) {
         for path in self.unseen_paths.borrow_mut().iter_mut().flat_map(std::mem::take) {
             say(format!(
-                "no record has the field {path:?} of --where; check its spelling, and that the values are JSON"
+                "no record has the field {path:?} used in --where; check the spelling, and that the values are JSON"
             ));
         }
     }

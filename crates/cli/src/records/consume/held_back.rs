@@ -24,10 +24,11 @@ pub(super) async fn describe(
     let Some(((topic, partition, offset), others)) = held.split_first() else { return Ok(None) };
     let others = match others.len() {
         0 => String::new(),
-        count => format!(", and those of {}", counted(count, "other partition")),
+        count => format!(", and in {}", counted(count, "other partition")),
     };
     Ok(Some(format!(
-        "an open transaction holds back the records from offset {offset} in partition {partition} of topic \
-         {topic:?}{others}. `ottla txn producers {topic}` shows its producer; --isolation read_uncommitted reads them"
+        "an open transaction holds back the records from offset {offset} in partition {partition} of \
+         topic {topic:?}{others}. Run `ottla txn producers {topic}` to see its producer, or use \
+         --isolation read_uncommitted to read them"
     )))
 }

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use clap::Args;
 
 #[derive(Args)]
-#[command(next_help_heading = "Spellings of kafka-console-producer")]
+#[command(next_help_heading = "Compatibility with kafka-console-producer")]
 pub(super) struct ConsoleFlags {
-    /// The same as TOPIC.
+    /// Same as TOPIC.
     #[arg(long = "topic", value_name = "TOPIC", conflicts_with = "topic")]
     pub(super) topic_flag: Option<String>,
-    /// Instead of --key-delimiter: parse.key=true, and key.separator, which is a tab by default.
+    /// Alternative to --key-delimiter: parse.key=true, and key.separator (a tab by default).
     #[arg(long, visible_alias = "reader-property", value_name = "NAME=VALUE", value_parser = name_and_value)]
     #[arg(conflicts_with = "key_source")]
     property: Vec<(String, String)>,
@@ -29,7 +29,7 @@ impl ConsoleFlags {
                 "key.separator" => separator = value,
                 _ => {
                     return Err(Failure::usage(format!("--property {name} is not supported")).remedy(
-                        "--input json takes headers and null values; see also --header and --tombstones.",
+                        "Use --input json for headers and null values; see also --header and --tombstones.",
                     ));
                 }
             }

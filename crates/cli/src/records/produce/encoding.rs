@@ -36,9 +36,11 @@ impl Sample {
             _ => self.is_wide_text(encoding, &String::from_utf8_lossy(&text)),
         };
         if !is_text {
-            say(format!("{source} begins like {encoding}, but is no text; its bytes are not converted"));
+            say(format!("{source} starts like {encoding} but is not text; its bytes are not converted"));
         } else if encoding != Encoding::Utf8 {
-            say(format!("{source} is {encoding} and is sent as UTF-8; --exact keeps the bytes"));
+            say(format!(
+                "{source} is {encoding} and is sent as UTF-8; use --exact to keep the original bytes"
+            ));
         }
         is_text.then_some(encoding)
     }
@@ -60,7 +62,7 @@ impl Sample {
         let is_unmarked = self.0.len() >= SHORTEST_SAMPLE_BYTES && Encoding::from_bom(&self.0).is_none();
         let Some(encoding) = Encoding::without_bom(&self.0).filter(|_| is_unmarked) else { return Ok(()) };
         Err(Failure::new(format!("{source} looks like {encoding} without a byte order mark"))
-            .remedy(format!("Convert it with iconv -f {encoding} -t UTF-8; if it is no text, add --exact.")))
+            .remedy(format!("Convert it with iconv -f {encoding} -t UTF-8; if it is not text, add --exact.")))
     }
 
     /// Whether this is text whose lines end with `\r` alone. A final `\r` may be the start of `\r\n`.

@@ -62,13 +62,13 @@ pub(super) fn parse(
             "partition" => {
                 let number = value.integer().and_then(|number| i32::try_from(number).ok());
                 partition =
-                    Some(number.filter(|number| *number >= 0).ok_or_else(|| wrong("a number from 0 on"))?);
+                    Some(number.filter(|number| *number >= 0).ok_or_else(|| wrong("a non-negative number"))?);
             }
             _ if ORIGIN_FIELDS.contains(&field) || SCHEMA_FIELDS.contains(&field) => {}
             _ => {
                 return Err(format!(
-                    "unknown field {name:?}; expected key, value, headers, timestamp or partition. \
-                     To send each line as a value, leave out --input json"
+                    "unknown field {name:?}; expected key, value, headers, timestamp or partition. To \
+                     send each line as a value, omit --input json"
                 ));
             }
         }

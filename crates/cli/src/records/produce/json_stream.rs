@@ -66,7 +66,7 @@ impl JsonStream {
                 Some(b' ' | b'\t' | b'\r' | b',' | 0xef | 0xbb | 0xbf) => {}
                 Some(byte) if self.delimiter.contains(byte) => {}
                 Some(_) => {
-                    return Err(self.malformed("expected an object of JSON, which begins with {"));
+                    return Err(self.malformed("expected a JSON object, which starts with {"));
                 }
             }
             reader.consume(1);

@@ -18,17 +18,17 @@ use serde_json::Value;
 
 #[derive(Args)]
 pub(super) struct SchemaFlags {
-    /// The values are JSON; encode them with this schema, by default with the latest version.
+    /// Read values as JSON and encode them with this schema (the latest version by default).
     #[arg(long, value_name = "SUBJECT[:VERSION]", help_heading = "Schema registry")]
     #[arg(visible_alias = "value-schema")]
     schema: Option<VersionName>,
-    /// The same for the keys. A key that is a string needs no quotes.
+    /// Like --schema, but for keys. String keys do not need quotes.
     #[arg(long, value_name = "SUBJECT[:VERSION]", help_heading = "Schema registry")]
     key_schema: Option<VersionName>,
-    /// The Protobuf message of the values, such as shop.Order [default: the first of the schema]
+    /// The Protobuf message type for values, such as shop.Order [default: the first one in the schema]
     #[arg(long, value_name = "NAME", requires = "schema", help_heading = "Schema registry")]
     message: Option<String>,
-    /// The same for the keys.
+    /// Like --message, but for keys.
     #[arg(long, value_name = "NAME", requires = "key_schema", help_heading = "Schema registry")]
     key_message: Option<String>,
     #[command(flatten)]
@@ -60,9 +60,7 @@ impl SchemaFlags {
         let mut serializers = Vec::new();
         if self.schema.is_none() && self.key_schema.is_none() {
             if self.registry.has_url() {
-                say(
-                    "without --schema or --key-schema the registry is not used, and the input is sent as it is",
-                );
+                say("the registry is only used with --schema or --key-schema; sending the input unchanged");
             }
             return Ok(Serializers(serializers));
         }
@@ -117,7 +115,7 @@ impl Serializer {
         let schema = schema.map_err(|error| Failure::from(error).within(&format!("schema {label}")))?;
         if message.is_some() && schema.schema_type() != SchemaType::Protobuf {
             return Err(Failure::usage(format!(
-                "{label} is {}, and only Protobuf has messages",
+                "{label} is {}, but only Protobuf schemas have messages",
                 schema.schema_type()
             )));
         }
@@ -145,7 +143,7 @@ impl Serializer {
         serde_json::from_slice::<IgnoredAny>(json).map_err(|error| not_json(name, json, &error))?;
         let text = str::from_utf8(json).map_err(|_| not_utf8(name))?;
         let payload = self.schema.encode_text(text, self.message.as_deref());
-        payload.map_err(|error| format!("the {name} does not fit {}: {error}", self.label))
+        payload.map_err(|error| format!("the {name} does not match {}: {error}", self.label))
     }
 }
 
@@ -161,11 +159,14 @@ fn not_json(name: &str, json: &[u8], error: &serde_json::Error) -> String {
     let text = error.to_string();
     let cause = text.split(" at line ").next().unwrap_or_default();
     match error.line() {
-        _ if json.is_empty() => format!("the {name} is empty; --tombstones sends an empty value as null"),
+        _ if json.is_empty() => {
+            format!("the {name} is empty; use --tombstones to send an empty value as null")
+        }
         1 if error.is_eof() => format!(
-            "the {name} is not complete JSON. Write each on one line, as `jq -c` does, or send one with --input whole"
+            "the {name} is not complete JSON. Put each one on a single line, as `jq -c` does, or send \
+             just one with --input whole"
         ),
-        1 => format!("the {name} is not JSON: {cause} at its byte {}", error.column()),
+        1 => format!("the {name} is not JSON: {cause} at byte {}", error.column()),
         line => format!("the {name} is not JSON: {cause} on its line {line}"),
     }
 }

@@ -9,10 +9,10 @@ use crate::output::out::Out;
 use clap::Args;
 use ottla_salvage::visit;
 
-/// Show what a data folder holds: identity, snapshots, segments, groups and every entry.
+/// Show the contents of a data directory: identity, snapshots, segments, groups and every entry.
 ///
-/// Each is one line by default, beginning with file and offset. Damage is reported and reading continues after it; the
-/// exit status is then 1. It is 2 if the folder cannot be read at all.
+/// By default, each item is one line that starts with its file and offset. Damage is reported and skipped, and the exit
+/// status is then 1. The exit status is 2 if the directory cannot be read at all.
 #[derive(Args)]
 pub(super) struct Dump {
     #[command(flatten)]
@@ -32,8 +32,8 @@ impl Dump {
         print_runs(&mut printer, &folder)?;
         match printer.damaged {
             0 => Ok(()),
-            1 => Err(Failure::damaged("the folder is damaged in 1 place, see above")),
-            many => Err(Failure::damaged(format!("the folder is damaged in {many} places, see above"))),
+            1 => Err(Failure::damaged("the directory is damaged in 1 place, see above")),
+            many => Err(Failure::damaged(format!("the directory is damaged in {many} places, see above"))),
         }
     }
 }

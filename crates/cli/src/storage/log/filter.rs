@@ -11,16 +11,16 @@ use ottla_types::{Offset, TopicId, TopicPartition};
 /// Which entries are shown; all by default.
 #[derive(Args)]
 pub(super) struct Filter {
-    /// Only entries about this topic, given by name or id.
+    /// Only show entries for this topic, given by name or id.
     #[arg(long, value_name = "NAME")]
     topic: Option<String>,
-    /// Only entries about this partition of --topic.
+    /// Only show entries for this partition of --topic.
     #[arg(long, value_name = "N", requires = "topic")]
     partition: Option<i32>,
-    /// Only batches, markers and parts whose last offset is at least this one.
+    /// Only show batches, markers and parts that end at or after this offset.
     #[arg(long, value_name = "OFFSET", requires = "partition")]
     from: Option<i64>,
-    /// Only this kind of entry, such as BatchAppended or TopicCreated; may be repeated.
+    /// Only show this kind of entry, such as BatchAppended or TopicCreated; may be repeated.
     #[arg(long, value_name = "KIND", value_parser = kind)]
     kind: Vec<&'static str>,
 }
@@ -30,7 +30,7 @@ fn kind(text: &str) -> Result<&'static str, String> {
     found.map(|(_, name)| *name).ok_or_else(|| {
         let names: Vec<&str> = KINDS.iter().map(|(_, name)| *name).collect();
         Failure::new("unknown kind")
-            .remedy(format!("There are {}.", names.join(", ")))
+            .remedy(format!("Valid kinds: {}.", names.join(", ")))
             .suggest(text, names)
             .to_string()
     })

@@ -16,7 +16,7 @@ use serde_json::{Map, Value, json};
 #[derive(Args)]
 #[group(multiple = false, args = ["json", "output", "tree", "hex", "records"])]
 pub(super) struct Show {
-    /// Show a tree for each: every byte in a named field with its offset in the file.
+    /// Show each entry as a tree that maps every byte to a named field, with its offset in the file.
     #[arg(long)]
     tree: bool,
     /// Show the bytes of each entry below its line.

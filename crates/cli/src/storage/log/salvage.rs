@@ -9,18 +9,18 @@ use ottla_types::TopicPartition;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 
-/// Copy what can be read of a damaged data folder into a new one, and list the offsets that are lost.
+/// Copy everything readable from a damaged data directory into a new one, and list the lost offsets.
 ///
-/// The old folder is not changed. Offsets stay as they are: where records are lost the new folder has a gap, which
-/// readers pass over. The exit status is 0 if nothing is lost, 1 if something is, 2 if nothing could be written.
+/// The old directory is not modified. Offsets are preserved: lost records leave a gap in the new directory, which
+/// consumers skip. The exit status is 0 if nothing is lost, 1 if something is lost, and 2 if nothing could be written.
 #[derive(Args)]
 pub(super) struct Salvage {
     #[command(flatten)]
     folder: FolderArgument,
-    /// The new folder, which must not exist or must be empty. Without it, losses are only reported.
-    #[arg(long, value_name = "NEWFOLDER")]
+    /// The new directory, which must be empty or not exist yet. If omitted, losses are only reported.
+    #[arg(long, value_name = "NEWDIR")]
     to: Option<PathBuf>,
-    /// Write the new folder without the damaged data; by default nothing is written if anything is lost.
+    /// Write the new directory without the damaged data; by default, nothing is written if anything is lost.
     #[arg(long)]
     skip_damaged: bool,
     #[command(flatten)]
@@ -46,14 +46,14 @@ impl Salvage {
         let lost = counted(usize::try_from(lost).unwrap_or(usize::MAX), "offset");
         match (remaining.is_damaged(), to) {
             (false, _) if self.output.is_json() => Ok(()),
-            (false, None) => Ok(out.line("nothing is lost; give --to to write a new folder")?),
+            (false, None) => Ok(out.line("nothing is lost; use --to to write a new directory")?),
             (false, Some(to)) => Ok(out.line(format!("nothing is lost; {} can be served", to.display()))?),
             (true, Some(to)) => Err(Failure::damaged(format!(
                 "{lost} are lost; {} has everything else and can be served",
                 to.display()
             ))),
             (true, None) => Err(Failure::damaged(format!("{lost} are lost, and nothing was written"))
-                .remedy("Give --to NEWFOLDER and --skip-damaged to leave them out.")),
+                .remedy("Use --to NEWDIR and --skip-damaged to write a copy without them.")),
         }
     }
 }
@@ -71,30 +71,32 @@ fn report(folder: &Folder, remaining: &Remaining, out: &mut Out) -> Result<(), F
             let there = if remaining.has_partition(*at) {
                 ""
             } else {
-                ", of an unknown topic: the record of its creation is lost"
+                ", of an unknown topic whose creation record is lost"
             };
             out.line(format!("lost: {name} offsets {from} to {to}{there}"))?;
         }
     }
     for (kind, count) in &remaining.dropped {
-        out.line(format!("left out: {count} {kind} in damaged groups, which no checksum proves"))?;
+        out.line(format!("left out: {count} {kind} in damaged groups, which no checksum can verify"))?;
     }
     if remaining.damaged_ranges > 0 {
         out.line(
-            "if a damaged group had the last records of a partition and no later entry mentions them, their loss is not listed",
+            "if a damaged group held the last records of a partition and no later entry mentions them, \
+             their loss is not listed",
         )?;
     }
     if remaining.rescued > 0 {
         let count = usize::try_from(remaining.rescued).unwrap_or(usize::MAX);
         let batches = if count == 1 { "1 batch".to_owned() } else { format!("{count} batches") };
-        out.line(format!("{batches} in damaged groups were saved: their own checksums prove them"))?;
+        out.line(format!("{batches} in damaged groups were saved, verified by their own checksums"))?;
     }
     for OrphanTransaction { partition: at, producer_id: producer, first_offset: first } in remaining.orphans()
     {
         let TopicPartition { topic, partition } = at;
         out.line(format!(
-            "producer {producer} has a transaction open on {}, and no transactional id will end it: once the new folder is served, run \
-             ottla txn abort --topic {} --partition {partition} --start-offset {first}",
+            "producer {producer} has a transaction open on {}, and no transactional id will end it: once \
+             a broker is running on the new directory, run ottla txn abort --topic {} --partition \
+             {partition} --start-offset {first}",
             remaining.names.partition(at),
             remaining.names.topic(topic),
         ))?;

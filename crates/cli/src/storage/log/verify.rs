@@ -7,10 +7,10 @@ use clap::Args;
 use ottla_salvage::{CheckedCounts, Folder, OpenError, RecoveryReport, Report, verify};
 use serde_json::json;
 
-/// Check every checksum of a data folder, and what a start of the broker would do.
+/// Verify every checksum in a data directory, and show what the broker would do on startup.
 ///
-/// Each fault is a line with its file and offset. The exit status is 0 if nothing is damaged, 1 if something is, 2 if
-/// the folder cannot be read at all. Nothing is changed.
+/// Each problem is printed on one line with its file and offset. The exit status is 0 if nothing is damaged, 1 if
+/// something is damaged, and 2 if the directory cannot be read at all. Nothing is modified.
 #[derive(Args)]
 pub(super) struct Verify {
     #[command(flatten)]
@@ -31,8 +31,13 @@ impl Verify {
         }
         match report.faults.len() {
             0 => Ok(()),
-            count => Err(Failure::damaged(format!("the folder is damaged in {}", counted(count, "place")))
-                .remedy("Restore what is damaged from a copy; `ottla log salvage` copies what can be read.")),
+            count => {
+                Err(Failure::damaged(format!("the directory is damaged in {}", counted(count, "place")))
+                    .remedy(
+                        "Restore the damaged data from a backup, or use `ottla log salvage` to copy what is \
+                         still readable.",
+                    ))
+            }
         }
     }
 }

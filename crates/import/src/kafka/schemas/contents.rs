@@ -57,11 +57,8 @@ struct VersionEntry {
 impl RegistryContents {
     /// Notes something that the copy lacks, or has in another way.
     pub(super) fn warn(&mut self, text: &str) {
-        let text = if self.warnings.len() < MAX_WARNINGS {
-            text
-        } else {
-            "there are further warnings about schemas"
-        };
+        let text =
+            if self.warnings.len() < MAX_WARNINGS { text } else { "there are more warnings about schemas" };
         self.warnings.insert(text.chars().take(MAX_WARNING_CHARS).collect());
     }
 
@@ -70,7 +67,7 @@ impl RegistryContents {
         self.bytes += bytes;
         if self.bytes > MAX_MEBIBYTES << 20 {
             let failure = ImportFailure::new(format!("the schemas of the source exceed {MAX_MEBIBYTES} MiB"));
-            return Err(failure.remedy("Leave them out with --no-schemas."));
+            return Err(failure.remedy("Skip them with --no-schemas."));
         }
         Ok(())
     }
@@ -81,7 +78,7 @@ impl RegistryContents {
         let context = names::context_of(&subject).to_owned();
         let id = integer(&body["id"]).filter(|id| *id >= 0).map(SchemaId);
         id.into_iter().for_each(|id| self.raise_max_id(&context, id));
-        let id = id.filter(|_| number > 0).ok_or_else(|| "its id or its number is not valid".to_owned());
+        let id = id.filter(|_| number > 0).ok_or_else(|| "its id or version number is not valid".to_owned());
         let schema = match id.and_then(|id| schema_of(id, body)) {
             Ok(schema) => schema,
             Err(why) => {
@@ -180,7 +177,7 @@ impl RegistryContents {
         for schema in &mut schemas {
             if let (Err(error), Some(version)) = (reprint(schema, &as_written), schema.versions.first()) {
                 self.warn(&format!(
-                    "schema {} of subject {:?} is copied unparsed, so only its exact text finds it: {error}",
+                    "schema {} of subject {:?} is copied unparsed, so lookups only match its exact text: {error}",
                     schema.id, version.subject
                 ));
             }
@@ -228,7 +225,8 @@ impl RegistryContents {
             let earlier = ids.insert((version.subject.clone(), version.schema.digest), id);
             if let Some(earlier) = earlier.filter(|earlier| *earlier != id) {
                 self.warn(&format!(
-                    "schemas {earlier} and {id} of subject {:?} are equal; both resolve, and a lookup finds the later one",
+                    "schemas {earlier} and {id} of subject {:?} are identical; both ids resolve, and a \
+                     lookup returns the later one",
                     version.subject
                 ));
             }

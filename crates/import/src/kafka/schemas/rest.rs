@@ -93,7 +93,8 @@ pub(super) async fn read(client: &dyn RegistryApi) -> Result<RegistryContents, I
 
 impl RestReader<'_> {
     async fn call<T: DeserializeOwned>(&self, request: RegistryRequest) -> Result<T, RegistryFailure> {
-        let what = format!("the schema registry answers /{} in an unknown form", request.path.join("/"));
+        let what =
+            format!("the schema registry's response to /{} has an unknown format", request.path.join("/"));
         serde_json::from_value(self.client.get(request).await?)
             .map_err(|_| RegistryFailure::Other(ImportFailure::new(what)))
     }

@@ -46,7 +46,7 @@ pub(super) async fn read(client: &Client, topic: &str) -> Result<RegistryContent
         for record in poll(client, &mut consumer, topic, position).await? {
             if apply(&mut contents, topic, &record).is_none() {
                 contents.warn(&format!(
-                    "offset {} of topic {topic:?} is no record of a schema registry",
+                    "offset {} of topic {topic:?} is not a schema registry record",
                     record.offset
                 ));
             }
@@ -56,8 +56,9 @@ pub(super) async fn read(client: &Client, topic: &str) -> Result<RegistryContent
             position = next.offset;
             last_progress = Instant::now();
         } else if last_progress.elapsed() > client.options().request_timeout {
-            let what =
-                format!("topic {topic:?} ends at offset {end}, but returns nothing from {position} on");
+            let what = format!(
+                "topic {topic:?} ends at offset {end}, but returns nothing from offset {position} onward"
+            );
             return Err(ImportFailure::new(what).remedy("Run the command again."));
         }
     }

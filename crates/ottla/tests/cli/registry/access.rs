@@ -40,7 +40,7 @@ fn without_a_url_only_the_console_of_the_same_cluster_is_used() {
 
     let unknown = world.run("consume t -e -o json", "");
     assert!(unknown.status == 0 && unknown.err.contains("--registry URL"), "{unknown:?}");
-    assert!(world.err("schema list", "").contains("no schema registry is known"));
+    assert!(world.err("schema list", "").contains("no schema registry was found"));
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn each_login_goes_only_to_the_registry_that_it_is_meant_for() {
 fn the_registry_of_a_secured_broker_gets_its_login_only_on_request() {
     let mut world = World::of(secured("SASL_PLAINTEXT"));
     world.write("client", SASL);
-    assert!(world.err("schema list", "").contains("needs a login"));
+    assert!(world.err("schema list", "").contains("requires a login"));
     world.out("topic create t --command-config client", "");
     world.out("schema register t-value --command-config client", ORDER);
     world.out("produce t --schema t-value --command-config client", r#"{"id":1}"#);
@@ -117,7 +117,10 @@ fn the_registry_of_a_secured_broker_gets_its_login_only_on_request() {
         finish(command.env("OTTLA_HTTP", &console).spawn().unwrap(), "")
     };
     let unasked = consume("--json");
-    assert!(!unasked.out.contains("value_decoded") && unasked.err.contains("needs a login"), "{unasked:?}");
+    assert!(
+        !unasked.out.contains("value_decoded") && unasked.err.contains("requires a login"),
+        "{unasked:?}"
+    );
     assert_eq!(consume("--decode").out, "{\"id\":1}\n");
 }
 
@@ -145,7 +148,9 @@ fn an_answer_of_another_form_or_size_is_refused() {
         "GET /moved/subjects" => ("302 Found\r\nlocation: /subjects", String::new()),
         _ => found(json!({ "hello": 1 })),
     });
-    for (path, expected) in [("large", "exceeds 64 MiB"), ("moved", "302 Found"), ("other", "another form")] {
+    for (path, expected) in
+        [("large", "exceeds 64 MiB"), ("moved", "302 Found"), ("other", "unexpected format")]
+    {
         let error = world.err(&format!("schema list --registry {}/{path}", registry.url), "");
         assert!(error.contains(expected), "{error}");
     }

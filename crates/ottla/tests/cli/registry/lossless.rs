@@ -52,6 +52,9 @@ fn a_client_file_that_names_no_cluster_is_refused() {
         // No connection is made, because the file is refused first.
         let mut command = world.command("cluster describe --command-config client.properties");
         let ended = crate::cli::finish(command.env_remove("OTTLA_BOOTSTRAP_SERVER").spawn().unwrap(), "");
-        assert!(ended.status == 2 && ended.err.contains("names no cluster"), "{content}: {ended:?}");
+        assert!(
+            ended.status == 2 && ended.err.contains("does not identify a cluster"),
+            "{content}: {ended:?}"
+        );
     }
 }

@@ -42,7 +42,7 @@ fn json_lines_are_encoded_and_decoded_in_each_format_with_references() {
 
         let wrong = format!("{first}\n{}\n{second}\n", second.replace("\"Žilina\"", "[]"));
         let error = world.err("produce t --schema t-value", &wrong);
-        assert!(error.contains("line 2: the value does not fit t-value:1: field to.city"), "{error}");
+        assert!(error.contains("line 2: the value does not match t-value:1: field to.city"), "{error}");
         assert_eq!(world.out("consume t -e -f %o", ""), "012");
     }
 }

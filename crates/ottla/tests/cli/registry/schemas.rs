@@ -16,7 +16,7 @@ fn a_subject_is_registered_checked_compared_and_deleted() {
     let first = world.run("schema check a/b 1.avsc", "");
     assert!(first.status == 0 && first.err.contains("does not exist"), "{first:?}");
     assert_eq!(world.out("schema register a/b 1.avsc", ""), "subject a/b version 1 registered, id 1\n");
-    assert_eq!(world.out("schema register a/b", ORDER), "subject a/b version 1 exists already, id 1\n");
+    assert_eq!(world.out("schema register a/b", ORDER), "subject a/b version 1 already exists, id 1\n");
 
     let refused = world.run("schema check a/b wrong.avsc", "");
     assert!(refused.status == 3 && refused.out.contains("price"), "{refused:?}");
@@ -36,7 +36,7 @@ fn a_subject_is_registered_checked_compared_and_deleted() {
         diff.starts_with("--- a/b:1\n+++ a/b:2\n") && diff.contains("+      \"name\": \"note\""),
         "{diff}"
     );
-    assert!(diff.contains("backward: a/b:2 can read all data of a/b:1"), "{diff}");
+    assert!(diff.contains("backward: a/b:2 can read all data written with a/b:1"), "{diff}");
     assert_eq!(world.out("schema diff a/b:1 -f 1.avsc", ""), "a/b:1 and 1.avsc are the same\n");
     assert!(world.err("schema show a/c", "").contains(r#"Did you mean "a/b"?"#));
     assert!(world.err("schema show a/b:9", "").contains("`ottla schema list a/b`"));
@@ -114,6 +114,6 @@ fn a_registry_with_only_the_oldest_routes_works() {
     world.registry.clone_from(&registry.url);
     assert!(world.out("schema list", "").ends_with("\ns\\u{1b}[2J        3   9  AVRO\n"));
     assert_eq!(world.json("schema compatibility s")["compatibility"], "FULL");
-    assert_eq!(world.out("schema register s", ORDER), "subject s version 3 exists already, id 9\n");
+    assert_eq!(world.out("schema register s", ORDER), "subject s version 3 already exists, id 9\n");
     assert_eq!(world.run("schema check s", ORDER).status, 3);
 }
