@@ -65,11 +65,12 @@ pub(crate) fn fix(code: Code, software: Option<&str>) -> String {
             format!("Set {setting} on the consumer, unless it is meant to see aborted records.")
         }
         Code::SharedTransactionalId => format!(
-            "Give each running producer its own {}, for example one that contains the name of its instance.",
+            "Give each running producer its own {}, for example by including the instance name.",
             library.transactional_id()
         ),
         Code::TransactionalIdPerTransaction => format!(
-            "Keep one producer for all transactions of an instance, with a {} that stays the same across restarts.",
+            "Reuse one producer for all of an instance's transactions, with a {} that stays the same across \
+             restarts.",
             library.transactional_id()
         ),
         Code::TransactionTimeout => {

@@ -56,7 +56,7 @@ impl Code {
                 "Committed offsets are one too low, so each restart or rebalance processes a record twice."
             }
             Code::NoRewind => "The consumer did not rewind after an abort, so records may have been skipped.",
-            Code::ReadUncommitted => "A consumer received records of an aborted transaction.",
+            Code::ReadUncommitted => "A consumer received records from an aborted transaction.",
             Code::SharedTransactionalId => "Several producers share a transactional id and fence each other.",
             Code::TransactionalIdPerTransaction => {
                 "Each transaction uses a new transactional id, so a crash blocks consumers until the timeout."

@@ -18,7 +18,7 @@ impl Silences {
                 entry.split_once(':').map_or((entry, None), |(code, name)| (code, Some(name)));
             let code = Code::ALL.iter().find(|code| code.name() == name.trim()).ok_or_else(|| {
                 let known: Vec<_> = Code::ALL.iter().map(|code| code.name()).collect();
-                format!("{name:?} is not the code of a finding; use one of {}", known.join(", "))
+                format!("{name:?} is not a finding code; use one of {}", known.join(", "))
             })?;
             Ok((*code, subject.map(|subject| subject.trim().to_owned())))
         };

@@ -191,14 +191,16 @@ impl Ending {
             Ending::Abort => "The producer aborted it.".to_owned(),
             Ending::Timeout(millis) => {
                 format!(
-                    "The broker aborted it, because it was open for longer than transaction.timeout.ms ({millis} ms)."
+                    "The broker aborted it because it was open for longer than transaction.timeout.ms \
+                     ({millis} ms)."
                 )
             }
             Ending::Fenced => {
-                "The broker aborted it, because another producer took this transactional id.".to_owned()
+                "The broker aborted it because another producer took over this transactional id.".to_owned()
             }
             Ending::UnexplainedAbort => {
-                "It was aborted by an administrator, or by a client that disconnected before the response."
+                "It was aborted by an administrator, or by a client that disconnected before receiving the \
+                 response."
                     .to_owned()
             }
         }

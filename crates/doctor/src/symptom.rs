@@ -127,7 +127,7 @@ impl Evidence {
             Evidence::PlainCommit { moment, .. } => {
                 let moment = match moment {
                     CommitMoment::BetweenTransactions => {
-                        "between two transactions. That is harmless only if those records have no output"
+                        "between two transactions. That is harmless only if those records produce no output"
                     }
                     CommitMoment::DuringTransaction => "while its transaction was still open",
                     CommitMoment::AfterAbort => "after its transaction had been aborted",
@@ -145,16 +145,17 @@ impl Evidence {
             ),
             Evidence::AbortedRecords { .. } => {
                 format!(
-                    "It fetched with read_uncommitted, and an aborted transaction has records within {records}."
+                    "The consumer fetched with read_uncommitted, and there are aborted records within \
+                     {records}."
                 )
             }
             Evidence::FencedProducers { count, within_ms } => format!(
-                "Within {} s, {count} producers were still sending after a newer one had taken this id.",
+                "Within {} s, {count} producers were still sending after a newer one had taken over this id.",
                 within_ms / 1000 + 1
             ),
             Evidence::NewIds { count } => format!(
-                "The last {count} transactions that consumed {place} each had a new transactional id. After a crash, \
-                 no successor aborts the open transaction."
+                "The last {count} transactions that consumed {place} each had a new transactional id. After \
+                 a crash, no new producer takes over the id to abort the open transaction."
             ),
             Evidence::LateRequest { timeout_ms, age_ms, cause } => format!(
                 "The transaction exceeded its timeout of {timeout_ms} ms. The producer tried to continue it \
@@ -162,7 +163,7 @@ impl Evidence {
                 match cause {
                     DelayCause::Application => "",
                     DelayCause::Broker => " A slow or restarting broker may have caused the delay.",
-                    DelayCause::Unclear => " The process may have been paused or cut off.",
+                    DelayCause::Unclear => " The process may have been paused or disconnected.",
                 }
             ),
         }
