@@ -178,10 +178,11 @@ fn unwrap_text(bytes: &[u8], outer: Form, options: &InputOptions) -> Option<Resu
         return None;
     }
     let start: String = inner.chars().take(QUOTED_CHARS).collect();
-    let reason = format!("read as {}, the bytes are text and no frame: {start:?}", outer.description());
+    let reason =
+        format!("when read as {}, the input is text rather than a frame: {start:?}", outer.description());
     Some(read_text(inner, options).map_err(|_| InputError { reason, forms: vec![outer] }).map(
         |mut content| {
-            content.notes.insert(0, format!("this text was itself written as {}", outer.description()));
+            content.notes.insert(0, format!("this text was itself encoded as {}", outer.description()));
             content
         },
     ))
@@ -200,7 +201,8 @@ fn read_text(text: &str, options: &InputOptions) -> Result<Content, InputError> 
     Err(match options.form {
         Some(form) => format!("this text cannot be read as {}", form.description()).into(),
         None => InputError {
-            reason: "this text is neither hex nor base64 of frames, nor a dump, a list or a string of bytes"
+            reason: "this text is not a hex or base64 encoding of frames, nor a dump, a byte list or a byte \
+                string"
                 .into(),
             forms: vec![match (plain::from_hex(text), plain::from_base64(text)) {
                 (Some(_), _) => Form::Hex,

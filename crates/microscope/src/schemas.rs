@@ -17,7 +17,7 @@ pub struct Schemas {
 
 /// A file that is no schema.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{file} is no schema of a message: {why}")]
+#[error("{file} is not a message schema: {why}")]
 pub struct BadSchema {
     /// The file.
     pub file: String,
@@ -333,6 +333,6 @@ mod tests {
     #[test]
     fn a_file_that_is_no_schema_is_named() {
         let bad = Schemas::read(&[("bad.json".to_owned(), "{ \"type\": \"request\" }".to_owned())]);
-        assert!(bad.unwrap_err().to_string().starts_with("bad.json is no schema of a message: "));
+        assert!(bad.unwrap_err().to_string().starts_with("bad.json is not a message schema: "));
     }
 }

@@ -57,11 +57,11 @@ fn what_does_not_fit_is_named_by_its_path() {
     let partition = |value: serde_json::Value| json!({ "topics": [{ "partitions": [{ "committedMetadata": "" }, { "partitionIndex": value }] }] });
     assert_eq!(
         refused(partition(json!(3_000_000_000_u32))),
-        "topics[0].partitions[1].partitionIndex: 3000000000 does not fit int32"
+        "topics[0].partitions[1].partitionIndex: 3000000000 is out of range for int32"
     );
     assert_eq!(
         refused(partition(json!("x"))),
-        "topics[0].partitions[1].partitionIndex: \"x\" is not a whole number of int32"
+        "topics[0].partitions[1].partitionIndex: \"x\" is not an integer of type int32"
     );
     assert_eq!(refused(json!({ "groupId": null })), "groupId: null is not allowed in version 3");
     assert!(
@@ -78,7 +78,7 @@ fn a_tag_that_the_schema_knows_is_not_unknown() {
     let with = |tag| json!({ "_unknownTaggedFields": [{ "tag": tag, "data": "" }] });
     for (tag, name) in [(0, "offlineLogDirs"), (1, "cordonedLogDirs")] {
         let refused = json::encode(table, 1, &with(tag)).unwrap_err().to_string();
-        assert_eq!(refused, format!("_unknownTaggedFields: tag {tag} is known: {name}"));
+        assert_eq!(refused, format!("_unknownTaggedFields: tag {tag} belongs to a known field: {name}"));
     }
     assert!(json::encode(table, 1, &with(2)).is_ok());
 }
@@ -89,7 +89,7 @@ fn a_value_that_the_version_lacks_is_refused_unless_ignorable() {
     let table = set.message("InitProducerIdRequest").unwrap();
     let value = json!({ "transactionTimeoutMs": 1, "producerId": 5 });
     let why = json::encode(table, 2, &value).unwrap_err().to_string();
-    assert_eq!(why, "producerId: version 2 has no such field, only 3-6 have");
+    assert_eq!(why, "producerId: version 2 has no such field; it exists only in versions 3-6");
     let value = json!({ "transactionTimeoutMs": 1, "producerId": -1, "_comment": "the default is nothing" });
     assert!(json::encode(table, 2, &value).is_ok());
     let info = set.api(ApiKey::METADATA).unwrap();

@@ -24,7 +24,7 @@ const BEFORE_SIMPLE: usize = 12;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CaptureError {
     /// It does not begin like pcap or pcapng.
-    #[error("this is no capture file: it begins with {0:02x?}, neither pcap nor pcapng")]
+    #[error("this is not a capture file: it begins with {0:02x?}, which is neither pcap nor pcapng")]
     NotACapture(Vec<u8>),
     /// An impossible packet or block.
     #[error("the capture file is damaged at byte {at}: {what}; nothing after it can be read")]
@@ -241,7 +241,7 @@ impl FileReader {
         let Ok((_, block)) = parsed else {
             // A damaged block without packets is skipped, because nothing depends on it.
             if kind == SECTION || PACKETS.contains(&kind) || kind == 1 {
-                return Err(self.damaged(format!("a block of kind {kind} that cannot be read")));
+                return Err(self.damaged(format!("an unreadable block of type {kind}")));
             }
             return Ok(Some(Step { length, packet: None }));
         };
@@ -274,7 +274,7 @@ impl Format {
             }
             Block::EnhancedPacket(packet) => {
                 let Some(interface) = interfaces.get(packet.if_id as usize) else {
-                    return Err(format!("a packet of interface {}, which is not described", packet.if_id));
+                    return Err(format!("a packet from undeclared interface {}", packet.if_id));
                 };
                 let ticks = u64::from(packet.ts_high) << 32 | u64::from(packet.ts_low);
                 let length = (packet.caplen as usize).min(packet.data.len());

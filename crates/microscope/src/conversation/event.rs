@@ -176,35 +176,35 @@ pub enum Notice {
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let frame = |f: &mut fmt::Formatter<'_>, head: &Option<Head>, size: &u64| match head {
-            Some(head) => write!(f, "a {} frame version {} of {size} bytes", head.key, head.version),
+            Some(head) => write!(f, "a {} version {} frame of {size} bytes", head.key, head.version),
             None => write!(f, "a frame of {size} bytes"),
         };
         match self {
-            Notice::Tls => f.write_str("TLS: encrypted, left alone"),
-            Notice::NotKafka => f.write_str("nothing that looks like Kafka: left alone"),
-            Notice::Guessed => f.write_str("client and server are guessed from their ports alone"),
+            Notice::Tls => f.write_str("TLS: encrypted, not decoded"),
+            Notice::NotKafka => f.write_str("does not look like Kafka: not decoded"),
+            Notice::Guessed => f.write_str("client and server were guessed from their port numbers"),
             Notice::Lost { bytes } => write!(f, "{bytes} bytes missing from the capture"),
             Notice::Skipped { bytes, found: true } => {
-                write!(f, "{bytes} bytes skipped up to the beginning of a frame")
+                write!(f, "{bytes} bytes skipped to reach the start of a frame")
             }
             Notice::Skipped { bytes, found: false } => {
-                write!(f, "{bytes} bytes skipped without finding the beginning of a frame")
+                write!(f, "{bytes} bytes skipped without finding the start of a frame")
             }
             Notice::TooLarge { size, head } => {
                 frame(f, head, size)?;
-                f.write_str(" is larger than the limit: passed over")
+                f.write_str(" is larger than the limit: skipped")
             }
             Notice::Broken { size, head } => {
                 frame(f, head, size)?;
-                f.write_str(" has bytes missing: passed over")
+                f.write_str(" has bytes missing: skipped")
             }
             Notice::Cut { bytes, size: Some(size) } => {
-                write!(f, "ends inside a frame: {bytes} of its {size} bytes are there")
+                write!(f, "ends inside a frame: {bytes} of its {size} bytes were captured")
             }
             Notice::Cut { bytes, size: None } => {
-                write!(f, "ends inside a frame: {bytes} bytes of it are there")
+                write!(f, "ends inside a frame: {bytes} of its bytes were captured")
             }
-            Notice::Unanswered { requests } => write!(f, "{requests} requests without an answer"),
+            Notice::Unanswered { requests } => write!(f, "{requests} requests without a response"),
         }
     }
 }

@@ -54,7 +54,8 @@ pub(super) fn read(text: &str, options: &InputOptions) -> Candidates {
     }
     if scans.is_empty() && text.lines().any(|line| line == "*") && text.starts_with(' ') {
         return Err(
-            "a line `*` stands for repeated lines, and no offsets say how many; run od with -v".into()
+            "a `*` line stands for repeated lines, but there are no offsets to show how many; run od with -v"
+                .into(),
         );
     }
     scans.into_iter().map(Scan::candidate).collect()
@@ -83,7 +84,8 @@ impl Scan {
         let read = text.lines().zip(1_usize..).try_for_each(|(line, number)| {
             self.line(line).map_err(|reason| format!("line {number} of the dump {reason}"))
         });
-        let unfinished = || "the dump ends with `*`, and lacks the offset that follows it".to_owned();
+        let unfinished =
+            || "the dump ends with `*`, and the offset that should follow it is missing".to_owned();
         self.error = read.err().or_else(|| self.repeats.then(unfinished));
         self
     }
@@ -109,7 +111,10 @@ impl Scan {
             (Some(offset), None) if offset == 0 || self.next.contains(&Some(offset)) => {
                 Err("has something other than bytes after its offset; copy the dump again".to_owned())
             }
-            (None, Some(_)) => Err(format!("has the offset {}, unlike those above it", row.offset)),
+            (None, Some(_)) => Err(format!(
+                "has the offset {}, which does not match the format of the offsets above it",
+                row.offset
+            )),
             _ => Ok(()),
         }
     }
@@ -174,7 +179,10 @@ impl Scan {
             missing.filter(|missing| missing.is_multiple_of(row_bytes)).ok_or_else(|| self.gap())?;
         self.repeated_bytes = self.repeated_bytes.saturating_add(missing);
         if self.repeated_bytes > self.max_bytes {
-            return Err(format!("makes it larger than {} MiB; decode the file itself", self.max_bytes >> 20));
+            return Err(format!(
+                "expands it to more than {} MiB; decode the original file instead",
+                self.max_bytes >> 20
+            ));
         }
         if let Some((_, bytes)) = self.blocks.last_mut() {
             let row = bytes[bytes.len() - row_bytes..].to_vec();
@@ -191,6 +199,6 @@ impl Scan {
             8 => format!("{next:o}"),
             _ => next.to_string(),
         };
-        format!("should have the offset {next}: a line before it is missing or damaged; copy the dump again")
+        format!("should have the offset {next}: an earlier line is missing or damaged; copy the dump again")
     }
 }

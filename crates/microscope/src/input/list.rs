@@ -82,12 +82,12 @@ fn fault(lists: &[List<'_>]) -> String {
     let mut all = lists.iter().flat_map(|list| items(list.items));
     match all.find(|item| decimal(item).or(hex(item)).is_none()) {
         Some(item) if item.contains("...") || item.contains('…') => {
-            "the list was shortened with `...`; print all bytes, in Node.js with buffer.toString('hex')"
+            "the list was truncated with `...`; print all the bytes (in Node.js, use buffer.toString('hex'))"
                 .to_owned()
         }
         Some(item) => {
             let item: String = item.chars().take(QUOTED_CHARS).collect();
-            format!("the list has {item:?}, which is no byte")
+            format!("the list contains {item:?}, which is not a byte")
         }
         None => "the list mixes hex and decimal numbers; write 0x before the hex ones".to_owned(),
     }

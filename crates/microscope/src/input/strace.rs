@@ -28,7 +28,7 @@ pub(super) fn read(text: &str, _: &InputOptions) -> Candidates {
         let (bytes, is_shortened) = data(line).map_err(|reason| format!("line {number}: {reason}"))?;
         let Some(first) = bytes.first() else { continue };
         if *has_frames.entry(stream).or_insert(*first == 0) && is_shortened {
-            return Err(format!("line {number}: strace shortened the data; run it with -s 1000000"));
+            return Err(format!("line {number}: strace truncated the data; run it with -s 1000000"));
         }
         blocks.push(Block { connection, side, bytes: bytes.into() });
     }

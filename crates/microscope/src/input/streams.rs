@@ -52,7 +52,7 @@ pub(super) fn assemble(blocks: Vec<Block>, notes: &mut Vec<String>) -> Result<Ve
     match all - streams.len() {
         0 => {}
         others if others == all => return Err(format!("none of the {all} streams begins with a frame")),
-        others => notes.push(format!("left out {others} of {all} streams, which do not begin with a frame")),
+        others => notes.push(format!("skipped {others} of {all} streams, which do not begin with a frame")),
     }
     let mut parts: BTreeMap<usize, Vec<u8>> = BTreeMap::new();
     for block in &blocks {
@@ -88,12 +88,12 @@ fn without_headers(blocks: Vec<Block>, notes: &mut Vec<String>) -> Result<Vec<Bl
     }
     match (payloads.packets, payloads.blocks.is_empty()) {
         (0, _) => return Ok(blocks),
-        (_, true) => return Err("the TCP packets in this input have headers, but no data".to_owned()),
+        (_, true) => return Err("the TCP packets in this input have headers but no data".to_owned()),
         (1, _) => notes.push("removed the headers of 1 TCP packet".to_owned()),
         (packets, _) => notes.push(format!("removed the headers of {packets} TCP packets")),
     }
     if others > 0 {
-        notes.push(format!("left out {others} of {} blocks, which are no TCP packets", blocks.len()));
+        notes.push(format!("skipped {others} of {} blocks, which are not TCP packets", blocks.len()));
     }
     Ok(payloads.blocks)
 }
@@ -114,7 +114,7 @@ impl Payloads {
         let next = self.next.entry((connection, side)).or_insert(segment.seq);
         let Ok(repeated) = usize::try_from(next.wrapping_sub(segment.seq).cast_signed()) else {
             return Err(format!(
-                "data is missing before packet {}; decode a capture file, as `tcpdump -w` writes it",
+                "data is missing before packet {}; decode a capture file from `tcpdump -w` instead",
                 self.packets
             ));
         };

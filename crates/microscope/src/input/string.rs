@@ -36,7 +36,7 @@ pub(super) fn read(text: &str, options: &InputOptions) -> Candidates {
     }
     if strings.iter().flatten().any(|literal| literal.is_shortened) {
         return Err(
-            "the string was shortened with `...`; print all of it, in strace with -s 1000000".to_owned()
+            "the string was truncated with `...`; print it in full (in strace, use -s 1000000)".to_owned()
         );
     }
     let block = |string: &Vec<Literal<'_>>| {
@@ -91,7 +91,10 @@ fn unescape(text: &str, has_octal: bool) -> Result<Vec<u8>, String> {
         if character == '\\' {
             let escape = rest.as_str();
             let wrong = || {
-                format!("the string has the unknown escape \\{}", escape.chars().take(3).collect::<String>())
+                format!(
+                    "the string contains the unknown escape \\{}",
+                    escape.chars().take(3).collect::<String>()
+                )
             };
             if !escape.starts_with(['u', 'U']) {
                 bytes.push(escaped_byte(&mut rest, has_octal).ok_or_else(wrong)?);
@@ -102,7 +105,7 @@ fn unescape(text: &str, has_octal: bool) -> Result<Vec<u8>, String> {
         }
         if character == char::REPLACEMENT_CHARACTER {
             return Err(
-                "the string has U+FFFD in place of bytes that were lost; print the bytes as hex".to_owned()
+                "the string contains U+FFFD in place of lost bytes; print the bytes as hex".to_owned()
             );
         }
         bytes.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());

@@ -104,7 +104,10 @@ impl Encoder {
                 && !is_default(field, value)
             {
                 let versions = field.versions;
-                let problem = format!("version {} has no such field, only {versions} have", self.version);
+                let problem = format!(
+                    "version {} has no such field; it exists only in versions {versions}",
+                    self.version
+                );
                 return self.at(&name, |inner| Err(inner.error(problem)));
             }
         }
@@ -152,7 +155,7 @@ impl Encoder {
         tagged.extend(unknown);
         tagged.sort_by_key(|(tag, _)| *tag);
         if let Some(pair) = tagged.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-            return Err(self.error(format!("tag {} is there twice", pair[0].0)));
+            return Err(self.error(format!("tag {} appears twice", pair[0].0)));
         }
         w.uvarint(tagged.len() as u32);
         for (tag, bytes) in tagged {
@@ -175,13 +178,15 @@ impl Encoder {
                 tag.zip(data.map(Bytes::from))
             };
             let what = "an entry like {\"tag\": 7, \"data\": \"<base64>\"}";
-            let check = |entry: &Value| {
-                let (tag, data) = one(entry).ok_or_else(|| inner.expected(what, entry))?;
-                match table.fields.iter().find(|field| field.tag == Some(tag)) {
-                    Some(field) => Err(inner.error(format!("tag {tag} is known: {}", json_name(field.name)))),
-                    None => Ok((tag, data)),
-                }
-            };
+            let check =
+                |entry: &Value| {
+                    let (tag, data) = one(entry).ok_or_else(|| inner.expected(what, entry))?;
+                    match table.fields.iter().find(|field| field.tag == Some(tag)) {
+                        Some(field) => Err(inner
+                            .error(format!("tag {tag} belongs to a known field: {}", json_name(field.name)))),
+                        None => Ok((tag, data)),
+                    }
+                };
             list.iter().map(check).collect()
         })
     }
@@ -281,7 +286,7 @@ impl Encoder {
             Type::Float64 => w.f64(float(json).ok_or_else(|| self.expected("a number", json))?),
             Type::Uuid => {
                 let id: Option<Uuid> = json.as_str().and_then(|text| text.parse().ok());
-                w.uuid(id.ok_or_else(|| self.expected("an id of 22 characters of URL-safe base64", json))?);
+                w.uuid(id.ok_or_else(|| self.expected("an id of 22 URL-safe base64 characters", json))?);
             }
             Type::String => {
                 let text = json.as_str().ok_or_else(|| self.expected("a string", json))?;
@@ -294,17 +299,19 @@ impl Encoder {
                 let outcome = w.bytes(form.compact, &bytes.into(), &at);
                 self.written(outcome)?;
             }
-            Type::Struct(_) | Type::Array(_) => return Err(self.error("arrays of arrays do not exist")),
+            Type::Struct(_) | Type::Array(_) => {
+                return Err(self.error("arrays of arrays are not supported by the protocol"));
+            }
         }
         Ok(())
     }
 
     fn int<T: TryFrom<i64>>(&self, json: &Value, name: &str) -> EncodeResult<T> {
         let Some(value) = json.as_i64() else {
-            let what = format!("a whole number of {name}");
+            let what = format!("an integer of type {name}");
             return Err(self.expected(&what, json));
         };
-        T::try_from(value).map_err(|_| self.error(format!("{value} does not fit {name}")))
+        T::try_from(value).map_err(|_| self.error(format!("{value} is out of range for {name}")))
     }
 }
 

@@ -147,7 +147,7 @@ pub fn encode_response(
 }
 
 fn removed(info: &ApiInfo) -> JsonError {
-    JsonError::new("", format!("{} was removed from the protocol and has no version", info.name))
+    JsonError::new("", format!("{} was removed from the protocol and has no versions", info.name))
 }
 
 fn framed(header: &Bytes, body: &Bytes) -> Result<Bytes, JsonError> {

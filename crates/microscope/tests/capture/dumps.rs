@@ -80,7 +80,7 @@ fn dumps_of_packets_and_streams_give_the_frames_in_their_order() {
     assert!(wrong.is_empty(), "{wrong:#?}");
     assert_eq!(
         content(sample("conversation/tshark-x"), FRAMES).unwrap().notes,
-        ["removed the headers of 14 TCP packets", "left out 1 of 15 blocks, which are no TCP packets"]
+        ["removed the headers of 14 TCP packets", "skipped 1 of 15 blocks, which are not TCP packets"]
     );
 }
 
@@ -132,7 +132,7 @@ fn strace_is_read_by_file_descriptor() {
     assert_eq!(parts(trace, FRAMES).unwrap(), "0000000461626364000000047778797a 0000000465666768");
     assert_eq!(
         content(trace, FRAMES).unwrap().notes,
-        ["left out 1 of 4 streams, which do not begin with a frame"]
+        ["skipped 1 of 4 streams, which do not begin with a frame"]
     );
 }
 
@@ -219,7 +219,7 @@ fn lost_bytes_are_named() {
         lines.remove(2);
         assert!(reason(lines.join("\n")).starts_with("line 3 of the dump should have the offset"), "{name}");
     }
-    assert!(reason("00000000  00 00 00 00\n*\nfffffff0\n").contains("larger than 1 MiB"));
+    assert!(reason("00000000  00 00 00 00\n*\nfffffff0\n").contains("more than 1 MiB"));
 }
 
 proptest! {
