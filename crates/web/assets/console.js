@@ -39,7 +39,7 @@
       }
     } catch {
       // The broker may be restarting: the next refresh tries again.
-      const notice = `The broker has not answered since ${lastAnswer.toLocaleTimeString()}. This page shows its state at that time.`;
+      const notice = `The broker has not responded since ${lastAnswer.toLocaleTimeString()}. This page shows its state at that time.`;
       if (stale.textContent !== notice) stale.textContent = notice;
       stale.hidden = false;
     }

@@ -92,8 +92,8 @@ impl RouteGuard {
         }
         if parts.extensions.get::<User>().is_none_or(|user| user.admission == Admission::NeedsLogin) {
             self.app.authenticator.channel(&Peer::of(parts), &parts.headers)?;
-            let why = "this page needs a login: open /login, or send a password with Basic, a token with Bearer, or a \
-                       client certificate, as the broker's listeners accept them";
+            let why = "this page requires a login: open /login, or authenticate with a password (Basic), a \
+                token (Bearer) or a client certificate, whichever the broker's listeners accept";
             return Err(HttpError::new(StatusCode::UNAUTHORIZED, why));
         }
         let request = PageRequest::from_request_parts(parts, &self.app).await?;

@@ -92,8 +92,9 @@ pub(crate) async fn apply(
     body: String,
 ) -> Result<Response, HttpError> {
     let form = Form::read(&request, &headers, &body)?;
-    let change: Change = serde_json::from_str(form.text("change")?)
-        .map_err(|error| HttpError::bad_request(format!("the form holds no valid change: {error}")))?;
+    let change: Change = serde_json::from_str(form.text("change")?).map_err(|error| {
+        HttpError::bad_request(format!("the form does not contain a valid change: {error}"))
+    })?;
     let page = change.apply(&request, &form).await?;
     let (action, subject) = change.summary();
     request.user.local.audit("changed in the console", format_args!("{action} {subject}"));

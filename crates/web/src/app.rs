@@ -141,7 +141,10 @@ impl App {
             work()
         });
         task.await.map_err(|error| {
-            HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the page cannot be made: {error}"))
+            HttpError::new(
+                StatusCode::INTERNAL_SERVER_ERROR,
+                format!("the page cannot be generated: {error}"),
+            )
         })
     }
 

@@ -60,16 +60,17 @@ impl Authenticator {
         let is_local = peer.address.ip().to_canonical().is_loopback() && !has_passed_proxy(headers);
         let allows_cleartext = self.settings.allows_cleartext_login;
         let why = if !self.has_users() {
-            "the broker is secured, and no listener has SASL or client certificates, so there is no user to log in; \
-             ottla.http.anonymous.read=true shows all pages and records without a login"
+            "the broker is secured, but no listener uses SASL or client certificates, so no user can log \
+             in; set ottla.http.anonymous.read=true to show all pages and records without a login"
         } else if peer.has_tls || is_local || allows_cleartext {
             return Ok(Channel { has_tls: peer.has_tls, is_local: is_local && !allows_cleartext });
         } else if self.tls.is_some() {
-            "a login from another machine needs TLS: use https:// with the same port; behind a proxy that ends TLS, \
-             set ottla.http.allow.cleartext.login=true"
+            "logging in from another machine requires TLS: use https:// with the same port; behind a \
+             TLS-terminating proxy, set ottla.http.allow.cleartext.login=true"
         } else {
-            "a login from another machine needs TLS, and no listener has it: add one with SSL or SASL_SSL; behind a \
-             proxy that ends TLS, or on a trusted network, set ottla.http.allow.cleartext.login=true"
+            "logging in from another machine requires TLS, but no listener has it: add an SSL or SASL_SSL \
+             listener; behind a TLS-terminating proxy or on a trusted network, set \
+             ottla.http.allow.cleartext.login=true"
         };
         Err(HttpError::new(StatusCode::FORBIDDEN, why))
     }
@@ -157,7 +158,7 @@ impl Authenticator {
         credentials: Credentials,
         channel: Channel,
     ) -> Result<Arc<ConsoleLogin>, HttpError> {
-        let why = "the login failed: the user, the password or the token is wrong";
+        let why = "the login failed: incorrect user name, password or token";
         let login = self.logins.log_in(client, credentials, channel).await;
         login.map(Arc::new).ok_or_else(|| HttpError::new(StatusCode::UNAUTHORIZED, why))
     }
@@ -175,6 +176,6 @@ fn credentials(value: &HeaderValue) -> Result<Credentials, HttpError> {
         Some(Credentials::password(str::from_utf8(&pair[..colon]).ok()?, &pair[colon + 1..]))
     };
     let why =
-        "the header Authorization is neither Basic with USER:PASSWORD in base64 nor Bearer with a token";
+        "the Authorization header must be either Basic with USER:PASSWORD in base64, or Bearer with a token";
     parse().ok_or_else(|| HttpError::new(StatusCode::UNAUTHORIZED, why))
 }

@@ -55,6 +55,6 @@ impl PageFindings {
 
 pub(crate) fn unavailable(error: &io::Error) -> String {
     format!(
-        "the findings are unavailable, because the leader does not answer or runs an older version: {error}"
+        "the findings are unavailable because the leader is not responding or runs an older version: {error}"
     )
 }

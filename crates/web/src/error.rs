@@ -63,7 +63,7 @@ impl IntoResponse for HttpError {
 
 impl From<HostError> for HttpError {
     fn from(gone: HostError) -> HttpError {
-        HttpError::new(StatusCode::SERVICE_UNAVAILABLE, format!("{gone}; /ready says more"))
+        HttpError::new(StatusCode::SERVICE_UNAVAILABLE, format!("{gone}; see /ready for details"))
     }
 }
 

@@ -114,7 +114,7 @@ pub(crate) fn parse_moment(text: &str) -> Result<i64, String> {
     let number = text.parse().ok().map(ottla_admin::times::check_milliseconds).transpose()?;
     let millis = number.or_else(date).filter(|millis| *millis >= 0);
     millis.ok_or_else(|| {
-        format!("{text:?} is not a time: write 2026-11-30 05:20 in UTC, or milliseconds since 1970")
+        format!("{text:?} is not a time: use a UTC time such as 2026-11-30 05:20, or milliseconds since 1970")
     })
 }
 

@@ -115,7 +115,7 @@ impl Form {
         {
             return Ok(form);
         }
-        Err(refusal("the form does not carry this broker's token, as after a restart"))
+        Err(refusal("the form's token is not valid, which can happen after a broker restart"))
     }
 
     /// Parses a form, whichever site has sent it.
@@ -140,8 +140,9 @@ impl Form {
     /// The form has no such field, or its text is not a number of the type.
     pub(crate) fn number<T: std::str::FromStr>(&self, name: &str) -> Result<T, HttpError> {
         let text = self.text(name)?.trim();
-        text.parse()
-            .map_err(|_| HttpError::bad_request(format!("{name} is not a number that fits: {text:?}")))
+        text.parse().map_err(|_| {
+            HttpError::bad_request(format!("{name} is not a number in the valid range: {text:?}"))
+        })
     }
 }
 

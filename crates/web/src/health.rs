@@ -55,17 +55,18 @@ pub(crate) async fn is_ready_for_scrape(app: &Arc<App>) -> bool {
 /// Takes the path of a request, and waits until all records of the log are durable; an error says where that fails.
 pub(crate) async fn readiness(app: &App) -> Result<(), String> {
     if let Some(why) = app.failure.borrow().clone() {
-        return Err(format!("the log failed, nothing more is acknowledged: {why}"));
+        return Err(format!("the log failed, so no more writes are acknowledged: {why}"));
     }
     timeout(MEMORY_TIMEOUT, probe_request_path(&app.broker)).await.map_err(|_| {
         format!(
-            "a request found no memory within {} s; see queued.max.request.bytes and ottla.memory.limit.bytes",
+            "a request could not get memory within {} s; see queued.max.request.bytes and \
+             ottla.memory.limit.bytes",
             MEMORY_TIMEOUT.as_secs()
         )
     })??;
     match timeout(LOG_TIMEOUT, app.broker.host().settled()).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(gone)) => Err(gone.to_string()),
-        Err(_) => Err(format!("the log wrote nothing for {} s", LOG_TIMEOUT.as_secs())),
+        Err(_) => Err(format!("nothing could be written to the log for {} s", LOG_TIMEOUT.as_secs())),
     }
 }

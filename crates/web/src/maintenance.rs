@@ -32,7 +32,7 @@ impl Maintenance {
         Maintenance {
             kinds: [
                 JobKind::of("flush", "Moves the tail of the log into runs", &jobs.flush),
-                JobKind::of("merge", "Joins small parts into large ones", &jobs.merge),
+                JobKind::of("merge", "Merges small parts into larger ones", &jobs.merge),
                 JobKind::of("compaction", "Removes superseded records", &jobs.compaction),
                 JobKind::of("reclaim", "Frees dead space in runs", &jobs.reclaim),
                 JobKind::of("erasure", "Removes deleted records from storage", &jobs.erasure),

@@ -77,7 +77,7 @@ impl Collector for StandbyScrape {
 fn write_readiness(is_ready: bool, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     encoder.gauge(
         "ottla_ready",
-        "1 if /ready answers 200: the node accepts and serves records",
+        "1 if /ready returns 200: the node accepts and serves records",
         u32::from(is_ready),
     )
 }

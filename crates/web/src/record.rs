@@ -56,7 +56,7 @@ pub(crate) struct HeaderRow {
 pub(crate) fn http_error(error: ReadError, topic: &str, partition: i32) -> HttpError {
     match error {
         ReadError::NoPartition => {
-            HttpError::not_found(format!("there is no partition {partition} of a topic named {topic:?}"))
+            HttpError::not_found(format!("there is no partition {partition} in a topic named {topic:?}"))
         }
         ReadError::Host(gone) => gone.into(),
         ReadError::Io(error) => unreadable(error),

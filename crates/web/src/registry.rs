@@ -97,7 +97,7 @@ async fn run(
 ) -> Result<Response, ApiError> {
     let user = admission::admit(&service.app, service.entrance, parts).await?;
     if !ottla_registry_formats::HAS_PARSERS {
-        let why = "this build has no schema registry: turn on the cargo feature `registry`";
+        let why = "this build has no schema registry: enable the cargo feature `registry`";
         return Err(ApiError::http(StatusCode::NOT_IMPLEMENTED, why));
     }
     let path = match service.entrance {
@@ -121,7 +121,7 @@ async fn run(
         handler(call).await
     });
     task.await.map_err(|ended| {
-        ApiError::of(RegistryCode::Store, format!("the request was not finished: {ended}"))
+        ApiError::of(RegistryCode::Store, format!("the request did not complete: {ended}"))
     })?
 }
 

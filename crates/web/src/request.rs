@@ -67,7 +67,7 @@ impl PageRequest {
         given
             .map(|text| {
                 text.parse().map_err(|_| {
-                    HttpError::bad_request(format!("{name} is not a number that fits: {text:?}"))
+                    HttpError::bad_request(format!("{name} is not a number in the valid range: {text:?}"))
                 })
             })
             .transpose()
@@ -91,14 +91,15 @@ impl PageRequest {
             self.check_writable()?;
         }
         let principal = user.local.principal();
-        let why = format!("{principal} lacks the right {operation} on {resource}; an ACL can grant it");
+        let why =
+            format!("{principal} does not have {operation} permission on {resource}; an ACL can grant it");
         Err(HttpError::new(StatusCode::FORBIDDEN, why))
     }
 
     /// Refuses a change, or a page that leads to one, while the pages are read-only.
     pub(crate) fn check_writable(&self) -> Result<(), HttpError> {
         let Some(why) = self.read_only() else { return Ok(()) };
-        let why = format!("the pages are read-only because {why}; use the ottla command or a Kafka client");
+        let why = format!("the console is read-only because {why}; use the ottla command or a Kafka client");
         Err(HttpError::new(StatusCode::FORBIDDEN, why))
     }
 
@@ -136,7 +137,7 @@ impl FromRequestParts<Arc<App>> for PageRequest {
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<PageRequest, HttpError> {
         let params = RawPathParams::from_request_parts(parts, app).await;
-        let params = params.map_err(|_| HttpError::bad_request("the path is not UTF-8 when decoded"))?;
+        let params = params.map_err(|_| HttpError::bad_request("the decoded path is not valid UTF-8"))?;
         let no_user = || HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, "the route has no user");
         let user = parts.extensions.get::<User>().ok_or_else(no_user)?.clone();
         let query = parts.uri.query().unwrap_or_default();

@@ -30,8 +30,8 @@ pub(crate) fn with_type(content_type: &'static str, text: impl IntoResponse) -> 
 
 /// The response in place of a page that cannot be written. The cause is logged, as it is a bug.
 pub(crate) fn internal_error(why: &str) -> Response {
-    tracing::error!(%why, "a page cannot be written, which is a bug in the broker");
-    (StatusCode::INTERNAL_SERVER_ERROR, "the page cannot be written, which is a bug in the broker\n")
+    tracing::error!(%why, "a page cannot be rendered; this is a bug in the broker");
+    (StatusCode::INTERNAL_SERVER_ERROR, "the page cannot be rendered; this is a bug in the broker\n")
         .into_response()
 }
 

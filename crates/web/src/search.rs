@@ -73,7 +73,7 @@ pub(crate) async fn requested_ranges(
     }
     for (range, end) in ranges.iter_mut().zip(request.text("before").split_terminator('.')) {
         let not_offsets =
-            |_| HttpError::bad_request("before needs an offset for each partition, with dots between");
+            |_| HttpError::bad_request("before must list one offset per partition, separated by dots");
         range.offsets.end = end.parse::<i64>().map_err(not_offsets)?.clamp(0, range.offsets.end);
     }
     Ok(ranges)

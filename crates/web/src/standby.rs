@@ -16,7 +16,8 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-const WHY: &str = "the node replays the log, waits for the bucket, or joins its cluster; its log says which";
+const WHY: &str = "the node is replaying the log, waiting for the bucket, or joining its cluster; check its \
+    log output to see which";
 
 /// Answers on a thread of its own until it is dropped.
 #[derive(Debug)]

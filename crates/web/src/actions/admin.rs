@@ -69,15 +69,21 @@ impl AdminAction {
 
     pub(super) fn consequence(self) -> &'static str {
         match self {
-            AdminAction::AddUser => "The user can log in at once, and may do what the ACLs allow.",
-            AdminAction::ChangePassword => "Clients need the new password for their next login.",
-            AdminAction::DeleteUser => "The user cannot log in any more. Its ACLs and quotas stay.",
-            AdminAction::AddAcl => "The ACLs apply at once. A DENY wins over every ALLOW, also over yours.",
-            AdminAction::DeleteAcl => "The ACL stops applying at once, also if your own rights depend on it.",
-            AdminAction::SetQuota => "Clients above the limit are slowed down at once.",
-            AdminAction::DeleteQuota => "A default applies instead, if there is one.",
-            AdminAction::ConfigureGroup => "The value applies at once.",
-            AdminAction::SetLogLevel => "The level applies to this node, until it restarts.",
+            AdminAction::AddUser => "The user can log in immediately and do whatever the ACLs allow.",
+            AdminAction::ChangePassword => "Clients will need the new password the next time they log in.",
+            AdminAction::DeleteUser => {
+                "The user will no longer be able to log in. The user's ACLs and quotas are kept."
+            }
+            AdminAction::AddAcl => {
+                "The ACLs take effect immediately. A DENY overrides every ALLOW, including your own."
+            }
+            AdminAction::DeleteAcl => {
+                "The ACL stops applying immediately, even if your own permissions depend on it."
+            }
+            AdminAction::SetQuota => "Clients that exceed the limit are throttled immediately.",
+            AdminAction::DeleteQuota => "The default quota applies instead, if there is one.",
+            AdminAction::ConfigureGroup => "The value takes effect immediately.",
+            AdminAction::SetLogLevel => "The level applies to this node until it restarts.",
         }
     }
 

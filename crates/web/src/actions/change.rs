@@ -216,7 +216,8 @@ async fn confirmed_id(request: &PageRequest, topic: &str, id: &str) -> Result<Uu
     request.require(Right::Topic(&[Operation::Delete]), topic)?;
     let same = topics::find(&request.app.broker, topic.to_owned()).await?.filter(|detail| detail.id == id);
     same.and_then(|_| id.parse().ok()).ok_or_else(|| {
-        let why = format!("topic {topic:?} was deleted after the confirmation was shown; nothing was done");
+        let why =
+            format!("topic {topic:?} was deleted after the confirmation page was shown; nothing was changed");
         HttpError::new(StatusCode::CONFLICT, why)
     })
 }

@@ -32,7 +32,7 @@ const RESET_TARGETS: &[(&str, &str)] = &[
     ("latest", "the latest offset"),
     ("offset", "an offset"),
     ("time", "a time"),
-    ("shift", "the current offset plus a number"),
+    ("shift", "the current offset shifted by a number"),
 ];
 
 impl Action {
@@ -75,31 +75,36 @@ impl Action {
     pub(super) fn consequence(self, has_history: bool) -> &'static str {
         match self {
             Action::DeleteTopic if has_history => {
-                "The topic and all its records will be deleted. The History page can undelete it for as long as ottla.history.ms."
+                "The topic and all its records will be deleted. You can undelete it on the History page \
+                 until ottla.history.ms has passed."
             }
             Action::DeleteRecords if has_history => {
-                "The records before the new start will be deleted. Only a restore of the whole broker from its history brings them back."
+                "The records before the new start offset will be deleted. The only way to recover them is \
+                 to restore the whole broker from its history."
             }
             Action::DeleteGroup if has_history => {
-                "The group and its offsets will be deleted. Only a restore of the whole broker from its history brings them back."
+                "The group and its offsets will be deleted. The only way to recover them is to restore the \
+                 whole broker from its history."
             }
             Action::Republish => {
-                "Consumers of the target will receive these messages as new ones. The originals remain."
+                "Consumers of the target topic will receive these as new messages. The originals are kept."
             }
             Action::UndeleteTopic => {
-                "The topic returns with its records, its configuration and the offsets of its groups."
+                "The topic will be restored with its records, its configuration and the offsets that groups \
+                 committed for it."
             }
             Action::CreateTopic => "Partitions can be added later, but not removed.",
             Action::ConfigureTopic => {
-                "The value applies at once. A lower retention or another cleanup policy can delete records."
+                "The value takes effect immediately. Lowering the retention or changing the cleanup policy \
+                 can delete records."
             }
-            Action::AddPartitions => "Keys will map to other partitions. Partitions cannot be removed.",
+            Action::AddPartitions => "Keys will map to different partitions. Partitions cannot be removed.",
             Action::Publish => "Consumers of the topic will receive this message.",
             Action::DeleteRecords => {
-                "The records before the new start will be deleted. This cannot be undone."
+                "The records before the new start offset will be deleted. This cannot be undone."
             }
             Action::DeleteTopic => "The topic and all its records will be deleted. This cannot be undone.",
-            Action::ResetOffsets => "The group will repeat or skip the records between the two offsets.",
+            Action::ResetOffsets => "The group will reprocess or skip the records between the two offsets.",
             Action::DeleteGroup => "The group and its offsets will be deleted. This cannot be undone.",
             Action::Admin(action) => action.consequence(),
         }
@@ -139,16 +144,16 @@ impl Action {
     pub(super) async fn fields(self, request: &PageRequest) -> Result<Vec<Field>, HttpError> {
         use Control::{Checkbox, Choice, Line, Lines};
         let field = Field::new;
-        let partition = || field("partition", "Partition", Line, "Empty for all partitions.");
+        let partition = || field("partition", "Partition", Line, "Leave empty for all partitions.");
         Ok(match self {
             Action::CreateTopic => vec![
                 field("name", "Name", Line, "Letters, digits, dots, underscores and hyphens."),
-                field("partitions", "Partitions", Line, "Empty for the broker's num.partitions."),
+                field("partitions", "Partitions", Line, "Leave empty to use the broker's num.partitions."),
                 field(
                     "configs",
                     "Configuration",
                     Lines,
-                    "One name=value a line, such as cleanup.policy=compact.",
+                    "One name=value per line, such as cleanup.policy=compact.",
                 ),
             ],
             Action::ConfigureTopic => {
@@ -160,17 +165,21 @@ impl Action {
                 ]
             }
             Action::AddPartitions => {
-                let hint = format!("The topic has {} now.", find_topic(request).await?.partitions.len());
-                vec![field("partitions", "Partitions in total", Line, &hint)]
+                let hint =
+                    format!("The topic currently has {}.", find_topic(request).await?.partitions.len());
+                vec![field("partitions", "Total partitions", Line, &hint)]
             }
             Action::Publish => publish::fields(request).await?,
             Action::Republish => republish::fields(request).await?,
             Action::UndeleteTopic => {
-                let hint = "Choose another name if a producer has created the topic again.";
+                let hint = "Choose a different name if a producer has re-created the topic.";
                 vec![Field { value: request.text("topic"), ..field("name", "Name", Line, hint) }]
             }
             Action::DeleteRecords => {
-                vec![partition(), field("offset", "Before offset", Line, "Empty for all records.")]
+                vec![
+                    partition(),
+                    field("offset", "Before offset", Line, "Leave empty to delete all records."),
+                ]
             }
             Action::ResetOffsets => {
                 find_idle_group(request).await?;
@@ -180,9 +189,9 @@ impl Action {
                         "value",
                         "Offset, time or number",
                         Line,
-                        "Such as 120, 2026-11-30 05:20 (UTC), or -10.",
+                        "For example 120, 2026-11-30 05:20 (UTC), or -10.",
                     ),
-                    field("topic", "Topic", Line, "Empty for all topics of the group."),
+                    field("topic", "Topic", Line, "Leave empty for all of the group's topics."),
                     partition(),
                 ]
             }
@@ -201,7 +210,7 @@ pub(super) async fn find_key(request: &PageRequest) -> Result<KeyRow, HttpError>
     let (topic, name) = (request.text("topic"), request.text("key"));
     let keys = config::of_topic(&request.app.broker, topic.clone()).await?;
     let key = keys.ok_or_else(|| HttpError::no_topic(&topic))?.into_iter().find(|key| key.name == name);
-    key.ok_or_else(|| HttpError::not_found(format!("topics have no configuration key {name:?}")))
+    key.ok_or_else(|| HttpError::not_found(format!("{name:?} is not a topic configuration key")))
 }
 
 pub(super) async fn find_idle_group(request: &PageRequest) -> Result<GroupPositions, HttpError> {

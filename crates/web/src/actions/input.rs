@@ -12,7 +12,7 @@ pub(super) fn optional<T: FromStr>(form: &Form, name: &str) -> Result<Option<T>,
 pub(super) fn pairs(form: &Form, name: &str) -> Result<Vec<(String, String)>, HttpError> {
     let pair = |line: &str| match line.split_once('=') {
         Some((name, value)) => Ok((name.trim().to_owned(), value.trim().to_owned())),
-        None => Err(HttpError::bad_request(format!("the line {line:?} is not name=value"))),
+        None => Err(HttpError::bad_request(format!("the line {line:?} is not in the form name=value"))),
     };
     form.text(name).unwrap_or_default().lines().filter(|line| !line.trim().is_empty()).map(pair).collect()
 }

@@ -43,7 +43,7 @@ impl Content {
         match self {
             Content::Text(text) => Ok(text.clone().into_bytes()),
             Content::Encoded { hex } => {
-                from_hex(hex).ok_or_else(|| HttpError::bad_request("the form holds no valid bytes"))
+                from_hex(hex).ok_or_else(|| HttpError::bad_request("the form does not contain valid bytes"))
             }
         }
     }
@@ -52,12 +52,13 @@ impl Content {
 pub(super) async fn fields(request: &PageRequest) -> Result<Vec<Field>, HttpError> {
     use Control::{Checkbox, Line, Lines};
     let schema = async |part, name, label| -> Result<Field, HttpError> {
-        let hint = "SUBJECT or SUBJECT:VERSION encodes the JSON above. Empty to send it as text.";
+        let hint =
+            "Enter SUBJECT or SUBJECT:VERSION to encode the JSON above. Leave empty to send it as text.";
         let value = usual_subject(request, part).await?.unwrap_or_default();
         Ok(Field { value, ..Field::new(name, label, Line, hint) })
     };
     Ok(vec![
-        Field::new("key", "Key", Line, "Empty for no key."),
+        Field::new("key", "Key", Line, "Leave empty for no key."),
         schema(RecordPart::Key, "key_schema", "Key schema").await?,
         Field::new("value", "Value", Lines, ""),
         schema(RecordPart::Value, "value_schema", "Value schema").await?,
@@ -67,7 +68,8 @@ pub(super) async fn fields(request: &PageRequest) -> Result<Vec<Field>, HttpErro
             "partition",
             "Partition",
             Line,
-            "Empty to choose by the key as Java clients do; 0 without a key.",
+            "Leave empty to partition by key, as Java clients do. A message without a key goes to partition \
+             0.",
         ),
     ])
 }
@@ -111,7 +113,7 @@ async fn content(
         form.text(&format!("{}_schema", part.name())).ok().or(usual.as_deref()).unwrap_or_default().trim();
     if chosen.is_empty() {
         let warning = usual.map(|subject| {
-            format!("\n\nIt is sent as text. Consumers that expect {subject} will fail on it.")
+            format!("\n\nIt will be sent as text. Consumers that expect {subject} will fail to read it.")
         });
         return Ok((Some(Content::Text(text.clone())), text + &warning.unwrap_or_default()));
     }
@@ -128,12 +130,12 @@ async fn content(
         schema.decode_text(&payload).map(|decoded| (payload, decoded.text))
     };
     let (payload, shown) = request.app.in_background(encode).await?.map_err(|error| {
-        HttpError::bad_request(format!("the {} does not fit {label}: {error}", part.name()))
+        HttpError::bad_request(format!("the {} does not match {label}: {error}", part.name()))
     })?;
     let content = Content::Encoded { hex: hex(&frame(version.schema.id, &payload)) };
     Ok((
         Some(content),
-        format!("{shown}\n\nIt is encoded as {} with {label}.", version.schema.body.schema_type),
+        format!("{shown}\n\nIt will be encoded as {} with {label}.", version.schema.body.schema_type),
     ))
 }
 

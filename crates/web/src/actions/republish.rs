@@ -54,7 +54,7 @@ pub(super) async fn fields(request: &PageRequest) -> Result<Vec<Field>, HttpErro
         copy::read(&request.app, &topic, &records.iter().copied().take(1).collect(), MAX_TOTAL_BYTES).await?;
     let is_dead_letter = first.values().any(|record| Origin::of(record).is_some());
     let hint = format!(
-        "For {}. Empty to send dead letters back to the topics that they came from.",
+        "{} selected. Leave empty to send dead letters back to the topics they came from.",
         plural(records.len(), "message")
     );
     let value = if is_dead_letter { String::new() } else { topic };
@@ -94,13 +94,13 @@ fn selected_records(request: &PageRequest) -> Result<BTreeSet<(i32, i64)>, HttpE
         let place = text
             .split_once('-')
             .and_then(|(partition, offset)| partition.parse().ok().zip(offset.parse().ok()));
-        place.ok_or_else(|| HttpError::bad_request(format!("the record {text:?} is not PARTITION-OFFSET")))
+        place.ok_or_else(|| {
+            HttpError::bad_request(format!("the record {text:?} is not in the form PARTITION-OFFSET"))
+        })
     };
     let records: BTreeSet<_> = request.query_params("record").map(parse).collect::<Result<_, _>>()?;
     if records.is_empty() {
-        return Err(HttpError::bad_request(
-            "no message is selected: go back, and tick the boxes next to some",
-        ));
+        return Err(HttpError::bad_request("no message is selected: go back and select at least one"));
     }
     Ok(records)
 }
@@ -145,7 +145,7 @@ impl Selection {
         }
         if find(request, &self.topic).await?.id != self.id {
             let why = format!(
-                "topic {:?} was deleted after the confirmation was shown; nothing was done",
+                "topic {:?} was deleted after the confirmation page was shown; nothing was changed",
                 self.topic
             );
             return Err(HttpError::new(StatusCode::CONFLICT, why));
@@ -158,7 +158,9 @@ impl Selection {
             let (partition, offset) = *source;
             let place = format!("the record at offset {offset} of partition {partition}");
             let missing = || {
-                HttpError::bad_request(format!("{place} is deleted, or its transaction has not committed"))
+                HttpError::bad_request(format!(
+                    "{place} has been deleted, or its transaction has not committed"
+                ))
             };
             let record = found.remove(source).ok_or_else(missing)?;
             let (topic, own_partition, record) = match (&self.to, Origin::of(&record)) {
@@ -168,7 +170,7 @@ impl Selection {
                 }
                 (None, None) => {
                     return Err(HttpError::bad_request(format!(
-                        "{place} is not a dead letter; name a target topic"
+                        "{place} is not a dead letter; enter a target topic"
                     )));
                 }
             };

@@ -41,7 +41,11 @@ pub(super) async fn propose(
         Action::AddPartitions => {
             let total = form.number("partitions")?;
             let row = [number(find_topic(request).await?.partitions.len()), number(total)];
-            Proposal::new(Change::AddPartitions { topic, total }, ["Partitions now", "New total"], vec![row])
+            Proposal::new(
+                Change::AddPartitions { topic, total },
+                ["Current partitions", "New total"],
+                vec![row],
+            )
         }
         Action::DeleteTopic => {
             let detail = find_topic(request).await?;
@@ -108,7 +112,7 @@ async fn configure_topic(request: &PageRequest, form: &Form) -> Result<Proposal,
     let value = Some(value).filter(|_| form.text("inherit").is_err());
     let row = [key.name.clone(), key.value.unwrap_or_default(), value.clone().unwrap_or_else(broker_default)];
     let change = Change::ConfigureTopic { topic: request.text("topic"), key: key.name, value };
-    Ok(Proposal::new(change, ["Key", "Value now", "New value"], vec![row]))
+    Ok(Proposal::new(change, ["Key", "Current value", "New value"], vec![row]))
 }
 
 async fn partition_count(request: &PageRequest) -> Result<i32, HttpError> {
@@ -124,7 +128,7 @@ async fn delete_records(request: &PageRequest, form: &Form) -> Result<Proposal, 
         let start = offset.unwrap_or(end);
         if start > end {
             return Err(HttpError::bad_request(format!(
-                "offset {start} is beyond the end of partition {partition}, which is {end}"
+                "offset {start} is beyond the end offset of partition {partition}, which is {end}"
             )));
         }
         if start > one.start {
@@ -136,7 +140,7 @@ async fn delete_records(request: &PageRequest, form: &Form) -> Result<Proposal, 
         return Err(HttpError::bad_request("there are no such records: check the partition and the offset"));
     }
     let change = Change::DeleteRecords { topic: request.text("topic"), id: detail.id, starts };
-    Ok(Proposal::new(change, ["Partition", "Start now", "New start", "Offsets deleted"], rows))
+    Ok(Proposal::new(change, ["Partition", "Current start", "New start", "Offsets deleted"], rows))
 }
 
 async fn reset_offsets(request: &PageRequest, form: &Form) -> Result<Proposal, HttpError> {
@@ -146,7 +150,7 @@ async fn reset_offsets(request: &PageRequest, form: &Form) -> Result<Proposal, H
     group.partitions.retain(|one| partition.is_none_or(|partition| partition == one.partition));
     if group.partitions.is_empty() {
         return Err(HttpError::bad_request(
-            "the group reads no such partition: check the topic and the partition",
+            "the group does not consume that partition: check the topic and the partition",
         ));
     }
     // The broker would reset the other topics, and refuse only these.
@@ -170,7 +174,7 @@ async fn reset_offsets(request: &PageRequest, form: &Form) -> Result<Proposal, H
         offsets.push(NewOffset { topic: one.topic, partition: one.partition, offset });
     }
     let change = Change::ResetOffsets { group: request.text("group"), is_share: group.is_share, offsets };
-    Ok(Proposal::new(change, ["Topic", "Partition", "Offset now", "New offset", "New lag"], rows))
+    Ok(Proposal::new(change, ["Topic", "Partition", "Current offset", "New offset", "New lag"], rows))
 }
 
 async fn target(request: &PageRequest, form: &Form, position: &Position) -> Result<i64, HttpError> {

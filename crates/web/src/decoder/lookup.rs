@@ -177,7 +177,7 @@ impl SchemaLookup {
     ) -> Result<T, RegistryError> {
         let task = self.runtime.spawn(async move { timeout(REGISTRY_TIMEOUT, call).await });
         self.runtime.block_on(task).ok().and_then(Result::ok).unwrap_or_else(|| {
-            let message = "the registry does not answer".to_owned();
+            let message = "the registry is not responding".to_owned();
             Err(RegistryError { code: RegistryCode::Timeout, message })
         })
     }

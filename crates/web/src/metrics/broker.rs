@@ -11,7 +11,7 @@ const NANOS: f64 = 1e9;
 
 pub(super) fn process(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let version = vec![("version", env!("CARGO_PKG_VERSION").into())];
-    encoder.gauges("ottla_build_info", "The version that runs", [(version, 1_u32)])?;
+    encoder.gauges("ottla_build_info", "The running Ottla version", [(version, 1_u32)])?;
     let up = app.started.elapsed();
     let started =
         SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().saturating_sub(up);
@@ -20,14 +20,10 @@ pub(super) fn process(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Resul
         "When the broker started, in seconds since the Unix epoch",
         started.as_secs_f64(),
     )?;
-    encoder.gauge("ottla_uptime_seconds", "How long the broker has run", up.as_secs_f64())?;
+    encoder.gauge("ottla_uptime_seconds", "Time since the broker started", up.as_secs_f64())?;
     let (address, id) = (app.broker.advertised().to_string(), app.broker.node_id().to_string());
     let labels = vec![("address", address.into()), ("id", id.into())];
-    encoder.gauges(
-        "kafka_broker_info",
-        "The advertised address and the id of a broker",
-        [(labels, 1_u32)],
-    )?;
+    encoder.gauges("kafka_broker_info", "The advertised address and id of a broker", [(labels, 1_u32)])?;
     let is_leader = u32::from(!app.broker.is_replica());
     encoder.gauge("ottla_is_leader", "1 if this node writes the log, 0 on a replica", is_leader)?;
     encoder.gauge("kafka_brokers", "Brokers in the cluster", app.broker.nodes().len().max(1) as u32)
@@ -38,10 +34,10 @@ pub(super) fn requests(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> f
     let used: Vec<(ApiKey, &ApiMetrics)> = metrics.apis().filter(|(_, api)| api.bytes_in.get() > 0).collect();
     let by_api =
         |figure: fn(&ApiMetrics) -> u64| used.iter().map(move |(key, api)| (name(*key), figure(api)));
-    encoder.counters("ottla_requests", "Requests that were answered", by_api(|api| api.latency().count()))?;
+    encoder.counters("ottla_requests", "Completed requests", by_api(|api| api.latency().count()))?;
     encoder.counters(
         "ottla_requests_forwarded",
-        "Requests that this replica has passed to the leader, which counts them too",
+        "Requests that this replica forwarded to the leader, which also counts them",
         by_api(|api| api.forwarded.get()),
     )?;
     let errors = used.iter().flat_map(|(key, api)| {
@@ -54,36 +50,37 @@ pub(super) fn requests(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> f
     });
     encoder.counters(
         "ottla_request_errors",
-        "Error codes in responses, those of topics and partitions too",
+        "Error codes in responses, including topic-level and partition-level errors",
         errors,
     )?;
     encoder.histograms(
         "ottla_request_duration_seconds",
-        "From the beginning of a request until its answer was ready, waits that the request asked for included",
+        "Time from the start of a request until its response was ready, including any wait that the client \
+         asked for",
         NANOS,
         used.iter().map(|(key, api)| (name(*key), api.latency())),
     )?;
     encoder.histograms(
         "ottla_request_work_seconds",
-        "The duration of a request without its wait for records or for the members of a group",
+        "Request duration, excluding time spent waiting for records or group members",
         NANOS,
         used.iter().map(|(key, api)| (name(*key), api.work())),
     )?;
     encoder.counters(
         "ottla_request_wait_seconds",
-        "Time that requests waited for records or for the members of a group",
+        "Time that requests spent waiting for records or group members",
         by_api(|api| api.wait_nanos.get()).map(|(labels, nanos)| (labels, nanos as f64 / NANOS)),
     )?;
-    encoder.counters("ottla_request_bytes", "Bytes of requests", by_api(|api| api.bytes_in.get()))?;
-    encoder.counters("ottla_response_bytes", "Bytes of responses", by_api(|api| api.bytes_out.get()))?;
+    encoder.counters("ottla_request_bytes", "Request bytes received", by_api(|api| api.bytes_in.get()))?;
+    encoder.counters("ottla_response_bytes", "Response bytes sent", by_api(|api| api.bytes_out.get()))?;
     encoder.counters(
         "ottla_requests_broken",
-        "Requests that got no response, and whose connection was closed",
+        "Requests whose connection was closed without a response",
         by_api(|api| api.broken.get()),
     )?;
     encoder.counter(
         "ottla_requests_malformed",
-        "Requests that could not be read, or of an API or version that is not served; their connections were closed",
+        "Requests that were unreadable or used an unsupported API or version; their connections were closed",
         metrics.malformed.get(),
     )
 }
@@ -92,11 +89,11 @@ pub(super) fn connections(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::R
     let metrics = app.broker.metrics();
     let accepted = metrics.accepted.get();
     let open = accepted.saturating_sub(metrics.closed.get());
-    encoder.gauge("ottla_connections", "Open connections of Kafka clients", open)?;
-    encoder.counter("ottla_connections_accepted", "Connections that were accepted", accepted)?;
+    encoder.gauge("ottla_connections", "Open Kafka client connections", open)?;
+    encoder.counter("ottla_connections_accepted", "Accepted connections", accepted)?;
     encoder.counter(
         "ottla_connections_turned_away",
-        "Connections that were closed at once, for there were max.connections already",
+        "Connections closed immediately because max.connections was reached",
         metrics.turned_away.get(),
     )?;
     let memory = app.broker.memory();
@@ -104,12 +101,12 @@ pub(super) fn connections(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::R
         |name: &'static str, bytes: u64| -> (Labels<'static>, u64) { (vec![("of", name.into())], bytes) };
     encoder.gauges(
         "ottla_memory_held_bytes",
-        "Bytes held by requests under way, and by answers with records that their peers have not taken",
+        "Bytes held by in-flight requests, and by responses with records that clients have not yet received",
         [budget("requests", memory.requests_held), budget("responses", memory.answers_held)],
     )?;
     encoder.gauges(
         "ottla_memory_limit_bytes",
-        "The most bytes they may hold",
+        "Limit on the bytes held by requests and by responses",
         [budget("requests", memory.requests_limit), budget("responses", memory.answers_limit)],
     )?;
     let ended = |result: &'static str, count: u64| -> (Labels<'static>, u64) {
@@ -117,7 +114,7 @@ pub(super) fn connections(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::R
     };
     encoder.counters(
         "ottla_transactions_ended",
-        "Transactions that committed, and that aborted for whatever reason",
+        "Transactions that committed, or aborted for any reason",
         [ended("commit", metrics.committed.get()), ended("abort", metrics.aborted.get())],
     )
 }
@@ -127,7 +124,7 @@ pub(super) fn log(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let failed = u32::from(app.failure.borrow().is_some());
     encoder.gauge(
         "ottla_log_failed",
-        "1 once the log has failed and nothing more is acknowledged",
+        "1 once the log has failed and no more writes are acknowledged",
         failed,
     )?;
     encoder.gauge("ottla_log_end_bytes", "Position of the end of the log", reader.end().0)?;
@@ -139,69 +136,65 @@ pub(super) fn log(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let stats = reader.stats();
     encoder.histograms(
         "ottla_log_sync_duration_seconds",
-        "How long a sync of the log took; its count is the number of syncs",
+        "Log sync duration; the count is the number of syncs",
         NANOS,
         [(Labels::new(), stats.syncs.view())],
     )?;
     encoder.histograms(
         "ottla_log_group_bytes",
-        "Bytes that were written and synced at once",
+        "Bytes written per log sync",
         1.0,
         [(Labels::new(), stats.group_bytes.view())],
     )?;
     encoder.histograms(
         "ottla_log_group_records",
-        "Records of the log that were written and synced at once",
+        "Log records written per log sync",
         1.0,
         [(Labels::new(), stats.group_records.view())],
     )?;
     tail(app.broker.metrics(), encoder)?;
     let requests = reader.bucket_requests().map(|(class, count)| (vec![("class", class.into())], count));
-    encoder.counters(
-        "ottla_bucket_requests",
-        "Requests to the bucket, by the class of their price",
-        requests,
-    )?;
+    encoder.counters("ottla_bucket_requests", "Requests to the bucket, by pricing class", requests)?;
     encoder.counters(
         "ottla_bucket_throttled_requests",
-        "Requests that the bucket answered with the status 429 or 503",
+        "Bucket requests that returned status 429 or 503",
         reader.throttled_requests().map(|count| (Labels::new(), count)),
     )?;
     read_cache(app, encoder)?;
     let lag = reader.archive_lag().map(|bytes| (Labels::new(), bytes));
-    encoder.gauges("ottla_archive_lag_bytes", "Acknowledged bytes of the log that the archive lacks", lag)?;
-    let lag = reader.wal_lag().map(|bytes| (Labels::new(), bytes));
     encoder.gauges(
-        "ottla_wal_bucket_lag_bytes",
-        "Acknowledged bytes of the log that only the WAL has",
+        "ottla_archive_lag_bytes",
+        "Acknowledged log bytes that are not yet in the archive",
         lag,
     )?;
+    let lag = reader.wal_lag().map(|bytes| (Labels::new(), bytes));
+    encoder.gauges("ottla_wal_bucket_lag_bytes", "Acknowledged log bytes that exist only in the WAL", lag)?;
     let stall = reader.wal_stall().map(|time| (Labels::new(), time.as_secs_f64()));
     encoder.gauges("ottla_wal_stall_seconds", "How long the oldest write has waited for the WAL", stall)?;
     let free = app.disk_free().map(|free| (Labels::new(), free));
-    encoder.gauges("ottla_disk_free_bytes", "Bytes that can still be written where the data is", free)
+    encoder.gauges("ottla_disk_free_bytes", "Free space on the volume that holds the data", free)
 }
 
 fn read_cache(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let stats = app.broker.reader().read_cache_stats();
     encoder.gauges(
         "ottla_read_cache_bytes",
-        "Memory of the ranges that were downloaded for consumers of older records",
+        "Memory used by ranges downloaded for consumers of older records",
         stats.map(|stats| (Labels::new(), stats.held_bytes)),
     )?;
     encoder.counters(
         "ottla_read_cache_downloaded_bytes",
-        "Bytes that were downloaded into the read cache",
+        "Bytes downloaded into the read cache",
         stats.map(|stats| (Labels::new(), stats.downloaded_bytes)),
     )?;
     encoder.counters(
         "ottla_read_cache_served_bytes",
-        "Bytes that were read from the read cache",
+        "Bytes served from the read cache",
         stats.map(|stats| (Labels::new(), stats.served_bytes)),
     )?;
     encoder.counters(
         "ottla_read_cache_refusals",
-        "Downloads that a request needed, and for which the read cache had no room",
+        "Downloads needed by a request that did not fit in the read cache",
         stats.map(|stats| (Labels::new(), stats.refused_downloads)),
     )
 }
@@ -209,38 +202,38 @@ fn read_cache(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
 fn tail(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     encoder.gauge(
         "ottla_tail_bytes",
-        "Bytes from the first batch that is in no run to the end of the log",
+        "Bytes from the first batch that is not yet in a run to the end of the log",
         metrics.tail_bytes.get(),
     )?;
     encoder.gauge(
         "ottla_tail_batches",
-        "Batches and markers that are in no run",
+        "Batches and markers that are not yet in a run",
         metrics.tail_batches.get(),
     )?;
     encoder.gauge(
         "ottla_adopted_bytes",
-        "Bytes of large batches that stay in their segments",
+        "Bytes of large batches that are kept in their original segments",
         metrics.adopted_bytes.get(),
     )?;
     encoder.counter(
         "ottla_uploaded_bytes",
-        "Bytes of batches that this replica has written to data objects",
+        "Batch bytes that this replica has written to data objects",
         metrics.uploaded.get(),
     )?;
     encoder.counter(
         "ottla_jobs_for_leader",
-        "Jobs of rewriting that this replica has finished",
+        "Rewrite jobs completed by this replica",
         metrics.jobs_for_leader.get(),
     )?;
-    encoder.gauge("ottla_runs", "Runs", metrics.runs.get())?;
+    encoder.gauge("ottla_runs", "Number of runs", metrics.runs.get())?;
     encoder.counter(
         "ottla_rewritten_bytes",
-        "Bytes of batches that were written into runs, each time that they were",
+        "Batch bytes written into runs, counted again on every rewrite",
         metrics.rewritten.get(),
     )?;
     encoder.counter(
         "ottla_rewrites_failed",
-        "Times that runs could not be written; it is tried again",
+        "Failed attempts to write runs; each is retried",
         metrics.rewrites_failed.get(),
     )?;
     encoder.counter(
@@ -255,7 +248,8 @@ fn tail(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     )?;
     encoder.counter(
         "ottla_producers_forgotten",
-        "Producers that a partition forgot, idle or above ottla.producers.max: a batch that one sends again is appended again",
+        "Producers evicted from a partition because they were idle or exceeded ottla.producers.max; a batch \
+         that such a producer retries is appended again",
         metrics.producers_forgotten.get(),
     )
 }

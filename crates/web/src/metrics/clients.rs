@@ -11,8 +11,8 @@ use std::fmt;
 
 pub(super) fn write(telemetry: &Telemetry, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let reports = telemetry.reports();
-    encoder.gauge("ottla_client_instances", "Clients whose metrics are shown", reports.len() as u64)?;
-    let help = "Data points of clients that were not kept";
+    encoder.gauge("ottla_client_instances", "Clients whose metrics are exported", reports.len() as u64)?;
+    let help = "Client data points that were dropped";
     encoder.counter("ottla_client_points_dropped", help, telemetry.dropped_points.get())?;
     let help = "The latest value of a metric that a client has pushed";
     let mut family = encoder.0.encode_descriptor("ottla_client_metric", help, None, MetricType::Gauge)?;

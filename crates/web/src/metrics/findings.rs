@@ -13,7 +13,7 @@ pub(super) fn write(findings: &[Finding], encoder: &mut MetricsEncoder<'_>) -> f
     };
     encoder.gauges(
         "ottla_findings",
-        "Mistakes of applications with transactions and offsets that were seen in the last hour",
+        "Transaction and offset mistakes detected in applications in the last hour",
         Code::ALL.iter().flat_map(|code| [row(*code, Severity::Warning), row(*code, Severity::Note)]),
     )
 }

@@ -12,23 +12,27 @@ pub(super) fn write(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt:
     };
     encoder.counters(
         "ottla_maintenance_jobs",
-        "Jobs that have finished",
+        "Completed maintenance jobs",
         by_kind(|row| row.finished_jobs),
     )?;
     encoder.counters(
         "ottla_maintenance_written_bytes",
-        "Bytes that jobs have written into runs",
+        "Bytes written into runs by maintenance jobs",
         by_kind(|row| row.written_bytes),
     )?;
-    encoder.gauges("ottla_maintenance_running_jobs", "Jobs in progress", by_kind(|row| row.running_jobs))?;
+    encoder.gauges(
+        "ottla_maintenance_running_jobs",
+        "Maintenance jobs in progress",
+        by_kind(|row| row.running_jobs),
+    )?;
     encoder.gauges(
         "ottla_maintenance_debt_bytes",
-        "Bytes that are due and not yet processed",
+        "Bytes that are due for maintenance but not yet processed",
         by_kind(|row| row.debt_bytes),
     )?;
     encoder.gauge(
         "ottla_quarantined_runs",
-        "Damaged runs that jobs leave alone",
+        "Damaged runs that maintenance jobs skip",
         quarantined_runs.len() as u64,
     )
 }

@@ -21,7 +21,7 @@ pub(super) fn write(encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
         ("process_virtual_memory_bytes", "Virtual memory", field("VmSize:").map(|kib| kib << 10)),
         ("process_threads", "Threads", field("Threads:")),
         ("process_open_fds", "Open file descriptors", open_files),
-        ("process_max_fds", "The limit of open file descriptors", getrlimit(Resource::Nofile).current),
+        ("process_max_fds", "Maximum number of open file descriptors", getrlimit(Resource::Nofile).current),
     ];
     gauges.into_iter().try_for_each(|(name, help, value)| {
         encoder.gauges(name, help, value.map(|value| (Labels::new(), value)))

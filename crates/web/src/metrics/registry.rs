@@ -7,9 +7,9 @@ use std::fmt;
 pub(super) fn write(counts: RegistryCounts, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     encoder.gauge(
         "ottla_registry_subjects",
-        "Subjects with a version that is not deleted",
+        "Subjects with at least one version that is not deleted",
         counts.subjects,
     )?;
-    encoder.gauge("ottla_registry_versions", "Versions of subjects that are not deleted", counts.versions)?;
-    encoder.gauge("ottla_registry_schemas", "Schema ids that resolve, in all contexts", counts.schemas)
+    encoder.gauge("ottla_registry_versions", "Subject versions that are not deleted", counts.versions)?;
+    encoder.gauge("ottla_registry_schemas", "Resolvable schema ids across all contexts", counts.schemas)
 }

@@ -8,39 +8,41 @@ type ListenerCounter = fn(&ListenerMetrics) -> &Counter;
 
 /// The counters of each listener. Those of logins have the names of Kafka's metrics.
 const LISTENER_COUNTERS: [(&str, &str, ListenerCounter); 6] = [
-    ("ottla_failed_tls_handshakes", "TLS handshakes that failed", |of| &of.failed_handshakes),
-    ("ottla_successful_authentication", "First SASL logins", |of| &of.successful_authentications),
-    ("ottla_failed_authentication", "First SASL logins that failed", |of| &of.failed_authentications),
-    ("ottla_successful_reauthentication", "Repeated SASL logins", |of| &of.successful_reauthentications),
-    ("ottla_failed_reauthentication", "Repeated SASL logins that failed", |of| &of.failed_reauthentications),
-    ("ottla_expired_connections_killed", "Connections whose login had expired", |of| &of.expired_connections),
+    ("ottla_failed_tls_handshakes", "Failed TLS handshakes", |of| &of.failed_handshakes),
+    ("ottla_successful_authentication", "Initial SASL authentications", |of| &of.successful_authentications),
+    ("ottla_failed_authentication", "Failed initial SASL authentications", |of| &of.failed_authentications),
+    ("ottla_successful_reauthentication", "SASL re-authentications", |of| &of.successful_reauthentications),
+    ("ottla_failed_reauthentication", "Failed SASL re-authentications", |of| &of.failed_reauthentications),
+    ("ottla_expired_connections_killed", "Connections whose SASL session had expired", |of| {
+        &of.expired_connections
+    }),
 ];
 
 pub(super) fn listeners(all: &[ServedListener], encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let open = |of: &ListenerMetrics| of.accepted.get().saturating_sub(of.closed.get());
     let rows = all.iter().map(|listener| (labels(listener), open(listener.metrics())));
-    encoder.gauges("ottla_listener_connections", "Open connections of a listener", rows)?;
+    encoder.gauges("ottla_listener_connections", "Open connections per listener", rows)?;
     for (name, help, counter) in LISTENER_COUNTERS {
         let rows = all.iter().map(|listener| (labels(listener), counter(listener.metrics()).get()));
         encoder.counters(name, help, rows)?;
     }
     encoder.gauges(
         "ottla_certificate_expiry_timestamp_seconds",
-        "When the first certificate of a listener expires, in seconds since the Unix epoch",
+        "Earliest expiry time of a listener's certificates, in seconds since the Unix epoch",
         all.iter().filter_map(|listener| Some((labels(listener), listener.certificate_expiry()?))),
     )
 }
 
 pub(super) fn access(broker: &Context, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let (allowed, denied) = broker.authorizations();
-    encoder.counter("ottla_authorization_allowed", "Operations that the authorizer allowed", allowed)?;
-    encoder.counter("ottla_authorization_denied", "Operations that the authorizer denied", denied)?;
+    encoder.counter("ottla_authorization_allowed", "Operations allowed by the authorizer", allowed)?;
+    encoder.counter("ottla_authorization_denied", "Operations denied by the authorizer", denied)?;
     let by_quota =
         || broker.throttling().map(|(quota, throttling)| (vec![("quota", quota.into())], throttling));
     let counts = by_quota().map(|(labels, throttling)| (labels, throttling.count.get()));
-    encoder.counters("ottla_throttled", "Requests and connections that a quota throttled", counts)?;
+    encoder.counters("ottla_throttled", "Requests and connections throttled by a quota", counts)?;
     let times = by_quota().map(|(labels, throttling)| (labels, throttling.millis.get()));
-    encoder.counters("ottla_throttle_time_milliseconds", "The sum of their throttle times", times)
+    encoder.counters("ottla_throttle_time_milliseconds", "Total throttle time imposed by quotas", times)
 }
 
 fn labels(listener: &ServedListener) -> Labels<'_> {

@@ -20,7 +20,7 @@ pub(super) fn write(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt:
     let times = &metrics.serial;
     encoder.counters(
         "ottla_lock_held_seconds",
-        "How long the lock of the state machine was held; its rate is the utilisation",
+        "Time the state machine lock was held; its rate is the lock's utilisation",
         [(Labels::new(), seconds(times.lock_held_nanos.get()))],
     )?;
     let mut parts = permanent_threads();
@@ -29,7 +29,7 @@ pub(super) fn write(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt:
     parts.insert("snapshots", seconds(times.snapshots_cpu_nanos.get()));
     encoder.counters(
         "ottla_serial_cpu_seconds",
-        "CPU time of work that only one thread at a time can do",
+        "CPU time spent on work that only one thread can do at a time",
         parts.into_iter().map(|(part, seconds)| (vec![("part", part.into())], seconds)),
     )
 }

@@ -27,38 +27,34 @@ pub(super) fn write_cluster(
 ) -> fmt::Result {
     let partitions =
         figures.topics.iter().map(|topic| (vec![("topic", (&topic.name).into())], topic.layout.partitions));
-    encoder.gauges("kafka_topic_partitions", "Partitions of a topic", partitions)?;
+    encoder.gauges("kafka_topic_partitions", "Number of partitions in a topic", partitions)?;
     write_partitions(figures, encoder)?;
     write_replicas(figures, placement, encoder)?;
     write_groups(figures, encoder)?;
-    encoder.gauge("ottla_transactions_open", "Transactions that are open", figures.open_transactions)?;
+    encoder.gauge("ottla_transactions_open", "Open transactions", figures.open_transactions)?;
     encoder.gauge(
         "ottla_oldest_transaction_age_seconds",
-        "How long the oldest open transaction has been open; 0 if none is",
+        "Age of the oldest open transaction; 0 if there is none",
         figures.oldest_transaction_age_ms as f64 / 1000.0,
     )?;
-    encoder.gauge(
-        "ottla_transactional_ids",
-        "Transactional ids that are known",
-        figures.transactional_ids,
-    )?;
+    encoder.gauge("ottla_transactional_ids", "Known transactional ids", figures.transactional_ids)?;
     encoder.gauge(
         "ottla_producers",
-        "Producers that partitions know, counted for each partition",
+        "Producers tracked by partitions, counted once per partition",
         figures.producers,
     )?;
     encoder.gauge("ottla_acls", "ACLs", figures.acls)?;
     encoder.gauge("ottla_delegation_tokens", "Delegation tokens", figures.delegation_tokens)?;
-    let what = "Topics, partitions, groups and offsets that have no series here, for there are too many";
+    let what = "Topics, partitions, groups and offsets whose series are omitted because there are too many";
     encoder.gauge("ottla_series_left_out", what, figures.left_out)
 }
 
 fn write_memory(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let parts = figures.state_bytes.parts().map(|(name, bytes)| (vec![("of", name.into())], bytes));
-    encoder.gauges("ottla_state_bytes", "Estimated memory of the stored state", parts)?;
-    let what = "Memory of the stored state from which no new state is accepted";
+    encoder.gauges("ottla_state_bytes", "Estimated memory used by the stored state", parts)?;
+    let what = "Memory limit for the stored state; once it is reached, new state is rejected";
     encoder.gauge("ottla_state_limit_bytes", what, figures.state_limit_bytes)?;
-    let what = "Requests that were refused new state for lack of memory";
+    let what = "Requests to create new state that were rejected for lack of memory";
     encoder.counter("ottla_state_refusals", what, figures.memory_refusals)?;
     encoder.gauge("ottla_process_memory_limit_bytes", "ottla.memory.limit.bytes", figures.memory_limit_bytes)
 }
@@ -71,23 +67,15 @@ fn write_traffic(figures: &ShardFigures, metrics: &Metrics, encoder: &mut Metric
         rows.map(|(name, topic)| (vec![("topic", name.into())], figure(topic))).collect()
     };
     let name = "ottla_topic_produced_bytes";
-    encoder.counters(
-        name,
-        "Bytes of batches that were appended",
-        counts(|topic| topic.produced_bytes.get()),
-    )?;
+    encoder.counters(name, "Batch bytes appended", counts(|topic| topic.produced_bytes.get()))?;
     let name = "ottla_topic_produced_records";
-    encoder.counters(name, "Records that were appended", counts(|topic| topic.produced_records.get()))?;
+    encoder.counters(name, "Records appended", counts(|topic| topic.produced_records.get()))?;
     let name = "ottla_topic_fetched_bytes";
-    encoder.counters(
-        name,
-        "Bytes of batches that were sent to consumers",
-        counts(|topic| topic.fetched_bytes.get()),
-    )?;
+    encoder.counters(name, "Batch bytes sent to consumers", counts(|topic| topic.fetched_bytes.get()))?;
     let name = "ottla_topic_fetched_records";
     encoder.counters(
         name,
-        "Offsets of batches that were sent to consumers",
+        "Offsets covered by the batches sent to consumers",
         counts(|topic| topic.fetched_records.get()),
     )
 }
@@ -98,25 +86,22 @@ fn write_partitions(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) ->
     };
     encoder.gauges(
         "kafka_topic_partition_current_offset",
-        "High watermark of a partition: the end of what is durable",
+        "High watermark of a partition: the end of its durable records",
         by_partition(|one| one.high_watermark),
     )?;
     encoder.gauges(
         "kafka_topic_partition_oldest_offset",
-        "The first offset of a partition that can be read",
+        "Oldest readable offset of a partition",
         by_partition(|one| one.start),
     )?;
     encoder.gauges(
         "ottla_partition_last_stable_offset_lag",
-        "Offsets between last stable offset and high watermark: readers of committed records wait for them",
+        "Offsets between the last stable offset and the high watermark, which read_committed consumers \
+         cannot read yet",
         by_partition(|one| one.high_watermark - one.last_stable),
     )?;
     let sizes = figures.partitions.iter().map(|one| (labels(figures, one), one.bytes));
-    encoder.gauges(
-        "ottla_partition_size_bytes",
-        "Bytes of all batches of a partition that can be read",
-        sizes,
-    )
+    encoder.gauges("ottla_partition_size_bytes", "Total size of a partition's readable batches", sizes)
 }
 
 fn labels<'a>(figures: &'a ShardFigures, one: &PartitionFigures) -> Labels<'a> {
@@ -127,10 +112,10 @@ fn labels<'a>(figures: &'a ShardFigures, one: &PartitionFigures) -> Labels<'a> {
 fn write_groups(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let count = |state| figures.groups.iter().filter(|group| group.state == state).count();
     let states = GROUP_STATES.map(|state| (vec![("state", state.name().into())], count(state)));
-    encoder.gauges("ottla_groups", "Groups in a state", states)?;
+    encoder.gauges("ottla_groups", "Number of groups in each state", states)?;
     let members =
         figures.groups.iter().map(|group| (vec![("consumergroup", (&group.id).into())], group.members));
-    encoder.gauges("kafka_consumergroup_members", "Members of a group", members)?;
+    encoder.gauges("kafka_consumergroup_members", "Number of members in a group", members)?;
     write_offsets(figures, encoder)?;
     write_sums(figures, encoder)
 }
@@ -153,11 +138,11 @@ fn write_offsets(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fm
     };
     let ages = |is_share| rows(is_share).map(|(labels, one)| (labels, seconds(one)));
     let offsets = rows(false).map(|(labels, one)| (labels, one.offset));
-    encoder.gauges("kafka_consumergroup_current_offset", "The offset that a group committed", offsets)?;
-    let help = "Offsets that can be read between the committed offset of a group and the high watermark";
+    encoder.gauges("kafka_consumergroup_current_offset", "A group's committed offset", offsets)?;
+    let help = "Readable offsets between a group's committed offset and the high watermark";
     encoder.gauges("kafka_consumergroup_lag", help, lags(false))?;
     encoder.gauges("ottla_sharegroup_lag", "Offsets that a share group has not completed", lags(true))?;
-    let help = "Age of the first batch that the group has not processed, by its timestamp";
+    let help = "Age of the first batch that the group has not processed, based on its timestamp";
     encoder.gauges("ottla_consumergroup_lag_seconds", help, ages(false))?;
     encoder.gauges("ottla_sharegroup_lag_seconds", help, ages(true))
 }
@@ -168,9 +153,9 @@ fn write_sums(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt::
             (vec![("consumergroup", (&**group).into()), ("topic", (&one.topic).into())], figure(one))
         })
     };
-    let help = "The sum of the committed offsets of a group in a topic";
+    let help = "Sum of a group's committed offsets in a topic";
     encoder.gauges("kafka_consumergroup_current_offset_sum", help, sums(|one| one.offset_sum))?;
-    let help = "The lag of a group in the partitions of a topic that have a committed offset";
+    let help = "A group's total lag in a topic, over the partitions that have a committed offset";
     encoder.gauges("kafka_consumergroup_lag_sum", help, sums(|one| one.lag - one.uncommitted))?;
     let help = "Offsets in the partitions of a topic for which the group has not committed an offset";
     encoder.gauges("ottla_consumergroup_uncommitted_lag", help, sums(|one| one.uncommitted))

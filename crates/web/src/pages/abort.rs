@@ -55,7 +55,8 @@ pub(crate) async fn abort(
         started_ms: form.number("started_ms")?,
     };
     if !abort::abort(&request.app.broker, request.user.local.author(), target).await? {
-        let why = "this transaction is not open any more: it ended, or another began; nothing was done";
+        let why = "this transaction is no longer open: it has ended, or another one has started; nothing \
+            was changed";
         return Err(HttpError::new(StatusCode::CONFLICT, why));
     }
     request.user.local.audit("changed in the console", format_args!("abort-transaction {id}"));

@@ -86,7 +86,7 @@ pub(crate) struct ClientPage {
 pub(crate) async fn client(request: PageRequest) -> Result<ClientPage, HttpError> {
     let id = request
         .query_param("id")
-        .ok_or_else(|| HttpError::bad_request("say which client: /client?id=INSTANCE"))?;
+        .ok_or_else(|| HttpError::bad_request("specify a client: /client?id=INSTANCE"))?;
     let reports = request.app.broker.telemetry().reports();
     let report = reports.iter().find(|report| id.parse() == Ok(report.client.instance_id));
     let report = report

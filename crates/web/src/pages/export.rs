@@ -72,7 +72,7 @@ pub(crate) async fn export(request: PageRequest) -> Result<Response, HttpError> 
     let heading = (format == Format::Csv).then(|| Ok(CSV_HEADING.to_owned()));
     let body = stream::iter(heading).chain(steps).map(|text| {
         text.map_err(|error: HttpError| {
-            tracing::warn!("an export from the console has failed: {}", error.error);
+            tracing::warn!("an export from the console failed: {}", error.error);
             std::io::Error::other(error.error)
         })
     });

@@ -169,7 +169,7 @@ pub(crate) async fn control(
         }
         "stop" => trace.stop(),
         "clear" => trace.clear(),
-        other => return Err(HttpError::bad_request(format!("{other:?} is neither start, stop nor clear"))),
+        other => return Err(HttpError::bad_request(format!("{other:?} is not start, stop or clear"))),
     }
     request.user.local.audit("changed in the console", format_args!("{command}-frames"));
     Ok(see_other("/frames"))
@@ -203,7 +203,9 @@ impl Filter {
         let api = some(&self.api).map(|name| {
             let known = TableSet::built_in().api_named(&name).map(|info| info.key);
             known.ok_or_else(|| {
-                HttpError::bad_request(format!("there is no API named {name:?}; names are as in /reference"))
+                HttpError::bad_request(format!(
+                    "there is no API named {name:?}; see /reference for the names"
+                ))
             })
         });
         let connection = some(&self.connection).map(|text| {
@@ -328,8 +330,8 @@ struct FrameRow {
 pub(crate) async fn frame(request: PageRequest) -> Result<FramePage, HttpError> {
     let seq = request
         .number("seq")?
-        .ok_or_else(|| HttpError::bad_request("say which exchange: /frame?seq=NUMBER"))?;
-    let gone = || HttpError::not_found(format!("exchange {seq} is not kept any more, or never was"));
+        .ok_or_else(|| HttpError::bad_request("specify an exchange: /frame?seq=NUMBER"))?;
+    let gone = || HttpError::not_found(format!("exchange {seq} was never recorded, or has been discarded"));
     let exchange = request.app.broker.trace().exchange(seq).ok_or_else(gone)?;
     let mut layout =
         request.layout(format!("{} version {}", exchange.api.name(), exchange.version), "Frames");

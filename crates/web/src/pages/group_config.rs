@@ -23,7 +23,7 @@ pub(crate) struct GroupConfigPage {
 pub(crate) async fn group_config(request: PageRequest) -> Result<GroupConfigPage, HttpError> {
     let id = request.text("id");
     if id.is_empty() {
-        return Err(HttpError::bad_request("say which group: /group/config?id=NAME"));
+        return Err(HttpError::bad_request("specify a group: /group/config?id=NAME"));
     }
     let mut keys = admin::settings(&request.user.local, ConfigResourceType::Group, &id).await?;
     keys.sort_by_key(|key| !key.is_set_on_group());

@@ -78,7 +78,7 @@ pub(crate) struct GroupPage {
 pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> {
     let id = request
         .query_param("id")
-        .ok_or_else(|| HttpError::bad_request("say which group: /group?id=NAME"))?
+        .ok_or_else(|| HttpError::bad_request("specify a group: /group?id=NAME"))?
         .to_owned();
     let group = groups::find(&request.app.broker, request.user.clone(), id.clone()).await?;
     let group = group.ok_or_else(|| HttpError::not_found(format!("there is no group {id:?}")))?;

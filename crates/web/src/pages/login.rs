@@ -75,7 +75,7 @@ pub(crate) async fn log_in(request: PageRequest, parts: Parts, body: Body) -> Re
 pub(crate) async fn log_out(request: PageRequest, parts: Parts, body: String) -> Result<Response, HttpError> {
     Form::read_also_if_read_only(&request, &parts.headers, &body)?;
     if !request.user.has_cookie {
-        return Err(HttpError::new(StatusCode::CONFLICT, "this request belongs to no session"));
+        return Err(HttpError::new(StatusCode::CONFLICT, "this request does not belong to a session"));
     }
     request.app.authenticator.end_sessions(&parts.headers);
     request.user.local.audit("logged out of the console", "session");

@@ -46,7 +46,7 @@ pub(crate) async fn records(request: PageRequest) -> Result<RecordsPage, HttpErr
     let partition = request.path_param("partition");
     let partition: i32 = partition
         .parse()
-        .map_err(|_| HttpError::not_found(format!("{partition:?} is no partition number")))?;
+        .map_err(|_| HttpError::not_found(format!("{partition:?} is not a partition number")))?;
     let offset = request.number::<i64>("offset")?;
     let count = request.number::<usize>("count")?.unwrap_or(DEFAULT_ROWS).clamp(1, MAX_ROWS);
     let shown = request.number::<usize>("bytes")?.unwrap_or(DEFAULT_SHOWN).clamp(1, MAX_SHOWN / count);

@@ -94,7 +94,7 @@ pub(crate) async fn transaction(request: PageRequest) -> Result<TransactionPage,
 pub(super) async fn find(request: &PageRequest) -> Result<TransactionDetail, HttpError> {
     let id = request
         .query_param("id")
-        .ok_or_else(|| HttpError::bad_request("say which transactional id: ?id=NAME"))?;
+        .ok_or_else(|| HttpError::bad_request("specify a transactional id: ?id=NAME"))?;
     let detail = transactions::find(&request.app.broker, id.to_owned()).await?;
     let mut detail =
         detail.ok_or_else(|| HttpError::not_found(format!("there is no transactional id {id:?}")))?;

@@ -131,7 +131,7 @@ impl DecodePage {
             self.notices.push(why.to_string());
         }
         if self.frames.is_empty() {
-            self.notices.push("there is no frame of the Kafka protocol in this capture".to_owned());
+            self.notices.push("this capture contains no Kafka protocol frames".to_owned());
         }
     }
 
@@ -247,7 +247,7 @@ fn content(input: &Input) -> Result<Content, String> {
         let forms: Vec<_> = forms.into_iter().map(Form::description).collect();
         match &forms[..] {
             [] => reason,
-            [form] => format!("{reason}; to decode it all the same, choose {form} under Read as"),
+            [form] => format!("{reason}; to decode it anyway, choose {form} under Read as"),
             _ => format!("{reason}; choose one under Read as"),
         }
     })?;
@@ -280,7 +280,7 @@ fn assumption(input: &Input) -> Result<Assume, String> {
     if !input.responses {
         return Ok(Assume::Mixed);
     }
-    let need = "a response does not contain its API and version: name the API and the version";
+    let need = "a response does not contain its API and version: enter both in the form";
     if input.api.is_empty() || input.version.is_empty() {
         return Err(need.to_owned());
     }

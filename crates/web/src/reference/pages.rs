@@ -217,10 +217,10 @@ impl MessagePage {
         let kind = match table.kind {
             MessageKind::Request => "request",
             MessageKind::Response => "response",
-            MessageKind::Header => "header, in front of requests or responses",
-            MessageKind::Data => "data, inside other messages or records",
-            MessageKind::CoordinatorKey => "key of a record of an internal topic",
-            MessageKind::CoordinatorValue => "value of a record of an internal topic",
+            MessageKind::Header => "header that precedes requests or responses",
+            MessageKind::Data => "data embedded in other messages or records",
+            MessageKind::CoordinatorKey => "record key in an internal topic",
+            MessageKind::CoordinatorValue => "record value in an internal topic",
         };
         let rows = |version| {
             (version, fields(table, version).into_iter().map(|field| row(field, version)).collect())

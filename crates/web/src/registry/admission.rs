@@ -43,7 +43,7 @@ pub(super) async fn admit(app: &App, entrance: Entrance, parts: &mut Parts) -> R
         check_same_origin(&parts.headers).map_err(|_| {
             ApiError::new(
                 FORBIDDEN,
-                "a page of another site has sent this request; use a client or the console",
+                "this request was sent by a page on another site; use a client or the console",
             )
         })?;
         // A session of the console changes things only with the token of a form.
@@ -77,8 +77,8 @@ async fn log_in(app: &App, entrance: Entrance, parts: &Parts) -> Result<User, Ap
         }
         None if authenticator.settings.allows_anonymous_read => return Ok(User::AnonymousReader),
         None if !authenticator.has_users() => {
-            let why = "the broker is secured and has no user to log in; --registry gives the registry an address at \
-                       which clients are User:ANONYMOUS, as at the Kafka port";
+            let why = "the broker is secured, but no user can log in; use --registry to give the registry \
+                an address where clients are User:ANONYMOUS, as on the Kafka port";
             return Err(ApiError::new(FORBIDDEN, why));
         }
         None => {
@@ -90,7 +90,7 @@ async fn log_in(app: &App, entrance: Entrance, parts: &Parts) -> Result<User, Ap
 }
 
 pub(super) fn needs_login() -> ApiError {
-    let why = "this request needs a login: send a password with Basic, a token with Bearer, or a client certificate, \
-               as the broker's listeners accept them";
+    let why = "this request requires a login: authenticate with a password (Basic), a token (Bearer) or a \
+        client certificate, whichever the broker's listeners accept";
     ApiError::new(UNAUTHORIZED, why)
 }

@@ -90,7 +90,8 @@ impl RequestBody {
     async fn next_chunk(&mut self, pace: &mut Pace) -> Result<Option<Bytes>, ApiError> {
         let Some(mut stream) = self.stream.take() else { return Ok(None) };
         self.awaits_continue = false;
-        let late = |_| ApiError::http(StatusCode::REQUEST_TIMEOUT, "the body arrives too slowly; try again");
+        let late =
+            |_| ApiError::http(StatusCode::REQUEST_TIMEOUT, "the body is arriving too slowly; try again");
         let Some(chunk) = timeout_at(pace.deadline, stream.next()).await.map_err(late)? else {
             return Ok(None);
         };
@@ -118,7 +119,7 @@ impl RequestBody {
 
 fn too_large() -> ApiError {
     let why =
-        format!("the body has more than {MAX_BODY_BYTES} bytes; move parts of the schema into references");
+        format!("the body is larger than {MAX_BODY_BYTES} bytes; move parts of the schema into references");
     ApiError::of(RegistryCode::TooLarge, why)
 }
 
@@ -131,7 +132,8 @@ pub(super) fn check_media_type(headers: &HeaderMap) -> Result<(), ApiError> {
     if ["json", "octet-stream"].contains(&subtype) || subtype.ends_with("+json") {
         return Ok(());
     }
-    let why = format!("the body has the type {given:?}; send JSON with `Content-Type: application/json`");
+    let why =
+        format!("the body has the content type {given:?}; send JSON with `Content-Type: application/json`");
     Err(ApiError::http(StatusCode::UNSUPPORTED_MEDIA_TYPE, why))
 }
 
@@ -141,7 +143,8 @@ fn parse(bytes: &[u8]) -> Result<Value, ApiError> {
     }
     if bytes.len() > MAX_JSON_TOKENS && count_tokens(bytes) > MAX_JSON_TOKENS {
         let why = format!(
-            "the body has more than {MAX_JSON_TOKENS} names and values; the field schema is one string"
+            "the body has more than {MAX_JSON_TOKENS} names and values; send the schema field as a single \
+             string"
         );
         return Err(ApiError::of(RegistryCode::TooLarge, why));
     }
@@ -187,11 +190,11 @@ impl<'a> Fields<'a> {
         convert: impl FnOnce(&'a Value) -> Option<T>,
     ) -> Result<Option<T>, ApiError> {
         let Some(value) = self.object.get(name).filter(|value| !value.is_null()) else { return Ok(None) };
-        convert(value).map(Some).ok_or_else(|| self.refusal(format!("the field {name} must be {form}")))
+        convert(value).map(Some).ok_or_else(|| self.refusal(format!("the {name} field must be {form}")))
     }
 
     fn integer(&self, name: &str) -> Result<Option<i32>, ApiError> {
-        self.get(name, "a whole number of 32 bits", |value| match value {
+        self.get(name, "a 32-bit integer", |value| match value {
             Value::String(digits) => digits.parse().ok(),
             _ => value.as_i64()?.try_into().ok(),
         })
@@ -215,7 +218,7 @@ fn one_of(values: &[impl ToString]) -> String {
 /// A schema to register, to look up or to check.
 pub(super) fn registration(body: &Value, normalize: bool) -> Result<Registration, ApiError> {
     let fields = Fields { object: body, code: RegistryCode::InvalidSchema };
-    let text = fields.get("schema", "a string; a schema in JSON is quoted once more", Value::as_str)?;
+    let text = fields.get("schema", "a string; a JSON schema must be quoted and escaped", Value::as_str)?;
     let schema_type =
         fields.get("schemaType", "AVRO, PROTOBUF or JSON", |value| match value.as_str()? {
             "" => Some(SchemaType::default()),
@@ -228,7 +231,7 @@ pub(super) fn registration(body: &Value, normalize: bool) -> Result<Registration
     let text = text.or((metadata.is_some() || rule_set.is_some()).then_some(""));
     let body = SchemaBody {
         schema_type: schema_type.unwrap_or_default(),
-        text: text.ok_or_else(|| fields.refusal("the body needs the field schema"))?.into(),
+        text: text.ok_or_else(|| fields.refusal("the body must include the schema field"))?.into(),
         references: references.into_iter().flatten().map(reference).collect::<Result<_, _>>()?,
         metadata,
         rule_set,
@@ -250,7 +253,7 @@ pub(super) fn registration(body: &Value, normalize: bool) -> Result<Registration
 
 fn reference(object: &Value) -> Result<SchemaReference, ApiError> {
     let fields = Fields { object, code: RegistryCode::InvalidSchema };
-    let missing = || fields.refusal("each reference needs the fields name, subject and version");
+    let missing = || fields.refusal("each reference must include the name, subject and version fields");
     Ok(SchemaReference {
         name: fields.get("name", "a string", Value::as_str)?.ok_or_else(missing)?.to_owned(),
         subject: fields.get("subject", "a string", Value::as_str)?.ok_or_else(missing)?.to_owned(),
@@ -279,8 +282,10 @@ fn unsupported_setting(body: &Value) -> Option<&str> {
 
 pub(super) fn config(body: &Value) -> Result<SubjectConfig, ApiError> {
     if let Some(name) = unsupported_setting(body) {
-        let why =
-            format!("the setting {name:?} is not supported; the fields are {}", CONFIG_FIELDS.join(", "));
+        let why = format!(
+            "the setting {name:?} is not supported; the supported fields are {}",
+            CONFIG_FIELDS.join(", ")
+        );
         return Err(ApiError::of(RegistryCode::NotPermitted, why));
     }
     let fields = Fields { object: body, code: RegistryCode::InvalidCompatibility };
@@ -306,5 +311,5 @@ pub(super) fn mode(body: &Value) -> Result<Mode, ApiError> {
     let fields = Fields { object: body, code: RegistryCode::InvalidMode };
     let modes = one_of(Mode::ALL);
     let mode = fields.get("mode", &modes, |value| Mode::from_name(value.as_str()?))?;
-    mode.ok_or_else(|| fields.refusal(format!("the body needs the field mode: {modes}")))
+    mode.ok_or_else(|| fields.refusal(format!("the body must include the mode field: {modes}")))
 }

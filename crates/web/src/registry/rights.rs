@@ -47,8 +47,8 @@ impl Call {
     pub(super) fn require(&self, right: SubjectRight, subject: &str) -> Result<(), ApiError> {
         let is_change = right != SubjectRight::Read;
         if is_change && self.is_read_only() {
-            let why = "this address accepts no changes, because the broker was started with --http-read-only; use \
-                       the address of --registry";
+            let why = "this address does not accept changes because the broker was started with \
+                --http-read-only; use the --registry address";
             return Err(ApiError::new(FORBIDDEN, why));
         }
         match &self.user {
@@ -56,8 +56,9 @@ impl Call {
             User::Limited(local) if !local.allows_subject(right, subject) => {
                 let (operation, resource) = right.acl(subject);
                 let principal = local.principal();
-                let why =
-                    format!("{principal} lacks the right {operation} on {resource}; an ACL can grant it");
+                let why = format!(
+                    "{principal} does not have {operation} permission on {resource}; an ACL can grant it"
+                );
                 Err(ApiError::new(FORBIDDEN, why))
             }
             _ => Ok(()),
@@ -77,7 +78,7 @@ impl Call {
             return Ok(found);
         }
         self.require(SubjectRight::Read, subject)?;
-        Err(ApiError::new(FORBIDDEN, "the ACLs have changed during the request; try again"))
+        Err(ApiError::new(FORBIDDEN, "the ACLs changed during the request; try again"))
     }
 
     /// Finds a version of a subject that belongs to no topic, if a schema that the user may read refers to it.
@@ -137,7 +138,8 @@ impl Call {
         let mut seen = direct.clone();
         while let Some(name) = pending.pop() {
             if seen.len() > MAX_IMPORTS {
-                let why = format!("the schema uses more than {MAX_IMPORTS} other schemas; join some of them");
+                let why =
+                    format!("the schema uses more than {MAX_IMPORTS} other schemas; merge some of them");
                 return Err(ApiError::of(RegistryCode::TooLarge, why));
             }
             let subject = &name.0;
@@ -237,8 +239,9 @@ impl Call {
         if uses.is_empty() && !first.is_some_and(|first| local.allows_subject(SubjectRight::Read, &first)) {
             let principal = local.principal();
             let why = format!(
-                "{principal} may read no subject that has the schema with the {key}; an ACL with DESCRIBE on its \
-                 topic, or on a topic resource with the name of its subject, can grant it"
+                "{principal} is not allowed to read any subject that has the schema with the {key}; grant \
+                 access with a DESCRIBE ACL on the subject's topic, or on a topic resource named after the \
+                 subject"
             );
             return Err(ApiError::new(FORBIDDEN, why));
         }

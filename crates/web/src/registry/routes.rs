@@ -82,7 +82,7 @@ pub(super) fn find(method: &Method, path: &Path<'_>) -> Result<(Handler, Target)
     }
     let allowed: Vec<_> = of_path().map(|route| route.method).collect();
     if allowed.is_empty() {
-        let why = "the schema registry has no such path; a slash in the name of a subject is written %2F";
+        let why = "the schema registry has no such path; write a slash in a subject name as %2F";
         return Err(ApiError::http(StatusCode::NOT_FOUND, why));
     }
     Err(ApiError::wrong_method(method, allowed.join(", ")))

@@ -40,7 +40,7 @@ pub(super) async fn schemas(call: Call) -> Outcome {
 }
 
 fn key(call: &Call) -> Result<SchemaKey, ApiError> {
-    call.target.key.ok_or_else(|| ApiError::of(RegistryCode::NoSchema, "the path names no schema"))
+    call.target.key.ok_or_else(|| ApiError::of(RegistryCode::NoSchema, "the path does not identify a schema"))
 }
 
 /// The subject that chooses the context of an id.

@@ -12,7 +12,8 @@ use ottla_registry_formats::framing::SchemaKey;
 use serde_json::{Value, json};
 
 /// Stands for the reasons of an incompatibility.
-const HIDDEN_REASONS: &str = "the schema is incompatible with the subject; the reasons would show a schema that this user may not read";
+const HIDDEN_REASONS: &str = "the schema is incompatible with the subject; the reasons are omitted because \
+    they would reveal a schema that this user is not allowed to read";
 
 pub(super) async fn subjects(call: Call) -> Outcome {
     let _turn = call.memory().listings.reserve(1).await?;

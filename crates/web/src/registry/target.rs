@@ -24,7 +24,7 @@ impl Path<'_> {
     pub(super) fn parse(path: &str) -> Result<Path<'_>, ApiError> {
         let segments = path.split('/').filter(|segment| !segment.is_empty()).take(MAX_SEGMENTS);
         let mut segments: Vec<_> = segments.map(decode).collect::<Option<_>>().ok_or_else(|| {
-            ApiError::bad_request("the path is not UTF-8 in percent-encoding; a % itself is written %25")
+            ApiError::bad_request("the path is not valid percent-encoded UTF-8; write a literal % as %25")
         })?;
         let context = match &segments[..] {
             [first, name, _, ..] if first == "contexts" => Some(context_name(name)?),
@@ -52,7 +52,7 @@ fn decode(segment: &str) -> Option<Cow<'_, str>> {
 fn context_name(given: &str) -> Result<String, ApiError> {
     let name = given.trim_matches(':');
     if name.contains(':') {
-        let why = format!("the name of a context has no colon: {given:?}");
+        let why = format!("a context name cannot contain a colon: {given:?}");
         return Err(ApiError::of(RegistryCode::InvalidSubject, why));
     }
     Ok(format!(".{}", name.strip_prefix('.').unwrap_or(name)))
@@ -91,7 +91,7 @@ impl Target {
                 "{context}" => target.context = Some(context_name(text)?),
                 "{version}" => target.version = Some(version(text)?),
                 "{id}" => {
-                    let id = text.parse().map_err(|_| no_schema("the id of a schema, which is a number"))?;
+                    let id = text.parse().map_err(|_| no_schema("a schema id, which must be a number"))?;
                     target.key = Some(SchemaKey::Id(SchemaId(id)));
                 }
                 "{guid}" => {
@@ -122,8 +122,7 @@ fn version(text: &str) -> Result<VersionChoice, ApiError> {
         Ok(-1) => Ok(VersionChoice::Latest),
         _ if text.eq_ignore_ascii_case("latest") => Ok(VersionChoice::Latest),
         _ => {
-            let why =
-                format!("{text:?} is not a version: give a number from 1 to {}, latest or -1", i32::MAX);
+            let why = format!("{text:?} is not a version: use a number from 1 to {}, latest or -1", i32::MAX);
             Err(ApiError::of(RegistryCode::InvalidVersion, why))
         }
     }

@@ -85,8 +85,8 @@ impl<'a> OpenTransactions<'a> {
     fn describe_open(&self, producer_id: ProducerId, first_offset: i64) -> String {
         let Some((_, started, timeout)) = self.by_producer.get(&producer_id) else {
             return format!(
-                "producer {} has a transaction open from offset {first_offset} that belongs to no transactional id; it never \
-                 times out; `ottla txn abort` ends it",
+                "producer {} has an open transaction from offset {first_offset} that does not belong to any \
+                 transactional id, so it will never time out; end it with `ottla txn abort`",
                 producer_id.0
             );
         };

@@ -123,7 +123,7 @@ fn source(catalog: &Catalog, name: &str) -> &'static str {
 fn range(kind: Kind) -> String {
     match kind {
         Kind::Boolean => "true or false".to_owned(),
-        Kind::Int(i32::MIN, i32::MAX) | Kind::Long(i64::MIN, i64::MAX) => "a whole number".to_owned(),
+        Kind::Int(i32::MIN, i32::MAX) | Kind::Long(i64::MIN, i64::MAX) => "an integer".to_owned(),
         Kind::Long(low, i64::MAX) => format!("{low} or more"),
         Kind::Int(low, high) => format!("{low} to {high}"),
         Kind::Long(low, high) => format!("{low} to {high}"),

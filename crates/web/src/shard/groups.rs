@@ -253,7 +253,7 @@ fn waiting_for(state: GroupState, assignment_epoch: i32, members: &[MemberRow]) 
         .or_else(|| {
             (state == GroupState::Assigning).then(|| "a heartbeat after the assignment interval".to_owned())
         })
-        .or_else(|| first("learn of the new assignment", &|_, progress| progress.epoch < assignment_epoch))
+        .or_else(|| first("receive the new assignment", &|_, progress| progress.epoch < assignment_epoch))
         .or_else(|| {
             first("take its new partitions", &|member, progress| member.assignment != progress.target)
         })

@@ -208,7 +208,10 @@ impl PartitionRow {
         match &self.held {
             None => String::new(),
             Some(held) if held.producer_id == Some(*producer_id) => {
-                format!("this transaction, from offset {}: {} offsets wait", held.first_offset, held.offsets)
+                format!(
+                    "this transaction, from offset {}: {} offsets are waiting",
+                    held.first_offset, held.offsets
+                )
             }
             Some(held) => held.why.clone(),
         }

@@ -90,7 +90,7 @@ async fn only_our_own_pages_can_abort() {
         .body(Body::from(encoded(&form)))
         .unwrap();
     assert_eq!(world.send(elsewhere).await.status, StatusCode::MISDIRECTED_REQUEST);
-    assert_eq!(state(&world).await, json!("Ongoing"), "nothing was done");
+    assert_eq!(state(&world).await, json!("Ongoing"), "nothing was changed");
 }
 
 #[tokio::test]
@@ -101,14 +101,14 @@ async fn a_transaction_that_is_over_is_not_aborted_again_nor_its_successor() {
     producer.commit().await.unwrap();
     let answer = post(&world, "/transaction/abort", &form, &[]).await;
     assert_eq!(answer.status, StatusCode::CONFLICT);
-    assert!(answer.text.contains("nothing was done"), "{}", answer.text);
+    assert!(answer.text.contains("nothing was changed"), "{}", answer.text);
     producer.begin().await.unwrap();
     producer.send("letters", Some(0), vec![record("k", "the next one")]).await.unwrap();
     assert_eq!(post(&world, "/transaction/abort", &form, &[]).await.status, StatusCode::CONFLICT);
     producer.commit().await.unwrap();
     assert_eq!(state(&world).await, json!("CompleteCommit"));
     let page = world.page(&format!("/transaction/abort?id={HOSTILE_IN_QUERY}")).await;
-    assert!(page.contains("No transaction of this id is open"), "{page}");
+    assert!(page.contains("This transactional id has no open transaction"), "{page}");
 }
 
 #[tokio::test]

@@ -71,10 +71,10 @@ async fn bad_input_is_named() {
         ("configure-topic?topic=t&key=retention.ms", ("value", "soon"), "INVALID_CONFIG"),
         ("add-partitions?topic=t", ("partitions", "1"), "INVALID_PARTITIONS"),
         ("publish?topic=t", ("partition", "2"), "partitions 0 to 1, not 2"),
-        ("publish?topic=t", ("headers", "trace"), "is not name=value"),
-        ("delete-records?topic=t", ("offset", "9"), "beyond the end of partition 0"),
+        ("publish?topic=t", ("headers", "trace"), "is not in the form name=value"),
+        ("delete-records?topic=t", ("offset", "9"), "beyond the end offset of partition 0"),
         ("reset-offsets?group=typo", ("to", "latest"), "There is no group"),
-        ("apply", ("change", "{}"), "no valid change"),
+        ("apply", ("change", "{}"), "not contain a valid change"),
     ] {
         let answer = review(&world, action, &[field, ("key", ""), ("value", "")]).await;
         assert!(answer.status.is_client_error() && answer.text.contains(why), "{action}: {}", answer.text);

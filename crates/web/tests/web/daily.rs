@@ -74,7 +74,7 @@ async fn dead_letters_return_to_their_origin_and_aborted_records_do_not() {
     .await;
 
     for (record, reason) in
-        [("0-0", "has not committed"), ("0-4", "no longer has it"), ("0-5", "not a dead letter")]
+        [("0-0", "has not committed"), ("0-4", "is no longer in topic"), ("0-5", "not a dead letter")]
     {
         let refused =
             review(&world, &format!("republish?topic=letters&record=0-2&record={record}"), &[("to", "")])

@@ -43,7 +43,7 @@ async fn responses_need_their_api_and_version() {
     let response = hex(&smallest_frame(ApiKey::METADATA, Direction::Response, 12).unwrap());
     let text = ("text", response.as_bytes());
     let answer = post(&world, &[text, ("responses", b"1")]).await;
-    assert!(answer.text.contains("name the API and the version"), "{}", answer.text);
+    assert!(answer.text.contains("API and version: enter both"), "{}", answer.text);
     let answer = post(&world, &[text, ("responses", b"1"), ("api", b"metadata"), ("version", b"v12")]).await;
     assert!(answer.text.contains("MetadataResponse"), "{}", answer.text);
     assert!(!answer.text.contains("class=\"faults\""));
@@ -97,7 +97,9 @@ async fn the_reference_is_served() {
 
 #[tokio::test]
 async fn text_in_no_known_encoding_is_refused() {
-    assert!(World::new().await.page("/decode?text=hello,+world!").await.contains("neither hex nor base64"));
+    assert!(
+        World::new().await.page("/decode?text=hello,+world!").await.contains("not a hex or base64 encoding")
+    );
 }
 
 #[tokio::test]

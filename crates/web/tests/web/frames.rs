@@ -117,10 +117,10 @@ async fn the_number_of_a_rule_follows_its_title() {
     }
     let exchange = &world.json("/frames?api=InitProducerId").await["exchanges"][0];
     assert_eq!(exchange["verdicts"][0]["rule"], "T-23");
-    assert_eq!(exchange["verdicts"][0]["rule_title"], "The empty transactional id is refused");
+    assert_eq!(exchange["verdicts"][0]["rule_title"], "An empty transactional id is rejected");
     for path in ["/frames".to_owned(), format!("/frame?seq={}", exchange["seq"])] {
         let page = world.page(&path).await;
-        assert!(page.contains("The empty transactional id is refused (T-23)"), "{page}");
+        assert!(page.contains("An empty transactional id is rejected (T-23)"), "{page}");
         assert_eq!(page.matches("T-23").count(), 1, "{page}");
     }
 }

@@ -144,7 +144,7 @@ async fn a_share_group_waits_for_its_dead_letter_queue() {
     reject_first_record(&world, partition).await;
     assert_eq!(
         waiting_for(&world).await,
-        "the dead-letter queue to store offset 0, the oldest of a full window, in t-0"
+        "the dead-letter queue to store offset 0, the oldest in the full in-flight window, in t-0"
     );
     assert!(world.page("/group?id=g").await.contains("Archiving (rejected)"));
 }
@@ -178,7 +178,7 @@ async fn a_share_group_waits_for_a_member_and_then_for_its_oldest_record() {
     fill_window(&world, partition).await;
     assert_eq!(
         waiting_for(&world).await,
-        "member m to acknowledge offset 0, the oldest of a full window, in t-0"
+        "member m to acknowledge offset 0, the oldest in the full in-flight window, in t-0"
     );
     assert!(world.page("/group?id=g").await.contains("0–1999</a></td>\n<td data-label=\"State\">Acquired"));
     assert_eq!(world.json("/groups").await["groups"][0]["lag"], 2001);

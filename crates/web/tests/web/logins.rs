@@ -47,7 +47,7 @@ async fn a_browser_is_sent_to_the_form_and_back_and_a_script_gets_a_challenge() 
     }
     let script = Visitor::new(&world).get("/api/v1/topics").await;
     assert!(script.headers[header::WWW_AUTHENTICATE].to_str().unwrap().starts_with("Basic "));
-    assert!(script.json()["error"].as_str().unwrap().contains("needs a login"));
+    assert!(script.json()["error"].as_str().unwrap().contains("requires a login"));
     assert_eq!(Visitor::new(&world).with_basic("alice", "alice-secret").status("/topics").await, 200);
     for wrong in ["Basic", "Basic !", "Basic YWxpY2U=", "Digest a", "Bearer a"] {
         assert_eq!(Visitor::new(&world).with("authorization", wrong).status("/topics").await, 401, "{wrong}");

@@ -151,7 +151,7 @@ async fn transactions_show_what_they_hold_and_stage() {
     assert_eq!((&json["staged"][0]["group"], &json["staged"][0]["partition"]), (&json!(HOSTILE), &json!(1)));
     assert!(world.page("/transactions").await.contains(&path));
     let page = world.page(&path).await;
-    assert!(page.contains("this transaction, from offset 0: 1 offsets wait"), "{page}");
+    assert!(page.contains("this transaction, from offset 0: 1 offsets are waiting"), "{page}");
     assert!(page.contains("/transaction/abort?id="), "{page}");
     assert_eq!(world.get("/transaction?id=unknown").await.status, StatusCode::NOT_FOUND);
 }

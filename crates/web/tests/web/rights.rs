@@ -207,7 +207,7 @@ async fn s_17_every_route_refuses_a_user_without_rights() {
             for name in [HIDDEN, "absent"] {
                 let answer = eve.send(route.method.clone(), &address(route, name), &form).await;
                 let names_the_cause =
-                    ["lacks the right", "_AUTHORIZATION_FAILED"].map(|why| answer.text.contains(why));
+                    [" permission on ", "_AUTHORIZATION_FAILED"].map(|why| answer.text.contains(why));
                 assert_eq!(answer.status, StatusCode::FORBIDDEN, "{route:?} {form:?}: {}", answer.text);
                 assert!(names_the_cause.contains(&true), "{route:?} {form:?}: {}", answer.text);
             }
@@ -284,7 +284,9 @@ async fn a_hidden_dead_letter_topic_is_not_named() {
     let changes = vec![ConfigChange { target: ConfigTarget::Group("queue".to_owned()), replace: false, ops }];
     world.host.submit(AlterConfigs { changes, validate_only: false }).await.unwrap().remove(0).unwrap();
     let page = Visitor::logged_in(&world, "alice").await.get("/group?id=queue").await.text;
-    assert!(page.contains("may not describe the dead-letter topic") && !page.contains(HIDDEN));
+    assert!(
+        page.contains("do not have permission to describe the dead-letter topic") && !page.contains(HIDDEN)
+    );
 }
 
 #[tokio::test]

@@ -27,7 +27,7 @@ async fn register_bundle(world: &World, subject: &str, version: i32) {
 #[tokio::test]
 async fn subjects_are_listed_with_their_settings() {
     let world = World::new().await;
-    assert!(world.page("/schemas").await.contains("No subject exists"));
+    assert!(world.page("/schemas").await.contains("There are no subjects yet"));
     for text in [LETTER, STAMPED_LETTER] {
         register_avro(&world, "letters-value", text).await;
     }
@@ -122,7 +122,7 @@ async fn two_versions_are_compared_with_a_verdict() {
     assert_eq!((&verdict["is_compatible"], &verdict["forward"]), (&json!(false), &json!([])));
     let page = world.page("/schema/diff?subject=letters-value&from=3&to=1").await;
     assert!(
-        page.contains(">compatible</span>") && page.contains("Version 3, the reader, cannot read"),
+        page.contains(">compatible</span>") && page.contains("Version 3 (the reader) cannot read"),
         "{page}"
     );
 

@@ -21,7 +21,7 @@ const RESOURCE_TYPES: &[(&str, &str)] = &[
     ("DELEGATION_TOKEN", "delegation token"),
     ("USER", "user, as the owner of delegation tokens"),
 ];
-const PATTERN_TYPES: &[(&str, &str)] = &[("LITERAL", "the whole name"), ("PREFIXED", "a prefix of names")];
+const PATTERN_TYPES: &[(&str, &str)] = &[("LITERAL", "literal (exact name)"), ("PREFIXED", "prefixed")];
 const PERMISSIONS: &[(&str, &str)] = &[("ALLOW", "allow"), ("DENY", "deny")];
 
 #[derive(Deserialize, Serialize)]
@@ -33,17 +33,27 @@ pub(in crate::actions) enum AclChange {
 
 pub(super) fn fields() -> Vec<Field> {
     use Control::{Checkbox, Choice, Line};
-    let operations = "Separated by commas: read, write, create, delete, alter, describe, describe-configs, \
-                      alter-configs, all. A producer needs write on its topics, a consumer read on its topics and its \
-                      group.";
+    let operations = "Comma-separated: read, write, create, delete, alter, describe, describe-configs, \
+        alter-configs, all. A producer needs write on its topics; a consumer needs read on its topics and \
+        its group.";
     vec![
-        Field::new("principal", "Principal", Line, "Such as User:alice, or User:* for all."),
+        Field::new("principal", "Principal", Line, "For example User:alice, or User:* for all users."),
         Field::new("permission", "Permission", Choice(PERMISSIONS), ""),
         Field::new("operations", "Operations", Line, operations),
         Field::new("resource_type", "Resource type", Choice(RESOURCE_TYPES), ""),
-        Field::new("resource_name", "Resource name", Line, "* for all. Empty for the cluster."),
-        Field::new("pattern_type", "The name is", Choice(PATTERN_TYPES), ""),
-        Field::new("host", "Host", Line, "An IP address, or a block such as 10.0.0.0/8. Empty for all."),
+        Field::new(
+            "resource_name",
+            "Resource name",
+            Line,
+            "Use * for all resources. Leave empty for the cluster.",
+        ),
+        Field::new("pattern_type", "Pattern type", Choice(PATTERN_TYPES), ""),
+        Field::new(
+            "host",
+            "Host",
+            Line,
+            "An IP address or a CIDR block such as 10.0.0.0/8. Leave empty for all hosts.",
+        ),
         Field::new("literal", "Accept a name that looks like a pattern", Checkbox, ""),
     ]
 }
@@ -52,7 +62,7 @@ pub(super) fn propose_new(form: &Form) -> Result<(AclChange, ChangeTable), HttpE
     let resource_type = named(ResourceType::ALL, form.text("resource_type")?)?;
     let resource_name = match (resource_type, form.text("resource_name")?.trim()) {
         (ResourceType::Cluster, "" | WILDCARD) => CLUSTER_NAME,
-        (_, "") => return Err(HttpError::bad_request("the resource needs a name, or * for all")),
+        (_, "") => return Err(HttpError::bad_request("enter a resource name, or * for all resources")),
         (_, name) => name,
     };
     let template = Acl {
@@ -71,7 +81,7 @@ pub(super) fn propose_new(form: &Form) -> Result<(AclChange, ChangeTable), HttpE
         operations.insert(acls::parse_operation(name).map_err(wrong)?);
     }
     if operations.is_empty() {
-        return Err(HttpError::bad_request("name at least one operation"));
+        return Err(HttpError::bad_request("enter at least one operation"));
     }
     let row = |operation| AclRow::of(&Acl { operation, ..template.clone() });
     let rows: Vec<_> = operations.into_iter().map(row).collect();
@@ -85,8 +95,10 @@ fn check(acl: &Acl, literal: bool) -> Result<(), HttpError> {
         return Ok(());
     };
     let advice = match mistake.intended_resource {
-        Some((PatternType::Prefixed, name)) => format!("Enter {name:?} as a prefix of names"),
-        Some((PatternType::Literal, _)) => "For all, enter * as the whole name".to_owned(),
+        Some((PatternType::Prefixed, name)) => format!("Enter {name:?} and choose the prefixed pattern type"),
+        Some((PatternType::Literal, _)) => {
+            "To match all names, enter * and choose the literal pattern type".to_owned()
+        }
         None => mistake.advice.trim_end_matches('.').to_owned(),
     };
     let exact = if mistake.is_certain { "" } else { ". If this is the exact name, tick the box below" };

@@ -34,7 +34,7 @@ async fn find_group_key(request: &PageRequest) -> Result<SettingRow, HttpError> 
     let keys =
         admin::settings(&request.user.local, ConfigResourceType::Group, &request.text("group")).await?;
     let key = keys.into_iter().find(|key| key.name == name);
-    key.ok_or_else(|| HttpError::not_found(format!("groups have no configuration key {name:?}")))
+    key.ok_or_else(|| HttpError::not_found(format!("{name:?} is not a group configuration key")))
 }
 
 async fn find_logger(request: &PageRequest) -> Result<SettingRow, HttpError> {
@@ -69,7 +69,7 @@ pub(super) async fn propose_group_key(
     let value = Some(value).filter(|_| form.text("inherit").is_err());
     let row = [key.name.clone(), key.value, value.as_deref().unwrap_or("the broker's value").to_owned()];
     let change = ConfigChange::Group { group: request.text("group"), key: key.name, value };
-    Ok((change, ChangeTable::new(["Key", "Value now", "New value"], [row])))
+    Ok((change, ChangeTable::new(["Key", "Current value", "New value"], [row])))
 }
 
 pub(super) async fn propose_level(
@@ -80,7 +80,7 @@ pub(super) async fn propose_level(
     let level = Some(form.text("level")?.to_owned()).filter(|level| !level.is_empty());
     let row = [logger.name.clone(), logger.value, level.as_deref().unwrap_or("inherited").to_owned()];
     let change = ConfigChange::Logger { node_id: request.app.broker.node_id(), logger: logger.name, level };
-    Ok((change, ChangeTable::new(["Logger", "Level now", "New level"], [row])))
+    Ok((change, ChangeTable::new(["Logger", "Current level", "New level"], [row])))
 }
 
 impl ConfigChange {

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 const ENTITY_OPTIONS: &[(&str, &str)] = &[
     (USER, "a user"),
     (CLIENT_ID, "a client id"),
-    ("user client-id", "a user with a client id"),
+    ("user client-id", "a user and a client id"),
     (IP, "an address"),
 ];
 const KEY_OPTIONS: &[(&str, &str)] = &[
@@ -26,8 +26,10 @@ const KEY_OPTIONS: &[(&str, &str)] = &[
     ("connection_creation_rate", "connection_creation_rate"),
 ];
 
-const KEY_HINT: &str = "Bytes a second; percent of one thread's time; partitions created or deleted a second; new \
-                        connections a second. The last one is for addresses, the others for users and client ids.";
+const KEY_HINT: &str = "Byte rates are per second, request_percentage is a percentage of one thread's \
+    time, controller_mutation_rate is partitions created or deleted per second, and \
+    connection_creation_rate is new connections per second. The last applies to addresses, the others to \
+    users and client ids.";
 
 #[derive(Deserialize, Serialize)]
 pub(in crate::actions) struct QuotaChange {
@@ -40,7 +42,7 @@ pub(in crate::actions) struct QuotaChange {
 pub(super) async fn fields(request: &PageRequest) -> Result<Vec<Field>, HttpError> {
     use Control::{Checkbox, Choice, Line};
     if let Some((entity, quota)) = addressed_quota(request) {
-        let hint = format!("{quota} of {}.", quotas::entity_text(&entity));
+        let hint = format!("{quota} for {}.", quotas::entity_text(&entity));
         let value = limit_now(request, &entity, &quota).await?.map(|limit| limit.to_string());
         return Ok(vec![Field {
             value: value.unwrap_or_default(),
@@ -49,9 +51,14 @@ pub(super) async fn fields(request: &PageRequest) -> Result<Vec<Field>, HttpErro
     }
     Ok(vec![
         Field::new("entity", "Applies to", Choice(ENTITY_OPTIONS), ""),
-        Field::new(USER, "User", Line, "Without User: in front. Empty for the default of all users."),
-        Field::new(CLIENT_ID, "Client id", Line, "Empty for the default of all client ids."),
-        Field::new(IP, "Address", Line, "Empty for the default of all addresses."),
+        Field::new(
+            USER,
+            "User",
+            Line,
+            "Omit the User: prefix. Leave empty to set the default for all users.",
+        ),
+        Field::new(CLIENT_ID, "Client id", Line, "Leave empty to set the default for all client ids."),
+        Field::new(IP, "Address", Line, "Leave empty to set the default for all addresses."),
         Field::new("quota", "Quota", Choice(KEY_OPTIONS), KEY_HINT),
         Field::new("limit", "Limit", Line, "A number. A byte rate may have a unit, as in 10MiB."),
         Field::new("literal", "Accept a name that looks like a pattern", Checkbox, ""),
@@ -83,8 +90,8 @@ fn entity_of(form: &Form) -> Result<Entity, HttpError> {
         if let Some(cause) =
             quotas::suspicious_name(entity_type, name).filter(|_| form.text("literal").is_err())
         {
-            let advice =
-                "Leave the name empty for all, or tick the box below if a client has exactly this name";
+            let advice = "Leave the name empty to set the default, or tick the box below if a client has \
+                exactly this name";
             return Err(HttpError::bad_request(format!("{cause}. {advice}")));
         }
     }
@@ -123,7 +130,7 @@ impl QuotaChange {
             limit.map_or_else(|| "none".to_owned(), |limit| limit_text(&self.quota, limit))
         };
         let row = [quotas::entity_text(&self.entity), self.quota.clone(), text(now), text(self.limit)];
-        (self, ChangeTable::new(["Applies to", "Quota", "Limit now", "New limit"], [row]))
+        (self, ChangeTable::new(["Applies to", "Quota", "Current limit", "New limit"], [row]))
     }
 
     pub(super) fn summary(&self) -> (&'static str, &str) {

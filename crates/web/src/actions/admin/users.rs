@@ -44,7 +44,7 @@ pub(super) async fn propose_new(
     let known = admin::users(&request.user.local).await?;
     let mut existing = known.iter().filter(|user| user.name == name).flat_map(|user| &user.credentials);
     if existing.any(|credential| credential.mechanism == mechanism) {
-        let why = format!("user {name:?} exists; change its password in the list of users");
+        let why = format!("user {name:?} already exists; change the password on the Users page");
         return Err(HttpError::new(StatusCode::CONFLICT, why));
     }
     let credentials = vec![CredentialRow { mechanism, iterations: DEFAULT_ITERATIONS.cast_signed() }];
@@ -97,7 +97,7 @@ impl UserChange {
                 // The request checks this too, but only after the password is hashed.
                 request.require(Right::Cluster(Operation::Alter), "")?;
                 if !(1..=MECHANISMS.len()).contains(&credentials.len()) {
-                    return Err(HttpError::bad_request("a user has one or two mechanisms"));
+                    return Err(HttpError::bad_request("a user must have one or two mechanisms"));
                 }
                 for credential in credentials {
                     alter(caller, upsertion(user.clone(), credential, password(form)?).await?).await?;
@@ -117,7 +117,7 @@ fn password(form: &Form) -> Result<Secret, HttpError> {
     let why = match form.text("password")? {
         "" => "the password is empty",
         password if password == form.text("repeated")? => return Ok(Secret::new(password)),
-        _ => "the two passwords differ",
+        _ => "the passwords do not match",
     };
     Err(HttpError::bad_request(format!("{why}, so nothing was changed; go back and enter it again")))
 }
@@ -132,7 +132,7 @@ async fn upsertion(
     let mechanism = mechanism(&credential.mechanism)?;
     let iterations = credential.iterations.cast_unsigned().clamp(*ITERATIONS.start(), *ITERATIONS.end());
     let mut random = [0; SALT_RANDOM_BYTES];
-    getrandom::fill(&mut random).map_err(|error| failed(format!("no random bytes: {error}")))?;
+    getrandom::fill(&mut random).map_err(|error| failed(format!("cannot generate random bytes: {error}")))?;
     let hash = move || users::store(&name, mechanism, iterations, &password, random);
     tokio::task::spawn_blocking(hash).await.map_err(|error| failed(error.to_string()))
 }

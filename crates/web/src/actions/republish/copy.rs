@@ -102,7 +102,7 @@ fn in_first_batch(range: &RecordRange, wanted: &BTreeSet<(i32, i64)>) -> Result<
 
 pub(super) fn too_large(max_bytes: usize) -> HttpError {
     HttpError::bad_request(format!(
-        "the selected messages have more than {}; select fewer",
+        "the selected messages total more than {}; select fewer",
         size(max_bytes as u64)
     ))
 }

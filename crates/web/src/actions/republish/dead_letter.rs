@@ -51,7 +51,7 @@ impl Origin {
             }
             if is_reference {
                 let why = format!(
-                    "{place} only refers to a record of topic {:?}, which no longer has it",
+                    "{place} is only a reference to a record that is no longer in topic {:?}",
                     self.topic
                 );
                 return Err(HttpError::bad_request(why));

@@ -108,7 +108,10 @@ fn obstacle(state: &SharePartition, log: &Partition, config: &ShareConfig) -> Op
             Some((_, Some((member_id, _)))) => format!("member {member_id} to acknowledge"),
             _ => "a member to acknowledge".to_owned(),
         };
-        return Some(format!("{action} offset {}, the oldest of a full window,", state.start().0));
+        return Some(format!(
+            "{action} offset {}, the oldest in the full in-flight window,",
+            state.start().0
+        ));
     }
     let is_undecided = config.is_read_committed && state.end() >= log.last_stable();
     is_undecided.then(|| format!("the end of the transaction at offset {}", log.last_stable().0))

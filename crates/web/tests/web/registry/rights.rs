@@ -106,7 +106,11 @@ async fn a_producer_registers_for_its_topic_and_a_consumer_reads_by_id() {
         let answer =
             alice.send(&format!("POST /subjects/{subject}/versions"), &record("Payment", &["a"])).await;
         assert_eq!(code(&answer), 40301);
-        assert!(answer.text.contains("User:alice lacks the right WRITE on topic"), "{}", answer.text);
+        assert!(
+            answer.text.contains("User:alice does not have WRITE permission on topic"),
+            "{}",
+            answer.text
+        );
     }
     for line in ["DELETE /subjects/orders-value", "PUT /config/orders-value", "PUT /mode/orders-value"] {
         assert_eq!(alice.code(line, &any_body(&payment)).await, 40301, "{line}");
