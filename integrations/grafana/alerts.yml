@@ -1,7 +1,7 @@
 # Prometheus alert rules for Ottla. The thresholds are starting points.
 #
-# The nodes of a cluster must share the labels `job` and, if there is one, `namespace`. Every node knows the groups and
-# transactions of the whole cluster, so the rules about them use the leader's series alone.
+# The nodes of a cluster must share the `job` label and, if present, the `namespace` label. Every node reports the groups
+# and transactions of the whole cluster, so the rules for those use only the leader's series.
 groups:
   - name: ottla
     rules:
@@ -17,76 +17,76 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No node can acknowledge writes. Check the bucket, the WAL or the disk; /ready gives the reason."
-      # A node is also not ready while it replays the log after a start.
+      # A node is also not ready while it replays the log at startup.
       - alert: OttlaNodeNotReady
         expr: ottla_ready == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "This node serves no clients. /ready gives the reason."
+          summary: "This node is not serving clients. /ready gives the reason."
       # With service discovery, a node that is gone has no `up` series. Silence this for a day after scaling down.
       - alert: OttlaNodeMissing
         expr: max by (job, namespace) (kafka_brokers) < max by (job, namespace) (max_over_time(kafka_brokers[1d]))
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The cluster has fewer nodes than it had within the last day."
+          summary: "The cluster has fewer nodes than it had at some point in the last day."
       - alert: OttlaWalStalled
         expr: ottla_wal_stall_seconds > 30
         for: 0m
         labels: { severity: critical }
         annotations:
           summary: "Writes have waited over 30 seconds for the WAL. Check the database and its synchronous standby."
-      # A lag that exceeds the growth of the log in some period includes data from before that period.
+      # If the lag exceeds the growth of the log over a period, it includes data from before that period.
       - alert: OttlaWalNotCopied
         expr: ottla_wal_bucket_lag_bytes > ottla_log_durable_bytes - ottla_log_durable_bytes offset 1m
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "Data that is over a minute old is only in the WAL, and no node can take over. Check the bucket."
+          summary: "Data more than a minute old exists only in the WAL, and no node can take over. Check the bucket."
       - alert: OttlaArchiveBehind
         expr: ottla_archive_lag_bytes > ottla_log_durable_bytes - ottla_log_durable_bytes offset 2m
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "The archive lacks data that is over two minutes old, which would be lost with the disk."
+          summary: "Data more than two minutes old is not in the archive yet, and would be lost if the disk failed."
       - alert: OttlaLogFailed
         expr: ottla_log_failed == 1
         for: 0m
         labels: { severity: critical }
         annotations:
-          summary: "The log has failed and the broker acknowledges nothing. /ready gives the reason."
+          summary: "The log has failed and the broker is not acknowledging writes. /ready gives the reason."
       - alert: OttlaDiskAlmostFull
         expr: ottla_disk_free_bytes < 2 * 1024 ^ 3
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "Less than 2 GiB is free. Lower the retention or add space."
+          summary: "Less than 2 GiB of disk space is free. Lower the retention or add space."
       - alert: OttlaDiskFilling
         expr: predict_linear(ottla_disk_free_bytes[1h], 6 * 3600) < 0
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "At this rate the disk is full within six hours."
+          summary: "At this rate the disk will be full within six hours."
       - alert: OttlaTransactionStuck
         expr: ottla_oldest_transaction_age_seconds > 300 and on (instance) ottla_is_leader == 1
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "A transaction has been open for over five minutes. /transactions shows what it holds back."
+          summary: "A transaction has been open for over five minutes. /transactions shows which partitions it is blocking."
       - alert: OttlaConsumerGroupBehind
         expr: max by (instance, consumergroup, topic) (ottla_consumergroup_lag_seconds) > 600 and on (instance) ottla_is_leader == 1
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.consumergroup }} is over ten minutes behind in {{ $labels.topic }}."
-      # It also fires for a librdkafka consumer that starts at the end of a partition which then stays silent.
+      # This also fires for a librdkafka consumer that starts at the end of a partition that then receives no records.
       - alert: OttlaConsumerGroupNeverCommitted
         expr: ottla_consumergroup_uncommitted_lag > 0 and on (instance) ottla_is_leader == 1
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "Group {{ $labels.consumergroup }} has committed nothing in a partition of {{ $labels.topic }} that has records."
+          summary: "Group {{ $labels.consumergroup }} has no committed offset for a non-empty partition of {{ $labels.topic }}."
       - alert: OttlaShareGroupBehind
         expr: max by (instance, sharegroup, topic) (ottla_sharegroup_lag_seconds) > 600 and on (instance) ottla_is_leader == 1
         for: 10m
@@ -98,19 +98,19 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "One in a hundred syncs of the log takes over 250 ms."
+          summary: "The 99th percentile of log sync latency is above 250 ms."
       - alert: OttlaProducersWaiting
         expr: rate(ottla_produce_waited_total[5m]) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The tail of the log is full, so producers wait for the disk."
+          summary: "The log tail is full, so producers are waiting for the disk."
       - alert: OttlaProducersThrottled
         expr: rate(ottla_produce_throttled_total[5m]) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "Producers are slowed down because maintenance cannot keep up."
+          summary: "Producers are being throttled because maintenance cannot keep up."
       # Debt rises and falls with each job, so the rule compares its low points. Less than 1 GiB is ignored.
       - alert: OttlaMaintenanceDebtGrowing
         expr: min_over_time(ottla_maintenance_debt_bytes[30m]) > min_over_time(ottla_maintenance_debt_bytes[30m] offset 30m) > 1024 ^ 3
@@ -123,7 +123,7 @@ groups:
         for: 0m
         labels: { severity: critical }
         annotations:
-          summary: "A run is damaged, and some of its records may be unreadable. The console's overview names it."
+          summary: "A run is damaged, and some of its records may be unreadable. The console's overview page identifies it."
       - alert: OttlaRewritesFailing
         expr: increase(ottla_rewrites_failed_total[15m]) > 0
         for: 0m
@@ -135,10 +135,10 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Over 80 % of the file descriptors are in use."
+          summary: "Over 80% of the file descriptors are in use."
       - alert: OttlaCertificateExpiring
         expr: ottla_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "A certificate of a listener expires within two weeks."
+          summary: "A listener certificate expires within two weeks."
