@@ -54,7 +54,7 @@ pub fn check_topic_config(name: &str, value: &str) -> Result<(), ConfigError> {
     key.kind.check(name, value)?;
     if name == "remote.storage.enable" && value.trim().eq_ignore_ascii_case("true") {
         let (name, value) = (name.to_owned(), value.to_owned());
-        let expected = "false, as this broker has no tiered storage".to_owned();
+        let expected = "false, because this broker has no tiered storage".to_owned();
         return Err(ConfigError::BadValue { name, value, expected });
     }
     Ok(())

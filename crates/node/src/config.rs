@@ -31,10 +31,10 @@ use strsim::levenshtein;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "cli", derive(clap::ValueEnum))]
 pub enum Durability {
-    /// After fdatasync: it survives a power failure.
+    /// After fdatasync, so the write survives a power failure.
     #[default]
     Disk,
-    /// When it is in the page cache: it survives the end of the process, not a power failure. Kafka's default.
+    /// Once it is in the page cache, so the write survives a process crash but not a power failure (Kafka's default).
     Os,
 }
 
@@ -211,7 +211,7 @@ impl Config {
             if value.trim().is_empty() || value.contains(',') {
                 return Err(BadConfig::new(
                     source,
-                    format!("'{name}' cannot be '{value}': it must be one folder"),
+                    format!("'{name}' cannot be '{value}': it must be a single directory"),
                 ));
             }
             self.set_folder(source, value.trim().into());
@@ -309,7 +309,7 @@ fn check_all<T>(
 fn explain(error: &ConfigError) -> String {
     let ConfigError::UnknownKey(name) = error else { return error.to_string() };
     if let Some(FlagKey { flag, key, .. }) = FlagKey::named_after(name) {
-        return format!("{error}; the key of --{flag} is '{key}'");
+        return format!("{error}; the key for --{flag} is '{key}'");
     }
     let (prefix, rest) = kafka::split_listener(name);
     let known = broker_keys().into_iter().map(|key| key.name).chain(FLAG_KEYS.iter().map(|flag| flag.key));
@@ -317,7 +317,7 @@ fn explain(error: &ConfigError) -> String {
     let known = known.flat_map(|key| mechanisms.iter().map(move |mechanism| format!("{mechanism}{key}")));
     let nearest = known.min_by_key(|known| levenshtein(known, rest));
     match nearest.map(|known| (levenshtein(&known, rest), known)) {
-        Some((0, _)) => format!("{error}; it cannot be set for one listener"),
+        Some((0, _)) => format!("{error}; it cannot be set per listener"),
         Some((distance, known)) if distance <= rest.len() / 3 => {
             format!("{error}; did you mean '{prefix}{known}'?")
         }

@@ -28,82 +28,113 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "auto.create.topics.enable",
         Kind::Boolean,
         "true",
-        "create a topic when a client first requests it",
+        "whether to create a topic automatically when a client first requests it",
     ),
-    fixed("broker.rack", Kind::Text, "", "the rack that clients see; in a cluster, the zone of the node"),
-    fixed("cluster.id", Kind::Text, "", "the cluster id of a new log; random by default. A log keeps its id"),
+    fixed(
+        "broker.rack",
+        Kind::Text,
+        "",
+        "the rack reported to clients; in a cluster, the node's availability zone",
+    ),
+    fixed(
+        "cluster.id",
+        Kind::Text,
+        "",
+        "the cluster id for a new log; random by default. An existing log keeps its id",
+    ),
     fixed(
         "config.providers",
         Kind::List(&[]),
         "",
-        "the names of the providers that replace placeholders in the settings of the start",
+        "the names of the config providers that resolve placeholders in the startup settings",
     ),
     fixed(
         "connections.max.idle.ms",
         Kind::Long(-1, i64::MAX),
         "600000",
-        "how long a connection may be silent while no answer is due; -1 for no limit",
+        "how long a connection can be idle, with no response pending, before it is closed; -1 for no limit",
     ),
     fixed(
         "controller.quota.window.num",
         POSITIVE,
         "11",
-        "time windows over which the creation and deletion of partitions is metered for quotas",
+        "the number of time windows used to measure partition creation and deletion for quotas",
     ),
-    fixed("controller.quota.window.size.seconds", POSITIVE, "1", "the length of each of them, in seconds"),
+    fixed(
+        "controller.quota.window.size.seconds",
+        POSITIVE,
+        "1",
+        "the length of each controller quota window, in seconds",
+    ),
     fixed(
         "default.replication.factor",
         Kind::Int(1, 32767),
         "1",
-        "replicas of a new topic if the client does not say; see ottla.clamp.replication.factor",
+        "the replication factor of a new topic when the client does not specify one; see \
+         ottla.clamp.replication.factor",
     ),
-    fixed("delete.topic.enable", Kind::Boolean, "true", "allow DeleteTopics"),
+    fixed("delete.topic.enable", Kind::Boolean, "true", "whether clients can delete topics"),
     fixed(
         "group.initial.rebalance.delay.ms",
         Kind::Int(0, i32::MAX),
         "0",
-        "how long an empty group waits for more members. (Kafka: 3000.)",
+        "how long an empty group waits for more members before its first rebalance (Kafka's default is 3000)",
     ),
     fixed(
         "group.max.session.timeout.ms",
         Kind::Int(0, i32::MAX),
         "1800000",
-        "the longest session timeout of a member",
+        "the maximum session timeout that a member can request",
     ),
-    fixed("group.max.size", POSITIVE, "2147483647", "members of a group"),
+    fixed("group.max.size", POSITIVE, "2147483647", "the maximum number of members in a group"),
     fixed(
         "group.min.session.timeout.ms",
         Kind::Int(0, i32::MAX),
         "6000",
-        "the shortest session timeout of a member",
+        "the minimum session timeout that a member can request",
     ),
-    dynamic("log.cleaner.backoff.ms", MILLIS, "15000", "how long compaction waits if nothing was due"),
+    dynamic(
+        "log.cleaner.backoff.ms",
+        MILLIS,
+        "15000",
+        "how long compaction sleeps when there is nothing to compact",
+    ),
     dynamic(
         "log.cleaner.dedupe.buffer.size",
         Kind::Long(1, i64::MAX),
         "67108864",
-        "bytes of memory for the keys of a compaction pass",
+        "the memory used to deduplicate keys during a compaction pass, in bytes",
     ),
-    fixed("log.cleaner.enable", Kind::Boolean, "true", "whether topics are compacted at all"),
-    dynamic("log.cleanup.policy", Kind::List(&["compact", "delete"]), "delete", "default of cleanup.policy"),
+    fixed("log.cleaner.enable", Kind::Boolean, "true", "whether log compaction is enabled"),
+    dynamic(
+        "log.cleanup.policy",
+        Kind::List(&["compact", "delete"]),
+        "delete",
+        "the default cleanup.policy for topics",
+    ),
     dynamic(
         "log.message.timestamp.type",
         Kind::OneOf(&["CreateTime", "LogAppendTime"]),
         "CreateTime",
-        "default of message.timestamp.type",
+        "the default message.timestamp.type for topics",
     ),
-    dynamic("log.retention.bytes", Kind::Long(i64::MIN, i64::MAX), "-1", "default of retention.bytes"),
+    dynamic(
+        "log.retention.bytes",
+        Kind::Long(i64::MIN, i64::MAX),
+        "-1",
+        "the default retention.bytes for topics",
+    ),
     fixed(
         "log.retention.check.interval.ms",
         Kind::Long(1, i64::MAX),
         "300000",
-        "how often retention looks for old records",
+        "how often the broker checks for records that are past retention",
     ),
     fixed(
         "log.retention.hours",
         Kind::Int(i32::MIN, i32::MAX),
         "168",
-        "how long records are kept, if neither of the two is set",
+        "how long records are kept, if neither log.retention.ms nor log.retention.minutes is set",
     ),
     fixed(
         "log.retention.minutes",
@@ -115,55 +146,77 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "log.retention.ms",
         Kind::Long(i64::MIN, i64::MAX),
         "",
-        "default of retention.ms. Takes precedence over minutes and hours",
+        "the default retention.ms for topics. Takes precedence over log.retention.minutes and log.retention.hours",
     ),
     fixed(
         "log.roll.hours",
         POSITIVE,
         "168",
-        "the maximum span of timestamps in a part, if log.roll.ms is not set",
+        "the maximum time span of the records in a part, if log.roll.ms is not set",
     ),
-    dynamic("log.roll.ms", Kind::Long(1, i64::MAX), "", "default of segment.ms. Takes precedence over hours"),
+    dynamic(
+        "log.roll.ms",
+        Kind::Long(1, i64::MAX),
+        "",
+        "the default segment.ms for topics. Takes precedence over log.roll.hours",
+    ),
     dynamic(
         "max.connection.creation.rate",
         POSITIVE,
         "2147483647",
-        "connections a second that are accepted, over the windows of quota.window.num. Further ones wait \
-         until they are accepted",
+        "the maximum number of new connections per second, averaged over quota.window.num windows. \
+         Additional connections wait to be accepted",
     ),
-    dynamic("max.connections", POSITIVE, "10000", "open connections. A further one is closed at once"),
+    dynamic(
+        "max.connections",
+        POSITIVE,
+        "10000",
+        "the maximum number of open connections. Additional connections are closed immediately",
+    ),
     dynamic(
         "max.connections.per.ip",
         Kind::Int(0, i32::MAX),
         "2147483647",
-        "open connections from one address. A further one is closed at once",
+        "the maximum number of open connections per IP address. Additional connections are closed immediately",
     ),
     dynamic(
         "max.connections.per.ip.overrides",
         Kind::Text,
         "",
-        "the same for some addresses, as address:number with commas between",
+        "per-address overrides of max.connections.per.ip, as a comma-separated list of address:number",
     ),
-    dynamic("message.max.bytes", Kind::Int(0, i32::MAX), "1048588", "default of max.message.bytes"),
+    dynamic(
+        "message.max.bytes",
+        Kind::Int(0, i32::MAX),
+        "1048588",
+        "the default max.message.bytes for topics",
+    ),
     fixed("node.id", Kind::Int(0, i32::MAX), "1", "the id of this broker"),
     dynamic(
         "num.io.threads",
         POSITIVE,
         "",
-        "threads for large batches, large answers and reads; by default one a core. A change needs a restart",
+        "the number of threads for large batches, large responses and reads; defaults to one per core. \
+         Changes take effect after a restart",
     ),
     dynamic(
         "num.network.threads",
         POSITIVE,
         "",
-        "threads that serve the connections of all listeners; by default one a core. A change needs a restart",
+        "the number of network threads, shared by all listeners; defaults to one per core. Changes take \
+         effect after a restart",
     ),
-    fixed("num.partitions", POSITIVE, "1", "partitions of a new topic if the client does not say"),
+    fixed(
+        "num.partitions",
+        POSITIVE,
+        "1",
+        "the partition count of a new topic when the client does not specify one",
+    ),
     fixed(
         "offset.metadata.max.bytes",
         Kind::Int(0, i32::MAX),
         "4096",
-        "the longest metadata of a committed offset, in UTF-16 code units",
+        "the maximum length of a committed offset's metadata, in UTF-16 code units",
     ),
     fixed(
         "offsets.retention.check.interval.ms",
@@ -176,20 +229,22 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "offsets.topic.num.partitions",
         POSITIVE,
         "50",
-        "partitions of __consumer_offsets over which groups are spread, as transactions list them",
+        "the number of __consumer_offsets partitions that groups are spread across; a transaction that \
+         commits offsets lists the group's partition",
     ),
     fixed(
         "ottla.adopt.max.batches",
         Kind::Int(0, i32::MAX),
         "1000000",
-        "large batches that stay in the log instead of being rewritten into runs; each takes 32 bytes of memory",
+        "the maximum number of large batches that stay in the log instead of being rewritten into runs; each \
+         uses 32 bytes of memory",
     ),
     fixed(
         "ottla.adopt.min.batch.bytes",
         Kind::Long(0, i64::MAX),
         "65536",
-        "the average size from which the batches of a partition count as large; an eighth of it if they follow each \
-         other in the log",
+        "the average size at which a partition's batches count as large; an eighth of this is enough if they \
+         are contiguous in the log",
     ),
     fixed(
         "ottla.bucket.delete.delay.ms",
@@ -201,86 +256,91 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "ottla.bucket.heartbeat.ms",
         Kind::Int(0, 1500),
         "1000",
-        "how often an idle leader writes to the bucket, so that no replica takes over; 0 for a single node",
+        "how often an idle leader writes a heartbeat to the bucket so that no replica takes over; use 0 for \
+         a single node",
     ),
     fixed(
         "ottla.bucket.puts.per.second",
         POSITIVE,
         "10",
-        "the rate of small writes of the log that overlap others; unless it is set, waiting producers exceed it",
+        "the maximum rate of small log writes that overlap other writes; unless set explicitly, it can be \
+         exceeded while producers are waiting",
     ),
     fixed(
         "ottla.bucket.queued.request.bytes",
         Kind::Long(0, 1 << 40),
         "75497472",
-        "added to queued.max.request.bytes for a log in a bucket, where each request waits longer",
+        "added to queued.max.request.bytes when the log is in a bucket, because requests wait longer there",
     ),
     fixed(
         "ottla.bucket.read.cache.bytes",
         Kind::Long(0, i64::MAX),
         "268435456",
-        "older records that are downloaded ahead of consumers and shared among them; 0 turns that off",
+        "the size of the shared cache for older records that are prefetched for consumers; 0 disables it",
     ),
     fixed(
         "ottla.clamp.replication.factor",
         Kind::Boolean,
         "true",
-        "reduce a replication factor above the number of brokers to that number, instead of refusing it",
+        "whether a replication factor above the number of brokers is lowered to that number instead of being rejected",
     ),
     fixed(
         "ottla.cluster.cache.bytes",
         Kind::Long(0, i64::MAX),
         "67108864",
-        "the newest data objects, which a node of a cluster keeps in memory for readers",
+        "the size of the in-memory cache of recent data objects that each cluster node keeps for readers",
     ),
     fixed(
         "ottla.cluster.flush.ms",
         Kind::Int(1, 10_000),
         "250",
-        "how long a node collects up to 8 MiB for a data object; unless it is set, waiting producers shorten it",
+        "how long a node buffers batches (up to 8 MiB) before writing a data object; unless set explicitly, \
+         it is shortened while producers are waiting",
     ),
     fixed(
         "ottla.cluster.inline.bytes.per.second",
         Kind::Long(0, i64::MAX),
         "4194304",
-        "the rate up to which a node puts batches into the log, not into data objects; with a WAL, of large ones",
+        "the maximum rate at which a node writes batches inline to the log instead of to data objects; with \
+         a WAL, only large batches count",
     ),
     fixed(
         "ottla.cluster.inline.max.bytes",
         Kind::Long(0, i64::MAX),
         "131072",
-        "a node writes a data object only for more bytes than this; if it is set, always for a larger request",
+        "a node writes a data object only when it has more than this many bytes to write; if set explicitly, \
+         larger requests always go to a data object",
     ),
     fixed(
         "ottla.cluster.level.max",
         Kind::Int(1, 6),
         "6",
-        "the highest level of a cluster that this node joins, and the level of a cluster that it creates",
+        "the highest cluster level that this node can join, and the level of any cluster that it creates",
     ),
     fixed(
         "ottla.cluster.settings.version",
         Kind::Int(0, i32::MAX),
         "0",
-        "raise it together with each change of the settings that must be equal on all nodes of a cluster",
+        "increase this whenever you change a setting that must be the same on all cluster nodes",
     ),
     fixed(
         "ottla.erase.delay.ms",
         Kind::Long(-1, 31_536_000_000),
         "30000",
-        "how long after a deletion the broker begins to erase the records from all files; -1 for never",
+        "how long after records are deleted the broker starts erasing them from all files; -1 for never",
     ),
     fixed(
         "ottla.erase.max.bytes.per.second",
         Kind::Long(1024, i64::MAX),
         "33554432",
-        "the average rate at which live records are copied in order to erase deleted ones",
+        "the average rate at which live records are copied while erasing deleted ones",
     ),
     dynamic(
         "ottla.findings.silence",
         Kind::List(&[]),
         "",
-        "findings about applications that are not reported, each as `CODE` or `CODE:NAME`. A name is a group, a \
-         transactional id, a topic or a client id, and may end in `*`",
+        "application findings to suppress, each as `CODE` or `CODE:NAME`. The name is a group, transactional \
+         id, topic or client id, and can end in `*`",
     ),
     fixed(
         "ottla.group.bytes",
@@ -293,118 +353,120 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "ottla.history.ms",
         Kind::Long(0, 31_536_000_000),
         "0",
-        "how far back `ottla restore --until` and `ottla topic undelete` reach; deleted data remains for this long",
+        "how far back `ottla restore --until` and `ottla topic undelete` can go; deleted data is kept for this long",
     ),
     fixed(
         MEMORY_LIMIT,
         Kind::Long(MIN_MEMORY_LIMIT as i64, i64::MAX),
         "",
-        "the memory of the whole process; by default the limit of its cgroup, else half of the machine's memory. \
-         Below 1 GiB the buffers shrink",
+        "the memory limit for the whole process; defaults to the cgroup limit, or to half of the machine's \
+         memory if there is none. Below 1 GiB, buffers are scaled down",
     ),
     fixed(
         "ottla.metrics.leader.only",
         Kind::Boolean,
         "false",
-        "a replica leaves the metrics of topics, groups and transactions to the leader, so that sums over all nodes \
-         are correct",
+        "whether only the leader reports topic, group and transaction metrics, so that sums across nodes are correct",
     ),
     fixed(
         "ottla.producers.max",
         POSITIVE,
         "100000",
-        "producers without transactions that are remembered, counted for each partition. Above it the least \
-         recently used are forgotten, which is logged once: a batch that such a producer sends again is then \
-         appended a second time, where Kafka would recognize it for a day (producer.id.expiration.ms). Set it \
-         above the number of producers times the partitions each writes to",
+        "the maximum number of non-transactional producers that the broker tracks, counting each producer \
+         once per partition. Above this limit, the least recently used are evicted, which is logged once. If \
+         an evicted producer retries a batch, the batch is appended again, whereas Kafka would detect the \
+         duplicate for a day (producer.id.expiration.ms). Set this higher than the number of producers times \
+         the number of partitions that each writes to",
     ),
     fixed(
         "ottla.queued.max.response.bytes",
         Kind::Long(1, i64::MAX),
         "25165824",
-        "answers that clients have not read yet, of all connections",
+        "the maximum total size of responses that clients have not read yet, across all connections",
     ),
     fixed(
         "ottla.recent.bytes",
         Kind::Long(0, i64::MAX),
         "50331648",
-        "the end of the log that is kept in memory for readers",
+        "how much of the most recent log data is kept in memory for readers",
     ),
     fixed(
         "ottla.retention.grace.ms",
         Kind::Long(0, 31_536_000_000),
         "300000",
-        "how long after a start that shortens retention or the history the previous values remain in force",
+        "how long the previous values stay in effect after a restart that shortens retention or history",
     ),
     fixed(
         "ottla.rewrite.buffer.bytes",
         Kind::Long(65_536, 1 << 40),
         "33554432",
-        "bytes of memory in which batches are sorted for a run",
+        "the memory used to sort batches when writing a run, in bytes",
     ),
     fixed(
         "ottla.run.max.bytes",
         Kind::Long(1024, 2 << 30),
         "1073741824",
-        "the most bytes of records in one run, and in one background job",
+        "the maximum bytes of records in one run, and in one background job",
     ),
     fixed(
         "ottla.runs.max",
         Kind::Int(2, i32::MAX),
         "128",
-        "unmerged runs above which some are merged; a retention class is merged at a quarter of this",
+        "the number of unmerged runs above which merging starts; a retention class is merged when it reaches \
+         a quarter of this",
     ),
     fixed(
         "ottla.snapshot.bytes",
         Kind::Long(1 << 20, i64::MAX),
         "268435456",
-        "bytes of log after which a snapshot is written",
+        "how many bytes are written to the log between snapshots",
     ),
     fixed(
         "ottla.tail.max.batches",
         Kind::Int(1, i32::MAX),
         "1000000",
-        "batches of the log that may not be in runs yet. Produce waits when there are more",
+        "the maximum number of batches in the log that are not yet in runs. Above this limit, produce requests wait",
     ),
     fixed(
         "ottla.tail.max.bytes",
         Kind::Long(1, i64::MAX),
         "536870912",
-        "bytes of the log that may not be in runs yet, at least three segments. Produce waits when there are \
-         more",
+        "the maximum bytes in the log that are not yet in runs; at least three segments. Above this limit, \
+         produce requests wait",
     ),
     fixed(
         "ottla.trace.bytes",
         Kind::Long(0, i64::MAX),
         "8388608",
-        "recorded requests and responses, while recording is on",
+        "the memory limit for recorded requests and responses while tracing is on",
     ),
     dynamic(
         "producer.id.expiration.ms",
         Kind::Int(1, i32::MAX),
         "86400000",
-        "how long an idle producer is remembered",
+        "how long the broker keeps the state of an idle producer",
     ),
     fixed(
         "queued.max.request.bytes",
         Kind::Long(-1, i64::MAX),
         "92274688",
-        "requests received or being answered, of all connections, including one of socket.request.max.bytes. A \
-         value that is not above that size is added to it. Without a value, or with -1 or 0, it is 24 MiB above",
+        "the maximum total size of requests being received or processed across all connections, including \
+         room for one request of socket.request.max.bytes. A value no larger than socket.request.max.bytes \
+         is added to it. If unset, -1 or 0, the limit is socket.request.max.bytes plus 24 MiB",
     ),
     fixed(
         "quota.window.num",
         POSITIVE,
         "11",
-        "time windows over which bytes and request time are metered for quotas, the one that runs included",
+        "the number of time windows, including the current one, used to measure bytes and request time for quotas",
     ),
-    fixed("quota.window.size.seconds", POSITIVE, "1", "the length of each of them, in seconds"),
-    fixed("socket.request.max.bytes", POSITIVE, "67108864", "the largest request"),
+    fixed("quota.window.size.seconds", POSITIVE, "1", "the length of each quota window, in seconds"),
+    fixed("socket.request.max.bytes", POSITIVE, "67108864", "the maximum size of a request"),
     fixed(
         "telemetry.max.bytes",
         POSITIVE,
         "1048576",
-        "the largest push of client metrics, also when decompressed",
+        "the maximum size of a client metrics push, both compressed and decompressed",
     ),
     BrokerKey {
         name: "transaction.abort.timed.out.transaction.cleanup.interval.ms",
@@ -412,19 +474,19 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         default: "10000",
         dynamic: false,
         has_effect: false,
-        doc: "accepted for compatibility with Kafka, has no effect: overdue transactions are aborted when they are due",
+        doc: "accepted for compatibility with Kafka, has no effect: transactions are aborted as soon as they time out",
     },
     fixed(
         "transaction.max.timeout.ms",
         Kind::Int(1, i32::MAX),
         "900000",
-        "the longest transaction timeout that a client may request",
+        "the maximum transaction timeout that a client can request",
     ),
     fixed(
         "transactional.id.expiration.ms",
         Kind::Int(1, i32::MAX),
         "604800000",
-        "how long an idle transactional id is remembered",
+        "how long the broker keeps an idle transactional id",
     ),
 ];
 

@@ -69,15 +69,17 @@ impl fmt::Display for ConfigError {
         match self {
             ConfigError::UnknownKey(name) => write!(f, "unknown configuration key '{name}'"),
             ConfigError::ReadOnly(name) => {
-                write!(f, "'{name}' cannot be changed while the broker runs; set it at start")
+                write!(f, "'{name}' cannot be changed while the broker is running; set it at startup")
             }
             ConfigError::NeedsListener(name) => {
-                write!(f, "'{name}' is changed for one listener: use listener.name.<listener>.{name}")
+                write!(f, "'{name}' can only be changed per listener: use listener.name.<listener>.{name}")
             }
-            ConfigError::NeedsBroker(name) => write!(f, "'{name}' is changed for one broker: name its id"),
+            ConfigError::NeedsBroker(name) => {
+                write!(f, "'{name}' can only be changed per broker: specify the broker id")
+            }
             ConfigError::NullValue(name) => write!(f, "'{name}' needs a value"),
             ConfigError::NotAList(name) => {
-                write!(f, "'{name}' is not a list: it can be set, not appended to")
+                write!(f, "'{name}' is not a list, so it can be set but not appended to")
             }
             ConfigError::Contradiction { name, value, why } => {
                 write!(f, "'{name}' cannot be '{value}': {why}")

@@ -13,15 +13,15 @@ pub const CLIENT_METRICS_KEYS: &[BrokerKey] = &[
         "interval.ms",
         Kind::Int(100, 3_600_000),
         "300000",
-        "how often a client pushes its metrics, in milliseconds",
+        "how often clients push their metrics, in milliseconds",
     ),
     key(
         "match",
         Kind::List(&[]),
         "",
-        "the clients that push, as a list of property=regex; empty for all clients",
+        "which clients push metrics, as a list of property=regex; empty for all clients",
     ),
-    key("metrics", Kind::List(&[]), "", "prefixes of the names of the metrics to push; * for all metrics"),
+    key("metrics", Kind::List(&[]), "", "the name prefixes of the metrics to push; * for all metrics"),
 ];
 
 pub(super) fn find(name: &str) -> Option<BrokerKey> {

@@ -41,14 +41,14 @@ impl Settings {
         }
         let replicas = self.default_replication_factor;
         if replicas > 1 && !self.clamp_replication_factor {
-            let why = "there is one broker, so no topic could be created with the default; \
-                       ottla.clamp.replication.factor=true takes any factor for 1"
+            let why = "there is only one broker, so no topic could be created with this default; set \
+                ottla.clamp.replication.factor=true to treat any factor as 1"
                 .to_owned();
             return contradiction("default.replication.factor", replicas.into(), why);
         }
         if self.retention_ms() == 0 {
             let (name, value) = ("log.retention.ms".to_owned(), "0".to_owned());
-            return Err(ConfigError::BadValue { name, value, expected: "-1, or 1 and more".to_owned() });
+            return Err(ConfigError::BadValue { name, value, expected: "-1, or at least 1".to_owned() });
         }
         self.check_connections()?;
         self.check_silences()?;
@@ -65,27 +65,28 @@ impl Settings {
             return Ok(());
         }
         let expected =
-            format!("a list of CODE or CODE:NAME, with one of the codes {}", FINDING_CODES.join(", "));
+            format!("a list of CODE or CODE:NAME, where CODE is one of {}", FINDING_CODES.join(", "));
         Err(ConfigError::BadValue { name: name.to_owned(), value, expected })
     }
 
     fn check_connections(&self) -> Result<(), ConfigError> {
         let name = "connections.max.idle.ms";
         if let Some(value) = self.value(name).filter(|value| value.trim().parse() == Ok(0)) {
-            let expected = "-1, or 1 and more".to_owned();
+            let expected = "-1, or at least 1".to_owned();
             return Err(ConfigError::BadValue { name: name.to_owned(), value, expected });
         }
         let name = "max.connections.per.ip.overrides";
         let value = self.value(name).unwrap_or_default();
         if connections_of_addresses(&value).is_none() {
-            let expected = "address:number with commas between, for example 10.0.0.1:20,::1:5".to_owned();
+            let expected =
+                "a comma-separated list of address:number, for example 10.0.0.1:20,::1:5".to_owned();
             return Err(ConfigError::BadValue { name: name.to_owned(), value, expected });
         }
         if value.trim().is_empty() && self.value("max.connections.per.ip").as_deref() == Some("0") {
             return Err(ConfigError::Contradiction {
                 name: "max.connections.per.ip".to_owned(),
                 value: "0".to_owned(),
-                why: format!("{name} names no address, so no client could connect"),
+                why: format!("{name} lists no addresses, so no client could connect"),
             });
         }
         Ok(())

@@ -92,11 +92,11 @@ impl GroupSettings {
         }
         let expected = match name {
             OFFSET_RESET if OffsetReset::parse(value).is_none() => {
-                "latest, earliest, or by_duration: with an ISO 8601 duration such as PT1H"
+                "latest, earliest, or by_duration: followed by an ISO 8601 duration such as PT1H"
             }
             DEAD_LETTER_TOPIC if value.starts_with("__") => "a name that does not begin with __",
             RACK_TAGS if items(value).collect::<BTreeSet<_>>().len() < items(value).count() => {
-                "a list without repetitions"
+                "a list without duplicates"
             }
             _ => return None,
         };

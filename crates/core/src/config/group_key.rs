@@ -17,11 +17,11 @@ const NOT_NEGATIVE: Kind = Kind::Int(0, i32::MAX);
 const LOCK_DURATION: Kind = Kind::Int(1, 3_600_000);
 const DELIVERY_LIMIT: Kind = Kind::Int(2, 25);
 const RECORD_LOCKS: Kind = Kind::Int(100, 10_000);
-const LOWER: &str = "the lowest value that the broker or a group may set";
-const UPPER: &str = "the highest value that the broker or a group may set";
-const ASSIGNMENT: &str = "the least time between two computations of a group's assignment, in milliseconds";
+const LOWER: &str = "the minimum value that can be set for the broker or a group";
+const UPPER: &str = "the maximum value that can be set for the broker or a group";
+const ASSIGNMENT: &str = "the minimum time between assignment computations for a group, in milliseconds";
 const HEARTBEAT: &str = "how often members send a heartbeat, in milliseconds";
-const SESSION: &str = "how long a member may send no heartbeat before it is removed, in milliseconds";
+const SESSION: &str = "how long a member can go without a heartbeat before it is removed, in milliseconds";
 
 /// The broker's keys, by name.
 pub const GROUP_BROKER_KEYS: &[BrokerKey] = &[
@@ -29,43 +29,48 @@ pub const GROUP_BROKER_KEYS: &[BrokerKey] = &[
         "errors.deadletterqueue.auto.create.topics.enable",
         Kind::Boolean,
         "false",
-        "whether the broker creates a missing dead-letter topic",
+        "whether the broker automatically creates a missing dead-letter topic",
     ),
     dynamic(
         "errors.deadletterqueue.topic.name.prefix",
         Kind::Text,
         "dlq.",
-        "how the name of a dead-letter topic must begin",
+        "the required prefix for dead-letter topic names",
     ),
     dynamic("group.consumer.assignment.interval.ms", NOT_NEGATIVE, "1000", ASSIGNMENT),
     key(
         "group.consumer.assignors",
         Kind::List(&["uniform", "range"]),
         "uniform,range",
-        "the assignors that members may choose; the first is the default",
+        "the assignors that members can choose from; the first is the default",
     ),
     key("group.consumer.heartbeat.interval.ms", POSITIVE, "5000", HEARTBEAT),
     key("group.consumer.max.assignment.interval.ms", NOT_NEGATIVE, "15000", UPPER),
     key("group.consumer.max.heartbeat.interval.ms", POSITIVE, "15000", UPPER),
     key("group.consumer.max.session.timeout.ms", POSITIVE, "60000", UPPER),
-    key("group.consumer.max.size", POSITIVE, "2147483647", "the most members of a consumer group"),
+    key(
+        "group.consumer.max.size",
+        POSITIVE,
+        "2147483647",
+        "the maximum number of members in a consumer group",
+    ),
     key(
         "group.consumer.migration.policy",
         Kind::OneOfAnyCase(&["bidirectional", "upgrade", "downgrade", "disabled"]),
         "bidirectional",
-        "in which directions a group with members may change between the classic and the consumer protocol",
+        "the directions in which a non-empty group can migrate between the classic and consumer protocols",
     ),
     key("group.consumer.min.assignment.interval.ms", NOT_NEGATIVE, "0", LOWER),
     key("group.consumer.min.heartbeat.interval.ms", POSITIVE, "5000", LOWER),
     key("group.consumer.min.session.timeout.ms", POSITIVE, "45000", LOWER),
     key("group.consumer.session.timeout.ms", POSITIVE, "45000", SESSION),
     dynamic("group.share.assignment.interval.ms", NOT_NEGATIVE, "1000", ASSIGNMENT),
-    key("group.share.assignors", Kind::List(&["simple"]), "simple", "the assignor of share groups"),
+    key("group.share.assignors", Kind::List(&["simple"]), "simple", "the assignor for share groups"),
     key(
         "group.share.delivery.count.limit",
         DELIVERY_LIMIT,
         "5",
-        "how often a record is delivered before it is archived",
+        "how many times a record is delivered before it is archived",
     ),
     key("group.share.heartbeat.interval.ms", POSITIVE, "5000", HEARTBEAT),
     key("group.share.max.assignment.interval.ms", NOT_NEGATIVE, "15000", UPPER),
@@ -74,8 +79,13 @@ pub const GROUP_BROKER_KEYS: &[BrokerKey] = &[
     key("group.share.max.partition.max.record.locks", RECORD_LOCKS, "4000", UPPER),
     key("group.share.max.record.lock.duration.ms", LOCK_DURATION, "60000", UPPER),
     key("group.share.max.session.timeout.ms", POSITIVE, "60000", UPPER),
-    key("group.share.max.share.sessions", POSITIVE, "2000", "the most share sessions of all groups together"),
-    key("group.share.max.size", Kind::Int(1, 1000), "200", "the most members of a share group"),
+    key(
+        "group.share.max.share.sessions",
+        POSITIVE,
+        "2000",
+        "the maximum number of share sessions across all groups",
+    ),
+    key("group.share.max.size", Kind::Int(1, 1000), "200", "the maximum number of members in a share group"),
     key("group.share.min.assignment.interval.ms", NOT_NEGATIVE, "0", LOWER),
     key("group.share.min.delivery.count.limit", DELIVERY_LIMIT, "2", LOWER),
     key("group.share.min.heartbeat.interval.ms", POSITIVE, "5000", LOWER),
@@ -86,17 +96,17 @@ pub const GROUP_BROKER_KEYS: &[BrokerKey] = &[
         "group.share.partition.max.record.locks",
         RECORD_LOCKS,
         "2000",
-        "how many offsets deliveries may be ahead of the oldest unfinished record of a partition",
+        "how many offsets delivery can run ahead of a partition's oldest unfinished record",
     ),
     key(
         "group.share.record.lock.duration.ms",
         LOCK_DURATION,
         "30000",
-        "how long a member may hold a record without acknowledging it, in milliseconds",
+        "how long a member can hold a record without acknowledging it, in milliseconds",
     ),
     key("group.share.session.timeout.ms", POSITIVE, "45000", SESSION),
     dynamic("group.streams.assignment.interval.ms", NOT_NEGATIVE, "1000", ASSIGNMENT),
-    key("group.streams.assignors", Kind::List(&["sticky"]), "sticky", "the assignor of streams groups"),
+    key("group.streams.assignors", Kind::List(&["sticky"]), "sticky", "the assignor for streams groups"),
     key("group.streams.heartbeat.interval.ms", POSITIVE, "5000", HEARTBEAT),
     key(
         "group.streams.initial.rebalance.delay.ms",
@@ -107,7 +117,7 @@ pub const GROUP_BROKER_KEYS: &[BrokerKey] = &[
     key("group.streams.max.assignment.interval.ms", NOT_NEGATIVE, "15000", UPPER),
     key("group.streams.max.heartbeat.interval.ms", POSITIVE, "15000", UPPER),
     key("group.streams.max.session.timeout.ms", POSITIVE, "60000", UPPER),
-    key("group.streams.max.size", POSITIVE, "2147483647", "the most members of a streams group"),
+    key("group.streams.max.size", POSITIVE, "2147483647", "the maximum number of members in a streams group"),
     key("group.streams.max.standby.replicas", NOT_NEGATIVE, "2", UPPER),
     key("group.streams.min.assignment.interval.ms", NOT_NEGATIVE, "0", LOWER),
     key("group.streams.min.heartbeat.interval.ms", POSITIVE, "5000", LOWER),
@@ -116,13 +126,14 @@ pub const GROUP_BROKER_KEYS: &[BrokerKey] = &[
         "group.streams.num.standby.replicas",
         NOT_NEGATIVE,
         "0",
-        "how many other instances keep a copy of the state of each task",
+        "the number of other instances that keep a standby copy of each task's state",
     ),
     key(
         "group.streams.rack.aware.assignment.tags",
         Kind::List(&[]),
         "",
-        "the client tags whose absence is reported to a member; the assignor does not use them",
+        "the client tags that members are expected to have; missing tags are reported to the member, but the \
+         assignor does not use them",
     ),
     key("group.streams.session.timeout.ms", POSITIVE, "45000", SESSION),
 ];
@@ -156,7 +167,7 @@ const OWN_KEYS: [BrokerKey; 6] = [
         "errors.deadletterqueue.copy.record.enable",
         Kind::Boolean,
         "false",
-        "whether a dead letter has the key and value of its record",
+        "whether a dead letter includes the original record's key and value",
     ),
     key(
         DEAD_LETTER_TOPIC,
@@ -168,16 +179,22 @@ const OWN_KEYS: [BrokerKey; 6] = [
         OFFSET_RESET,
         Kind::Text,
         "latest",
-        "where the group starts in a new topic: latest, earliest, or by_duration:PT1H for an hour ago",
+        "where the group starts reading a new topic: latest, earliest, or a duration such as \
+         by_duration:PT1H for one hour ago",
     ),
     key(
         "share.isolation.level",
         Kind::OneOf(&["read_uncommitted", "read_committed"]),
         "read_uncommitted",
-        "whether records of open and aborted transactions are delivered",
+        "whether records from open and aborted transactions are delivered",
     ),
-    key("share.renew.acknowledge.enable", Kind::Boolean, "true", "whether members may extend their locks"),
-    key("streams.assignor.name", Kind::OneOf(&["sticky"]), "", "the assignor of the streams group"),
+    key(
+        "share.renew.acknowledge.enable",
+        Kind::Boolean,
+        "true",
+        "whether members can renew their record locks",
+    ),
+    key("streams.assignor.name", Kind::OneOf(&["sticky"]), "", "the assignor for this streams group"),
 ];
 
 /// The keys that a group may set.

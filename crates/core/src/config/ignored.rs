@@ -18,18 +18,18 @@ const PLUG_INS: [PlugIn; 8] = [
     PlugIn {
         key: "alter.config.policy.class.name",
         built_in: &[""],
-        advice: "remove the key, and limit ALTER_CONFIGS with ACLs",
+        advice: "remove the key, and restrict ALTER_CONFIGS with ACLs",
     },
     PlugIn { key: "authorizer.class.name", built_in: &[], advice: "express its rules as ACLs" },
     PlugIn {
         key: "create.topic.policy.class.name",
         built_in: &[""],
-        advice: "remove the key, and limit CREATE with ACLs",
+        advice: "remove the key, and restrict CREATE with ACLs",
     },
     PlugIn {
         key: "principal.builder.class",
         built_in: &["", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"],
-        advice: "name principals with ssl.principal.mapping.rules or sasl.oauthbearer.sub.claim.name",
+        advice: "map principals with ssl.principal.mapping.rules or sasl.oauthbearer.sub.claim.name",
     },
     PlugIn {
         key: "sasl.oauthbearer.jwt.validator.class",
@@ -38,7 +38,7 @@ const PLUG_INS: [PlugIn; 8] = [
             "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
             "org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator",
         ],
-        advice: "describe valid tokens with the other keys that begin with sasl.oauthbearer",
+        advice: "configure token validation with the other sasl.oauthbearer keys",
     },
     PlugIn {
         key: "sasl.server.callback.handler.class",
@@ -48,12 +48,12 @@ const PLUG_INS: [PlugIn; 8] = [
     PlugIn {
         key: "ssl.engine.factory.class",
         built_in: &["", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"],
-        advice: "give the keys and certificates with ssl.keystore.location and ssl.truststore.location",
+        advice: "provide the keys and certificates with ssl.keystore.location and ssl.truststore.location",
     },
     PlugIn {
         key: "ssl.trustmanager.algorithm",
         built_in: &["PKIX", "SunX509", "X509", "X.509", "SunPKIX"],
-        advice: "put the trusted certificates into ssl.truststore.location",
+        advice: "put the trusted certificates in ssl.truststore.location",
     },
 ];
 
@@ -144,7 +144,7 @@ pub(super) fn without_effect(key: &KafkaKey) -> BrokerKey {
 pub(super) fn with_advice(key: &BrokerKey, error: ConfigError) -> ConfigError {
     match (PLUG_INS.iter().find(|plug_in| plug_in.key == key.name), error) {
         (Some(PlugIn { advice, .. }), ConfigError::BadValue { name, value, expected }) => {
-            let why = "Ottla runs no Java classes, and ignoring this one would weaken security";
+            let why = "Ottla cannot run Java classes, and ignoring this one would weaken security";
             ConfigError::BadValue { name, value, expected: format!("{expected}. {why}: {advice}") }
         }
         (_, error) => error,

@@ -77,7 +77,7 @@ impl TopicSettings {
             return Ok(());
         }
         let (name, value) = ("min.compaction.lag.ms".to_owned(), min_lag.0.to_string());
-        let why = format!("max.compaction.lag.ms is {}, and must be at least as large", max_lag.0);
+        let why = format!("max.compaction.lag.ms is {} and must be at least as large", max_lag.0);
         Err(ConfigError::Contradiction { name, value, why })
     }
 

@@ -68,7 +68,13 @@ macro_rules! field {
 
 /// Every flag of `ottla serve` but `--config` and `--set`.
 pub const FLAG_KEYS: &[FlagKey] = &[
-    flag("listen", "listeners", Kind::Text, "the address for clients", field!(listen, show, parse)),
+    flag(
+        "listen",
+        "listeners",
+        Kind::Text,
+        "the address to listen on for client connections",
+        field!(listen, show, parse),
+    ),
     flag(
         "advertise",
         "advertised.listeners",
@@ -80,21 +86,22 @@ pub const FLAG_KEYS: &[FlagKey] = &[
         "http",
         "ottla.http",
         Kind::Text,
-        "the address of the pages, metrics and health, as host:port, or off; without it 127.0.0.1:9080, if that is free",
+        "the host:port for the web console, metrics and health checks, or off; defaults to 127.0.0.1:9080 if \
+         that port is free",
         field!(http, show_http, parse),
     ),
     flag(
         "http-read-only",
         "ottla.http.read.only",
         Kind::Boolean,
-        "refuse every change through the pages, and through /registry at their address",
+        "reject all changes made through the web console, or through /registry on the console's address",
         field!(http_read_only, show, parse_boolean),
     ),
     flag(
         "metrics",
         "ottla.metrics",
         Kind::Text,
-        "a further address, as host:port, that serves only metrics and health",
+        "an additional host:port that serves only metrics and health checks",
         field!(metrics, show_optional, parse_address),
     ),
     flag(
@@ -108,7 +115,7 @@ pub const FLAG_KEYS: &[FlagKey] = &[
         "data",
         "log.dirs",
         Kind::Text,
-        "the data folder",
+        "the data directory",
         FieldAccess { read: read_folder, write: write_folder },
     ),
     flag(
@@ -122,98 +129,99 @@ pub const FLAG_KEYS: &[FlagKey] = &[
         "bucket",
         "ottla.bucket",
         Kind::Text,
-        "keep all data in a bucket, given as s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX",
+        "keep all data in a bucket: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX",
         field!(bucket, show_optional, parse_optional),
     ),
     flag(
         "bucket-endpoint",
         "ottla.bucket.endpoint",
         Kind::Text,
-        "the URL of the store; without it AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, else the cloud",
+        "the object store's URL; defaults to AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, \
+         then to the cloud provider's endpoint",
         field!(bucket_endpoint, show_optional, parse_optional),
     ),
     flag(
         "wal",
         "ottla.wal",
         Kind::Text,
-        "a fast store for the newest part of the log in a bucket: postgres://USER@HOST/DATABASE, or a second bucket",
+        "a low-latency store for the newest part of a bucket's log: postgres://USER@HOST/DATABASE, or a second bucket",
         field!(wal, show_optional, parse_wal),
     ),
     flag(
         "wal-endpoint",
         "ottla.wal.endpoint",
         Kind::Text,
-        "the URL of the store of that second bucket; without it that of the first",
+        "the object store's URL for a WAL bucket; defaults to the main bucket's endpoint",
         field!(wal_endpoint, show_optional, parse_optional),
     ),
     flag(
         "archive",
         "ottla.archive",
         Kind::Boolean,
-        "acknowledge from the data folder, and use the bucket as its archive",
+        "acknowledge writes from the data directory, and use the bucket as its archive",
         field!(archive, show, parse_boolean),
     ),
     flag(
         "zone",
         "broker.rack",
         Kind::Text,
-        "the availability zone of the node",
+        "the node's availability zone",
         field!(zone, show_optional, parse_optional),
     ),
     flag(
         "listen-internal",
         "ottla.listen.internal",
         Kind::Text,
-        "the address for the other nodes of a cluster; without it a free port at the host of the first listener",
+        "the address to listen on for other cluster nodes; defaults to a free port on the first listener's host",
         field!(listen_internal, show_optional, parse_optional),
     ),
     flag(
         "advertise-internal",
         "ottla.advertise.internal",
         Kind::Text,
-        "the address that the other nodes connect to, if it is not the one listened on",
+        "the address that other nodes connect to, if it differs from the listen address",
         field!(advertise_internal, show_optional, parse_optional),
     ),
     flag(
         "durability",
         "ottla.durability",
         Kind::OneOf(&["disk", "os"]),
-        "acknowledge a write after fdatasync (disk), or from the page cache (os)",
+        "when to acknowledge a write: after fdatasync (disk), or once it is in the page cache (os)",
         field!(durability, show_durability, parse_durability),
     ),
     flag(
         "trace",
         "ottla.trace",
         Kind::Int(0, i32::MAX),
-        "how many exchanges of each connection are recorded from the start",
+        "the number of recent requests and responses to record per connection, beginning at startup",
         field!(trace, show_optional, parse_optional),
     ),
     flag(
         "stalls",
         "ottla.stalls",
         Kind::Long(1, i64::MAX),
-        "log each step that holds up requests for at least this many milliseconds",
+        "log any step that stalls requests for at least this many milliseconds",
         field!(log.stall_millis, show_optional, parse_optional),
     ),
     flag(
         "log",
         "ottla.log",
         Kind::Text,
-        "what is logged: error, warn, info, debug, or a filter such as ottla_broker=debug",
+        "the log level (error, warn, info or debug), or a filter such as ottla_broker=debug",
         field!(log.filter, show, parse),
     ),
     flag(
         "log-format",
         "ottla.log.format",
         Kind::OneOf(&["text", "json"]),
-        "the form of the log lines",
+        "the log output format",
         field!(log.is_json, show_format, |text| Ok(text == "json")),
     ),
     flag(
         "audit-log",
         "ottla.audit.log",
         Kind::Text,
-        "the file that the audit log is appended to, as JSON lines",
+        "the file to append the audit log to, as JSON lines",
         field!(log.audit_file, show_path, parse_path),
     ),
 ];
@@ -336,7 +344,7 @@ fn write_memory(config: &mut Config, text: &str) -> Result<(), String> {
     match (parse_boolean(text)?, &config.storage) {
         (true, _) => config.storage = Storage::Memory,
         (false, Storage::Memory) if config.sources.contains_key("log.dirs") => {
-            return Err("an earlier source has replaced the data folder: set log.dirs instead".to_owned());
+            return Err("an earlier source overrode the data directory: set log.dirs instead".to_owned());
         }
         (false, Storage::Memory) => config.storage = Config::default().storage,
         (false, Storage::Folder(_)) => {}
