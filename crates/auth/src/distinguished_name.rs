@@ -20,7 +20,7 @@ pub enum NameError {
     #[error("the certificate is not DER: a tag or length is invalid")]
     Encoding,
     /// An element has another type than X.509 gives it, or bytes after its last member.
-    #[error("the certificate's subject does not have the structure that X.509 gives it")]
+    #[error("the certificate's subject does not have a valid X.509 structure")]
     Structure,
     /// An object identifier is empty, unterminated, padded, or has a number over 128 bits.
     #[error("the certificate's subject has an invalid object identifier")]

@@ -38,16 +38,20 @@ pub enum JwtError {
     #[error("its header has {0}")]
     Header(&'static str),
     /// The algorithm is not one of RS, PS and ES with 256, 384 or 512, nor EdDSA.
-    #[error("its algorithm {0:?} is not accepted; let the provider sign with RS256, PS256, ES256 or Ed25519")]
+    #[error(
+        "its algorithm {0:?} is not accepted; configure the provider to sign with RS256, PS256, ES256 or Ed25519"
+    )]
     Algorithm(String),
     /// The key set has no key of this id. A newer key set may have one.
     #[error("there is no key {0:?}")]
     UnknownKey(String),
     /// No key is for the algorithm.
-    #[error("no key is for its algorithm {0}; a key with an alg in the key set verifies only that algorithm")]
+    #[error(
+        "no key matches its algorithm {0}; a key with an alg in the key set verifies only that algorithm"
+    )]
     NoKey(&'static str),
     /// The signature does not fit.
-    #[error("its signature is wrong")]
+    #[error("its signature is invalid")]
     Signature,
     /// A claim is missing, has a wrong type or an unexpected value.
     #[error("its claim {0} {1}")]
@@ -67,7 +71,7 @@ pub fn verify(token: &str, keys: &KeySet, rules: &TokenRules, now: f64) -> Resul
     let id = match parts.header.get("kid") {
         None | Some(Json::Null) => None,
         Some(Json::Text(id)) if id.len() <= MOST_KEY_ID => Some(id.as_str()),
-        Some(_) => return Err(JwtError::Header("a kid that is no text of 1000 characters at most")),
+        Some(_) => return Err(JwtError::Header("a kid that is not a string of at most 1000 characters")),
     };
     let candidates: Vec<_> = keys.with_id(id).collect();
     if let Some(id) = id
@@ -93,7 +97,7 @@ pub fn verify(token: &str, keys: &KeySet, rules: &TokenRules, now: f64) -> Resul
 pub fn verify_unsecured(token: &str, rules: &TokenRules, now: f64) -> Result<Accepted, JwtError> {
     let parts = Parts::of(token)?;
     if parts.header.get("alg") != Some(&Json::Text("none".to_owned())) || !parts.signature.is_empty() {
-        return Err(JwtError::Header("an algorithm or a signature, which tokens without security have not"));
+        return Err(JwtError::Header("an algorithm or a signature, which unsecured tokens must not have"));
     }
     claims::judge_unsecured(&parts.claims, rules, now)
 }
@@ -119,14 +123,14 @@ impl<'a> Parts<'a> {
         let bytes = |part| BASE64.decode(part).map_err(|_| JwtError::Malformed("not base64url"));
         let object = |part| match Json::parse(&bytes(part)?) {
             Some(Json::Object(members)) => Ok(members),
-            _ => Err(JwtError::Malformed("no JSON object, or one with a member twice")),
+            _ => Err(JwtError::Malformed("not a JSON object, or one with a duplicate member")),
         };
         let signed = &token[..header.len() + 1 + claims.len()];
         let parts =
             Parts { header: object(header)?, claims: object(claims)?, signed, signature: bytes(signature)? };
         if parts.header.get("crit").is_some_and(|names| ![Json::Null, Json::List(Vec::new())].contains(names))
         {
-            return Err(JwtError::Header("crit, and no extension is known"));
+            return Err(JwtError::Header("crit, but no extensions are supported"));
         }
         Ok(parts)
     }

@@ -25,7 +25,9 @@ mod replacement;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RuleError {
     /// The setting is not a list of rules.
-    #[error("expected DEFAULT or RULE:pattern/replacement/[L|U] and then a comma or the end at `{rest}`")]
+    #[error(
+        "expected DEFAULT or RULE:pattern/replacement/[L|U], followed by a comma or the end of the value, at `{rest}`"
+    )]
     Syntax {
         /// The setting from the place on that cannot be read.
         rest: String,

@@ -11,7 +11,7 @@ pub const ACKNOWLEDGEMENT: &[u8] = b"\x01";
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum MessageError {
     /// The message is not a header, a token and extensions.
-    #[error("the OAUTHBEARER message of the client is not legal: {0}")]
+    #[error("the client's OAUTHBEARER message is invalid: {0}")]
     Malformed(&'static str),
     /// The token is not a bearer token.
     #[error("Authentication failed: the authorization scheme is not Bearer")]
@@ -51,7 +51,7 @@ impl ClientMessage {
             Some(name) if name.is_empty() || name.contains([',', '\0']) => {
                 return Err(malformed("its authorization id is not a SASL name"));
             }
-            Some(name) => unescape(name).ok_or(malformed("its authorization id has a wrong escape"))?,
+            Some(name) => unescape(name).ok_or(malformed("its authorization id has an invalid escape"))?,
             None if identity.is_empty() => String::new(),
             None => return Err(malformed("its header is not n,,")),
         };
@@ -61,7 +61,7 @@ impl ClientMessage {
         for pair in pairs.split(SEPARATOR) {
             let (name, value) = pair.split_once('=').ok_or(malformed("a part is not key=value"))?;
             if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphabetic()) {
-                return Err(malformed("the name of an extension has other characters than letters"));
+                return Err(malformed("an extension name contains characters other than letters"));
             }
             if value.chars().any(|one| !is_legal(one)) {
                 return Err(malformed("a value has a control character"));

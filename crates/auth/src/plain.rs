@@ -69,10 +69,10 @@ pub enum PlainError {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum UserFileError {
     /// A line has another form.
-    #[error("line {0} is not USER = sha256:SALT:DIGEST, with a salt of 32 characters and a digest of 64")]
+    #[error("line {0} is not USER = sha256:SALT:DIGEST, with a 32-character salt and a 64-character digest")]
     Malformed(usize),
     /// Two lines have the same user.
-    #[error("line {0} repeats the user of an earlier line")]
+    #[error("line {0} repeats a user from an earlier line")]
     Repeated(usize),
 }
 

@@ -21,13 +21,13 @@ use thiserror::Error;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ScramError {
     /// The message does not have the form of its step.
-    #[error("the {0} message is not legal")]
+    #[error("the {0} message is invalid")]
     Malformed(&'static str),
     /// The client wants channel binding, which is not offered (S-130).
     #[error("channel binding is not offered")]
     ChannelBinding,
     /// The message requires an extension that is not known (S-130).
-    #[error("the message needs an extension that is not known")]
+    #[error("the message requires an unknown extension")]
     MandatoryExtension,
     /// The client wants to act as another user (S-130).
     #[error("Authentication failed: Client requested an authorization id that is different from username")]

@@ -153,7 +153,7 @@ pub(crate) enum AnswerError {
     #[error(transparent)]
     NoRandomness(#[from] NoRandomness),
     /// The connection has ended.
-    #[error("the client has left")]
+    #[error("the client has disconnected")]
     ClientLeft,
 }
 

@@ -28,6 +28,6 @@ async fn retry<F: Future<Output = Result<Infallible, Interruption>>>(what: &str,
     loop {
         let Err(error) = writer().await;
         tokio::time::sleep(RETRY).await;
-        tracing::warn!(%error, "the writer of {what} was interrupted and starts again");
+        tracing::warn!(%error, "the writer of {what} was interrupted and is restarting");
     }
 }

@@ -94,7 +94,7 @@ use tokio::sync::oneshot;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostError {
     /// The host has ended, or does not write the log.
-    #[error("the shard gives no answer: it stops, or its log has failed")]
+    #[error("the shard is not responding: it is shutting down, or its log has failed")]
     Gone,
     /// The log has refused a record of this command. The host continues, and another try may succeed.
     #[error("the log has no room for the change: the disk is full, or the record is too large")]

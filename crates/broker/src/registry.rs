@@ -292,7 +292,7 @@ impl Registry {
         }
         let response = registry.forward(&ChangeRequest::register(subject, request)).await.response?;
         let version = response.version.and_then(VersionMessage::into_version);
-        version.ok_or_else(|| RegistryCode::Forwarding.because("the answer of the leader has no version"))
+        version.ok_or_else(|| RegistryCode::Forwarding.because("the leader's response has no version"))
     }
 
     /// Deletes all versions of a subject, and returns their numbers. A permanent deletion also removes its
@@ -311,7 +311,7 @@ impl Registry {
         let subject = validation::subject(subject)?;
         let version = Some(validation::version(version)?);
         let number = self.delete(DeleteVersions { subject, version, deletion }).await?.pop();
-        number.ok_or_else(|| RegistryCode::Forwarding.because("the answer of the leader has no version"))
+        number.ok_or_else(|| RegistryCode::Forwarding.because("the leader's response has no version"))
     }
 }
 

@@ -69,7 +69,7 @@ impl Pool {
             .global_queue_interval(2)
             .enable_time()
             .build();
-        runtime.inspect_err(|error| tracing::error!(%error, "the threads {name} cannot start")).ok()
+        runtime.inspect_err(|error| tracing::error!(%error, "cannot start the {name} threads")).ok()
     }
 }
 

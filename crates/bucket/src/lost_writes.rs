@@ -5,9 +5,9 @@ use std::io;
 /// The WAL has gone back in time. Repeating the request cannot help.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error(
-    "the WAL has lost acknowledged writes: it lacks {key}. It may be a copy of the database, a backup, or a standby that \
-     was promoted without the last commits. Point --wal at the server that has them; if that is gone, stop all nodes \
-     and run `ottla wal recover`"
+    "the WAL has lost acknowledged writes: {key} is missing. It may be a copy of the database, a backup, or \
+     a standby that was promoted without the latest commits. Point --wal at the server that has them; if \
+     that is gone, stop all nodes and run `ottla wal recover`"
 )]
 pub struct LostWrites {
     /// A missing object.

@@ -109,7 +109,11 @@ impl Probe {
             false => Ok(()),
         };
         if let (Err(_), Err(error)) = (&result, &deleted) {
-            tracing::warn!(%error, folder = checks.folder, "the objects of the probe remain until a later probe");
+            tracing::warn!(
+                %error,
+                folder = checks.folder,
+                "the probe's objects will remain until a later probe removes them"
+            );
         }
         let races = result?;
         deleted.map_err(|error| ProbeError::of(error, "deleting objects", Right::Delete))?;
@@ -134,8 +138,8 @@ impl Probe {
                 Race(number) if is_late && number > BODY_SIZES.len() => return Ok(number - 1),
                 _ if is_late => {
                     return Err(ProbeError::Setting(format!(
-                        "the store is too slow for a log: after {} s the probe had not begun with {step}; run it \
-                         where the broker will run",
+                        "the store is too slow for a log: after {} s the probe had not started {step}; run \
+                         it where the broker will run",
                         self.time_limit.as_secs()
                     )));
                 }

@@ -29,19 +29,19 @@ impl Service {
         match (self, right) {
             (Service::S3, Right::Read) => "s3:GetObject",
             (Service::S3, Right::ReadMissing) => {
-                "s3:ListBucket on the bucket without a condition on s3:prefix, so that the answer is 404"
+                "s3:ListBucket on the bucket without a condition on s3:prefix, so that a missing key returns 404"
             }
             (Service::S3, Right::List) => "s3:ListBucket",
             (Service::S3, Right::Delete) => "s3:DeleteObject",
             (Service::S3, Right::Upload) => "s3:PutObject",
             (Service::S3, Right::Abort) => "s3:AbortMultipartUpload",
-            (Service::S3Express, _) => "s3express:CreateSession in the mode ReadWrite",
+            (Service::S3Express, _) => "s3express:CreateSession in ReadWrite mode",
             (Service::Google, Right::Read) => "storage.objects.get",
             (Service::Google, Right::ReadMissing | Right::List) => "storage.objects.list",
             (Service::Google, Right::Delete) => "storage.objects.delete",
             (Service::Google, Right::Upload) => "storage.multipartUploads.create",
             (Service::Google, Right::Abort) => "storage.multipartUploads.abort",
-            (Service::Azure, _) => "the role Storage Blob Data Contributor, or the permissions rwdl of a SAS",
+            (Service::Azure, _) => "the Storage Blob Data Contributor role, or the SAS permissions rwdl",
         }
     }
 
@@ -53,12 +53,12 @@ impl Service {
             }
             (ErrorKind::NotFound, _) => "the bucket does not exist: create it, or correct its name",
             (ErrorKind::PermissionDenied, Service::S3) => {
-                "access is denied: check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and the rights to put, get, list \
-                 and delete"
+                "access is denied: check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and the put, get, list \
+                 and delete permissions"
             }
             (ErrorKind::PermissionDenied, Service::S3Express) => {
-                "access is denied: check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and the right \
-                 s3express:CreateSession"
+                "access is denied: check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and the \
+                 s3express:CreateSession permission"
             }
             (ErrorKind::PermissionDenied, Service::Google) => {
                 "access is denied: check GOOGLE_APPLICATION_CREDENTIALS or the other credentials in use, and the \
@@ -69,25 +69,25 @@ impl Service {
                  credentials in use, and the role Storage Blob Data Contributor"
             }
             (ErrorKind::InvalidInput | ErrorKind::Unsupported, Service::S3 | Service::S3Express) => {
-                "the store refuses the request: check the endpoint and AWS_REGION, or set AWS_CHECKSUM_ALGORITHM to \
-                 sha256 or none"
+                "the store rejected the request: check the endpoint and AWS_REGION, or set \
+                 AWS_CHECKSUM_ALGORITHM to sha256 or none"
             }
             (ErrorKind::InvalidInput | ErrorKind::Unsupported, Service::Google) => {
-                "the store refuses the request: check the name of the bucket, and that the endpoint serves the XML API"
+                "the store rejected the request: check the bucket name, and that the endpoint serves the XML API"
             }
             (ErrorKind::InvalidInput | ErrorKind::Unsupported, Service::Azure) => {
-                "the store refuses the request: check the endpoint and the name of the container"
+                "the store rejected the request: check the endpoint and the container name"
             }
             (_, Service::S3 | Service::S3Express) => {
-                "the store cannot be used: check the endpoint and AWS_REGION, and that there are credentials"
+                "the store cannot be used: check the endpoint and AWS_REGION, and that credentials are set"
             }
             (_, Service::Google) => {
-                "the store cannot be used: check the endpoint, and that there are credentials, such as \
-                 GOOGLE_APPLICATION_CREDENTIALS"
+                "the store cannot be used: check the endpoint, and that credentials such as \
+                 GOOGLE_APPLICATION_CREDENTIALS are set"
             }
             (_, Service::Azure) => {
-                "the store cannot be used: check the endpoint and AZURE_STORAGE_ACCOUNT_NAME, and that there are \
-                 credentials, such as AZURE_STORAGE_ACCOUNT_KEY"
+                "the store cannot be used: check the endpoint and AZURE_STORAGE_ACCOUNT_NAME, and that \
+                 credentials such as AZURE_STORAGE_ACCOUNT_KEY are set"
             }
         }
     }
@@ -96,13 +96,11 @@ impl Service {
     pub(crate) fn advice_if_unsupported(self) -> &'static str {
         match self {
             Service::S3 | Service::S3Express => {
-                "if that is because of the checksum, set AWS_CHECKSUM_ALGORITHM to another one of crc64nvme, sha256 \
-                 and none; otherwise choose another store"
+                "if the checksum is the cause, set AWS_CHECKSUM_ALGORITHM to a different value (crc64nvme, \
+                 sha256 or none); otherwise choose another store"
             }
-            Service::Google => {
-                "choose a bucket of the class Standard, at an endpoint that serves the XML API"
-            }
-            Service::Azure => "choose an account for block blobs without a hierarchical namespace",
+            Service::Google => "choose a Standard class bucket, at an endpoint that serves the XML API",
+            Service::Azure => "choose a block blob account without a hierarchical namespace",
         }
     }
 }

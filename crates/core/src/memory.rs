@@ -18,7 +18,8 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
 /// The sentence of each refusal for lack of memory.
-pub(crate) const NO_MEMORY: &str = "the stored state has used its share of ottla.memory.limit.bytes; delete topics or groups, or raise the limit";
+pub(crate) const NO_MEMORY: &str = "the stored state has used up its share of ottla.memory.limit.bytes; \
+    delete topics or groups, or raise the limit";
 
 /// A command would take more memory than there is room for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -95,10 +95,10 @@ impl Display for LevelError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             LevelError::BelowCluster(level) => {
-                write!(f, "the cluster has level {level}, and a level cannot be lowered")
+                write!(f, "the cluster is at level {level}, and the level cannot be lowered")
             }
             LevelError::AboveNode(id) => {
-                write!(f, "node {id} cannot read this level; upgrade or stop that node first")
+                write!(f, "node {id} does not support this level; upgrade or stop that node first")
             }
             LevelError::Settings(id, mismatch) => write!(f, "node {id}: {mismatch}"),
         }

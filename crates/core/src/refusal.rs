@@ -104,12 +104,12 @@ impl Display for Facts {
                 write!(f, "producer {id} has epoch {}, current is {}", given.0, current.0)
             }
             Facts::Producers { given, current } => {
-                write!(f, "producer {} asks, the owner is producer {}", given.0, current.0)
+                write!(f, "the request is from producer {}, but the owner is producer {}", given.0, current.0)
             }
-            Facts::UnknownId => f.write_str("the transactional id was never initialised, or has expired"),
+            Facts::UnknownId => f.write_str("the transactional id was never initialized, or has expired"),
             Facts::Owner { given: (id, epoch), current: (owner, current), last } => {
-                write!(f, "producer {} asks with epoch {}, ", id.0, epoch.0)?;
-                write!(f, "the owner is producer {} with epoch {}", owner.0, current.0)?;
+                write!(f, "the request is from producer {} with epoch {}, ", id.0, epoch.0)?;
+                write!(f, "but the owner is producer {} with epoch {}", owner.0, current.0)?;
                 match last {
                     ProducerEpoch::NONE => f.write_str(", and no earlier epoch may retry"),
                     ProducerEpoch(last) => write!(f, ", and epoch {last} may retry"),

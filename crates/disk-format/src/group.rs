@@ -75,13 +75,13 @@ pub enum GroupError {
     #[error("no group begins here")]
     NoGroup,
     /// Cut short, or its length is wrong.
-    #[error("the group is cut short")]
+    #[error("the group is truncated")]
     Short,
     /// Damaged or torn.
     #[error("the checksum of the group does not match")]
     Checksum,
     /// Written by a newer version.
-    #[error("group format {0} is newer than this program knows: use the version that wrote it")]
+    #[error("group format {0} is newer than this version supports: use the version that wrote it")]
     NewerFormat(u16),
     /// The checksum matches, but the entries do not fill the group exactly.
     #[error("the entries of the group do not add up")]

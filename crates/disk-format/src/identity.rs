@@ -25,10 +25,10 @@ pub struct Identity {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
     /// Not an identity, or not all of it.
-    #[error("offset 0: this is not the identity of an Ottla data folder")]
+    #[error("offset 0: this is not the identity file of an Ottla data directory")]
     NotAnIdentity,
     /// Written by a newer version.
-    #[error("offset 8: format {0} is newer than this program knows: use the version that wrote it")]
+    #[error("offset 8: format {0} is newer than this version supports: use the version that wrote it")]
     NewerFormat(u16),
     /// Damaged.
     #[error("offset 28: the checksum does not match: the file is damaged")]

@@ -33,13 +33,13 @@ pub enum SegmentError {
     #[error("offset 0: no segment header")]
     NotASegment,
     /// Written by a newer version.
-    #[error("offset 8: format {0} is newer than this program knows: use the version that wrote it")]
+    #[error("offset 8: format {0} is newer than this version supports: use the version that wrote it")]
     NewerFormat(u16),
     /// Damaged.
     #[error("offset {CHECKSUM}: the checksum of the segment header does not match")]
     Checksum,
     /// The header of another segment or folder.
-    #[error("offset 16: the header is that of segment {found} of log {log_id:016x}")]
+    #[error("offset 16: the header belongs to segment {found} of log {log_id:016x}")]
     Foreign {
         /// The number it carries.
         found: u64,

@@ -48,13 +48,13 @@ pub enum SnapshotError {
     #[error("no snapshot header")]
     NotASnapshot,
     /// Written by a newer version.
-    #[error("snapshot format {0} is newer than this program knows")]
+    #[error("snapshot format {0} is newer than this version supports")]
     NewerFormat(u16),
     /// The snapshot of another folder or shard.
     #[error("the snapshot belongs to another log ({0:016x})")]
     Foreign(u64),
     /// Damaged or cut short.
-    #[error("chunk {0} is damaged or cut short")]
+    #[error("chunk {0} is damaged or truncated")]
     Chunk(u32),
     /// Damaged or cut short before the first chunk.
     #[error("the header is damaged")]

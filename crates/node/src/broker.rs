@@ -146,7 +146,7 @@ impl Broker {
         let isolated = async { isolation?.wait_for(|is_isolated| *is_isolated).await.ok().map(drop) };
         tokio::select! {
             Some(why) = failed => BrokerFailure(why),
-            Some(()) = isolated => BrokerFailure("most of the other nodes cannot be reached".to_owned()),
+            Some(()) = isolated => BrokerFailure("a majority of the other nodes are unreachable".to_owned()),
             else => std::future::pending().await,
         }
     }
@@ -227,7 +227,7 @@ fn next_role(
     loop {
         match open(config, environment, None, &http) {
             Err(error @ StartError::Bucket { .. }) => {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot join the cluster again; trying again");
+                tracing::warn!(target: LOG_TARGET, %error, "cannot rejoin the cluster; retrying");
                 std::thread::sleep(REJOIN_PAUSE);
             }
             opened => return opened.map(|(host, sockets)| RoleStart::new(host, sockets)),

@@ -37,7 +37,7 @@ pub enum StartError {
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// The system refuses a thread, random bytes or a socket.
-    #[error("the system refuses {what}: {source}")]
+    #[error("the operating system could not provide {what}: {source}")]
     System {
         /// What was requested.
         what: &'static str,
@@ -48,7 +48,7 @@ pub enum StartError {
 
 /// The log of the broker failed: state in memory may not be on disk, so the broker stopped answering.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the log failed, nothing more is acknowledged: {0}")]
+#[error("the log failed, so no more writes are acknowledged: {0}")]
 pub struct BrokerFailure(pub(crate) String);
 
 impl BrokerFailure {
@@ -66,9 +66,9 @@ pub struct TestError(pub(crate) String);
 fn listen_advice(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::AddrInUse => {
-            "; another broker may be running (`ss -ltnp` names the process): stop it, or choose another port with \
-             --listen, --http, --metrics or --registry"
+            "; another broker may be running (`ss -ltnp` shows the process): stop it, or choose another port \
+             with --listen, --http, --metrics or --registry"
         }
-        _ => "; the form is HOST:PORT, with an address of this machine",
+        _ => "; use HOST:PORT with a local address",
     }
 }

@@ -237,7 +237,7 @@ impl Node {
             HostThread::Timers(timers) => drop(timers.join()),
             HostThread::Follower(follower) => match follower.join() {
                 Ok(Ok(successor)) => self.successor = successor,
-                Ok(Err(error)) => tracing::warn!(target: LOG_TARGET, %error, "the replica has ended"),
+                Ok(Err(error)) => tracing::warn!(target: LOG_TARGET, %error, "the replica has stopped"),
                 // The panic was reported when it happened.
                 Err(_) => {}
             },
@@ -371,7 +371,7 @@ async fn restore_stores(host: &Host, settings: &Settings, sockets: &Sockets) -> 
     let dynamic = dynamic.map_err(|gone| server_error(io::Error::other(gone)))?;
     sockets.kafka.iter().try_for_each(|(_, served)| served.restore_stores(settings, &dynamic)).map_err(
         |error| {
-            let why = format!("{error}; restore the file or the secret, or give the listener another name");
+            let why = format!("{error}; restore the file or the secret, or rename the listener");
             BadConfig::new("dynamic broker configuration", why).into()
         },
     )

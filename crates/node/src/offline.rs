@@ -63,6 +63,6 @@ fn take_over(replica: ReplicaHost) -> Result<RunningHost, Box<dyn std::error::Er
         std::thread::sleep(TAKEOVER_POLL_INTERVAL);
     }
     replica.host.stop();
-    let leader = replica.thread.join().map_err(|_| "the thread that follows the log has crashed")??;
-    Ok(leader.ok_or("a node of the cluster is running")?)
+    let leader = replica.thread.join().map_err(|_| "the log follower thread crashed")??;
+    Ok(leader.ok_or("a cluster node is still running")?)
 }

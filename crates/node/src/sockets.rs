@@ -101,7 +101,7 @@ fn configured_listeners(config: &Config, settings: &Settings) -> Result<Vec<List
         let [only] = &mut configured[..] else {
             return Err(BadConfig::new(
                 "--advertise",
-                "with several listeners, set advertised.listeners instead",
+                "with multiple listeners, set advertised.listeners instead",
             )
             .into());
         };
@@ -135,15 +135,15 @@ fn listen_address(flag: &str, given: &str) -> Result<String, BadConfig> {
         Some(("", port)) => format!("0.0.0.0:{port}"),
         Some(_) => given.to_owned(),
     };
-    let why = format!("'{given}' is not HOST:PORT, PORT or :PORT; several listeners are set with listeners");
+    let why = format!("'{given}' is not HOST:PORT, PORT or :PORT; for multiple listeners, set listeners");
     host_and_port(&address).is_some().then_some(address).ok_or_else(|| BadConfig::new(flag, why))
 }
 
 fn advertise(flag: &str, given: &str) -> Result<AdvertisedAddress, BadConfig> {
     let why = match host_and_port(given) {
-        None => "is not HOST:PORT, such as ottla:9092; several addresses are set with advertised.listeners",
+        None => "is not HOST:PORT, such as ottla:9092; for multiple addresses, set advertised.listeners",
         Some((host, _)) if host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()) => {
-            "is no address that clients can connect to; give the HOST:PORT that they use"
+            "is not an address that clients can connect to; specify the HOST:PORT that they use"
         }
         Some((host, port)) => return Ok(AdvertisedAddress { host: host.to_owned(), port }),
     };

@@ -101,7 +101,7 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
             Err(host::StartError::Log(error @ (OpenError::Bucket(_) | OpenError::Medium { .. })))
                 if config.is_cluster() =>
             {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot follow the log; trying again");
+                tracing::warn!(target: LOG_TARGET, %error, "cannot follow the log; retrying");
                 std::thread::sleep(Duration::from_secs(1));
             }
             Err(error) => return Err(refusal(config, error)),
@@ -179,8 +179,8 @@ fn location(
 
 fn open_folder(folder: &Path, config: &Config) -> Result<DiskMedium, StartError> {
     if folder.join("meta.properties").exists() {
-        let why = "this is a log directory of Apache Kafka, whose files Ottla does not read; choose an empty \
-                   folder with --data, and copy the running cluster into it with `ottla import kafka`";
+        let why = "this is an Apache Kafka log directory, which Ottla cannot read; choose an empty directory \
+            with --data, and copy the running cluster into it with `ottla import kafka`";
         return Err(BadConfig::new(storage_name(config), why).into());
     }
     let medium = DiskMedium::open(&absolute(folder)).map_err(|error| StartError::Folder(error.into()))?;
@@ -200,7 +200,8 @@ fn refusal(config: &Config, error: host::StartError) -> StartError {
             if config.bucket.is_none() =>
         {
             format!(
-                "{error}. `ottla log verify {place}` lists all damage, and `ottla log salvage` saves the rest"
+                "{error}. Run `ottla log verify {place}` to list all damage, and `ottla log salvage` to \
+                 recover the rest"
             )
             .into()
         }
@@ -211,7 +212,11 @@ fn refusal(config: &Config, error: host::StartError) -> StartError {
 
 fn log_recovery(config: &Config, report: &RecoveryReport, begun: Instant) {
     if report.epoch == 1 && report.snapshot.is_none() && config.storage != Storage::Memory {
-        tracing::info!(target: LOG_TARGET, place = storage_name(config), "found no data, and created an empty log; if you expected data, check the name");
+        tracing::info!(
+            target: LOG_TARGET,
+            place = storage_name(config),
+            "found no data and created an empty log; if you expected data, check the location"
+        );
     }
     tracing::info!(
         target: LOG_TARGET,

@@ -12,31 +12,31 @@ pub enum PatternError {
     #[error("the escape `\\{0}` is not supported")]
     Escape(char),
     /// The pattern ends within an escape.
-    #[error("a backslash ends the pattern")]
+    #[error("the pattern ends with a backslash")]
     LastBackslash,
     /// The digits of an escape.
-    #[error("an escape lacks the digits of a character")]
+    #[error("a character escape is missing its digits")]
     CodePoint,
     /// The name after `\p`, or in `[:name:]`.
-    #[error("a character class has a name that is not known")]
+    #[error("unknown character class name")]
     ClassName,
     /// A `[` without `]`.
-    #[error("a character class has no end, or no member")]
+    #[error("a character class is unclosed or empty")]
     UnclosedClass,
     /// A range in a class.
-    #[error("a character range is out of order, or has an end that is no character")]
+    #[error("a character range is out of order, or one of its ends is not a character")]
     Range,
     /// A `(` or a `)`.
-    #[error("a parenthesis has no counterpart")]
+    #[error("unmatched parenthesis")]
     Parenthesis,
     /// A quantifier at the start, or after another one.
-    #[error("a quantifier follows nothing that can be repeated; write .* for any text")]
+    #[error("a quantifier has nothing to repeat; use .* to match any text")]
     DanglingQuantifier,
     /// The form or the numbers of a quantifier in braces, and the greatest number of the dialect.
     #[error("a quantifier in braces must be {{n}}, {{n,}} or {{n,m}}, with n up to m and m up to {0}")]
     Braces(u32),
     /// The name of a group.
-    #[error("the name of a group is not of letters and digits, or appears twice")]
+    #[error("a group name is not alphanumeric, or appears twice")]
     GroupName,
     /// What follows `(?`.
     #[error("`(?` is followed by an unknown flag")]

@@ -86,7 +86,7 @@ impl Language for Avro {
         match writer.downcast_ref::<Avro>() {
             Some(writer) => compatibility::incompatibilities(&self.types, &writer.types),
             None => {
-                let message = "the reader is Avro, and the writer is not".to_owned();
+                let message = "the reader is Avro, but the writer is not".to_owned();
                 vec![Incompatibility { kind: "SCHEMA_TYPE_CHANGED", path: String::new(), message }]
             }
         }
@@ -106,7 +106,9 @@ impl Language for Avro {
 
     fn encode(&self, value: &Value, message: Option<&str>) -> Result<Vec<u8>, ValueError> {
         if message.is_some() {
-            return Err(ValueError::new("only Protobuf has messages; name none for an Avro schema"));
+            return Err(ValueError::new(
+                "only Protobuf schemas have messages; do not specify one for an Avro schema",
+            ));
         }
         Ok(encode::encode(&self.types, value)?)
     }

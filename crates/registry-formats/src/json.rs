@@ -95,7 +95,7 @@ impl Language for JsonSchema {
 
     fn incompatibilities(&self, writer: &dyn Any) -> Vec<Incompatibility> {
         let Some(writer) = writer.downcast_ref::<JsonSchema>() else {
-            let message = "the reader is a JSON Schema, and the writer is not".to_owned();
+            let message = "the reader is a JSON Schema, but the writer is not".to_owned();
             return vec![Incompatibility { kind: "SCHEMA_TYPE_CHANGED", path: String::new(), message }];
         };
         compatibility::incompatibilities(&self.graph, &writer.graph)

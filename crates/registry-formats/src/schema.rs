@@ -72,7 +72,7 @@ impl Schema {
     pub fn incompatibilities(&self, writer: &Schema) -> Vec<Incompatibility> {
         if self.schema_type != writer.schema_type {
             let message =
-                format!("the reader is {}, and the writer is {}", self.schema_type, writer.schema_type);
+                format!("the reader is {}, but the writer is {}", self.schema_type, writer.schema_type);
             return vec![Incompatibility { kind: "SCHEMA_TYPE_CHANGED", path: String::new(), message }];
         }
         let writer: &dyn Any = &*writer.parsed;
@@ -132,13 +132,13 @@ fn check_size(source: Source<'_>) -> Result<(), SchemaError> {
     let total = bytes + source.imports.iter().map(|import| import.text.len()).sum::<usize>();
     let why = if bytes > MAX_SCHEMA_BYTES {
         format!(
-            "the schema has {bytes} bytes, and the limit is {MAX_SCHEMA_BYTES}; move parts of it into references"
+            "the schema has {bytes} bytes, but the limit is {MAX_SCHEMA_BYTES}; move parts of it into references"
         )
     } else if count > MAX_IMPORTS {
-        format!("the schema uses {count} other schemas, and the limit is {MAX_IMPORTS}; join some of them")
+        format!("the schema uses {count} other schemas, but the limit is {MAX_IMPORTS}; merge some of them")
     } else if total > MAX_TOTAL_BYTES {
         format!(
-            "the schema and its references have {total} bytes, and the limit is {MAX_TOTAL_BYTES}; use fewer references"
+            "the schema and its references have {total} bytes, but the limit is {MAX_TOTAL_BYTES}; use fewer references"
         )
     } else {
         return Ok(());
@@ -169,5 +169,7 @@ fn parse_in(
 
 #[cfg(not(feature = "parsers"))]
 fn parse_in(_: SchemaType, _: Source<'_>, _: usize) -> Result<Box<dyn Language>, SchemaError> {
-    Err(SchemaError::Invalid("this build reads no schemas: turn on the cargo feature `registry`".to_owned()))
+    Err(SchemaError::Invalid(
+        "this build cannot read schemas: enable the cargo feature `registry`".to_owned(),
+    ))
 }

@@ -50,7 +50,7 @@ pub(crate) fn check(medium: &dyn Medium, listing: &Listing, end: u64) -> Result<
     }
     if end < recorded.position {
         return Err(incomplete(format!(
-            "its log ends at position {end}, and had reached {}",
+            "its log ends at position {end}, but had reached {}",
             recorded.position
         )));
     }

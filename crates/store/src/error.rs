@@ -9,7 +9,7 @@ use std::io;
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// Another process uses the folder.
-    #[error("{folder} is in use by {}: stop it, or choose another data folder", owner(.pid))]
+    #[error("{folder} is in use by {}: stop it, or choose another data directory", owner(.pid))]
     Locked {
         /// The folder.
         folder: String,
@@ -37,16 +37,18 @@ pub enum OpenError {
     Lost(LostWrites),
     /// The log has continued in another copy of the WAL.
     #[error(
-        "the WAL has lost acknowledged writes, or is a copy: the bucket belongs to a leader that it does not know \
-         ({claim}). Point --wal at the database that the cluster uses; if that is gone, stop all nodes and run \
-         `ottla wal recover`"
+        "the WAL has lost acknowledged writes, or is a copy: the bucket belongs to a leader that the WAL has \
+         no record of ({claim}). Point --wal at the database that the cluster uses; if that is gone, stop \
+         all nodes and run `ottla wal recover`"
     )]
     OtherHistory {
         /// The key of that leader's claim.
         claim: String,
     },
     /// A backup lacks a part of what it had.
-    #[error("the backup is incomplete: {what}; copy it again, or save the rest with `ottla log salvage`")]
+    #[error(
+        "the backup is incomplete: {what}; copy it again, or recover what remains with `ottla log salvage`"
+    )]
     IncompleteBackup {
         /// What is missing.
         what: String,
@@ -69,7 +71,7 @@ pub enum OpenError {
         source: IdentityError,
     },
     /// The folder is another shard's.
-    #[error("{file}: the folder holds shard {found}, not shard {wanted}")]
+    #[error("{file}: the directory holds shard {found}, not shard {wanted}")]
     Shard {
         /// The identity file.
         file: String,
@@ -80,7 +82,7 @@ pub enum OpenError {
     },
     /// A file is missing without which the data cannot be read: the identity, the segment in which replay begins, or a
     /// run.
-    #[error("{file} is missing: {why}; restore it from a copy of the folder")]
+    #[error("{file} is missing: {why}; restore it from a copy of the directory")]
     Missing {
         /// The file.
         file: String,
@@ -89,7 +91,8 @@ pub enum OpenError {
     },
     /// Every snapshot is damaged, and the first segments of the log were freed.
     #[error(
-        "{file} is damaged: {reason}; without it {needed} would be needed, which was freed: restore the snapshot from a copy"
+        "{file} is damaged: {reason}; recovering without it requires {needed}, which has been freed: restore \
+         the snapshot from a copy"
     )]
     Snapshot {
         /// The newest snapshot.
@@ -102,7 +105,7 @@ pub enum OpenError {
     /// Damage that a crash cannot have caused. The log is not truncated there, because acknowledged records would be
     /// lost.
     #[error(
-        "{file} is damaged at offset {offset}: {what}; restore the file from a copy, nothing was changed"
+        "{file} is damaged at offset {offset}: {what}; nothing was changed. Restore the file from a copy"
     )]
     Damaged {
         /// The file.
@@ -145,7 +148,7 @@ impl OpenError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
     /// There is no space for another segment. Retry after space was freed.
-    #[error("the log has no room left on its medium")]
+    #[error("the log has run out of storage space")]
     Full,
     /// The record is larger than half a segment.
     #[error("a record of {size} bytes is larger than {limit}, half a segment")]
@@ -156,7 +159,7 @@ pub enum AppendError {
         limit: u64,
     },
     /// The size in the summary of a batch is not the size of its bytes: an error of the caller.
-    #[error("the summary says {summary} bytes, the batch has {batch}")]
+    #[error("the summary says {summary} bytes, but the batch has {batch}")]
     Inconsistent {
         /// Size in the summary.
         summary: u64,
@@ -164,7 +167,7 @@ pub enum AppendError {
         batch: u64,
     },
     /// A write or sync failed earlier.
-    #[error("the log has ended: {0}")]
+    #[error("the log has stopped: {0}")]
     Ended(LogFailure),
 }
 
@@ -184,7 +187,7 @@ pub struct LogFailure {
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotFailure {
     /// The state holds records that are not durable yet.
-    #[error("the log is durable up to {durable} only, the snapshot is of {wanted}")]
+    #[error("the log is only durable up to {durable}, but the snapshot is at {wanted}")]
     NotDurable {
         /// Durable position.
         durable: u64,
@@ -192,7 +195,7 @@ pub enum SnapshotFailure {
         wanted: u64,
     },
     /// The log has ended.
-    #[error("the log has ended: {0}")]
+    #[error("the log has stopped: {0}")]
     Ended(LogFailure),
     /// The medium failed, perhaps for lack of space.
     #[error("{file}: {source}")]

@@ -36,7 +36,7 @@ pub(crate) fn read_manifest(
             manifest.checkpoints.retain(|checkpoint| exists(checkpoint.position));
             return Ok(manifest);
         }
-        tracing::warn!(file = name, "a file of the history is damaged, and is passed over");
+        tracing::warn!(file = name, "skipping a damaged history file");
     }
     Ok(Manifest::default())
 }

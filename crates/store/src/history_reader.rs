@@ -48,7 +48,7 @@ impl HistoryReader {
     pub fn of_folder(medium: Arc<dyn Medium>) -> Result<HistoryReader, OpenError> {
         if medium.open(ARCHIVED).is_ok() {
             return Err(OpenError::Refused(
-                "this folder has an archive, and its history is there: give the bucket as the source",
+                "this directory keeps its history in its archive: use the bucket as the source",
             ));
         }
         let identity = read_identity(&*medium, 0)?;
@@ -69,7 +69,7 @@ impl HistoryReader {
     /// The bucket has no log, fails, or is damaged after its newest snapshot.
     pub fn of_bucket(client: &Client) -> Result<HistoryReader, OpenError> {
         let found = BucketIdentity::read(client)?
-            .ok_or(OpenError::Refused("there is no log in the bucket: check its name and the prefix"))?;
+            .ok_or(OpenError::Refused("there is no log in the bucket: check the bucket name and prefix"))?;
         let blobs = Box::new(BucketBlobs::load(client, None)?);
         let identity = found.identity;
         let checkpoints = read_manifest(&*blobs, &Listing::of(blobs.list()?), identity.log_id)?.checkpoints;
@@ -178,7 +178,7 @@ impl HistoryReader {
         OpenError::Damaged {
             file: segment_name(self.identity.geometry.segment_of(position)),
             offset: self.identity.geometry.offset_of(position),
-            what: "the log of the history does not continue here".to_owned(),
+            what: "the history has a gap in the log here".to_owned(),
         }
     }
 }

@@ -35,10 +35,10 @@ const CHUNK_BYTES: usize = 8 << 20;
 /// Each has a chunk and the buffer of its upload in memory.
 const PARALLEL_RUNS: usize = 4;
 
-const IN_USE: OpenError = OpenError::Refused("the bucket holds a log already: choose an empty prefix");
+const IN_USE: OpenError = OpenError::Refused("the bucket already holds a log: choose an empty prefix");
 const OTHER_SOURCE: OpenError = OpenError::Refused(
-    "the bucket has objects of another source, or a broker has run on this source since the import began: \
-     choose an empty prefix",
+    "the bucket has objects from a different source, or a broker has run on this source since the import \
+     began: choose an empty prefix",
 );
 
 /// An import that has reserved its bucket.
@@ -163,7 +163,7 @@ impl BucketImport {
         BucketScan::new(&self.epoch.client, own)?.replay_to_end(&mut compare)?;
         if !is_equal || rows.next().is_some() {
             return Err(OpenError::Refused(
-                "the bucket has another state than the source: choose an empty prefix",
+                "the bucket's state differs from the source's: choose an empty prefix",
             ));
         }
         self.source.check_unchanged()?;

@@ -246,7 +246,7 @@ fn identity(medium: &dyn Medium, listing: &Listing) -> Result<Identity, OpenErro
     if listing.identity {
         return read_identity(medium, 0);
     }
-    let why = "the folder holds no log, or only the identity says how to read it".to_owned();
+    let why = "the directory holds no log, or one that cannot be read without the identity file".to_owned();
     Err(OpenError::Missing { file: IDENTITY.to_owned(), why })
 }
 

@@ -215,7 +215,8 @@ pub(crate) fn list(medium: &dyn Medium, blobs: &dyn BlobStore) -> Result<Listing
     let files = Listing::of(medium.list().map_err(failed())?);
     if files.is_archived && !blobs.is_remote() {
         return Err(OpenError::Refused(
-            "a part of this folder's data is in a bucket: serve it with --bucket and --archive, or make a complete folder with `ottla restore`",
+            "some of this directory's data is in a bucket: serve it with --bucket and --archive, or create a \
+             complete directory with `ottla restore`",
         ));
     }
     let blobs = Listing::of(blobs.list().map_err(failed())?);
@@ -334,7 +335,7 @@ fn check_first(listing: &Listing, first: u64, skipped: &[DamagedSnapshot]) -> Re
         });
     }
     let why = match listing.snapshots.last() {
-        Some(_) => "the newest snapshot is replayed from it",
+        Some(_) => "replay from the newest snapshot starts there",
         None => "there is no snapshot, and the log begins there",
     };
     Err(OpenError::Missing { file, why: why.to_owned() })

@@ -41,7 +41,7 @@ impl<'a> Restore<'a> {
         replay: &mut dyn FnMut(ReplayItem),
     ) -> Result<Restore<'a>, OpenError> {
         let found = BucketIdentity::read(client)?
-            .ok_or(OpenError::Refused("there is no log in the bucket: check its name and the prefix"))?;
+            .ok_or(OpenError::Refused("there is no log in the bucket: check the bucket name and prefix"))?;
         let (mut scan, reached) = BucketScan::of_remainder(client, found)?;
         scan.replay_to_end(replay)?;
         Ok(Restore { client, found, scan, reached, target, progress })
@@ -75,7 +75,7 @@ impl<'a> Restore<'a> {
     ) -> Result<(), OpenError> {
         if runs.is_none() && self.found.usage != Usage::Archive {
             return Err(OpenError::Refused(
-                "the bucket holds a whole log, which needs no folder: `ottla serve --bucket` continues it",
+                "the bucket holds a complete log, which needs no directory: serve it with `ottla serve --bucket`",
             ));
         }
         let blobs = BucketBlobs::load(self.client, None)?;
@@ -88,7 +88,7 @@ impl<'a> Restore<'a> {
         // The leader replaces snapshots soonest, and runs last.
         blob_copy.copy(runs.and(self.scan.snapshot).map(snapshot_name).as_slice())?;
         self.copy_segments(is_needed)?;
-        let failed = || OpenError::medium("the new folder", "writing");
+        let failed = || OpenError::medium("the new directory", "writing");
         match runs {
             Some(runs) => blob_copy.copy(&Vec::from_iter(runs.iter().copied().map(run_name)))?,
             None => drop(self.target.create(ARCHIVED).map_err(failed())?),
@@ -112,7 +112,7 @@ impl<'a> Restore<'a> {
         if let Some((from, to)) = gaps.find(|&(from, to)| from < to && is_needed(start(from, to), to)) {
             return Err(OpenError::Missing {
                 file: format!("the log from position {from} to {to}"),
-                why: "it has records that are nowhere else".to_owned(),
+                why: "it holds the only copy of some records".to_owned(),
             });
         }
         let segment = |object: &SlotObject| geometry.segment_of(object.start(geometry));

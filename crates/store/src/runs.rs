@@ -245,7 +245,7 @@ impl Runs {
     pub fn settle(&self, referenced: &BTreeSet<u64>) -> Result<Vec<u64>, OpenError> {
         let found: BTreeSet<u64> = self.list().into_iter().collect();
         if let Some(missing) = referenced.difference(&found).next() {
-            let why = "the log has data in it that is nowhere else".to_owned();
+            let why = "it holds the only copy of some log data".to_owned();
             return Err(OpenError::Missing { file: run_name(*missing), why });
         }
         // A takeover must not wait for hundreds of requests.
@@ -269,7 +269,7 @@ impl Runs {
         let Err(OpenFailure { error, is_foreign }) = self.files.open_and_keep(number) else { return Ok(()) };
         match error {
             RunError::Damaged { .. } if !is_foreign => {
-                tracing::error!(%error, "a run is damaged, and reads of it will fail");
+                tracing::error!(%error, "a run is damaged, and reads from it will fail");
                 Ok(())
             }
             RunError::Damaged { file, offset, what } => Err(OpenError::Damaged { file, offset, what }),

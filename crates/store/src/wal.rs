@@ -25,7 +25,7 @@ use std::io;
 use std::sync::Arc;
 
 const HAS_NO_WAL: OpenError =
-    OpenError::Refused("this cluster has no WAL: leave out --wal, or stop all nodes and run `ottla wal add`");
+    OpenError::Refused("this cluster has no WAL: omit --wal, or stop all nodes and run `ottla wal add`");
 
 /// What the caller of [`attach_wal`] does with the log.
 #[derive(Clone, Copy, Debug)]
@@ -110,13 +110,14 @@ impl Binding {
         let id = self.fence.wal_id;
         match ask_wal(bucket, wal, || wal.owner(id))? {
             None => Err(OpenError::Wal(format!(
-                "--wal {} is not the WAL of this bucket: it lacks the log {id:016x}, which was made in {}; if that is lost, \
-                 stop all nodes and run `ottla wal recover`",
+                "--wal {} is not this bucket's WAL: it does not contain the log {id:016x}, which was created \
+                 in {}; if that is lost, stop all nodes and run `ottla wal recover`",
                 wal.url(),
                 self.url
             ))),
             Some(owner) if must_own && owner != owner_name(bucket) => Err(OpenError::Wal(format!(
-                "--wal {} belongs to {owner:?}, of which this bucket is a copy: only `ottla restore` can use the copy",
+                "--wal {} belongs to {owner:?}, and this bucket is a copy of that one: only `ottla restore` \
+                 can use the copy",
                 wal.url()
             ))),
             Some(_) => Ok(()),

@@ -8,8 +8,8 @@ use x509_parser::public_key::PublicKey;
 const LONGEST_NAME_CHARS: usize = 200;
 
 /// The fix for a key that [`unsupported_key`] names.
-pub(crate) const NEW_KEY: &str = "make a new key with `keytool -genkeypair -keyalg RSA -keysize 2048` or \
-                                  `openssl req -newkey rsa:2048`, and have it signed";
+pub(crate) const NEW_KEY: &str = "create a new key with `keytool -genkeypair -keyalg RSA -keysize 2048` or \
+    `openssl req -newkey rsa:2048`, and have it signed";
 
 pub(crate) fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
     x509_parser::parse_x509_certificate(certificate).ok().map(|(_, certificate)| certificate)
@@ -44,11 +44,11 @@ pub(crate) fn unsupported_key(certificate: &X509Certificate<'_>) -> Option<Strin
         "1.2.840.10045.2.1" => {
             let curve = key.algorithm.parameters.as_ref().and_then(|curve| curve.as_oid().ok());
             let is_known = curve.is_some_and(|curve| CURVES.contains(&curve.to_id_string().as_str()));
-            (!is_known).then(|| "an EC key on another curve than P-256, P-384 and P-521".to_owned())
+            (!is_known).then(|| "an EC key on a curve other than P-256, P-384 or P-521".to_owned())
         }
         "1.3.101.112" => None,
         "1.3.101.113" => Some("an Ed448 key".to_owned()),
-        "1.2.840.113549.1.1.10" => Some("a key of the type RSA-PSS".to_owned()),
+        "1.2.840.113549.1.1.10" => Some("an RSA-PSS key".to_owned()),
         "1.2.840.10040.4.1" => Some("a DSA key".to_owned()),
         _ => Some("a key of an unknown type".to_owned()),
     }

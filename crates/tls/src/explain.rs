@@ -14,7 +14,7 @@ pub fn explain(error: &io::Error) -> String {
                 .map_or_else(|| "the peer's certificate is malformed".to_owned(), Refusal::to_string);
         }
         Some(Error::InvalidCertificate(_)) => {
-            Some("the peer's certificate, or its signature with it, is refused")
+            Some("the peer's certificate, or the signature made with it, was rejected")
         }
         Some(Error::NoCertificatesPresented) => Some(
             "the client sent no certificate; it needs one with an RSA, ECDSA or Ed25519 key, from an issuer that \
@@ -34,7 +34,7 @@ fn alert_text(alert: AlertDescription) -> Option<&'static str> {
     Some(match alert {
         AlertDescription::CertificateRequired => "the peer requires a certificate; set ssl.keystore.location",
         AlertDescription::UnknownCA => {
-            "the peer does not trust the issuer of our certificate; check its truststore"
+            "the peer does not trust our certificate's issuer; check its truststore"
         }
         AlertDescription::CertificateExpired => {
             "the peer says that our certificate has expired or is not valid yet"
@@ -44,17 +44,17 @@ fn alert_text(alert: AlertDescription) -> Option<&'static str> {
         | AlertDescription::UnsupportedCertificate
         | AlertDescription::DecryptError
         | AlertDescription::AccessDenied => {
-            "the peer refuses our certificate, or misses one; its log has the reason"
+            "the peer rejected our certificate, or expected one; see its log for the reason"
         }
         AlertDescription::ProtocolVersion => VERSIONS,
         AlertDescription::HandshakeFailure => {
-            "the peer supports none of our ciphers or types of keys; its log has the reason"
+            "the peer supports none of our ciphers or key types; see its log for the reason"
         }
         _ => return None,
     })
 }
 
-const VERSIONS: &str = "there is no common version of TLS; check ssl.enabled.protocols on both sides";
+const VERSIONS: &str = "there is no common TLS version; check ssl.enabled.protocols on both sides";
 
 fn incompatibility_text(reason: &PeerIncompatible) -> Option<&'static str> {
     Some(match reason {
@@ -62,7 +62,7 @@ fn incompatibility_text(reason: &PeerIncompatible) -> Option<&'static str> {
             "there is no common cipher suite; the peer must allow ECDHE with AES-GCM or ChaCha20 (ssl.cipher.suites)"
         }
         PeerIncompatible::NoSignatureSchemesInCommon => {
-            "the peer does not support the type of our key; use a certificate with an RSA key"
+            "the peer does not support our key type; use a certificate with an RSA key"
         }
         PeerIncompatible::Tls12NotOffered
         | PeerIncompatible::Tls12NotOfferedOrEnabled

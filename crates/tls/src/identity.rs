@@ -66,8 +66,7 @@ impl Identity {
         let (alias, key) = keys.min_by_key(|(_, key)| rank(key)).ok_or(
             "there is no private key; a keystore needs a key and its certificate, as PEM, PKCS12 or JKS",
         )?;
-        let warning =
-            (count > 1).then(|| format!("the keystore has {count} private keys; {alias:?} is used"));
+        let warning = (count > 1).then(|| format!("the keystore has {count} private keys; using {alias:?}"));
         Ok(Identity { key: Arc::new(key?), warning })
     }
 }
@@ -96,7 +95,7 @@ fn certified_key(entry: KeyEntry) -> Result<CertifiedKey, String> {
     let leaf = parsed.iter().position(|leaf| Some(leaf.public_key().raw) == public_key.as_deref());
     let leaf = leaf.ok_or_else(|| {
         let first = quoted(first.subject());
-        format!("the key and the certificate cannot be used together: {first} was issued for another key")
+        format!("the key does not match the certificate: {first} was issued for a different key")
     })?;
     let chain = chain_order(&parsed, leaf).into_iter().map(|index| entry.certificates[index].clone());
     Ok(CertifiedKey::new(chain.collect(), Arc::clone(&signer)))

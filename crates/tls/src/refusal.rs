@@ -76,29 +76,31 @@ impl Cause {
     fn reason(&self, chain: &[&X509Certificate<'_>], now: UnixTime) -> String {
         match self {
             Cause::Key(key) => format!("has {key}, which is not supported; {NEW_KEY}"),
-            Cause::KeyUsage => "may not sign; reissue it with keyUsage=digitalSignature".to_owned(),
+            Cause::KeyUsage => "is not allowed to sign; reissue it with keyUsage=digitalSignature".to_owned(),
             Cause::Purpose(purpose) => format!(
-                "or an intermediate CA of it, is for another purpose; reissue it with extendedKeyUsage={purpose}"
+                "or one of its intermediate CAs, is for a different purpose; reissue it with extendedKeyUsage={purpose}"
             ),
             Cause::Host(name) => {
                 let kind = if matches!(name, ServerName::DnsName(_)) { "DNS" } else { "IP" };
                 let name = name.to_str();
                 format!(
-                    "is not for the host {name}; connect by one of its names, reissue it with \
-                     subjectAltName={kind}:{name}, or set ssl.endpoint.identification.algorithm to the empty value"
+                    "is not valid for the host {name}; connect using one of its names, reissue it with \
+                     subjectAltName={kind}:{name}, or set ssl.endpoint.identification.algorithm to an empty \
+                     string"
                 )
             }
             Cause::UnknownIssuer { is_public: true } => {
-                "leads to none of the system's roots; name its CA with --tls-ca or ssl.truststore.location"
+                "does not chain to any of the system's roots; specify its CA with --tls-ca or ssl.truststore.location"
                     .to_owned()
             }
             Cause::UnknownIssuer { is_public: false } => {
-                "leads to no CA of the truststore; add the CA there, or the intermediate CAs to the keystore"
+                "does not chain to any CA in the truststore; add the CA there, or add the intermediate CAs \
+                 to the keystore"
                     .to_owned()
             }
             Cause::TrustedIssuerIsNoCa => {
                 format!(
-                    "has an issuer that is in the truststore but is no CA; reissue the issuer {REISSUE_CA}"
+                    "has an issuer that is in the truststore but is not a CA; reissue the issuer {REISSUE_CA}"
                 )
             }
             Cause::Path(error) => path_reason(error, chain, now),
@@ -114,29 +116,29 @@ fn path_reason(error: &webpki::Error, chain: &[&X509Certificate<'_>], now: UnixT
         }
         Error::EndEntityUsedAsCa => {
             return format!(
-                "has an issuer that is no CA and is not in the truststore; reissue the issuer {REISSUE_CA}"
+                "has an issuer that is not a CA and is not in the truststore; reissue the issuer {REISSUE_CA}"
             );
         }
         Error::InvalidSignatureForPublicKey => {
-            "does not match the key of its issuer; the truststore has another CA of that name, or the CA has an RSA \
-             key below 2048 bits and needs a new one"
+            "does not match its issuer's key; the truststore has a different CA with that name, or the CA \
+             has an RSA key shorter than 2048 bits and needs a new one"
         }
         Error::UnsupportedSignatureAlgorithmContext(_)
         | Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
-            "or an intermediate CA of it, has a signature that is not supported, such as one with SHA-1 or DSA; \
-             reissue it with `openssl x509 -req -sha256` (RSA-PSS: `-sigopt rsa_pss_saltlen:digest`), or add it to \
-             the truststore"
+            "or one of its intermediate CAs, has an unsupported signature, such as SHA-1 or DSA; reissue it \
+             with `openssl x509 -req -sha256` (RSA-PSS: `-sigopt rsa_pss_saltlen:digest`), or add it to the \
+             truststore"
         }
         Error::UnsupportedCriticalExtension => {
-            "or an intermediate CA of it, has a critical extension that is not supported; reissue it without that \
+            "or one of its intermediate CAs, has an unsupported critical extension; reissue it without that \
              extension, or add the intermediate CA to the truststore"
         }
         Error::NameConstraintViolation | Error::MalformedNameConstraint | Error::UnsupportedNameType => {
-            "has a name that the name constraints of its CA do not permit, or they constrain directory names; reissue \
-             it with a permitted name, or add it to the truststore"
+            "has a name that its CA's name constraints do not permit, or the CA constrains directory names; \
+             reissue it with a permitted name, or add it to the truststore"
         }
         Error::PathLenConstraintViolated | Error::MaximumPathDepthExceeded => {
-            "has more intermediate CAs than a CA permits, or more than 6; have it signed by a CA nearer to the root"
+            "has more intermediate CAs than a CA permits, or more than 6; have it signed by a CA closer to the root"
         }
         _ => {
             "or its chain, is malformed or too complex; reissue it as X.509 version 3, and send only its own chain"
@@ -155,8 +157,8 @@ fn dates_reason(chain: &[&X509Certificate<'_>], now: UnixTime) -> String {
     let name = quoted(certificate.subject());
     let dates = certificate.validity();
     if now < dates.not_before.timestamp() {
-        format!("is not valid yet: {name} begins on {}; check the clocks", dates.not_before)
+        format!("is not valid yet: {name} becomes valid on {}; check the clocks", dates.not_before)
     } else {
-        format!("has expired: {name} ended on {}; renew it", dates.not_after)
+        format!("has expired: {name} was valid until {}; renew it", dates.not_after)
     }
 }

@@ -121,8 +121,8 @@ impl Store {
         match self.bytes.as_slice() {
             [0xfe, 0xed, 0xfe, 0xed, ..] => Ok(Format::Jks),
             [0xce, 0xce, 0xce, 0xce, ..] => Err(self.error(
-                "the format JCEKS is not supported; convert the file: `keytool -importkeystore \
-                 -srcstoretype JCEKS -srckeystore FILE -destkeystore new.p12`",
+                "the JCEKS format is not supported; convert the file: `keytool -importkeystore -srcstoretype \
+                 JCEKS -srckeystore FILE -destkeystore new.p12`",
             )),
             // A sequence that begins with the version 3, after a length of any form.
             [0x30, 0x80, 2, 1, 3, ..]
@@ -154,6 +154,6 @@ fn wrong_password(setting: &str, password: &str, what: &str) -> String {
     if password.is_empty() {
         format!("{what} needs a password; set {setting}")
     } else {
-        format!("{setting} is not the password of {what}")
+        format!("{setting} is not the correct password for {what}")
     }
 }

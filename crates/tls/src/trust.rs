@@ -60,7 +60,7 @@ impl Trust {
     pub fn of_folder(folder: &Path) -> Result<Trust, StoreError> {
         let certificates = rustls_native_certs::load_certs_from_paths(None, Some(folder)).certs;
         Trust::of_usable(certificates)
-            .unless_empty(|| StoreError::new(folder.display(), "the folder has no certificate in PEM"))
+            .unless_empty(|| StoreError::new(folder.display(), "the directory contains no PEM certificate"))
     }
 
     /// The roots of the operating system, or those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name.
@@ -73,7 +73,7 @@ impl Trust {
         trust.unless_empty(|| {
             StoreError::new(
                 "the system's roots",
-                "there are none; name a truststore, or install ca-certificates",
+                "none were found; specify a truststore, or install ca-certificates",
             )
         })
     }

@@ -10,7 +10,7 @@ use thiserror::Error;
 pub enum JaasError {
     /// The class is not one of Kafka's for PLAIN and SCRAM.
     #[error(
-        "the login module {} is not served; PlainLoginModule and ScramLoginModule of org.apache.kafka are",
+        "the login module {} is not supported; use PlainLoginModule or ScramLoginModule from org.apache.kafka",
         .0.escape_debug()
     )]
     Module(String),
@@ -19,15 +19,15 @@ pub enum JaasError {
     NoModule,
     /// An option has no value that can be read. The number of the option counts from 1.
     #[error(
-        "option {0} of the login module is not name=\"value\"; put each value in double quotes, and also a name \
-         that has other characters than letters, digits, '.', '_' and '-'"
+        "option {0} of the login module is not name=\"value\"; put double quotes around each value, and \
+         around any name with characters other than letters, digits, '.', '_' and '-'"
     )]
     Option(usize),
     /// The text ends within a login module.
-    #[error("the login module must end with a semicolon; check also that each quote and comment is closed")]
+    #[error("the login module must end with a semicolon; also check that all quotes and comments are closed")]
     NoSemicolon,
     /// A line continues after its login module.
-    #[error("text follows the semicolon of the login module; the setting takes exactly one module")]
+    #[error("there is text after the login module's semicolon; the setting takes exactly one module")]
     SeveralModules,
     /// A section of a file has another form.
     #[error("a section must have the form NAME {{ MODULE required OPTIONS; }}; with both semicolons")]
@@ -36,7 +36,7 @@ pub enum JaasError {
     #[error("an earlier section has the same name")]
     RepeatedSection,
     /// A value in a file names a system property that is not set, or has only empty ones.
-    #[error("a value has ${{NAME}}, but the system property NAME has no value; set it with -DNAME=VALUE")]
+    #[error("a value uses ${{NAME}}, but the system property NAME is not set; set it with -DNAME=VALUE")]
     Property,
 }
 

@@ -48,7 +48,7 @@ type Claims = BTreeMap<String, Json>;
 pub(super) fn judge(claims: &Claims, rules: &TokenRules, now: f64) -> Result<Accepted, JwtError> {
     let expires = time(claims, "exp")?.ok_or_else(|| wrong("exp", "is missing"))?;
     if now >= expires + rules.skew {
-        return Err(wrong("exp", "is over"));
+        return Err(wrong("exp", "is in the past"));
     }
     if time(claims, "nbf")?.is_some_and(|begins| begins > expires.min(now + rules.skew)) {
         return Err(wrong("nbf", "is in the future, or after exp"));
@@ -61,12 +61,12 @@ pub(super) fn judge(claims: &Claims, rules: &TokenRules, now: f64) -> Result<Acc
     if let Some(issuer) = &rules.issuer
         && claims.get("iss").and_then(Json::text) != Some(issuer)
     {
-        return Err(wrong("iss", "is not sasl.oauthbearer.expected.issuer"));
+        return Err(wrong("iss", "does not match sasl.oauthbearer.expected.issuer"));
     }
     if !rules.audience.is_empty()
         && !audience(claims).iter().any(|one| rules.audience.iter().any(|of| of == one))
     {
-        return Err(wrong("aud", "has none of sasl.oauthbearer.expected.audience"));
+        return Err(wrong("aud", "matches none of sasl.oauthbearer.expected.audience"));
     }
     check_scope(claims, &rules.scope_claim)?;
     Ok(Accepted { subject: subject(claims, rules)?, expires: expires.min(LATEST_EXPIRY_SECONDS) })
@@ -76,7 +76,7 @@ pub(super) fn judge(claims: &Claims, rules: &TokenRules, now: f64) -> Result<Acc
 pub(super) fn judge_unsecured(claims: &Claims, rules: &TokenRules, now: f64) -> Result<Accepted, JwtError> {
     let expires = time(claims, "exp")?.ok_or_else(|| wrong("exp", "is missing"))?;
     if now >= expires {
-        return Err(wrong("exp", "is over"));
+        return Err(wrong("exp", "is in the past"));
     }
     if time(claims, "iat")?.is_some_and(|issued| issued > now || issued >= expires) {
         return Err(wrong("iat", "is in the future, or not before exp"));
@@ -88,7 +88,7 @@ pub(super) fn judge_unsecured(claims: &Claims, rules: &TokenRules, now: f64) -> 
 fn subject(claims: &Claims, rules: &TokenRules) -> Result<String, JwtError> {
     let name = claims.get(&rules.subject_claim).and_then(Json::text).unwrap_or_default();
     if trim(name).is_empty() {
-        return Err(wrong(&rules.subject_claim, "is not a text with the name of a user"));
+        return Err(wrong(&rules.subject_claim, "is not a string with a user name"));
     }
     Ok(trim(name).to_owned())
 }
@@ -114,13 +114,13 @@ fn check_scope(claims: &Claims, name: &str) -> Result<(), JwtError> {
     let scopes = match claims.get(name) {
         Some(Json::Text(one)) => vec![one.as_str()],
         Some(list @ Json::List(_)) => {
-            list.texts().ok_or_else(|| wrong(name, "has a scope that is no text"))?
+            list.texts().ok_or_else(|| wrong(name, "has a scope that is not a string"))?
         }
         _ => return Ok(()),
     };
     let mut seen = BTreeSet::new();
     if scopes.iter().any(|scope| trim(scope).is_empty() || !seen.insert(trim(scope))) {
-        return Err(wrong(name, "has a scope that is blank or there twice"));
+        return Err(wrong(name, "has a blank or duplicate scope"));
     }
     Ok(())
 }

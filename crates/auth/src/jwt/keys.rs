@@ -19,7 +19,9 @@ pub enum KeySetError {
     #[error("it is not a JSON object with a list of keys")]
     NoList,
     /// None of its keys can verify a signature.
-    #[error("none of its {0} keys can verify signatures by RSA of 2048 bits, elliptic curves or Ed25519")]
+    #[error(
+        "none of its {0} keys can verify signatures with RSA (2048 bits or more), elliptic curves or Ed25519"
+    )]
     NoKey(usize),
 }
 

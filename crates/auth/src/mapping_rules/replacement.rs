@@ -25,7 +25,7 @@ impl Replacement {
                 '$' => parse_reference(rest, pattern),
                 '\\' => match rest.chars().next() {
                     Some(escaped) => Ok((Part::Text(escaped.into()), &rest[escaped.len_utf8()..])),
-                    None => Err("a backslash ends it"),
+                    None => Err("it ends with a backslash"),
                 },
                 literal => Ok((Part::Text(literal.into()), rest)),
             };
@@ -54,7 +54,7 @@ impl Replacement {
 fn parse_reference<'a>(rest: &'a str, pattern: &Pattern) -> Result<(Part, &'a str), &'static str> {
     if let Some(name_and_rest) = rest.strip_prefix('{') {
         let (name, rest) = name_and_rest.split_once('}').ok_or("a `${` has no `}`")?;
-        let group = pattern.group_named(name).ok_or("the pattern has no group with the name after a `$`")?;
+        let group = pattern.group_named(name).ok_or("the name after a `$` is not a group in the pattern")?;
         return Ok((Part::Group(group), rest));
     }
     let digits = &rest[..rest.len() - rest.trim_start_matches(|digit: char| digit.is_ascii_digit()).len()];

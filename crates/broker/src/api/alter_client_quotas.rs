@@ -44,7 +44,7 @@ pub(crate) async fn answer(
     let mut entries = Vec::with_capacity(judged.len());
     for (asked, judged) in request.entries.iter().zip(judged) {
         let result = judged.and_then(|change| match counts.get(&change.entity) {
-            Some(count) if *count > 1 => Err("the request names this entity twice".to_owned()),
+            Some(count) if *count > 1 => Err("this entity appears twice in the request".to_owned()),
             _ => Ok(change),
         });
         entries.push(row(

@@ -276,11 +276,11 @@ fn parse(ctx: &Context, asked: ResourceChange) -> Result<Alteration, Rejection> 
     config_rows::check_name(ctx, resource_type, &name).map_err(invalid_request)?;
     let ops = parse_ops(ops).map_err(invalid_request)?;
     match resource_type {
-        TOPIC if name.is_empty() => Err(invalid_request("a topic's configuration needs the topic's name")),
+        TOPIC if name.is_empty() => Err(invalid_request("a topic configuration requires a topic name")),
         TOPIC => Ok(Alteration::Catalog(ConfigChange { target: ConfigTarget::Topic(name), replace, ops })),
         BROKER if name.is_empty() && ops.iter().any(|(key, _)| listener_of_store_key(key).is_some()) => {
             Err(invalid_request(format!(
-                "keystores and truststores belong to one broker: name broker {}",
+                "keystores and truststores are configured per broker: specify broker {}",
                 ctx.node_id
             )))
         }
@@ -292,9 +292,7 @@ fn parse(ctx: &Context, asked: ResourceChange) -> Result<Alteration, Rejection> 
             };
             Ok(Alteration::Broker(ConfigChange { target, replace, ops }))
         }
-        BROKER_LOGGER if replace => {
-            Err(invalid_request("log levels are changed with IncrementalAlterConfigs"))
-        }
+        BROKER_LOGGER if replace => Err(invalid_request("use IncrementalAlterConfigs to change log levels")),
         BROKER_LOGGER => Ok(Alteration::Loggers(ops)),
         GROUP => Ok(Alteration::Catalog(ConfigChange { target: ConfigTarget::Group(name), replace, ops })),
         CLIENT_METRICS => {
@@ -329,7 +327,7 @@ fn op(key: &str, number: i8, value: Option<Text>) -> Result<ConfigOp, String> {
         2 => Ok(ConfigOp::Append(needed(value)?)),
         3 => Ok(ConfigOp::Subtract(needed(value)?)),
         other => Err(format!(
-            "'{key}': no operation has the number {other}; 0 sets, 1 deletes, 2 appends, 3 subtracts"
+            "'{key}': unknown operation {other}; use 0 (set), 1 (delete), 2 (append) or 3 (subtract)"
         )),
     }
 }

@@ -91,8 +91,7 @@ fn judge(ctx: &Context, asked: &ReassignablePartition, is_known: bool) -> (Error
         Some(replicas) => {
             let (shown, rest) = replicas.split_at(replicas.len().min(SHOWN_REPLICAS));
             let more = if rest.is_empty() { "" } else { " and more" };
-            let why =
-                format!("replicas must be live brokers, each at most once, and cannot be {shown:?}{more}");
+            let why = format!("replicas must be live brokers with no duplicates, not {shown:?}{more}");
             (ErrorCode::INVALID_REPLICA_ASSIGNMENT, why)
         }
     }

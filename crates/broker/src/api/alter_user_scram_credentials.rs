@@ -75,9 +75,11 @@ pub(crate) async fn answer(
             AlterUserScramCredentialsResult { user: name, error_message: None, ..Default::default() }
         }
         Err(ScramError::NoMemory) => row(name, ErrorCode::POLICY_VIOLATION, &NoMemory.to_string()),
-        Err(ScramError::NoSuchCredential) => {
-            row(name, ErrorCode::RESOURCE_NOT_FOUND, "the user has no credential of this mechanism to delete")
-        }
+        Err(ScramError::NoSuchCredential) => row(
+            name,
+            ErrorCode::RESOURCE_NOT_FOUND,
+            "the user has no credential to delete for this mechanism",
+        ),
     }));
     results.sort_by(|one, other| one.user.cmp(&other.user));
     Ok(AlterUserScramCredentialsResponse { results, ..Default::default() })
@@ -104,10 +106,10 @@ fn upsertion(one: &ScramCredentialUpsertion) -> ChangeResult {
     check_name(&one.name)?;
     let mechanism = mechanism(one.mechanism)?;
     if one.iterations < *ITERATIONS.start() {
-        return Err((ErrorCode::UNACCEPTABLE_CREDENTIAL, "there are too few iterations, 4096 is the least"));
+        return Err((ErrorCode::UNACCEPTABLE_CREDENTIAL, "too few iterations: the minimum is 4096"));
     }
     if one.iterations > *ITERATIONS.end() {
-        return Err((ErrorCode::UNACCEPTABLE_CREDENTIAL, "there are too many iterations, 16384 is the most"));
+        return Err((ErrorCode::UNACCEPTABLE_CREDENTIAL, "too many iterations: the maximum is 16384"));
     }
     let scram = match mechanism {
         ScramMechanism::Sha256 => Mechanism::Sha256,
@@ -116,7 +118,7 @@ fn upsertion(one: &ScramCredentialUpsertion) -> ChangeResult {
     if one.salt.len() < SHORTEST_SALT || one.salted_password.len() != scram.hash_length() {
         return Err((
             ErrorCode::UNACCEPTABLE_CREDENTIAL,
-            "the salt needs 8 bytes at least, and the salted password the length of the mechanism's hash",
+            "the salt must be at least 8 bytes, and the salted password must be as long as the mechanism's hash",
         ));
     }
     let is_wire_safe = one.name.bytes().all(|byte| (b' '..=b'~').contains(&byte));
@@ -141,7 +143,7 @@ fn upsertion(one: &ScramCredentialUpsertion) -> ChangeResult {
 
 fn check_name(name: &Text) -> Result<(), (ErrorCode, &'static str)> {
     if name.is_empty() {
-        return Err((ErrorCode::UNACCEPTABLE_CREDENTIAL, "a user needs a name"));
+        return Err((ErrorCode::UNACCEPTABLE_CREDENTIAL, "the user name must not be empty"));
     }
     Ok(())
 }

@@ -90,16 +90,16 @@ fn malformed(request: &ConsumerGroupHeartbeatRequest, version: i16) -> Option<&'
         (request.rack_id.as_ref().is_some_and(is_blank), "RackId is blank"),
         (
             joins && rebalance_timeout(request.rebalance_timeout_ms).is_none(),
-            "a join needs RebalanceTimeoutMs",
+            "RebalanceTimeoutMs is required when joining",
         ),
         (
             joins && !request.topic_partitions.as_ref().is_some_and(Vec::is_empty),
-            "a join needs an empty list in TopicPartitions",
+            "TopicPartitions must be an empty list when joining",
         ),
-        (joins && !subscribes, "a join needs SubscribedTopicNames or SubscribedTopicRegex"),
+        (joins && !subscribes, "SubscribedTopicNames or SubscribedTopicRegex is required when joining"),
         (
             epoch == member_epoch::LEAVE_TEMPORARILY && request.instance_id.is_none(),
-            "MemberEpoch -2 needs InstanceId",
+            "MemberEpoch -2 requires InstanceId",
         ),
         (epoch < member_epoch::LEAVE_TEMPORARILY, "MemberEpoch is below -2"),
         (owned > MAX_OWNED_PARTITIONS, "TopicPartitions lists more than a million partitions"),

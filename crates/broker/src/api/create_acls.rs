@@ -46,7 +46,7 @@ pub(crate) async fn answer(
             }
             Some(Err(error @ AclError::NoMemory)) => row(ErrorCode::POLICY_VIOLATION, &error.to_string()),
             Some(Err(error)) => row(ErrorCode::INVALID_REQUEST, &error.to_string()),
-            None => row(ErrorCode::UNKNOWN_SERVER_ERROR, "the ACL was not judged"),
+            None => row(ErrorCode::UNKNOWN_SERVER_ERROR, "the ACL was not processed"),
         },
     });
     Ok(CreateAclsResponse { results: results.collect(), ..Default::default() })

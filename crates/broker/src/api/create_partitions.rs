@@ -117,12 +117,12 @@ async fn check_assignments(
     };
     if i64::try_from(assignments.len()) != Ok(added) {
         let given = assignments.len();
-        let why = format!("{added} partitions are added, but {given} are assigned to brokers");
+        let why = format!("{added} partitions are being added, but the assignment lists {given}");
         return Ok(Err(TopicError::BadAssignment(why)));
     }
     let elsewhere = assignments.iter().any(|one| !ctx.is_assignment(&one.broker_ids.to_vec()));
     Ok(if elsewhere {
-        let why = "partitions must be assigned to live brokers, and to each at most once".to_owned();
+        let why = "partitions must be assigned to live brokers, with no duplicates".to_owned();
         Err(TopicError::BadAssignment(why))
     } else {
         Ok(())

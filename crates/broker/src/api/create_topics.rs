@@ -101,7 +101,7 @@ pub(crate) async fn answer(
             tracing::warn!(
                 topic,
                 requested,
-                "the replication factor is 1: there is one node, so its disk has the only copy"
+                "the replication factor is 1: there is only one node, so its disk holds the only copy"
             );
         }
         let mut row = match result {

@@ -52,7 +52,7 @@ pub(crate) async fn answer(
             Err(error) => Err(refused(ErrorCode::INVALID_REQUEST, &error.to_string())),
             Ok(_) if clock.is_exhausted() => Err(refused(
                 ErrorCode::REQUEST_TIMED_OUT,
-                "the other filters of the request took all its time: send this filter again",
+                "the request ran out of time on its other filters: resend this filter",
             )),
             Ok(filter) => Ok(clock.measure(|| selector.select(&filter))),
         });

@@ -57,7 +57,7 @@ fn explain(error: DeleteGroupError) -> (ErrorCode, &'static str) {
     match error {
         DeleteGroupError::NotFound => (ErrorCode::GROUP_ID_NOT_FOUND, "there is no such group"),
         DeleteGroupError::NotEmpty => {
-            (ErrorCode::NON_EMPTY_GROUP, "the group has members; they have to leave first")
+            (ErrorCode::NON_EMPTY_GROUP, "the group still has members; they must leave first")
         }
     }
 }

@@ -58,7 +58,7 @@ pub(crate) async fn answer(
         audit::change(session.caller(), "share group offsets deleted", subject);
     }
     let no_state =
-        || (ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "the group has no offsets of this topic".to_owned());
+        || (ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "the group has no offsets for this topic".to_owned());
     let responses =
         request.topics.into_iter().zip(ids).map(|(topic, id)| row(topic.topic_name, id.ok_or_else(no_state)));
     Ok(DeleteShareGroupOffsetsResponse { responses: responses.collect(), ..Default::default() })

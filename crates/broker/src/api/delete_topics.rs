@@ -192,9 +192,9 @@ fn reference(topic: &DeleteTopicState) -> Result<TopicRef, TopicError> {
         (Some(name), true) => Ok(TopicRef::Name(String::from(name))),
         (None, false) => Ok(TopicRef::Id(to_topic_id(topic.topic_id))),
         (Some(_), false) => {
-            Err(TopicError::BadRequest("give the name or the id of a topic, not both".to_owned()))
+            Err(TopicError::BadRequest("specify a topic name or a topic id, not both".to_owned()))
         }
-        (None, true) => Err(TopicError::BadRequest("give the name or the id of a topic".to_owned())),
+        (None, true) => Err(TopicError::BadRequest("specify a topic name or a topic id".to_owned())),
     }
 }
 

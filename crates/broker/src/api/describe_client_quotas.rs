@@ -81,7 +81,7 @@ impl Filter {
             }
         }
         if components.contains_key(IP) && components.len() > 1 {
-            let why = "an ip stands alone in an entity, so no entity has these types".to_owned();
+            let why = "an ip cannot be combined with other types, so no entity can match".to_owned();
             return Err((ErrorCode::INVALID_REQUEST, why));
         }
         Ok(Filter { components, is_strict: request.strict })
@@ -104,18 +104,18 @@ fn component(asked: &ComponentData) -> Result<Match, (ErrorCode, String)> {
     let bad = |why: &str| Err((ErrorCode::INVALID_REQUEST, why.to_owned()));
     let type_name = &*asked.entity_type;
     if type_name.is_empty() {
-        return bad("a component of the filter has no type");
+        return bad("a filter component has no type");
     }
     if !TYPES.contains(&type_name) {
-        let why = format!("an entity has the types user, client-id and ip, not '{type_name}'");
+        let why = format!("the entity type must be user, client-id or ip, not '{type_name}'");
         return Err((ErrorCode::UNSUPPORTED_VERSION, why));
     }
     match (asked.match_type, &asked.r#match) {
         (0, Some(name)) => Ok(Match::Exact(String::from(name))),
         (1, None) => Ok(Match::Default),
         (2, None) => Ok(Match::Any),
-        (0, None) => bad("an exact match needs a name"),
-        (1 | 2, Some(_)) => bad("a match of the default or of any has no name"),
+        (0, None) => bad("an exact match requires a name"),
+        (1 | 2, Some(_)) => bad("a name is not allowed when the match type is default or any"),
         _ => bad("the match type is not 0, 1 or 2"),
     }
 }

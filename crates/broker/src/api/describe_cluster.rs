@@ -23,11 +23,11 @@ pub(crate) async fn answer(
     match request.endpoint_type {
         BROKERS => cluster(ctx, session, &request),
         CONTROLLERS => {
-            let why = "this is an endpoint of brokers, not of controllers";
+            let why = "this is a broker endpoint, not a controller endpoint";
             refused(ErrorCode::MISMATCHED_ENDPOINT_TYPE, why.to_owned())
         }
         other => {
-            let why = format!("no endpoint type has the number {other}; 1 is brokers");
+            let why = format!("unknown endpoint type {other}; use 1 for brokers");
             refused(ErrorCode::UNSUPPORTED_ENDPOINT_TYPE, why)
         }
     }

@@ -182,12 +182,17 @@ fn fixed_rows(ctx: &Context) -> Vec<Row> {
         ctx.listeners.iter().map(|served| format!("{}://{}", served.name(), served.advertised())).collect();
     let mut rows = vec![
         row("advertised.listeners", list, listeners.join(","), "the addresses that clients connect to"),
-        row("broker.id", id, ctx.node_id.to_string(), "another name of node.id"),
-        row("log.dir", list, ctx.data_folder.clone(), "another name of log.dirs"),
-        row("log.dirs", list, ctx.data_folder.clone(), "the data folder"),
+        row("broker.id", id, ctx.node_id.to_string(), "an alias for node.id"),
+        row("log.dir", list, ctx.data_folder.clone(), "an alias for log.dirs"),
+        row("log.dirs", list, ctx.data_folder.clone(), "the data directory"),
     ];
     if ctx.node_id != ctx.given_settings.node_id {
-        rows.push(row("node.id", id, ctx.node_id.to_string(), "the id that the cluster has given this node"));
+        rows.push(row(
+            "node.id",
+            id,
+            ctx.node_id.to_string(),
+            "the id that the cluster assigned to this node",
+        ));
     }
     rows
 }

@@ -97,7 +97,7 @@ fn describe(shard: &Shard, topic: &Text, partition_index: i32) -> PartitionRespo
     let Some(partition) = place.and_then(|at| shard.partitions().get(at)) else {
         let (code, why) = match check_name(topic) {
             Ok(()) => (ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "there is no such partition"),
-            Err(_) => (ErrorCode::INVALID_TOPIC_EXCEPTION, "this is no name of a topic"),
+            Err(_) => (ErrorCode::INVALID_TOPIC_EXCEPTION, "the topic name is invalid"),
         };
         let error_message = Some(Text::from_static(why));
         return PartitionResponse {

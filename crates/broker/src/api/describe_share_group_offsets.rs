@@ -39,7 +39,8 @@ pub(crate) async fn answer(
             (row.error_code, row.error_message) = (GROUP_DENIED, denied_text());
         } else if partitions > MAX_PARTITIONS {
             row.error_code = ErrorCode::INVALID_REQUEST.0;
-            row.error_message = Some(format!("a request may ask for {MAX_PARTITIONS} partitions").into());
+            row.error_message =
+                Some(format!("a request can ask for at most {MAX_PARTITIONS} partitions").into());
         } else {
             let lists_all = query.topics.is_none();
             row.topics = topics(ctx, query).await?;

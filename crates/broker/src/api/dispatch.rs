@@ -305,7 +305,7 @@ impl Dispatch {
             return Ok(Box::pin(std::future::ready(Reply::SendAndClose(response, reason))));
         }
         let Some(row) = ApiRow::find(key) else {
-            let why = "byte 4, field RequestApiKey: this API is not served";
+            let why = "byte 4, field RequestApiKey: this API is not supported";
             return Err(BeginError::Malformed(log_line(session, key, version, why)));
         };
         if !row.served().contains(version) {
@@ -317,7 +317,7 @@ impl Dispatch {
                 };
                 return Ok(Box::pin(std::future::ready(reply)));
             }
-            let why = format!("byte 6, field RequestApiVersion: served are {}", row.served());
+            let why = format!("byte 6, field RequestApiVersion: the supported versions are {}", row.served());
             return Err(BeginError::Malformed(log_line(session, key, version, why)));
         }
         let bytes = PREFIX + frame.len() as u64;

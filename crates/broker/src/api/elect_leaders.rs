@@ -35,7 +35,7 @@ pub(crate) async fn answer(
     /// The greatest number of an election type: preferred is 0, unclean is 1.
     const LAST_TYPE: i8 = 1;
     if !(0..=LAST_TYPE).contains(&request.election_type) {
-        let why = format!("no election type has the number {}", request.election_type);
+        let why = format!("unknown election type {}", request.election_type);
         return Ok(all(&request, ErrorCode::INVALID_REQUEST, &why));
     }
     let Some(topics) = &request.topic_partitions else {
@@ -61,7 +61,7 @@ pub(crate) async fn answer(
 
 fn result(partition_id: i32, is_known: bool) -> PartitionResult {
     let (code, why) = if is_known {
-        (ErrorCode::ELECTION_NOT_NEEDED, "the preferred replica leads the partition already")
+        (ErrorCode::ELECTION_NOT_NEEDED, "the preferred replica is already the partition's leader")
     } else {
         (ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "there is no such partition")
     };

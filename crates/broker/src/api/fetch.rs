@@ -64,7 +64,7 @@ async fn respond(
         Ok(targets) => targets,
         Err(error) => {
             let code = session_code(error);
-            ctx.refused("", code, &Reason(None, "the fetch session is not as the request expects it"));
+            ctx.refused("", code, &Reason(None, "the request does not match the state of the fetch session"));
             let refused = FetchResponse { error_code: code.0, ..Default::default() };
             return Ok((refused, ctx.response_budget.charge(0).await));
         }

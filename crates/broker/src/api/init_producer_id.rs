@@ -48,7 +48,7 @@ pub(crate) async fn answer(
     let given = match (producer_id, epoch) {
         (ProducerId::NONE, ProducerEpoch::NONE) => None,
         (ProducerId::NONE, _) | (_, ProducerEpoch::NONE) => {
-            let why = Reason(Some("T-21"), "producer id and epoch are given both or not at all");
+            let why = Reason(Some("T-21"), "specify both the producer id and the epoch, or neither");
             ctx.refused("", ErrorCode::INVALID_REQUEST, &why);
             return Ok(refused(ErrorCode::INVALID_REQUEST));
         }

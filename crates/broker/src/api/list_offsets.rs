@@ -203,11 +203,11 @@ impl PartitionQuery {
     fn refused(&self, ctx: &Context, code: ErrorCode) -> ListOffsetsPartitionResponse {
         let why = match code {
             ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => "there is no such partition",
-            ErrorCode::FENCED_LEADER_EPOCH => "the leader epoch is below the partition's",
-            ErrorCode::UNKNOWN_LEADER_EPOCH => "the leader epoch is above the partition's",
-            ErrorCode::UNSUPPORTED_VERSION => "this version has no such special timestamp",
-            ErrorCode::REQUEST_TIMED_OUT => "the other partitions of the request took all its time",
-            _ => "a batch that may hold the answer cannot be read",
+            ErrorCode::FENCED_LEADER_EPOCH => "the leader epoch is older than the partition's",
+            ErrorCode::UNKNOWN_LEADER_EPOCH => "the leader epoch is newer than the partition's",
+            ErrorCode::UNSUPPORTED_VERSION => "this request version does not support that special timestamp",
+            ErrorCode::REQUEST_TIMED_OUT => "the request ran out of time on its other partitions",
+            _ => "a batch that may contain the requested offset cannot be read",
         };
         let index = self.asked.partition_index;
         ctx.refused(Partition(&self.topic, Uuid::ZERO, index), code, &Reason(None, why));

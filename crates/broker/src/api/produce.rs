@@ -60,7 +60,7 @@ pub(crate) fn authorize(
         && !rights.allows(Operation::Write, Resource::TransactionalId(transactional_id))
     {
         if request.acks == 0 {
-            return Verdict::Closed("acks is 0 and the client may not use the transactional id");
+            return Verdict::Closed("acks is 0 and the client is not authorized to use the transactional id");
         }
         let topics = std::mem::take(&mut request.topic_data).into_iter();
         let responses = topics.map(|topic| denied_topic(DeniedTopic::of(&topic), TRANSACTIONAL_ID_DENIED));
@@ -386,10 +386,12 @@ impl BatchChecks {
         let outcome = ctx.host.produce_behind(produce, unproven).await?;
         let Ok(ProduceOutcome { results, mute }) = outcome else {
             let why = match self.is_by_reference {
-                true => "the leader takes no more data, or no longer takes the data object of the batch"
+                true => "the leader is not accepting more data, or no longer accepts the batch's data object"
                     .to_owned(),
                 false if may_be_late && !session.unproven_duplicates().is_empty() => {
-                    "an earlier batch of this connection was not found equal to the stored one".to_owned()
+                    "an earlier batch on this connection could not be confirmed as a duplicate of the stored \
+                     one"
+                    .to_owned()
                 }
                 false => NoRoom.to_string(),
             };

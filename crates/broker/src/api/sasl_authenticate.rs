@@ -32,7 +32,7 @@ pub(crate) async fn answer(
             Outcome::SendAndClose(refused, format!("authentication failed: {why:?}"))
         }
         TokenOutcome::Illegal => {
-            let why = "SaslAuthenticate is expected after SaslHandshake on a listener with SASL";
+            let why = "SaslAuthenticate is only valid after SaslHandshake on a SASL listener";
             Outcome::Send(refused(ErrorCode::ILLEGAL_SASL_STATE, why))
         }
     }
@@ -52,7 +52,7 @@ pub(super) async fn answer_raw(ctx: &Context, session: &Session, token: &Bytes) 
             sleep(delay).await;
             Reply::Close(format!("authentication failed: {why:?}"))
         }
-        TokenOutcome::Illegal => Reply::Close("a SASL token is not expected".to_owned()),
+        TokenOutcome::Illegal => Reply::Close("unexpected SASL token".to_owned()),
     }
 }
 

@@ -29,7 +29,7 @@ pub(crate) async fn answer(
         Handshake::Illegal => Outcome::Send(response(ErrorCode::ILLEGAL_SASL_STATE, Vec::new())),
         Handshake::Unsupported(enabled) => {
             let why = format!(
-                "the client chose the SASL mechanism {:?}, enabled are {enabled:?}",
+                "the client chose the SASL mechanism {:?}, but the enabled mechanisms are {enabled:?}",
                 request.mechanism
             );
             Outcome::SendAndClose(response(ErrorCode::UNSUPPORTED_SASL_MECHANISM, enabled), why)

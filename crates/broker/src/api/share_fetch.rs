@@ -127,7 +127,7 @@ fn begin(
     }
     let begun = match request.share_session_epoch {
         INITIAL_EPOCH if !acknowledgements.is_empty() => {
-            return Err(invalid("the first request of a session cannot acknowledge"));
+            return Err(invalid("the first request of a session cannot contain acknowledgements"));
         }
         INITIAL_EPOCH => ctx.share_sessions.open(&key, &session.share_connection),
         epoch => ctx.share_sessions.advance(&key, epoch),

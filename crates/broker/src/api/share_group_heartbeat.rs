@@ -65,7 +65,10 @@ fn malformed(request: &ShareGroupHeartbeatRequest) -> Option<&'static str> {
         ),
         (is_blank(&request.group_id), "GroupId is blank"),
         (request.rack_id.as_ref().is_some_and(is_blank), "RackId is blank"),
-        (request.member_epoch == member_epoch::JOIN && has_no_topics, "a join needs SubscribedTopicNames"),
+        (
+            request.member_epoch == member_epoch::JOIN && has_no_topics,
+            "SubscribedTopicNames is required when joining",
+        ),
         (request.member_epoch < member_epoch::LEAVE, "MemberEpoch is below -1"),
     ];
     faults.into_iter().find_map(|(applies, why)| applies.then_some(why))

@@ -80,7 +80,7 @@ async fn create_topics(
         .iter()
         .partition(|topic| may_create_all || rights.allows(Operation::Create, Resource::Topic(&topic.name)));
     let mut failures: Vec<String> =
-        denied.iter().map(|topic| format!("the client may not create {}", topic.name)).collect();
+        denied.iter().map(|topic| format!("the client is not authorized to create {}", topic.name)).collect();
     let mut topics = Vec::new();
     for topic in &allowed {
         topics.push(NewTopic {

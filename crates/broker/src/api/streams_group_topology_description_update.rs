@@ -26,7 +26,7 @@ pub(crate) async fn answer(
     _request: StreamsGroupTopologyDescriptionUpdateRequest,
     _version: i16,
 ) -> StreamsGroupTopologyDescriptionUpdateResponse {
-    refused(ErrorCode::UNSUPPORTED_VERSION, "this broker does not store descriptions of topologies")
+    refused(ErrorCode::UNSUPPORTED_VERSION, "this broker does not store topology descriptions")
 }
 
 fn refused(code: ErrorCode, why: &str) -> StreamsGroupTopologyDescriptionUpdateResponse {

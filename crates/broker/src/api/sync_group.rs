@@ -36,7 +36,7 @@ pub(crate) async fn answer(
     // From version 5 on the client must name the protocol type and the protocol that it expects (KIP-559).
     if version >= 5 && (request.protocol_type.is_none() || request.protocol_name.is_none()) {
         let code = ErrorCode::INCONSISTENT_GROUP_PROTOCOL;
-        let why = Reason(None, "from version 5 on, protocol type and protocol have to be given");
+        let why = Reason(None, "protocol type and protocol are required in version 5 and later");
         ctx.refused(Member(&request.group_id, &request.member_id), code, &why);
         return Ok(refused(code));
     }

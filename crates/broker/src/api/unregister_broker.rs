@@ -25,7 +25,7 @@ pub(crate) async fn answer(
     _version: i16,
 ) -> UnregisterBrokerResponse {
     if ctx.has_node(request.broker_id) {
-        return refused(ErrorCode::INVALID_REQUEST, "a broker that runs cannot be unregistered");
+        return refused(ErrorCode::INVALID_REQUEST, "a running broker cannot be unregistered");
     }
     refused(ErrorCode::BROKER_ID_NOT_REGISTERED, "there is no broker with this id")
 }

@@ -25,7 +25,7 @@ pub(crate) async fn answer(
     _version: i16,
 ) -> UnregisterControllerResponse {
     if request.controller_id == ctx.node_id {
-        return refused(ErrorCode::INVALID_REQUEST, "the controller that answers cannot be unregistered");
+        return refused(ErrorCode::INVALID_REQUEST, "the active controller cannot be unregistered");
     }
     refused(ErrorCode::CONTROLLER_ID_NOT_REGISTERED, "there is no controller with this id")
 }

@@ -64,10 +64,10 @@ pub(crate) async fn answer(
 fn refusal(update: &FeatureUpdateKey, version: i16) -> Option<String> {
     let (feature, level) = (&*update.feature, update.max_version_level);
     let Some((_, highest)) = supported_levels(feature) else {
-        return Some(format!("the feature '{feature}' is not known"));
+        return Some(format!("unknown feature '{feature}'"));
     };
     if version >= 1 && !UPGRADE_TYPES.contains(&update.upgrade_type) {
-        return Some(format!("no upgrade type has the number {}", update.upgrade_type));
+        return Some(format!("unknown upgrade type {}", update.upgrade_type));
     }
     let current = finalized_level(feature).unwrap_or(0);
     if !(0..=highest).contains(&level) {
@@ -76,11 +76,12 @@ fn refusal(update: &FeatureUpdateKey, version: i16) -> Option<String> {
     let only_up = if version >= 1 { update.upgrade_type == UPGRADE } else { !update.allow_downgrade };
     if level < current && only_up {
         return Some(format!(
-            "the feature '{feature}' has level {current}, and {level} would be a downgrade"
+            "the feature '{feature}' is at level {current}, so {level} would be a downgrade"
         ));
     }
-    (level != current)
-        .then(|| format!("the feature '{feature}' has level {current}, the only one that this broker serves"))
+    (level != current).then(|| {
+        format!("the feature '{feature}' is at level {current}, the only level that this broker supports")
+    })
 }
 
 fn refused(code: ErrorCode, why: &str) -> UpdateFeaturesResponse {

@@ -63,7 +63,7 @@ pub(super) async fn run(ctx: &Context) -> Result<Infallible, Interruption> {
                     source.partition,
                     offsets[0].0.0
                 );
-                tracing::warn!(group_id, records, queue, suppressed, "dead letters are not written: {why}");
+                tracing::warn!(group_id, records, queue, suppressed, "dead letters were not written: {why}");
             }
             let ranges = offsets
                 .into_iter()
@@ -217,7 +217,9 @@ fn find_queue(
     let setting = |key| catalog.settings().value(key).unwrap_or_default();
     let is_true = |text: &String| text.trim().eq_ignore_ascii_case("true");
     if !name.starts_with(setting("errors.deadletterqueue.topic.name.prefix").trim()) {
-        return Some(Err("the name lacks the broker's errors.deadletterqueue.topic.name.prefix"));
+        return Some(Err(
+            "the name does not start with the broker's errors.deadletterqueue.topic.name.prefix",
+        ));
     }
     match catalog.topic_named(name) {
         Some(topic) if topic.configs.get(ENABLE_KEY).is_some_and(is_true) => {

@@ -160,7 +160,7 @@ impl TopicCopy {
                 let why = refusal.as_deref().unwrap_or("a record exceeds max.message.bytes");
                 tracing::warn!(
                     partition,
-                    "{OFFSETS_TOPIC} misses changes of groups until it accepts them: {why}"
+                    "group changes are missing from {OFFSETS_TOPIC} until it accepts writes again: {why}"
                 );
             }
             self.unwritten.insert(partition, refused);

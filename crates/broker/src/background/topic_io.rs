@@ -37,7 +37,7 @@ pub(super) enum Interruption {
     NoRandomness(#[from] NoRandomness),
     #[error(transparent)]
     Batch(#[from] BatchError),
-    #[error("responses to clients take all memory for reads")]
+    #[error("client responses are using all of the read memory")]
     NoMemory,
 }
 

@@ -60,7 +60,7 @@ pub(super) async fn serve(
             }
         }
         if running.as_ref().is_some_and(|sender| sender.is_closed()) {
-            return Err(io::Error::other("the job is no longer wanted"));
+            return Err(io::Error::other("the job is no longer needed"));
         }
         request.respond_private(&mut stream, &response).await?;
         request = in_time(PeerRequest::read(&mut stream)).await?;

@@ -117,7 +117,7 @@ impl Leader {
             Some(Ok(stream)) => stream,
             Some(Err(error)) => {
                 if let Some(suppressed) = self.refusals.admit(Instant::now().into_std()) {
-                    tracing::warn!(%error, ?address, suppressed, "a connection to the internal port was refused");
+                    tracing::warn!(%error, ?address, suppressed, "rejected a connection to the internal port");
                 }
                 return;
             }
@@ -149,6 +149,6 @@ impl Leader {
                 self.until_stop(self.serve_fetches(stream, request, IDLE_TIMEOUT)).await.and_then(Result::err)
             }
         };
-        tracing::debug!(?error, ?address, "the connection of a node has ended");
+        tracing::debug!(?error, ?address, "a node's connection was closed");
     }
 }

@@ -72,11 +72,11 @@ pub(super) async fn keep_session(
         let has_joined = session.joined.borrow().is_some();
         let isolation = session.last_contact.elapsed();
         if has_joined && isolation > MAX_ISOLATION {
-            tracing::warn!(%error, "the leader cannot be reached; this node stops serving clients");
+            tracing::warn!(%error, "the leader is unreachable; this node is no longer serving clients");
             return host.stop();
         }
         if !has_joined && Instant::now() >= next_warning {
-            tracing::warn!(%error, "this node only stands by, because it cannot join the cluster");
+            tracing::warn!(%error, "this node is on standby because it cannot join the cluster");
             next_warning = Instant::now() + Duration::from_secs(60);
         }
         sleep(if isolation > FIRST_WARNING { 10 * RECONNECT_PAUSE } else { RECONNECT_PAUSE }).await;
@@ -87,7 +87,7 @@ impl Session<'_> {
     async fn attempt(&mut self) -> io::Result<Infallible> {
         let nodes = self.route.nodes.clone();
         let leader = requests::leader_address(&nodes.borrow())
-            .ok_or_else(|| io::Error::other("the log names no leader"))?;
+            .ok_or_else(|| io::Error::other("the log does not name a leader"))?;
         let error = tokio::select! {
             biased;
             error = requests::leader_change(nodes, &leader) => error,
@@ -109,7 +109,7 @@ impl Session<'_> {
         let listeners = &self.registration.listeners;
         let id =
             self.route.nodes.borrow().iter().find(|node| node.listeners == *listeners).map(|node| node.id);
-        self.joined.send_replace(Some(id.ok_or_else(|| io::Error::other("it has ended the session"))?));
+        self.joined.send_replace(Some(id.ok_or_else(|| io::Error::other("it closed the session"))?));
         tracing::info!(id, "joined the cluster as a replica");
         let follow = async {
             loop {
@@ -155,8 +155,8 @@ impl Session<'_> {
             ErrorCode::DUPLICATE_BROKER_REGISTRATION => {
                 "a live node advertises the same address; give each node its own with --advertise"
             }
-            ErrorCode::INVALID_REGISTRATION => "its listeners have other names than those of this node",
-            ErrorCode::UNSUPPORTED_VERSION => "the cluster has a higher level than this node can read",
+            ErrorCode::INVALID_REGISTRATION => "its listener names differ from this node's",
+            ErrorCode::UNSUPPORTED_VERSION => "the cluster level is higher than this node supports",
             other => other.meaning(),
         }))
     }
@@ -170,7 +170,7 @@ async fn repeat<F: Future<Output = io::Result<Infallible>>>(
     loop {
         if worker.host.settings().level() >= DATA_OBJECTS_LEVEL {
             let Err(error) = connection().await;
-            tracing::debug!(%error, "a connection to the leader has ended");
+            tracing::debug!(%error, "a connection to the leader was closed");
         }
         sleep(10 * RECONNECT_PAUSE).await;
     }
@@ -181,7 +181,7 @@ async fn catch_up(replica: &Replica, end: LogPosition) -> io::Result<()> {
         replica.catch_up(end).await;
         Ok(())
     };
-    in_time(reading).await.map_err(|_| io::Error::other("its log cannot be read from the bucket in time"))
+    in_time(reading).await.map_err(|_| io::Error::other("timed out reading its log from the bucket"))
 }
 
 /// One request is in flight for all reads that wait (C-18).

@@ -229,7 +229,7 @@ impl LoginMethod {
                 send(ctx, &login, exchange.answer(&challenge).map_err(|error| error.to_string())?)?
             }
         };
-        let principal = login.principal().ok_or("the exchange has not ended")?;
+        let principal = login.principal().ok_or("the authentication exchange did not complete")?;
         Ok(ConsoleLogin { principal, login, plain, options: Arc::clone(&self.options) })
     }
 }

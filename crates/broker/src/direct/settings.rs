@@ -104,7 +104,7 @@ fn chosen(settings: &Settings, listeners: &[ServedListener]) -> Result<Vec<Serve
     let find = |name: &String| {
         listeners.iter().find(|served| served.name().eq_ignore_ascii_case(name)).cloned().ok_or_else(|| {
             let known: Vec<_> = listeners.iter().map(ServedListener::name).collect();
-            format!("{LISTENERS_KEY}: no listener is named {name:?}; there are {}", known.join(", "))
+            format!("{LISTENERS_KEY}: no listener is named {name:?}; the listeners are {}", known.join(", "))
         })
     };
     names.iter().map(find).collect()

@@ -30,11 +30,13 @@ pub(crate) struct ShareSessionKey {
 /// Why a request does not fit its session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ShareSessionError {
-    #[error("the member has no share session: open one with a ShareFetch of epoch 0")]
+    #[error("the member has no share session: open one by sending ShareFetch with epoch 0")]
     NotFound,
-    #[error("the share session expects another epoch")]
+    #[error("the share session expects a different epoch")]
     WrongEpoch,
-    #[error("there are group.share.max.share.sessions sessions, or they have too many partitions")]
+    #[error(
+        "the group.share.max.share.sessions limit has been reached, or the sessions have too many partitions"
+    )]
     LimitReached,
 }
 

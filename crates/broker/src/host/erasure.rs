@@ -229,7 +229,7 @@ impl Erasure {
     fn finish(&mut self, now: Millis, pass: Pass, log: &Log) {
         log.erase_remnants();
         if pass.has_failed {
-            tracing::warn!("deleted records remain in files, because a job has failed; it is tried again");
+            tracing::warn!("deleted records remain in files because a job failed; it will be retried");
             let due = now.after(self.delay.unwrap_or_default().max(MIN_RETRY_DELAY));
             return self.add_request(Request { due, tail: pass.tail });
         }
@@ -239,10 +239,10 @@ impl Erasure {
         }
         if self.has_deleted && log.keeps_history() {
             tracing::info!(
-                "after a pass, the records that were deleted before it remain only in the history"
+                "erasure pass complete: records deleted before it began remain only in the history"
             );
         } else if self.has_deleted {
-            tracing::info!("a pass has erased the records that were deleted before it");
+            tracing::info!("erasure pass complete: records deleted before it began have been erased");
         }
     }
 }

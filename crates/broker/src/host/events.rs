@@ -58,7 +58,13 @@ impl EventLog {
         }
         limited(&self.no_memory, |suppressed| {
             let limit_bytes = shard.catalog().settings().memory.state;
-            warn!(target: TARGET, used = ?shard.state_bytes(), limit_bytes, suppressed, "new state was refused: {NoMemory}");
+            warn!(
+                target: TARGET,
+                used = ?shard.state_bytes(),
+                limit_bytes,
+                suppressed,
+                "new state was rejected: {NoMemory}"
+            );
         });
     }
 
@@ -123,7 +129,7 @@ fn log_catalog(shard: &Shard, record: &CatalogRecord) {
         }
         CatalogRecord::TopicDeleted(old) if shard.catalog().hidden_topic(old.id).is_some() => {
             if shard.evicts_hidden_topics() {
-                warn!(target: TARGET, topic = name(old.id), "deleted topic removed early for lack of memory");
+                warn!(target: TARGET, topic = name(old.id), "deleted topic removed early to free memory");
             } else {
                 info!(target: TARGET, topic = name(old.id), "deleted topic removed");
             }
@@ -144,7 +150,7 @@ fn log_catalog(shard: &Shard, record: &CatalogRecord) {
         CatalogRecord::BrokerConfigured(new) => {
             let (old, new) = (shard.catalog().broker_configs(), BrokerConfigs::from_record(new));
             if new.protections() != old.protections() {
-                return info!(target: TARGET, settings = ?new.protections(), "stored the settings that protect the data");
+                return info!(target: TARGET, settings = ?new.protections(), "stored the data protection settings");
             }
             // The values may be secrets.
             info!(target: TARGET, keys = ?Vec::from_iter(new.in_force().keys()), "broker configured");

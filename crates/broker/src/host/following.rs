@@ -81,7 +81,7 @@ fn check_fit(shard: &Shard, shared: Option<&SharedSettings>) -> Result<(), Start
     let (level, max_level) = (shard.nodes().level(), shard.catalog().given_settings().cluster_level_max);
     if level > max_level {
         let why =
-            format!("the cluster has level {level}, and ottla.cluster.level.max is {max_level}: raise it");
+            format!("the cluster is at level {level}, but ottla.cluster.level.max is {max_level}: raise it");
         return Err(StartError::Settings(why));
     }
     let Some(shared) = shared else { return Ok(()) };
@@ -181,7 +181,7 @@ fn follow(
         follower.set_next_slots(replica.replace_next_slots(Vec::new()));
         step = match follower.read_next(&mut |item| items.push(item)) {
             Err(error) if items.is_empty() && follower.outlast(&error) => {
-                tracing::warn!(%error, "the log cannot be read; this node still serves what it has");
+                tracing::warn!(%error, "the log cannot be read; this node continues to serve the data it has");
                 FollowStep::AtEnd
             }
             step => step?,

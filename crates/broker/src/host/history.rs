@@ -47,14 +47,18 @@ impl HistoryTimer {
             Some(window) => begin(now, window, shard, log),
             None if !log.keeps_history() && log.end_history() => Stage::Idle,
             None => {
-                tracing::warn!("ottla.history.ms is 0, so the history of earlier starts is deleted");
+                tracing::warn!(
+                    "ottla.history.ms is 0, so the history kept before this restart is being deleted"
+                );
                 log.end_history();
                 Stage::Ending
             }
         };
         // A new cluster gets the level when its first node registers.
         if matches!(stage, Stage::BelowLevel { .. }) && shard.nodes().live().next().is_some() {
-            tracing::warn!("ottla.history.ms has no effect until `ottla cluster level {HISTORY_LEVEL}`");
+            tracing::warn!(
+                "ottla.history.ms has no effect until you run `ottla cluster level {HISTORY_LEVEL}`"
+            );
         }
         HistoryTimer {
             stage,

@@ -304,7 +304,7 @@ impl Housekeeping {
                 if purpose != Purpose::Routine {
                     self.next_look = self.since.map(|since| since.after(RETRY_DELAY));
                 }
-                tracing::warn!(%error, "no snapshot was written; the next start replays more");
+                tracing::warn!(%error, "no snapshot was written; the next startup will replay more of the log");
             }
         }
     }
@@ -344,7 +344,7 @@ impl Housekeeping {
 fn free(log: &Log, dead: &[u64]) -> usize {
     let segments = log.free_segments(dead).len();
     if segments > 0 {
-        tracing::info!(segments, "freed log segments that held nothing readable");
+        tracing::info!(segments, "freed log segments that held no live data");
     }
     segments
 }

@@ -84,8 +84,8 @@ impl Host {
 
 /// A broker would expire and compact an unfinished copy, and its clients would take offsets that the source has used.
 pub(super) fn check_servable(shard: &Shard) -> Result<(), OpenError> {
-    const WHY: &str = "it holds an unfinished import: stop the clients of the source, and run `ottla import kafka` with \
-                       --finish";
+    const WHY: &str = "it contains an unfinished import: stop the source cluster's clients, then run `ottla \
+        import kafka` with --finish";
     if shard.import().is_unfinished() { Err(OpenError::Refused(WHY)) } else { Ok(()) }
 }
 

@@ -230,6 +230,6 @@ mod tests {
         assert_eq!(named(), ["background.threads", "log.preallocate", "num.recovery.threads.per.data.dir"]);
         let open = OpenCounts { all: 9, of_listener: 9, of_address: 9 };
         let admission = live.connections().admit("PLAINTEXT", IpAddr::from([127, 0, 0, 1]), open);
-        assert_eq!(admission, Admission::Rejected("max.connections (9) are open already".to_owned()));
+        assert_eq!(admission, Admission::Rejected("max.connections (9) has been reached".to_owned()));
     }
 }

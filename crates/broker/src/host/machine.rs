@@ -363,7 +363,7 @@ impl Machine {
             }
             Err(AppendError::Ended(failure)) => self.fail(failure.to_string()),
             Err(error) => {
-                tracing::warn!(%error, "a request was not carried out; its connection gets no answer");
+                tracing::warn!(%error, "a request was not processed; its connection will get no response");
             }
         }
         false

@@ -37,7 +37,7 @@ impl ProtectionTimer {
                     target: TARGET,
                     key,
                     value = stored,
-                    "this start does not set the key, so it keeps the value that is stored with the data"
+                    "the key was not set at startup, so it keeps the value stored with the data"
                 ),
                 Some(new) => tracing::warn!(
                     target: TARGET,
@@ -45,8 +45,8 @@ impl ProtectionTimer {
                     stored,
                     new,
                     grace_ms = grace.0,
-                    "this start shortens how long data is kept, which takes effect after ottla.retention.grace.ms; \
-                     to prevent that, restart without the new value"
+                    "the new settings shorten how long data is kept, and take effect after \
+                     ottla.retention.grace.ms; to prevent that, restart without the new value"
                 ),
             }
         }

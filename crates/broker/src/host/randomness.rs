@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 /// The operating system gives no random bytes.
 #[derive(Debug, thiserror::Error)]
-#[error("no random bytes for an id: {0}")]
+#[error("cannot get random bytes for an id: {0}")]
 pub(crate) struct NoRandomness(getrandom::Error);
 
 /// A source of random bytes. Clones share it.

@@ -90,7 +90,7 @@ impl Rewriter {
         if !removed.is_empty() {
             tracing::info!(
                 runs = removed.len(),
-                "removed runs that were written but not installed, or released"
+                "removed runs that were released, or written but never installed"
             );
         }
         let storage = Storage { segment_bytes: log.segment_size(), has_bucket: log.reader().has_bucket() };

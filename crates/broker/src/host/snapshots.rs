@@ -100,7 +100,7 @@ impl SnapshotJob {
         if let Some(checkpoint) = self.checkpoint.take().filter(|_| ended.is_ok())
             && let Err(error) = self.snapshotter.add_checkpoint(checkpoint)
         {
-            tracing::warn!(%error, "no checkpoint of the history was written; it is tried again");
+            tracing::warn!(%error, "no history checkpoint was written; it will be retried");
         }
         self.commands.report(Message::SnapshotWritten(ended));
     }

@@ -99,7 +99,7 @@ fn log_change(pressure: DiskPressure, measured: Option<(u64, u64)>) {
         DiskPressure::Full => {
             tracing::warn!(
                 free,
-                "the disk is full: new data is refused until there is room; make some, or delete records"
+                "the disk is full: new data is rejected until there is room; free some space, or delete records"
             );
         }
     }

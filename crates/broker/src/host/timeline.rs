@@ -28,13 +28,13 @@ pub enum TimelineError {
     #[error("there is no history")]
     NoHistory,
     /// The history has only these times.
-    #[error("the time is outside of the history")]
+    #[error("the time is outside the history")]
     Outside(RangeInclusive<Millis>),
     /// The clock has reached the time at each of these positions, in ascending order.
-    #[error("the broker's clock was set back, and has shown this time more than once")]
+    #[error("the broker's clock was set back, so this time occurred more than once")]
     Ambiguous(Vec<u64>),
     /// No change begins at the position at that time, and the clock has not reached the time there.
-    #[error("the position does not belong to this time")]
+    #[error("the position does not correspond to this time")]
     WrongPosition,
     /// The history cannot be read.
     #[error(transparent)]

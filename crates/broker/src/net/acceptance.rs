@@ -46,7 +46,9 @@ impl<H: RequestHandler> Acceptance<H> {
         let mut stopping = self.stopping.clone();
         let accepted = tokio::select! {
             accepted = Box::pin(tls.accept_client(socket, self.reset.clone(), relocation.clone())) => accepted,
-            _ = stopping.wait_for(|stopping| *stopping) => return Err(CloseReason::Normal("the broker stops")),
+            _ = stopping.wait_for(|stopping| *stopping) => {
+                return Err(CloseReason::Normal("the broker is shutting down"));
+            }
         };
         let serving = match accepted {
             Ok(connection) => {

@@ -41,7 +41,7 @@ const FREE_MEMORY: usize = 1 << 10;
 const UNMUTE_INTERVAL: Duration = Duration::from_millis(250);
 /// The connection reads ahead while the requests in its queue are smaller than this together, in bytes.
 const READ_AHEAD: usize = 64 << 10;
-const OUT_OF_TIME: &str = "requests were still pending when the time for them ended";
+const OUT_OF_TIME: &str = "timed out with requests still pending";
 
 /// Why a connection ended.
 #[derive(Debug, Error)]
@@ -57,7 +57,7 @@ pub(crate) enum CloseReason {
     #[error("{0}")]
     Refused(String),
     /// The node becomes the leader, and cannot keep the connection.
-    #[error("the node takes over")]
+    #[error("the node is taking over as leader")]
     Takeover,
 }
 
@@ -223,7 +223,11 @@ where
         self.begin_requests().await?;
         self.continue_reading();
         if self.pending.is_empty() && (self.stopping || matches!(self.read_state, ReadState::Ended)) {
-            let why = if self.stopping { "the broker stops" } else { "the client closed the connection" };
+            let why = if self.stopping {
+                "the broker is shutting down"
+            } else {
+                "the client closed the connection"
+            };
             return Err(CloseReason::Normal(why));
         }
         let (deadline, muted) = (self.deadline, self.muted_until);

@@ -31,13 +31,13 @@ const SLOT_WAIT: Duration = Duration::from_secs(3);
 #[derive(Debug, Error)]
 pub(crate) enum HandshakeError {
     /// Health checks of load balancers do this.
-    #[error("the client closed the connection before its first byte")]
+    #[error("the client closed the connection before sending anything")]
     HungUp,
-    #[error("the client does not use TLS, and this listener does: check its security.protocol")]
+    #[error("this listener uses TLS, but the client does not: check its security.protocol")]
     NotTls,
     #[error("the TLS handshake took more than {} s", DEADLINE.as_secs())]
     Timeout,
-    #[error("the TLS handshake was ended because {SLOTS} handshakes are in progress")]
+    #[error("the TLS handshake was aborted because {SLOTS} handshakes are in progress")]
     Overload,
     #[error("the TLS handshake failed: {0}")]
     Io(#[from] io::Error),

@@ -101,7 +101,7 @@ impl<S: Send + 'static> ListenerTask<S> {
         self.stop.send_replace(true);
         (&mut self.accepting).await.unwrap_or_else(|error| {
             if error.is_panic() {
-                tracing::error!(%error, "the accepting task panicked");
+                tracing::error!(%error, "the accept task panicked");
             }
             Vec::new()
         })
@@ -183,7 +183,10 @@ impl<H: RequestHandler> Acceptor<H> {
         let counted = self.count(address);
         if let Admission::Held(span) = admission {
             self.handler.connection_event(ConnectionEvent::Rejected);
-            self.rejected.warn(peer, "this address opens connections faster than connection_creation_rate");
+            self.rejected.warn(
+                peer,
+                "this address is opening connections faster than connection_creation_rate allows",
+            );
             connections.spawn(async move {
                 sleep(span).await;
                 drop((stream, counted));

@@ -13,7 +13,9 @@ impl ProtocolErrors {
     pub(super) fn warn(&self, peer: SocketAddr, why: impl std::fmt::Display) {
         match self.0.admit(Instant::now()) {
             Some(0) => tracing::warn!(%peer, "closed: {why}"),
-            Some(left_out) => tracing::warn!(%peer, left_out, "closed: {why} (and more like it before)"),
+            Some(left_out) => {
+                tracing::warn!(%peer, left_out, "closed: {why} (earlier similar messages were suppressed)")
+            }
             None => tracing::debug!(%peer, "closed: {why}"),
         }
     }

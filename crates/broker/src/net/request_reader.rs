@@ -39,17 +39,20 @@ pub(super) const HANDSHAKE_RECORD: u8 = 0x16;
 pub(crate) enum ReadError {
     #[error("the client closed the connection")]
     HungUp,
-    #[error("no bytes for {} s", .0.as_secs())]
+    #[error("no data received for {} s", .0.as_secs())]
     Idle(Duration),
     #[error("field size, byte 0 of the frame: the length {0} is {1}")]
     BadLength(i32, String),
-    #[error("the client closed the connection after {got} of {size} bytes of a request")]
+    #[error("the client closed the connection after sending {got} of a request's {size} bytes")]
     Torn { got: usize, size: usize },
-    #[error("byte {got} of a request of {size}: fewer than 64 KiB arrived within {} ms", .stall.as_millis())]
+    #[error("request stalled at byte {got} of {size}: less than 64 KiB arrived within {} ms", .stall.as_millis())]
     Stalled { got: usize, size: usize, stall: Duration },
-    #[error("byte {got} of a request: no memory for more within {} s (queued.max.request.bytes)", .patience.as_secs())]
+    #[error(
+        "request stalled at byte {got}: no memory became available within {} s (queued.max.request.bytes)",
+        .patience.as_secs()
+    )]
     NoMemory { got: usize, patience: Duration },
-    #[error("the node takes over")]
+    #[error("the node is taking over as leader")]
     Takeover,
     #[error("reading failed: {0}")]
     Io(#[from] io::Error),
@@ -244,7 +247,7 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
             Err(_) => "negative".to_owned(),
             Ok(size) if size < least => format!("too small for a request header ({least} bytes)"),
             Ok(size) if size > most && self.buffer.starts_with(&[HANDSHAKE_RECORD, 3]) => {
-                "the start of a TLS handshake, and this listener has no TLS: check security.protocol"
+                "the start of a TLS handshake, but this listener does not use TLS: check security.protocol"
                     .to_owned()
             }
             Ok(size) if size > most && most < self.limits.max_request_bytes => {

@@ -20,7 +20,7 @@ const SLICES: usize = 256;
 /// Why a response could not be written.
 #[derive(Debug, Error)]
 pub(crate) enum WriteError {
-    #[error("the client read too little of a response within {} s, {left} bytes are left", .stall.as_secs())]
+    #[error("the client read a response too slowly: after {} s, {left} bytes were still unread", .stall.as_secs())]
     Stalled { left: usize, stall: Duration },
     #[error("writing failed: {0}")]
     Io(#[from] io::Error),

@@ -151,7 +151,7 @@ impl Upstream {
         let (requests, queue) = mpsc::unbounded_channel();
         tokio::spawn(async move {
             if let Err(error) = run(&route, &client, &budget, queue).await {
-                tracing::debug!(target: LOGGER, %error, client = %client.address, "forwarding has ended");
+                tracing::debug!(target: LOGGER, %error, client = %client.address, "forwarding has stopped");
             }
         });
         Upstream { requests, has_token_login }
@@ -216,14 +216,20 @@ async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(N
         return Ok(connected);
     }
     if let Some(suppressed) = route.warnings.admit(Instant::now()) {
-        tracing::warn!(target: LOGGER, %error, client = %client.address, suppressed, "a request cannot be forwarded; its connection is closed");
+        tracing::warn!(
+            target: LOGGER,
+            %error,
+            client = %client.address,
+            suppressed,
+            "cannot forward a request; closing its connection"
+        );
     }
     Err(error)
 }
 
 async fn try_connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(NodeAddress, PeerStream)> {
     let leader = requests::leader_address(&route.nodes.borrow());
-    let leader = leader.ok_or_else(|| io::Error::other("the log names no leader"))?;
+    let leader = leader.ok_or_else(|| io::Error::other("the log does not name a leader"))?;
     let attempt = async {
         let mut stream = requests::connect(&route.key, &leader).await?;
         client.introduce(&mut stream).await.map(|()| stream)

@@ -38,7 +38,7 @@ impl ClusterKey {
     /// The build lacks the feature `tls`.
     pub fn new(secret: &[u8; 32]) -> io::Result<ClusterKey> {
         let crypto =
-            security::crypto().map_err(|_| io::Error::other("a cluster needs the cargo feature `tls`"))?;
+            security::crypto().map_err(|_| io::Error::other("a cluster requires the cargo feature `tls`"))?;
         crypto.node_key(secret).map(|key| ClusterKey(Transport::Tls(key)))
     }
 

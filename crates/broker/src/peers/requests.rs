@@ -106,7 +106,7 @@ async fn read_frame(source: &mut (impl AsyncRead + Unpin)) -> io::Result<Bytes> 
 /// As [`read_frame`], when the length prefix has been read.
 pub(crate) async fn read_frame_of(source: &mut (impl AsyncRead + Unpin), len: u32) -> io::Result<Bytes> {
     if len > MAX_FRAME_BYTES {
-        let why = format!("a node has sent a frame of {len} bytes, and the limit is {MAX_FRAME_BYTES}");
+        let why = format!("a node sent a frame of {len} bytes, but the limit is {MAX_FRAME_BYTES}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
     let mut frame = BytesMut::with_capacity(PREFIX + FIRST_BUFFER_BYTES.min(len as usize));
@@ -184,7 +184,7 @@ impl PeerRequest {
 
     pub(crate) fn decode<R: Request>(&mut self) -> io::Result<R> {
         if self.header.api_key != R::KEY {
-            return Err(io::Error::other(format!("{} was sent in place of {}", self.header.api_key, R::KEY)));
+            return Err(io::Error::other(format!("{} was sent instead of {}", self.header.api_key, R::KEY)));
         }
         R::decode(&mut self.body, self.header.api_version).map_err(io::Error::other)
     }

@@ -239,7 +239,7 @@ impl Uploads {
 
     fn pause_after(&self, error: &std::io::Error) {
         self.state().paused_until = Some(Instant::now() + PAUSE_AFTER_FAILURE);
-        tracing::warn!(target: LOGGER, %error, "a data object was not written; its batches go into the log");
+        tracing::warn!(target: LOGGER, %error, "a data object was not written; writing its batches to the log instead");
     }
 }
 

@@ -66,25 +66,25 @@ impl ConnectionLimits {
         let configured = self.configured();
         let most = configured.number(None, "max.connections");
         if open.all >= most {
-            return Admission::Rejected(format!("max.connections ({most}) are open already"));
+            return Admission::Rejected(format!("max.connections ({most}) has been reached"));
         }
         if open.all >= configured.max_by_open_files {
             return Admission::Rejected(format!(
-                "{} connections are open, and the limit of open files allows no more; raise its hard limit",
+                "{} connections are open, which is all that the open file limit allows; raise the hard limit",
                 open.all
             ));
         }
         let most = configured.number(Some(listener), "max.connections");
         if open.of_listener >= most {
             return Admission::Rejected(format!(
-                "max.connections of the listener {listener} ({most}) are open already"
+                "max.connections ({most}) has been reached on listener {listener}"
             ));
         }
         let own = configured.of_addresses.get(&address.to_canonical()).copied();
         let most = own.unwrap_or_else(|| configured.number(None, "max.connections.per.ip"));
         if open.of_address >= most {
             return Admission::Rejected(format!(
-                "max.connections.per.ip ({most}) are open from this address already"
+                "max.connections.per.ip ({most}) has been reached for this address"
             ));
         }
         Admission::Served

@@ -96,7 +96,8 @@ impl Registry {
             let reasons = match self.parse_stored(&schema.context, &schema.content, clock).await? {
                 Ok(old) => guarded(clock, || reasons(new, &old, *number, level))?,
                 Err(error) => vec![format!(
-                    "UNREADABLE_VERSION: version {number} cannot be parsed, so delete it or set the level NONE: {error}"
+                    "UNREADABLE_VERSION: version {number} cannot be parsed, so delete it or set the \
+                     compatibility level to NONE: {error}"
                 )],
             };
             if !reasons.is_empty() {

@@ -98,12 +98,14 @@ fn message(scope: &str, refusal: RegistryRefusal) -> String {
     match refusal {
         Outdated => format!("{scope} keeps changing; nothing was stored, try again"),
         ClusterLevel => format!(
-            "the schema registry needs cluster level {REGISTRY_LEVEL}: upgrade all nodes, then run `ottla cluster level {REGISTRY_LEVEL}`"
+            "the schema registry requires cluster level {REGISTRY_LEVEL}: upgrade all nodes, then run `ottla \
+             cluster level {REGISTRY_LEVEL}`"
         ),
         ContractsLevel => format!(
-            "this setting needs cluster level {CONTRACTS_LEVEL}: upgrade all nodes, then run `ottla cluster level {CONTRACTS_LEVEL}`"
+            "this setting requires cluster level {CONTRACTS_LEVEL}: upgrade all nodes, then run `ottla \
+             cluster level {CONTRACTS_LEVEL}`"
         ),
-        NoMemory => format!("{}; deleting subjects permanently makes room too", ottla_core::NoMemory),
+        NoMemory => format!("{}; permanently deleting subjects also frees memory", ottla_core::NoMemory),
         NoSubject => format!("{scope} not found"),
         NoVersion(VersionChoice::Number(number)) => format!("version {number} of {scope} not found"),
         NoVersion(VersionChoice::Latest) => format!("{scope} has no such version"),
@@ -118,31 +120,33 @@ fn message(scope: &str, refusal: RegistryRefusal) -> String {
         Referenced(number, user) => {
             let how = if user.is_deleted { " permanently" } else { "" };
             let user = version_name(&user);
-            format!("version {number} of {scope} is a reference of {user}; delete that{how} first")
+            format!("version {number} of {scope} is referenced by {user}; delete that{how} first")
         }
         DeletedReference(version) => format!(
             "a reference names {}, which is soft-deleted; refer to a live version",
             version_name(&version)
         ),
-        ReadOnly(mode) => format!("{scope} is in the mode {mode}; set the mode READWRITE to change it"),
-        IdRequired => format!("{scope} is in the mode IMPORT; give an id, or set the mode READWRITE"),
-        IdNotAllowed => format!("{scope} is not in the mode IMPORT; leave out the id, or set that mode"),
-        NotEmpty => format!("{scope} has schemas; the mode IMPORT then needs force"),
+        ReadOnly(mode) => format!("{scope} is in {mode} mode; set the mode to READWRITE to change it"),
+        IdRequired => format!("{scope} is in IMPORT mode; specify an id, or set the mode to READWRITE"),
+        IdNotAllowed => format!("{scope} is not in IMPORT mode; omit the id, or set the mode to IMPORT"),
+        NotEmpty => format!("{scope} already has schemas, so switching to IMPORT mode requires force"),
         IdTaken(id) => format!("id {id} belongs to another schema; import into another context"),
         GuidTaken(guid) => format!("GUID {guid} belongs to another schema; import without the GUID"),
         VersionTaken(version) => {
-            format!("{} has another schema; delete it permanently first", version_name(&version))
+            format!("{} has a different schema; delete it permanently first", version_name(&version))
         }
         OtherId(version) => {
             let id = version.schema.id;
             format!("{} has this schema with id {id}; delete it permanently first", version_name(&version))
         }
         NotNextVersion(number) => {
-            format!("the next version of {scope} is {number}; give that number or none")
+            format!("the next version of {scope} is {number}; specify that number or omit it")
         }
         NumbersExhausted => {
             format!("{scope} has no version or id left above the imported ones; use another context")
         }
-        TooManyContexts => format!("the registry has its limit of {MAX_CONTEXTS} contexts; use one of them"),
+        TooManyContexts => {
+            format!("the registry has reached its limit of {MAX_CONTEXTS} contexts; use an existing one")
+        }
     }
 }

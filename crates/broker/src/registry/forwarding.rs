@@ -35,7 +35,7 @@ async fn send(
     is_sent: &mut bool,
 ) -> io::Result<ChangeResponse> {
     let leader = requests::leader_address(&route.nodes.borrow());
-    let leader = leader.ok_or_else(|| io::Error::other("the log names no leader"))?;
+    let leader = leader.ok_or_else(|| io::Error::other("the log does not name a leader"))?;
     let call = async {
         let mut stream = requests::connect(&route.key, &leader).await?;
         *is_sent = true;
@@ -54,7 +54,7 @@ impl Registry {
     pub(super) async fn forward(&self, request: &ChangeRequest) -> ForwardOutcome {
         let failure = |error| ForwardOutcome { response: Err(error), is_repeated: false };
         let Role::Replica(route) = &self.ctx.role else {
-            return failure(RegistryCode::Forwarding.because("this node follows no leader"));
+            return failure(RegistryCode::Forwarding.because("this node is not following a leader"));
         };
         // A leader of an older version does not know the request.
         if self.ctx.host.settings().level() < REGISTRY_LEVEL {
@@ -68,7 +68,7 @@ impl Registry {
             let attempt = tokio::select! {
                 biased;
                 attempt = send(route, request, &mut is_sent) => attempt,
-                () = self.until_replica_ends() => Err(io::Error::other("this node changes its role")),
+                () = self.until_replica_ends() => Err(io::Error::other("this node is changing roles")),
             };
             let why = match attempt.map(ChangeResponse::into_result) {
                 // The leader stops, or has lost the log.
@@ -80,7 +80,7 @@ impl Registry {
             if now >= *deadline.get_or_insert(now + LEADER_TIMEOUT) || self.peek(|_| ()).await.is_err() {
                 return failure(if is_sent {
                     RegistryCode::Timeout.because(format!(
-                        "the leader has not confirmed the change, which may have happened; try again: {why}"
+                        "the leader did not confirm the change, but may have applied it; try again: {why}"
                     ))
                 } else {
                     RegistryCode::Forwarding

@@ -39,7 +39,9 @@ pub(super) fn guarded<T>(clock: &mut WorkClock, work: impl FnOnce() -> T) -> Res
 
 pub(super) fn without_panic<T>(work: impl FnOnce() -> T) -> Result<T, SchemaError> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|_| {
-        SchemaError::Invalid("Ottla has failed on this schema; please report it as a bug".to_owned())
+        SchemaError::Invalid(
+            "this schema caused an internal error in Ottla; please report it as a bug".to_owned(),
+        )
     })
 }
 
@@ -50,7 +52,8 @@ pub(super) fn imports<'a>(
 ) -> Result<Vec<Import<'a>>, SchemaError> {
     if closure.is_cut {
         return Err(SchemaError::TooLarge(format!(
-            "the schema uses more than {MAX_IMPORTS} others, or they have about {MAX_REFERENCE_VISITS} references; join some of them"
+            "the schema depends on more than {MAX_IMPORTS} other schemas, or they have about \
+             {MAX_REFERENCE_VISITS} references; merge some of them"
         )));
     }
     let import = |ResolvedReference { reference, schema }: &'a ResolvedReference| {
@@ -182,7 +185,7 @@ impl Registry {
             return Ok(());
         }
         Err(RegistryCode::TooLarge.because(format!(
-            "comparing the schema with its subject takes more than {:?}; delete old versions, or choose a level that is not transitive",
+            "the compatibility check took more than {:?}; delete old versions, or choose a non-transitive level",
             self.ctx.limits.max_work_time
         )))
     }

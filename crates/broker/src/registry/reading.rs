@@ -22,7 +22,8 @@ impl Registry {
             return Ok(read.await?);
         }
         let read = tokio::time::timeout(LEADER_TIMEOUT, read).await;
-        let read = read.map_err(|_| RegistryCode::NoLeader.because("this node reaches no leader; try again"));
+        let read =
+            read.map_err(|_| RegistryCode::NoLeader.because("this node cannot reach a leader; try again"));
         read?.map_err(|gone| self.gone(gone))
     }
 
@@ -70,7 +71,8 @@ impl Registry {
 
     pub(super) fn gone(&self, gone: HostError) -> RegistryError {
         if self.ctx.is_replica() {
-            RegistryCode::NoLeader.because("this node changes its role in the cluster, or stops; try again")
+            RegistryCode::NoLeader
+                .because("this node is changing roles in the cluster, or shutting down; try again")
         } else {
             gone.into()
         }

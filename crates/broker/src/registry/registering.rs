@@ -148,8 +148,7 @@ impl Registry {
                 && given.version.is_none_or(|number| number == reference.version)
         };
         if closure.references.iter().any(is_itself) {
-            let why =
-                "the schema refers to its own version, directly or through others; remove that reference";
+            let why = "the schema refers to its own version, directly or indirectly; remove that reference";
             return Err(RegistryCode::InvalidSchema.because(why));
         }
         if let Some(id) = given.id
@@ -190,7 +189,8 @@ impl Registry {
         {
             if size > limit {
                 return Err(RegistryCode::TooLarge.because(format!(
-                    "the schema would be stored with {size} bytes, and the limit is {limit}; move parts of it into references"
+                    "the stored schema would be {size} bytes, but the limit is {limit}; move parts of it \
+                     into references"
                 )));
             }
         }

@@ -51,7 +51,7 @@ impl Registry {
         validation::contract(&contract)?;
         if let Some(alias) = alias.as_deref().filter(|alias| !alias.is_empty()) {
             if names::split(&scope).1.is_empty() {
-                let why = format!("{} cannot have an alias; set it for a subject", scope_name(&scope));
+                let why = format!("{} cannot have an alias; set it on a subject", scope_name(&scope));
                 return Err(RegistryCode::InvalidSubject.because(why));
             }
             validation::subject(alias)?;

@@ -16,9 +16,9 @@ pub(super) const LATEST: i32 = -1;
 
 fn check_text(name: &str) -> Result<(), String> {
     if name.len() > MAX_NAME_BYTES {
-        Err(format!("has {} bytes, and the limit is {MAX_NAME_BYTES}", name.len()))
+        Err(format!("is {} bytes long, but the limit is {MAX_NAME_BYTES}", name.len()))
     } else if name.chars().any(char::is_control) {
-        Err(format!("{name:?} has a control character"))
+        Err(format!("{name:?} contains a control character"))
     } else {
         Ok(())
     }
@@ -56,7 +56,7 @@ pub(super) fn version(choice: VersionChoice) -> Result<VersionChoice, RegistryEr
     match choice {
         VersionChoice::Number(LATEST) => Ok(VersionChoice::Latest),
         VersionChoice::Number(number @ ..=0) => Err(RegistryCode::InvalidVersion
-            .because(format!("{number} is no version; give a number from 1, or latest"))),
+            .because(format!("{number} is not a valid version; use a positive number or latest"))),
         choice => Ok(choice),
     }
 }
@@ -67,8 +67,8 @@ pub(super) fn contract(contract: &Contract) -> Result<(), RegistryError> {
         return Ok(());
     }
     Err(RegistryCode::TooLarge.because(format!(
-        "the configuration has {bytes} bytes of metadata and rules, and the limit is {MAX_CONTRACT_BYTES}; register \
-         some of them with the schemas"
+        "the configuration has {bytes} bytes of metadata and rules, but the limit is {MAX_CONTRACT_BYTES}; \
+         register some of them with the schemas instead"
     )))
 }
 
@@ -80,7 +80,7 @@ pub(super) fn body(body: &SchemaBody) -> Result<(), RegistryError> {
         ("bytes of metadata and rules", extra_bytes, MAX_EXTRA_BYTES),
     ] {
         if size > limit {
-            let why = format!("the schema has {size} {what}, and the limit is {limit}; split it");
+            let why = format!("the schema has {size} {what}, but the limit is {limit}; split it");
             return Err(RegistryCode::TooLarge.because(why));
         }
     }
@@ -92,7 +92,7 @@ pub(super) fn body(body: &SchemaBody) -> Result<(), RegistryError> {
             .map_err(|why| invalid(format!("in the reference '{name}', the subject {why}")))?;
         if reference.version < 1 && reference.version != LATEST {
             return Err(invalid(format!(
-                "the reference '{name}' needs a version from 1, or -1 for the latest"
+                "the reference '{name}' needs a positive version, or -1 for the latest"
             )));
         }
     }

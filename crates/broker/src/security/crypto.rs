@@ -26,7 +26,7 @@ pub(crate) type InstallStores = Box<dyn FnOnce() + Send>;
 
 /// The build lacks the feature.
 #[derive(Debug, thiserror::Error)]
-#[error("TLS and OAUTHBEARER need the cargo feature `tls`")]
+#[error("TLS and OAUTHBEARER require the cargo feature `tls`")]
 pub(crate) struct MissingFeature;
 
 /// Why the keys and certificates of a listener cannot be used.

@@ -131,10 +131,18 @@ impl ListenerConfig {
         match login {
             _ if self.protocol.has_tls() => {}
             None => {
-                tracing::warn!(target: LOGGER, listener, "this listener neither encrypts nor authenticates its clients")
+                tracing::warn!(
+                    target: LOGGER,
+                    listener,
+                    "this listener uses neither encryption nor client authentication"
+                )
             }
             Some(login) if login.mechanisms.keys().any(sends_secret) => {
-                tracing::warn!(target: LOGGER, listener, "passwords or tokens cross the network in clear text; use SASL_SSL");
+                tracing::warn!(
+                    target: LOGGER,
+                    listener,
+                    "passwords or tokens are sent over the network in clear text; use SASL_SSL"
+                );
             }
             Some(_) => {}
         }
@@ -152,8 +160,8 @@ impl ListenerConfig {
                 tracing::warn!(
                     target: LOGGER,
                     listener = self.name,
-                    "clients receive the address localhost, so those of other machines and containers cannot connect; \
-                     set --advertise or advertised.listeners"
+                    "the advertised address is localhost, so clients on other machines or in containers \
+                     cannot connect; set --advertise or advertised.listeners"
                 );
                 "localhost".to_owned()
             }

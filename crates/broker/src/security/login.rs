@@ -71,10 +71,10 @@ pub(crate) enum Inadmissible {
 impl fmt::Display for Inadmissible {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Inadmissible::NotAuthenticated => "the client has to authenticate with SASL first",
-            Inadmissible::Authenticating => "the client has to finish its authentication first",
+            Inadmissible::NotAuthenticated => "the client must authenticate with SASL first",
+            Inadmissible::Authenticating => "the client must finish authenticating first",
             Inadmissible::Expired => {
-                "the login has expired or was revoked, the client has to authenticate again"
+                "the session has expired or was revoked, so the client must re-authenticate"
             }
         })
     }

@@ -42,13 +42,13 @@ impl TokenJudge {
         };
         let is_open = |key: &str| value(key).eq_ignore_ascii_case("true");
         if rules.issuer.is_none() && !is_open("sasl.oauthbearer.allow.unverified.issuer") {
-            return Err("OAUTHBEARER needs sasl.oauthbearer.expected.issuer, or \
-                        sasl.oauthbearer.allow.unverified.issuer=true to accept tokens of any issuer"
+            return Err("OAUTHBEARER requires sasl.oauthbearer.expected.issuer, or \
+                sasl.oauthbearer.allow.unverified.issuer=true to accept tokens from any issuer"
                 .to_owned());
         }
         if rules.audience.is_empty() && !is_open("sasl.oauthbearer.allow.unverified.audience") {
-            return Err("OAUTHBEARER needs sasl.oauthbearer.expected.audience, or \
-                        sasl.oauthbearer.allow.unverified.audience=true to accept tokens for anyone"
+            return Err("OAUTHBEARER requires sasl.oauthbearer.expected.audience, or \
+                sasl.oauthbearer.allow.unverified.audience=true to accept tokens for any audience"
                 .to_owned());
         }
         let keys = KeySource::start(&url, &value)?;
@@ -76,13 +76,15 @@ impl TokenVerifier for TokenJudge {
 fn unsecured(settings: &Settings, is_loopback: bool) -> Result<(), String> {
     let asked = settings.value("ottla.sasl.oauthbearer.unsecured").unwrap_or_default();
     if !asked.trim().eq_ignore_ascii_case("true") {
-        return Err("OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url, an https address or a file of the keys that sign \
-                    tokens"
-            .to_owned());
+        return Err(
+            "OAUTHBEARER requires sasl.oauthbearer.jwks.endpoint.url: an https URL or a file with the \
+            token signing keys"
+                .to_owned(),
+        );
     }
     if !is_loopback {
-        return Err("ottla.sasl.oauthbearer.unsecured accepts any name that a client gives itself, so it is for listeners on loopback \
-                    only"
+        return Err("ottla.sasl.oauthbearer.unsecured accepts any name that a client claims, so it is only \
+            allowed on loopback listeners"
             .to_owned());
     }
     Ok(())

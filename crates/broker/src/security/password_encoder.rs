@@ -19,13 +19,14 @@ const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).unwrap();
 /// The value as it is stored: encrypted if the key is a password. The error is a text for the operator.
 pub(super) fn encode(given: &Settings, name: &str, value: &str) -> Result<String, String> {
     let Some(secret) = secret_for(given, name, value)? else { return Ok(value.to_owned()) };
-    encrypt(secret, name, value).ok_or_else(|| format!("'{name}' cannot be encrypted: no random bytes"))
+    encrypt(secret, name, value)
+        .ok_or_else(|| format!("'{name}' cannot be encrypted: no random bytes are available"))
 }
 
 /// The inverse of [`encode`].
 pub(super) fn decode(given: &Settings, name: &str, stored: &str) -> Result<String, String> {
     let Some(secret) = secret_for(given, name, stored)? else { return Ok(stored.to_owned()) };
-    decrypt(secret, name, stored).ok_or_else(|| format!("'{name}' was stored with another {SECRET_KEY}"))
+    decrypt(secret, name, stored).ok_or_else(|| format!("'{name}' was stored with a different {SECRET_KEY}"))
 }
 
 /// The secret for a value; none if the value is stored as it is.

@@ -71,8 +71,8 @@ impl Tls {
             tracing::warn!(
                 target: LOGGER,
                 listener,
-                "{key}: the pattern {pattern:?} also matches the empty end of a name, so its replacement is \
-                 written twice. Begin it with ^ to match once"
+                "{key}: the pattern {pattern:?} also matches the empty string at the end of a name, so its \
+                 replacement is written twice. Start it with ^ to match only once"
             );
         }
         let stores = policy.load(policy.files(settings)?)?;
@@ -156,7 +156,7 @@ impl ListenerTls for Tls {
             Ok(stores) => self.replace(&mut current, stores),
             Err(error) => {
                 current.stamp = stamp;
-                tracing::error!(target: LOGGER, "{error}; the previous keys and certificates stay in force");
+                tracing::error!(target: LOGGER, "{error}; the previous keys and certificates remain in effect");
             }
         }
     }
@@ -183,7 +183,7 @@ impl TlsPolicy {
             tracing::warn!(
                 target: LOGGER,
                 listener,
-                "with SASL, ssl.client.auth counts only with the prefix of the listener"
+                "on a SASL listener, ssl.client.auth only takes effect with the listener prefix"
             );
             required = Required::No;
         }

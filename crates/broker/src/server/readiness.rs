@@ -17,7 +17,7 @@ pub async fn probe_request_path(ctx: &Context) -> Result<(), String> {
     let largest = ctx.limits.max_request_bytes;
     if largest < FIRST_REQUEST_BYTES {
         return Err(format!(
-            "socket.request.max.bytes is {largest}, which is less than any client's first request"
+            "socket.request.max.bytes is {largest}, which is too small for any client's first request"
         ));
     }
     let mut request = RequestCharge::default();

@@ -73,7 +73,7 @@ async fn a_closed_connection_leaves_one_line_with_peer_field_and_byte() {
     next.send(&[0xff; 4]).await;
     assert!(next.is_closed().await);
     let lines = log.lines();
-    let torn = lines.iter().filter(|line| line.contains("after 2 of 4 bytes")).count();
+    let torn = lines.iter().filter(|line| line.contains("after sending 2 of a request's 4 bytes")).count();
     assert_eq!((lines.len(), torn), (2, 1), "a peer that comes and goes is not news: {lines:?}");
 }
 
@@ -95,7 +95,7 @@ fn loggers_keep_their_names_wherever_their_modules_are() {
     listener.serve(&settings, ([127, 0, 0, 1], 1).into()).unwrap_err();
     let lines = log.lines();
     assert!(lines[0].contains(" ottla_broker::listeners: GSSAPI"), "{lines:?}");
-    assert!(lines[1].contains(" ottla_broker::tls: with SASL"), "{lines:?}");
+    assert!(lines[1].contains(" ottla_broker::tls: on a SASL listener"), "{lines:?}");
 }
 
 #[cfg(feature = "tls")]
@@ -113,5 +113,8 @@ fn s_55_a_mapping_rule_that_matches_twice_gets_a_warning() {
     listener.serve(&settings, ([127, 0, 0, 1], 1).into()).unwrap_err();
     let lines = log.lines();
     assert_eq!(lines.len(), 1, "{lines:?}");
-    assert!(lines[0].contains("the pattern \"(.*)\" also matches the empty end of a name"), "{lines:?}");
+    assert!(
+        lines[0].contains("the pattern \"(.*)\" also matches the empty string at the end of a name"),
+        "{lines:?}"
+    );
 }

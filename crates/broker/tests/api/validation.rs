@@ -83,10 +83,11 @@ async fn a_value_must_name_a_live_version_of_its_subject() {
     let foreign = frame(other, b"\x02");
     let refused = world.refused(&[value(b"plain"), value(&good), value(&foreign)]).await;
     let expected = [
-        (0, "the value names no schema: write it with a serializer of the registry"),
+        (0, "the value does not reference a schema: write it with a schema registry serializer"),
         (
             2,
-            "the value names the schema with id 2, which is no version of subject 'events-value': register it there",
+            "the value references the schema with id 2, which is not a version of subject 'events-value': \
+             register it there",
         ),
     ];
     assert_eq!(refused, expected.map(|(number, why)| (number, why.to_owned())));
@@ -106,13 +107,11 @@ async fn keys_are_checked_against_their_own_subject() {
     let keyed = |key| NewRecord { key: Some(key), ..value(&good) };
     let refused = world.refused(&[keyed(&key), keyed(&good), keyed(&key[..5]), value(&good)]).await;
     assert_eq!(refused.iter().map(|(number, _)| *number).collect::<Vec<_>>(), [1, 2]);
+    assert!(refused[0].1.starts_with(
+        "the key references the schema with id 1, which is not a version of subject 'events-key'"
+    ));
     assert!(
-        refused[0]
-            .1
-            .starts_with("the key names the schema with id 1, which is no version of subject 'events-key'")
-    );
-    assert!(
-        refused[1].1.starts_with("the key does not fit version 1 of subject 'events-key'"),
+        refused[1].1.starts_with("the key does not conform to version 1 of subject 'events-key'"),
         "{refused:?}"
     );
 }
@@ -133,7 +132,9 @@ async fn a_payload_that_does_not_fit_is_refused_with_its_field() {
             let refused = world.refused_in(codec, &[value(&good), value(&frame(id, bad))]).await;
             let [(1, why)] = &refused[..] else { panic!("{refused:?}") };
             assert!(
-                why.starts_with("the value does not fit version 1 of subject 'events-value': field note: "),
+                why.starts_with(
+                    "the value does not conform to version 1 of subject 'events-value': field note: "
+                ),
                 "{why}"
             );
             assert_eq!(world.refused_in(codec, &[value(&good)]).await, []);
@@ -161,14 +162,17 @@ async fn the_name_of_the_record_may_give_the_subject() {
         let mut world = World::new(&[VALUES, ("confluent.value.subject.name.strategy", &class)]).await;
         let order = frame(world.order("events-value").await, GOOD);
         let refused = world.refused(&[value(&order), value(&frame(SchemaId(77), GOOD))]).await;
-        assert!(refused[0].1.contains(&format!("no version of subject '{prefix}shop.Order'")), "{refused:?}");
-        assert!(refused[1].1.contains("id 77, which the registry does not have"), "{refused:?}");
+        assert!(
+            refused[0].1.contains(&format!("not a version of subject '{prefix}shop.Order'")),
+            "{refused:?}"
+        );
+        assert!(refused[1].1.contains("id 77, which is not in the registry"), "{refused:?}");
         world.order(&format!("{prefix}shop.Order")).await;
         let id = world.register(&format!("{prefix}shop.Second"), SchemaType::Protobuf, proto).await.schema.id;
         let refused =
             world.refused(&[value(&order), value(&frame(id, b"\x02\x02")), value(&frame(id, b"\0"))]).await;
         let [(2, why)] = &refused[..] else { panic!("{refused:?}") };
-        assert!(why.contains(&format!("no version of subject '{prefix}shop.First'")), "{why}");
+        assert!(why.contains(&format!("not a version of subject '{prefix}shop.First'")), "{why}");
     }
 }
 

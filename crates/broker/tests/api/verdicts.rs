@@ -71,12 +71,12 @@ async fn owned() -> (Server, Peer, Owner) {
 #[tokio::test]
 async fn t_21_t_23_t_25_a_request_that_makes_no_sense() {
     let said = on(&initialise(Some("x"), 1000, (4, -1)), 4).await;
-    assert_eq!(said, ["T-21: producer id and epoch are given both or not at all"]);
+    assert_eq!(said, ["T-21: specify both the producer id and the epoch, or neither"]);
     let said = on(&initialise(Some(""), 1000, (-1, -1)), 4).await;
     assert_eq!(said, ["T-23: transactional id \"\": the transactional id is empty"]);
     let said = on(&initialise(Some("x"), 0, (-1, -1)), 4).await;
-    let words =
-        "0 is not between 1 and 900000: no transaction timeout that the broker allows, in milliseconds";
+    let words = "0 is not between 1 and 900000: the transaction timeout (in milliseconds) is outside the \
+        range that the broker allows";
     assert_eq!(said, [format!("T-25: transactional id \"x\": {words}")]);
 }
 
@@ -85,13 +85,14 @@ async fn t_28_t_31_an_old_owner_of_an_id() {
     let (server, mut peer, me) = owned().await;
     init(&mut peer, "x", (me.0, 0), 4).await;
     let words = format!(
-        "producer {0} asks with epoch 0, the owner is producer {0} with epoch 1, and no earlier epoch may retry: fenced",
+        "the request is from producer {0} with epoch 0, but the owner is producer {0} with epoch 1, and no \
+         earlier epoch may retry: fenced",
         me.0
     );
     assert_eq!(verdicts(&server, 3).await, [format!("T-31: transactional id \"x\": {words}")]);
     init(&mut peer, "x", (me.0 + 7, 1), 4).await;
     assert!(verdicts(&server, 4).await[0].starts_with(&format!(
-        "T-28: transactional id \"x\": producer {} asks with epoch 1, the owner is producer {}",
+        "T-28: transactional id \"x\": the request is from producer {} with epoch 1, but the owner is producer {}",
         me.0 + 7,
         me.0
     )));
@@ -103,7 +104,7 @@ async fn t_33_an_open_transaction_is_aborted_first() {
     write(&mut peer, Some("x"), me, 0, 12).await;
     init(&mut peer, "x", (-1, -1), 4).await;
     let words = format!(
-        "the open transaction of producer {}, epoch 1, was aborted: ask again for the next epoch",
+        "the open transaction of producer {}, epoch 1, was aborted: retry to get the next epoch",
         me.0
     );
     assert_eq!(verdicts(&server, 4).await, [format!("T-33: transactional id \"x\": {words}")]);
@@ -138,7 +139,7 @@ async fn t_42_t_44_t_45_t_46_t_47_t_55_batches_that_do_not_follow() {
     );
     write(&mut peer, Some("x"), me, 0, 12).await;
     peer.call(&produce_request(Uuid::ZERO, 0, idempotent(me, 1, 1)), 12).await;
-    let words = "has a transaction open here since offset 0: a batch outside it cannot be appended";
+    let words = "has a transaction open here since offset 0: a non-transactional batch cannot be appended";
     assert_eq!(verdicts(&server, 5).await, [format!("T-55: events-0: producer {} {words}", me.0)]);
 }
 
@@ -151,13 +152,13 @@ async fn t_50_t_60_t_61_t_64_t_83_requests_of_producers() {
     assert_eq!(verdicts(&server, 3).await, ["T-50: events-0: acks must be 0, 1 or -1"]);
     write(&mut peer, None, me, 0, 12).await;
     let said = verdicts(&server, 4).await;
-    assert_eq!(said, ["T-60: events-0: a transactional batch without a transactional id"]);
+    assert_eq!(said, ["T-60: events-0: a transactional batch requires a transactional id"]);
     peer.call(&produce_request(Uuid::ZERO, 9, idempotent(me, 0, 1)), 12).await;
     assert_eq!(verdicts(&server, 5).await, ["T-61: events-9: the topic has no such partition"]);
     write(&mut peer, Some("x"), me, 0, 11).await;
     assert_eq!(
         verdicts(&server, 6).await,
-        ["T-64: events-0: the transaction is Empty: the partition is not in it"]
+        ["T-64: events-0: the transaction is Empty: the partition has not been added to the transaction"]
     );
     write(&mut peer, Some("x"), (me.0, 0), 0, 11).await;
     let fenced = format!("events-0: producer {} has epoch 0, current is 1: fenced", me.0);
@@ -165,7 +166,7 @@ async fn t_50_t_60_t_61_t_64_t_83_requests_of_producers() {
     write(&mut peer, Some("x"), (me.0, 0), 0, 12).await;
     assert_eq!(verdicts(&server, 8).await, [format!("T-83: {fenced}")]);
     write(&mut peer, Some("unknown"), me, 0, 12).await;
-    let words = "the transactional id was never initialised, or has expired";
+    let words = "the transactional id was never initialized, or has expired";
     let unknown = "the transactional id does not belong to this producer";
     assert_eq!(verdicts(&server, 9).await, [format!("T-83: events-0: {words}: {unknown}")]);
 }
@@ -178,7 +179,7 @@ async fn t_56_batches_of_several_producers() {
     let other = produce_request(Uuid::ZERO, 1, batch((me.0 + 1, 0), 0)).topic_data.remove(0);
     request.topic_data[0].partition_data.extend(other.partition_data);
     peer.call(&request, 12).await;
-    let words = "the transactional batches of the request are from several producers";
+    let words = "the request contains transactional batches from more than one producer";
     assert_eq!(verdicts(&server, 3).await, [0, 1].map(|n| format!("T-56: events-{n}: {words}")));
 }
 
@@ -204,7 +205,7 @@ async fn t_82_t_83_t_151_adding_to_a_transaction() {
         ..Default::default()
     };
     peer.call(&request, 4).await;
-    let words = format!("producer {} asks, the owner is producer {}", me.0 + 9, me.0);
+    let words = format!("the request is from producer {}, but the owner is producer {}", me.0 + 9, me.0);
     let wrong = "the transactional id does not belong to this producer";
     assert_eq!(verdicts(&server, 5).await, [format!("T-83: transactional id \"x\": {words}: {wrong}")]);
 }
@@ -257,7 +258,7 @@ async fn t_123_t_125_t_126_markers_that_come_too_late() {
     peer.call(&mark(1, 5, 0), 1).await;
     assert!(verdicts(&server, 5).await.is_empty());
     peer.call(&mark(1, 3, 0), 1).await;
-    let words = "the coordinator has epoch 3, current is 5: a later coordinator has spoken";
+    let words = "the coordinator has epoch 3, current is 5: fenced by a newer coordinator";
     assert_eq!(verdicts(&server, 6).await, [format!("T-126: events-0: {words}")]);
     peer.call(&mark(1, 5, 8), 1).await;
     assert_eq!(verdicts(&server, 7).await, ["T-123: events-8: there is no such partition"]);
@@ -288,14 +289,18 @@ async fn t_64_t_161_t_162_t_165_t_166_offsets_that_are_not_staged() {
     let mut empty = staging("x", me, -1, 0, "");
     empty.group_id = Text::default();
     for (request, version, expected) in [
-        (staging("x", me, -1, 0, ""), 4, "T-64: XP: the transaction is Empty: the partition is not in it"),
+        (
+            staging("x", me, -1, 0, ""),
+            4,
+            "T-64: XP: the transaction is Empty: the partition has not been added to the transaction",
+        ),
         (
             staging("x", me, -1, 9, ""),
             5,
             "T-161: transactional id \"x\", events-9: the topic has no such partition",
         ),
         (empty, 5, "T-162: XP: the group id is empty"),
-        (staging("x", me, 3, 0, ""), 5, "T-165: XP: there is no such group, and a generation was given"),
+        (staging("x", me, 3, 0, ""), 5, "T-165: XP: a generation was specified, but there is no such group"),
         (
             staging("x", me, -1, 0, &"n".repeat(5000)),
             5,
@@ -321,7 +326,7 @@ async fn t_165_a_member_of_another_generation() {
     let words = format!("generation {}, current is {}", joined.generation_id + 1, joined.generation_id);
     let said = verdicts(&server, 3).await;
     let place = format!("group \"g\", member {member:?}, t-0");
-    assert_eq!(said[0], format!("T-165: {place}: {words}: not the group's generation"));
+    assert_eq!(said[0], format!("T-165: {place}: {words}: the generation does not match the group's"));
     let beat = HeartbeatRequest {
         group_id: "g".into(),
         generation_id: joined.generation_id + 1,
@@ -330,7 +335,10 @@ async fn t_165_a_member_of_another_generation() {
     };
     peer.call(&beat, 4).await;
     let who = format!("group \"g\", member {member:?}");
-    assert_eq!(verdicts(&server, 4).await, [format!("{who}: {words}: not the group's generation")]);
+    assert_eq!(
+        verdicts(&server, 4).await,
+        [format!("{who}: {words}: the generation does not match the group's")]
+    );
 }
 
 #[tokio::test]
@@ -338,27 +346,21 @@ async fn members_that_a_group_does_not_take() {
     let (server, mut peer, _) = traced().await;
     peer.call(&joining("g", &Text::default()), 5).await;
     let said = verdicts(&server, 1).await;
-    assert_eq!(said, ["group \"g\": come back with the member id in the answer"]);
+    assert_eq!(said, ["group \"g\": rejoin with the member id from this response"]);
     let mut short = joining("g", &Text::default());
     short.session_timeout_ms = 1;
     peer.call(&short, 5).await;
-    let words =
-        "1 is not between 6000 and 1800000: no session timeout that the broker allows, in milliseconds";
+    let words = "1 is not between 6000 and 1800000: the session timeout (in milliseconds) is outside the \
+        range that the broker allows";
     assert_eq!(verdicts(&server, 2).await, [format!("group \"g\": {words}")]);
     let nobody = SyncGroupRequest { group_id: "g".into(), member_id: "who".into(), ..Default::default() };
     peer.call(&nobody, 4).await;
-    assert_eq!(
-        verdicts(&server, 3).await,
-        ["group \"g\", member \"who\": the group does not know the member"]
-    );
+    assert_eq!(verdicts(&server, 3).await, ["group \"g\", member \"who\": the member is not in the group"]);
     peer.call(&nobody, 5).await;
-    let words = "from version 5 on, protocol type and protocol have to be given";
+    let words = "protocol type and protocol are required in version 5 and later";
     assert_eq!(verdicts(&server, 4).await, [format!("group \"g\", member \"who\": {words}")]);
     peer.call(&leaving("g", &"who".into(), 3), 3).await;
-    assert_eq!(
-        verdicts(&server, 5).await,
-        ["group \"g\", member \"who\": the group does not know the member"]
-    );
+    assert_eq!(verdicts(&server, 5).await, ["group \"g\", member \"who\": the member is not in the group"]);
 }
 
 #[tokio::test]
@@ -366,7 +368,7 @@ async fn positions_that_cannot_be_read_and_topics_that_cannot_be_made() {
     let (server, mut peer, id) = traced().await;
     peer.call(&fetch_request(id, 12, 7), 12).await;
     let said = verdicts(&server, 1).await;
-    let words = "offset 7 is not between the start of the log, 0, and the high watermark, 0";
+    let words = "offset 7 is not between the log start offset, 0, and the high watermark, 0";
     assert_eq!(said, [format!("events-0: {words}")]);
     let partition = ListOffsetsPartition { partition_index: 4, timestamp: -1, ..Default::default() };
     let topic = ListOffsetsTopic { name: TOPIC.into(), partitions: vec![partition], ..Default::default() };

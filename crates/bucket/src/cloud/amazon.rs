@@ -43,7 +43,7 @@ fn from_variables(settings: &Settings<'_>) -> io::Result<AmazonS3Builder> {
         // DeleteObjects always has a checksum header.
         Some("none") => AmazonS3Builder::new().with_config(Key::DisableBulkDelete, "true"),
         Some(other) => {
-            return Err(invalid(other, &format!("a value of {CHECKSUM}: crc64nvme, sha256 or none")));
+            return Err(invalid(other, &format!("a valid value for {CHECKSUM}: crc64nvme, sha256 or none")));
         }
     };
     for (key, value) in settings.keys("AWS_") {
@@ -71,7 +71,8 @@ fn with_address(
     if is_directory && host.ends_with(".amazonaws.com") {
         if !host.starts_with(&format!("{bucket}.")) {
             return Err(refusal(format!(
-                "a directory bucket has its own endpoint: give none, or https://{bucket}.s3express-ZONE.REGION.amazonaws.com"
+                "a directory bucket has its own endpoint: omit the endpoint, or use \
+                 https://{bucket}.s3express-ZONE.REGION.amazonaws.com"
             )));
         }
         builder = builder.with_s3_express(true).with_virtual_hosted_style_request(true);
@@ -102,8 +103,8 @@ fn check_names_bucket(url: &Url, bucket: &str) -> io::Result<()> {
     }
     let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
     let why = format!(
-        "with AWS_VIRTUAL_HOSTED_STYLE_REQUEST the endpoint must name the bucket: use {}://{bucket}.{host}{port}, or \
-         unset the variable",
+        "with AWS_VIRTUAL_HOSTED_STYLE_REQUEST, the endpoint must include the bucket name: use \
+         {}://{bucket}.{host}{port}, or unset the variable",
         url.scheme()
     );
     Err(refusal(why))
@@ -150,7 +151,10 @@ impl Source {
 
     fn unused(self, variables: &Variables) -> impl Iterator<Item = (&'static str, &'static str)> {
         let requests = [
-            ("AWS_PROFILE", "profiles are not read; use `aws configure export-credentials --format env`"),
+            (
+                "AWS_PROFILE",
+                "profiles are not supported; use `aws configure export-credentials --format env`",
+            ),
             ("AWS_WEB_IDENTITY_TOKEN_FILE", "set AWS_ROLE_ARN too"),
             ("AWS_CONTAINER_CREDENTIALS_FULL_URI", "set AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE too"),
         ];

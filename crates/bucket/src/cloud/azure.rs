@@ -25,7 +25,7 @@ const ALIASES: [(&str, Key); 4] = [
 pub(super) fn connect(container: &str, settings: &Settings<'_>) -> io::Result<Connection> {
     settings.check_headers(&["AZURE_STORAGE_TOKEN", "IDENTITY_HEADER"])?;
     if !container.chars().all(|c| is_name_character(c) || c == '-') {
-        return Err(invalid(container, "the name of a container, which has only a-z, 0-9 and hyphens"));
+        return Err(invalid(container, "a valid container name, which contains only a-z, 0-9 and hyphens"));
     }
     let mut builder = from_variables(settings)?
         .with_container_name(container)
@@ -34,9 +34,7 @@ pub(super) fn connect(container: &str, settings: &Settings<'_>) -> io::Result<Co
     let account =
         builder.get_config_value(&Key::AccountName).filter(|name| name.chars().all(is_name_character));
     let account = account.ok_or_else(|| {
-        refusal(
-            "set AZURE_STORAGE_ACCOUNT_NAME to the name of the storage account, which has only a-z and 0-9",
-        )
+        refusal("set AZURE_STORAGE_ACCOUNT_NAME to the storage account name, which contains only a-z and 0-9")
     })?;
     if let Some(url) = settings.endpoint_or(builder.get_config_value(&Key::Endpoint).as_deref())? {
         let endpoint = url.as_str().trim_end_matches('/').to_owned();
@@ -46,7 +44,8 @@ pub(super) fn connect(container: &str, settings: &Settings<'_>) -> io::Result<Co
     if let Some(key) = builder.get_config_value(&Key::AccessKey) {
         let key = AzureAccessKey::try_new(&key).map_err(|_| {
             refusal(
-                "the key of the account is not Base64: check AZURE_STORAGE_ACCOUNT_KEY, also for a line end",
+                "the account key is not valid Base64: check AZURE_STORAGE_ACCOUNT_KEY, including for a \
+                 trailing newline",
             )
         })?;
         observer.shared_key =
@@ -90,7 +89,7 @@ fn from_variables(settings: &Settings<'_>) -> io::Result<MicrosoftAzureBuilder> 
             Key::UseEmulator if is_true(value) => {
                 return Err(refusal(
                     "AZURE_STORAGE_USE_EMULATOR is not supported: set AZURE_STORAGE_ENDPOINT to \
-                     http://HOST:PORT/ACCOUNT, and give the name and the key of the account",
+                     http://HOST:PORT/ACCOUNT, and provide the account name and key",
                 ));
             }
             // object_store also takes AZURE_ENDPOINT, which may name any service of Azure.
@@ -104,9 +103,7 @@ fn from_variables(settings: &Settings<'_>) -> io::Result<MicrosoftAzureBuilder> 
 fn from_connection_string(text: &str) -> io::Result<MicrosoftAzureBuilder> {
     let fields: BTreeMap<_, _> = text.split(';').filter_map(|field| field.trim().split_once('=')).collect();
     if !fields.contains_key("AccountKey") && !fields.contains_key("SharedAccessSignature") {
-        return Err(refusal(format!(
-            "{CONNECTION_STRING} needs the field AccountKey or SharedAccessSignature"
-        )));
+        return Err(refusal(format!("{CONNECTION_STRING} must contain AccountKey or SharedAccessSignature")));
     }
     let mut builder = MicrosoftAzureBuilder::new();
     if let Some((account, suffix)) = fields.get("AccountName").zip(fields.get("EndpointSuffix")) {
@@ -146,7 +143,7 @@ fn source(builder: &MicrosoftAzureBuilder) -> String {
     let has_client = has(Key::ClientId) && has(Key::AuthorityId);
     let sources = [
         (has(Key::Token), "AZURE_STORAGE_TOKEN"),
-        (has(Key::AccessKey), "the key of the account"),
+        (has(Key::AccessKey), "the account key"),
         (has_client && has(Key::FederatedTokenFile), "workload identity"),
         (has_client && has(Key::ClientSecret), "AZURE_CLIENT_SECRET"),
         (has(Key::SasKey), "the SAS token"),

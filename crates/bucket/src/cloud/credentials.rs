@@ -73,7 +73,7 @@ impl<C: Send + Sync + 'static> BackgroundRenewal<C> {
         tracing::warn!(
             target: LOG_TARGET,
             error,
-            "cannot renew the credentials for the bucket; the last ones are used for some minutes"
+            "cannot renew the bucket credentials; the current ones will be used for a few more minutes"
         );
     }
 

@@ -5,11 +5,11 @@ use crate::service::{RequestError, Service};
 use object_store::Error;
 use std::io::{self, ErrorKind};
 
-const ARCHIVED_ADVICE: &str = "a lifecycle rule or an archive tier has moved the object to a storage class that \
-                               cannot be read at once: remove the rule, and restore the object to a standard class";
+const ARCHIVED_ADVICE: &str = "a lifecycle rule or an archive tier has moved the object to a storage class \
+    that cannot be read immediately: remove the rule, and restore the object to a standard class";
 const RETAINED_ADVICE: &str =
     "a retention policy, a hold or a snapshot prevents deletion: choose a bucket without them";
-const CHANGED_ADVICE: &str = "the body was changed on its way: check proxies and the network";
+const CHANGED_ADVICE: &str = "the body was modified in transit: check proxies and the network";
 const STATUS: &str = "status code: ";
 /// It precedes the code or the status of one key in a bulk delete.
 const KEY_CODE: &str = "(code: ";

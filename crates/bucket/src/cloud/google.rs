@@ -66,7 +66,7 @@ fn with_source(
         // The message lacks the value, which may be the key itself.
         std::fs::File::open(value).map_err(|error| {
             refusal(format!(
-                "cannot open the file that {source} names: {error}; the content of a key belongs into \
+                "cannot open the file named by {source}: {error}; to pass the key itself, use \
                  GOOGLE_SERVICE_ACCOUNT_KEY"
             ))
         })?;
@@ -78,7 +78,7 @@ fn with_source(
 fn explain_key(error: object_store::Error, source: &str) -> io::Error {
     match error.to_string().contains("service account file") {
         true => refusal(format!(
-            "{source} has no credentials that Ottla can use: give the JSON key of a service account; the types \
+            "{source} has no credentials that Ottla can use: provide a service account JSON key; the types \
              external_account and impersonated_service_account are not supported"
         )),
         false => refusal(format!("with credentials from {source}: {}", explain(Service::Google, &error))),

@@ -70,7 +70,7 @@ impl Observer {
             tracing::error!(
                 target: LOG_TARGET,
                 rule,
-                "a lifecycle rule of the bucket will delete objects of the log; remove the rule"
+                "a lifecycle rule on the bucket will delete log objects; remove the rule"
             );
         }
     }

@@ -81,7 +81,7 @@ impl Settings<'_> {
         let is_broken = |name| self.variable(name).is_some_and(|value| value.contains(char::is_control));
         match names.iter().find(|name| is_broken(name)) {
             Some(name) => {
-                Err(refusal(format!("{name} contains a line end or a control character: remove it")))
+                Err(refusal(format!("{name} contains a newline or a control character: remove it")))
             }
             None => Ok(()),
         }
@@ -110,7 +110,7 @@ pub(super) fn is_true(value: &str) -> bool {
 /// Does not repeat a text that may have a password, a signature or a connection string.
 pub(super) fn invalid(given: &str, form: &str) -> io::Error {
     refusal(match given.contains(['@', '?', '=']) {
-        true => format!("the value is not {form}; accounts and credentials belong into the environment"),
+        true => format!("the value is not {form}; set accounts and credentials in environment variables"),
         false => format!("'{}' is not {form}", given.escape_debug()),
     })
 }

@@ -314,7 +314,7 @@ fn a_wrong_address_is_refused_without_its_credentials() {
     ] {
         assert_is_refused(url, &settings(ENDPOINT), "az://CONTAINER/PREFIX");
     }
-    assert_is_refused("az://account.blob.example/events", &settings(ENDPOINT), "name of a container");
+    assert_is_refused("az://account.blob.example/events", &settings(ENDPOINT), "valid container name");
     for endpoint in
         ["http://127.0.0.1:1?sig=hush0000", "http://a:hush0000@127.0.0.1:1", "AccountKey=hush0000"]
     {

@@ -69,15 +69,15 @@ impl<'a> Checks<'a> {
         };
         require(is_listed(&first, "")?, "a new object was not listed")?;
         let range = get(client, &first, Some(3..6))?;
-        require(range.as_deref() == Some(b"345"), "a read of a range returned other bytes")?;
+        require(range.as_deref() == Some(b"345"), "a range read returned the wrong bytes")?;
         let missing = client
             .retry_transient(|bucket| bucket.get(&second, None))
-            .map_err(|error| ProbeError::of(error, "reading a key that has no object", Right::ReadMissing))?;
-        require(missing.is_none(), "a read of a key that has no object returned one")?;
+            .map_err(|error| ProbeError::of(error, "reading a nonexistent key", Right::ReadMissing))?;
+        require(missing.is_none(), "reading a nonexistent key returned an object")?;
         let other = Bytes::from_static(b"other");
         create(client, &second, &other)?;
         // A store that ignores start-after does no harm, because the client filters.
-        require(is_listed(&second, &first)?, "a listing with start-after lacked a later object")?;
+        require(is_listed(&second, &first)?, "a listing with start-after omitted a later object")?;
         require(create(client, &first, &other)? == Creation::Exists, "a conditional PUT replaced an object")
     }
 
@@ -112,7 +112,7 @@ impl<'a> Checks<'a> {
         for end in (PART_BYTES..size).step_by(PART_BYTES).chain([size]) {
             let range = end.saturating_sub(8)..size.min(end + 8);
             let found = get(self.client, &key, Some(range.start as u64..range.end as u64))?;
-            require(found == Some(body.slice(range)), "a read of a multipart upload returned other bytes")?;
+            require(found == Some(body.slice(range)), "reading a multipart upload returned the wrong bytes")?;
         }
         Ok(())
     }
@@ -160,9 +160,9 @@ impl<'a> Checks<'a> {
     pub(super) fn settings(&self) -> Result<(), ProbeError> {
         let properties = self.client.bucket.properties();
         let why = if properties.expires_objects {
-            "a lifecycle rule deletes objects below this prefix: remove it, and limit the data with retention.ms"
+            "a lifecycle rule deletes objects under this prefix: remove it, and use retention.ms to limit the data"
         } else if properties.locks_objects {
-            "object lock prevents the deletion of objects: choose a bucket without default retention"
+            "object lock prevents deleting objects: choose a bucket without default retention"
         } else {
             return Ok(());
         };
@@ -196,7 +196,7 @@ fn check_clock(date: Option<SystemTime>) -> Result<(), ProbeError> {
         date.map(|date| SystemTime::now().duration_since(date).unwrap_or_else(|ahead| ahead.duration()));
     match skew {
         Some(skew) if skew > MAX_CLOCK_SKEW => Err(ProbeError::Setting(format!(
-            "the clock of this machine differs from the store's by {} s: synchronize the clocks",
+            "this machine's clock differs from the store's by {} s: synchronize the clocks",
             skew.as_secs()
         ))),
         _ => Ok(()),

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 /// The values by libpq's keywords. Several hosts or ports are one value with commas.
 pub(super) type Parameters = BTreeMap<String, String>;
 
-pub(super) const HAS_PASSWORD: &str = "the connection string has a password, which lists of processes and settings would \
-                                       show: put it into PGPASSWORD, or into a file that PGPASSFILE names";
+pub(super) const HAS_PASSWORD: &str = "the connection string contains a password, which would be visible in \
+    process lists and settings: put it in PGPASSWORD, or in the file named by PGPASSFILE";
 const SECRETS: [&str; 5] =
     ["password", "sslpassword", "oauth_client_secret", "scram_client_key", "scram_server_key"];
 
@@ -56,7 +56,7 @@ fn parse_url(body: &str) -> Result<Parameters, &'static str> {
         let (keyword, value) = match pair.split_once('=') {
             // JDBC's spelling, which libpq also takes.
             Some(("ssl", "true")) => ("sslmode", "require"),
-            other => other.ok_or("a parameter of the URL has no `=`: write NAME=VALUE")?,
+            other => other.ok_or("a URL parameter has no `=`: write NAME=VALUE")?,
         };
         parameters.insert(unescape(keyword)?, unescape(value)?);
     }
@@ -75,7 +75,7 @@ fn split_port(server: &str) -> (&str, &str) {
 }
 
 fn unescape(text: &str) -> Result<String, &'static str> {
-    const WRONG: &str = "the URL has a `%` that does not begin an escape: write `%25` for it";
+    const WRONG: &str = "the URL has a `%` that does not begin an escape: write it as `%25`";
     let mut pieces = text.split('%');
     let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
     for piece in pieces {
@@ -92,7 +92,7 @@ fn parse_keywords(text: &str) -> Result<Parameters, &'static str> {
     while !rest.is_empty() {
         let pair = rest.split_once('=').filter(|(keyword, _)| is_keyword(keyword.trim_end()));
         let (keyword, after) =
-            pair.ok_or("expected KEYWORD=VALUE; put a value with spaces into single quotes")?;
+            pair.ok_or("expected KEYWORD=VALUE; put single quotes around a value that contains spaces")?;
         let (value, after) = take_value(after.trim_start())?;
         parameters.insert(keyword.trim_end().to_owned(), value);
         rest = after.trim_start();
@@ -113,7 +113,7 @@ fn take_value(text: &str) -> Result<(String, &str), &'static str> {
         match characters.next() {
             Some('\\') => value.extend(characters.next()),
             Some('\'') if is_quoted => break,
-            None if is_quoted => return Err("a value lacks its closing quote"),
+            None if is_quoted => return Err("a value is missing its closing quote"),
             Some(character) if is_quoted || !character.is_whitespace() => value.push(character),
             Some(_) | None => break,
         }

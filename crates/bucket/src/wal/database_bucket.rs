@@ -101,7 +101,7 @@ impl<D: Database> DatabaseBucket<D> {
         let result = send(server).and_then(Commit::replicated);
         let mut state = self.state.lock();
         if state.primary != Some(server) {
-            return result.and(Err(io::Error::other("the primary has changed during a request")));
+            return result.and(Err(io::Error::other("the primary changed during a request")));
         }
         state.is_working &= result.is_ok();
         let value = result?;

@@ -57,7 +57,7 @@ impl fmt::Display for AclError {
             AclError::NoMemory => f.write_str(NO_MEMORY),
             AclError::NoName => f.write_str("the resource has no name"),
             AclError::ClusterName(name) => {
-                write!(f, "the only name of a resource of type CLUSTER is {CLUSTER_NAME}, not '{name}'")
+                write!(f, "a CLUSTER resource must be named {CLUSTER_NAME}, not '{name}'")
             }
             AclError::Principal(principal) => {
                 write!(f, "the principal '{principal}' is not of the form Type:name")
@@ -65,7 +65,7 @@ impl fmt::Display for AclError {
             AclError::Host(host) => {
                 write!(
                     f,
-                    "no client can have the host '{host}': give an IP address, a block address/bits, or *"
+                    "'{host}' is not a valid host: use an IP address, a CIDR block (address/bits), or *"
                 )
             }
         }

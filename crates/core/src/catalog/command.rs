@@ -189,18 +189,19 @@ impl fmt::Display for TopicError {
             | TopicError::BadAssignment(why)
             | TopicError::BadRequest(why) => f.write_str(why),
             TopicError::BadReplicationFactor(factor) => {
-                write!(f, "replication factor {factor} cannot be met: there is one broker")
+                write!(f, "replication factor {factor} cannot be met: there is only one broker")
             }
             TopicError::BadConfig(error) => error.fmt(f),
             TopicError::NoMemory => NoMemory.fmt(f),
             TopicError::TooManyPartitions(most) => {
                 write!(
                     f,
-                    "one request may create {most} partitions in all; send the remaining topics in another"
+                    "a request can create at most {most} partitions in total; send the remaining topics in \
+                     another request"
                 )
             }
             TopicError::DeletionDisabled => {
-                f.write_str("topics cannot be deleted here: delete.topic.enable is false")
+                f.write_str("topic deletion is disabled: delete.topic.enable is false")
             }
         }
     }

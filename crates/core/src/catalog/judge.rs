@@ -161,7 +161,8 @@ impl Catalog {
 
     fn judge_assignments(&self, topic: &NewTopic) -> Result<i32, TopicError> {
         if topic.partitions != -1 || topic.replication_factor != -1 {
-            let why = "give either a manual assignment or a number of partitions and replicas, not both";
+            let why =
+                "specify either a manual assignment or the partition count and replication factor, not both";
             return Err(TopicError::BadRequest(why.to_owned()));
         }
         let node = self.settings.node_id;
@@ -173,9 +174,8 @@ impl Catalog {
                 return Err(TopicError::BadAssignment(why));
             }
             if brokers.as_slice() != [node] {
-                let why = format!(
-                    "partition {partition} must be assigned to live brokers, and to each at most once"
-                );
+                let why =
+                    format!("partition {partition} must be assigned to live brokers, with no duplicates");
                 return Err(TopicError::BadAssignment(why));
             }
         }
@@ -271,7 +271,8 @@ impl Catalog {
         if count <= topic.partitions || count > MAX_PARTITIONS {
             let have = topic.partitions;
             return Err(TopicError::BadPartitions(format!(
-                "topic '{name}' has {have} partitions; the new number must be above that and at most {MAX_PARTITIONS}, not {count}"
+                "topic '{name}' has {have} partitions; the new count must be higher than that and at most \
+                 {MAX_PARTITIONS}, not {count}"
             )));
         }
         Ok(TopicResult { name: name.to_owned(), id: topic.id, partitions: count, replicas: topic.replicas })
@@ -423,7 +424,9 @@ impl From<ConfigError> for TopicError {
 
 /// Kafka's metrics show both names alike, so it does not allow both.
 fn collision(name: &str, other: &str) -> TopicError {
-    TopicError::BadName(format!("topic '{name}' differs from topic '{other}' in '.' and '_' only"))
+    TopicError::BadName(format!(
+        "topic '{name}' collides with topic '{other}': the names differ only in '.' and '_'"
+    ))
 }
 
 fn names_given_twice<'a>(names: impl Iterator<Item = &'a str>) -> BTreeSet<String> {
@@ -441,9 +444,9 @@ pub fn check_name(name: &str) -> Result<(), TopicError> {
     } else if name == "." || name == ".." {
         format!("a topic cannot be named '{name}'")
     } else if name.len() > MAX_NAME {
-        format!("a topic name has at most {MAX_NAME} characters, this one has {}", name.len())
+        format!("a topic name can have at most {MAX_NAME} characters, but this one has {}", name.len())
     } else if let Some(bad) = name.chars().find(|c| !c.is_ascii_alphanumeric() && !"._-".contains(*c)) {
-        format!("topic name '{name}' has {bad:?}; letters, digits, '.', '_' and '-' are allowed")
+        format!("topic name '{name}' contains {bad:?}; only letters, digits, '.', '_' and '-' are allowed")
     } else {
         return Ok(());
     };

@@ -288,35 +288,36 @@ pub enum DeleteGroupError {
 words! { JoinError:
     JoinError::NoMemory => NO_MEMORY,
     JoinError::InvalidGroupId => "the group id is empty",
-    JoinError::InvalidSessionTimeout => "no session timeout that the broker allows, in milliseconds",
-    JoinError::MemberIdRequired => "come back with the member id in the answer",
-    JoinError::GroupFull => "the group has as many members as it may have",
+    JoinError::InvalidSessionTimeout => "the session timeout (in milliseconds) is outside the range that the \
+        broker allows",
+    JoinError::MemberIdRequired => "rejoin with the member id from this response",
+    JoinError::GroupFull => "the group has reached its maximum size",
     JoinError::InconsistentProtocol => {
-        "the protocol type is not the group's, or no protocol is supported by all its members"
+        "the protocol type does not match the group's, or no protocol is supported by all members"
     },
-    JoinError::UnknownMember => "the group does not know the member",
+    JoinError::UnknownMember => "the member is not in the group",
     JoinError::FencedInstance => "another member has taken over the static id",
-    JoinError::GroupUpgraded => "the group has become a consumer group, the member has to rejoin",
+    JoinError::GroupUpgraded => "the group has become a consumer group, so the member must rejoin",
     JoinError::Superseded => "the same member sent a newer request",
 }
 
 words! { SyncError:
     SyncError::NoMemory => NO_MEMORY,
     SyncError::InvalidGroupId => "the group id is empty",
-    SyncError::UnknownMember => "the group does not know the member",
+    SyncError::UnknownMember => "the member is not in the group",
     SyncError::FencedInstance => "another member has taken over the static id",
-    SyncError::IllegalGeneration => "not the group's generation",
-    SyncError::InconsistentProtocol => "protocol type or protocol are not the group's",
-    SyncError::RebalanceInProgress => "a new generation is being formed, the member has to rejoin",
+    SyncError::IllegalGeneration => "the generation does not match the group's",
+    SyncError::InconsistentProtocol => "the protocol type or protocol does not match the group's",
+    SyncError::RebalanceInProgress => "the group is rebalancing, so the member must rejoin",
     SyncError::Superseded => "the same member sent a newer request",
 }
 
 words! { HeartbeatError:
     HeartbeatError::InvalidGroupId => "the group id is empty",
-    HeartbeatError::UnknownMember => "the group does not know the member",
+    HeartbeatError::UnknownMember => "the member is not in the group",
     HeartbeatError::FencedInstance => "another member has taken over the static id",
-    HeartbeatError::IllegalGeneration => "not the group's generation",
-    HeartbeatError::RebalanceInProgress => "a new generation is being formed, the member has to rejoin",
+    HeartbeatError::IllegalGeneration => "the generation does not match the group's",
+    HeartbeatError::RebalanceInProgress => "the group is rebalancing, so the member must rejoin",
 }
 
 words! { LeaveError:
@@ -325,7 +326,7 @@ words! { LeaveError:
 }
 
 words! { MemberError:
-    MemberError::Unknown => "the group does not know the member",
+    MemberError::Unknown => "the member is not in the group",
     MemberError::Fenced => "another member has taken over the static id",
 }
 
@@ -385,13 +386,13 @@ pub enum CommitFencing {
 }
 
 words! { CommitFencing:
-    CommitFencing::UnknownGroup => "there is no such group, and a generation was given",
+    CommitFencing::UnknownGroup => "a generation was specified, but there is no such group",
     CommitFencing::ShareGroup => "a share group has no committed offsets",
-    CommitFencing::UnknownMember => "the group does not know the member",
+    CommitFencing::UnknownMember => "the member is not in the group",
     CommitFencing::FencedInstance => "another member has taken over the static id",
-    CommitFencing::IllegalGeneration => "not the group's generation",
+    CommitFencing::IllegalGeneration => "the generation does not match the group's",
     CommitFencing::StaleEpoch => "the member epoch does not show that the member owns the partitions",
-    CommitFencing::OldVersion => "members of a consumer group need version 9 of OffsetCommit",
+    CommitFencing::OldVersion => "consumer group members must use OffsetCommit version 9 or later",
     CommitFencing::RebalanceInProgress => "the member's generation has no assignment yet",
 }
 

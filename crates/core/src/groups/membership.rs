@@ -34,19 +34,19 @@ words! { MembershipError:
         "the group is a classic group with members, and group.consumer.migration.policy forbids its upgrade"
     },
     MembershipError::UpgradeImpossible => {
-        "the classic group cannot be upgraded: its members are too many, are not consumers, or use an \
-         assignor with user data"
+        "the classic group cannot be upgraded: it has too many members, or they are not consumers, or they \
+         use an assignor with user data"
     },
     MembershipError::GroupFull => "the group has reached the broker's group.<type>.max.size",
     MembershipError::NoMemory => NO_MEMORY,
-    MembershipError::UnknownMember => "the group does not know the member",
-    MembershipError::FencedEpoch => "the member has to release its partitions and join again",
+    MembershipError::UnknownMember => "the member is not in the group",
+    MembershipError::FencedEpoch => "the member must release its partitions and rejoin",
     MembershipError::FencedInstance => "another member has taken over the instance id",
     MembershipError::UnreleasedInstance => "another member has the instance id and has not left",
-    MembershipError::ChangedInstance => "the member joined with another instance id",
+    MembershipError::ChangedInstance => "the member joined with a different instance id",
     MembershipError::InvalidTopology(why) => why,
     MembershipError::ChangedTopology => {
-        "the group has another topology: use a new application.id, or delete the group"
+        "the group has a different topology: use a new application.id, or delete the group"
     },
     MembershipError::UnknownTask => "the member owns a task that is not in the topology",
 }

@@ -164,16 +164,16 @@ impl Display for SettingsMismatch {
                 let differences: Vec<String> = differences.iter().map(ToString::to_string).collect();
                 write!(
                     f,
-                    "the node differs from its cluster in {}; give it the cluster's values, or, to change them for the \
-                     whole cluster, restart each node with the new values and {VERSION_KEY}={}",
+                    "the node's settings differ from the cluster's in {}; use the cluster's values or, to \
+                     change them cluster-wide, restart each node with the new values and {VERSION_KEY}={}",
                     differences.join(", "),
                     i64::from(*newest) + 1
                 )
             }
             SettingsMismatch::Outdated { version, newest } => write!(
                 f,
-                "{VERSION_KEY} is {version} on the node and {newest} in the cluster; give it the current settings of \
-                 the cluster"
+                "{VERSION_KEY} is {version} on the node and {newest} in the cluster; start the node with the \
+                 cluster's current settings"
             ),
         }
     }

@@ -133,19 +133,20 @@ words! { ProduceError:
     ProduceError::UnknownTopic => "there is no such topic",
     ProduceError::UnknownPartition => "the topic has no such partition",
     ProduceError::InternalTopic => "clients may not write to internal topics",
-    ProduceError::RepeatedPartition => "the partition occurs twice in the request",
-    ProduceError::NoTransactionalId => "a transactional batch without a transactional id",
+    ProduceError::RepeatedPartition => "the partition appears twice in the request",
+    ProduceError::NoTransactionalId => "a transactional batch requires a transactional id",
     ProduceError::EmptyTransactionalId => "the transactional id is empty",
-    ProduceError::SeveralProducers => "the transactional batches of the request are from several producers",
+    ProduceError::SeveralProducers => "the request contains transactional batches from more than one producer",
     ProduceError::UnknownProducer => "the transactional id does not belong to this producer",
     ProduceError::StaleEpoch => "fenced",
-    ProduceError::NotInTransaction => "the partition is not in it",
-    ProduceError::OutsideTransaction => "a batch outside it cannot be appended",
+    ProduceError::NotInTransaction => "the partition has not been added to the transaction",
+    ProduceError::OutsideTransaction => "a non-transactional batch cannot be appended",
     ProduceError::OutOfOrder => "out of order",
-    ProduceError::FalseDuplicate => "another batch has these sequence numbers; abort the transaction and repeat it",
+    ProduceError::FalseDuplicate => "a different batch has the same sequence numbers; abort the transaction \
+        and retry it",
     ProduceError::TooLarge { .. } => "the batch is larger than max.message.bytes",
     ProduceError::BadTimestamp { .. } => "a timestamp is further from the broker's clock than the topic allows",
-    ProduceError::NotItsTime => "the batch says that its timestamps are of the append, which is the broker's to say",
+    ProduceError::NotItsTime => "the batch has the timestamp type LogAppendTime, which only the broker can set",
     ProduceError::NeedsKeys => "the topic is compacted, so every record needs a key",
     ProduceError::Invalid(why) => why,
     ProduceError::NoMemory => NO_MEMORY,
@@ -215,7 +216,7 @@ pub enum MarkerError {
 words! { MarkerError:
     MarkerError::UnknownPartition => "there is no such partition",
     MarkerError::StaleEpoch => "the marker's epoch is too low",
-    MarkerError::CoordinatorFenced => "a later coordinator has spoken",
+    MarkerError::CoordinatorFenced => "fenced by a newer coordinator",
 }
 
 /// Deletes the records of partitions before an offset each.

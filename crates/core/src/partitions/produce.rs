@@ -215,14 +215,14 @@ fn check_shape(batch: &BatchSummary) -> Result<(), Refusal> {
         return invalid("T-49", "clients may not write control batches");
     }
     if batch.record_count < 1 || batch.last_offset_delta != batch.record_count - 1 {
-        return invalid("T-40", "the last offset delta is not the number of records less one");
+        return invalid("T-40", "the last offset delta must be the record count minus one");
     }
     if !batch.producer_id.is_some() {
         let ok = !batch.transactional;
         return if ok { Ok(()) } else { invalid("T-57", "a transactional batch needs a producer id") };
     }
     if batch.base_sequence < 0 || batch.producer_epoch < ProducerEpoch(0) {
-        return invalid("T-49", "a producer id needs an epoch and a sequence number from 0 on");
+        return invalid("T-49", "a batch with a producer id needs a non-negative epoch and sequence number");
     }
     Ok(())
 }

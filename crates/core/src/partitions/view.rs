@@ -119,7 +119,7 @@ pub struct OutOfRange {
 impl Display for OutOfRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let OutOfRange { asked, log_start, high_watermark } = self;
-        write!(f, "offset {} is not between the start of the log, {}, ", asked.0, log_start.0)?;
+        write!(f, "offset {} is not between the log start offset, {}, ", asked.0, log_start.0)?;
         write!(f, "and the high watermark, {}", high_watermark.0)
     }
 }

@@ -175,15 +175,15 @@ words! { TransactionError:
     TransactionError::NoId => "the transactional id is empty",
     TransactionError::UnknownProducer => "the transactional id does not belong to this producer",
     TransactionError::Fenced => "fenced",
-    TransactionError::NotInTransaction => "the partition is not in it",
+    TransactionError::NotInTransaction => "the partition has not been added to the transaction",
     TransactionError::NoMemory => NO_MEMORY,
 }
 
 words! { InitError:
     InitError::NoId => "the transactional id is empty",
-    InitError::BadTimeout => "no transaction timeout that the broker allows, in milliseconds",
+    InitError::BadTimeout => "the transaction timeout (in milliseconds) is outside the range that the broker allows",
     InitError::Fenced => "fenced",
-    InitError::Concurrent => "ask again for the next epoch",
+    InitError::Concurrent => "retry to get the next epoch",
     InitError::NoMemory => NO_MEMORY,
 }
 

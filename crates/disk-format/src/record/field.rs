@@ -48,9 +48,7 @@ pub enum DecodeError {
         at: usize,
     },
     /// A kind of record, or a version of it, that this program does not know.
-    #[error(
-        "record kind {kind} version {version} is not known: use the version of the program that wrote it"
-    )]
+    #[error("record kind {kind} version {version} is unknown: use the Ottla version that wrote it")]
     Unknown {
         /// Tag byte.
         kind: u8,

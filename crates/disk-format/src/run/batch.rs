@@ -37,10 +37,10 @@ pub struct BatchHead {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchFault {
     /// The head is incomplete.
-    #[error("the head of a batch is cut short")]
+    #[error("a batch header is truncated")]
     Short,
     /// Its length is invalid, or more than the bytes that are there.
-    #[error("a batch says that {0} bytes follow, which cannot be")]
+    #[error("a batch has the invalid length {0}")]
     Length(i32),
     /// Another format of batches.
     #[error("a batch has magic {0}, not 2")]

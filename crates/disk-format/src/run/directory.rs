@@ -45,7 +45,7 @@ pub enum PageFault {
     #[error("the checksum of the directory page does not match")]
     Checksum,
     /// The checksum matches, but the content is invalid.
-    #[error("the entries of the directory page make no sense")]
+    #[error("the directory page has invalid entries")]
     Entries,
 }
 
@@ -255,10 +255,10 @@ pub fn walk_stretch(
         sink(at, &head);
     }
     if bytes.len() as u64 != stretch.end - stretch.place || next > stretch.next_offset {
-        return Err((0, "the batches do not fill what the directory says".to_owned()));
+        return Err((0, "the batches do not fill the range that the directory lists".to_owned()));
     }
     if heads.checksum() != stretch.heads {
-        return Err((0, "the heads of the batches do not match their checksum in the directory".to_owned()));
+        return Err((0, "the batch headers do not match their checksum in the directory".to_owned()));
     }
     Ok(())
 }

@@ -52,13 +52,13 @@ pub struct RunRow {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RunFault {
     /// Not a header or footer block.
-    #[error("no {0} of a run is here")]
+    #[error("no run {0} found here")]
     Missing(&'static str),
     /// Damaged.
     #[error("the checksum of the {0} does not match")]
     Checksum(&'static str),
     /// Written by a newer version.
-    #[error("run format {0} is newer than this program knows: use the version that wrote it")]
+    #[error("run format {0} is newer than this version supports: use the version that wrote it")]
     NewerFormat(u16),
     /// Another run, or one of another folder.
     #[error("it is run {run} of log {log_id:016x}")]
@@ -69,7 +69,7 @@ pub enum RunFault {
         log_id: u64,
     },
     /// The checksum matches, but the content is invalid.
-    #[error("the {0} makes no sense")]
+    #[error("the {0} is invalid")]
     Nonsense(&'static str),
 }
 

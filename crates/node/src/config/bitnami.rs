@@ -140,7 +140,7 @@ fn read_users(image: &mut Image<'_>) -> Result<(), BadConfig> {
     if users.len() != passwords.len() {
         let users = users.len();
         let passwords = passwords.len();
-        let why = format!("give one password for each of the {users} users of {USERS}, not {passwords}");
+        let why = format!("specify one password for each of the {users} users in {USERS}, not {passwords}");
         return Err(BadConfig::new(source(PASSWORDS), why));
     }
     let mut users: BTreeMap<String, String> = users.into_iter().zip(passwords).collect();

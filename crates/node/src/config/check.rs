@@ -19,12 +19,12 @@ impl Config {
         let advice = match scheme.map(str::to_ascii_lowercase).as_deref() {
             None => return Ok(()),
             Some("s3" | "gs" | "az") => {
-                "`serve` and `user` take a bucket with --bucket, and `ottla restore` copies one into a folder"
+                "for `serve` and `user`, pass a bucket with --bucket; `ottla restore` copies a bucket into a directory"
             }
-            Some("file") => "leave out file:",
-            Some(_) => "name a file or folder of this machine",
+            Some("file") => "remove the file: prefix",
+            Some(_) => "specify a local file or directory",
         };
-        Err(format!("it is a URL, not a path: {advice} (for a folder of that name, begin with ./)"))
+        Err(format!("it is a URL, not a path: {advice} (for a directory with that name, start with ./)"))
     }
 
     /// Checks that the folder, the bucket and the memory fit together. A start does this too.
@@ -34,25 +34,28 @@ impl Config {
     pub fn check_storage(&self) -> Result<(), BadConfig> {
         let source = self.sources.get("log.dirs");
         if let Storage::Folder(folder) = &self.storage {
-            let origin = source.map_or("the data folder", String::as_str);
+            let origin = source.map_or("the data directory", String::as_str);
             Config::check_path(folder)
                 .map_err(|why| BadConfig::new(origin, format!("'{}': {why}", folder.display())))?;
         }
         if let Some(url) = &self.wal {
             ottla_bucket::WalKind::of(url).map_err(|why| BadConfig::new("--wal", why))?;
             if !self.is_cluster() {
-                return Err(BadConfig::new("--wal", "it needs --bucket, and cannot be used with --archive"));
+                return Err(BadConfig::new(
+                    "--wal",
+                    "it requires --bucket and cannot be used with --archive",
+                ));
             }
         }
         match (&self.storage, &self.bucket, source) {
-            (_, None, _) if self.archive => Err(BadConfig::new("--archive", "it needs --bucket")),
+            (_, None, _) if self.archive => Err(BadConfig::new("--archive", "it requires --bucket")),
             (Storage::Memory, Some(_), _) => {
                 Err(BadConfig::new("--memory", "it cannot be used with --bucket"))
             }
             (_, Some(_), Some(source)) if !self.archive => Err(BadConfig::new(
                 "--bucket",
                 format!(
-                    "{source} sets a data folder too: remove --data or log.dirs, or add --archive to use both"
+                    "{source} also sets a data directory: remove --data or log.dirs, or add --archive to use both"
                 ),
             )),
             _ => Ok(()),

@@ -50,7 +50,7 @@ impl Config {
             None => {
                 let known: Vec<String> = FLAG_KEYS.iter().map(toml_name).collect();
                 let known = known.join(", ");
-                let why = format!("unknown key '{key}'; there are {known} and the table [broker]");
+                let why = format!("unknown key '{key}'; valid keys are {known} and the [broker] table");
                 Err(BadConfig::new(source, why))
             }
         })
@@ -86,7 +86,7 @@ fn flag_value(source: &str, flag: &FlagKey, key: &str, value: &toml::Value) -> R
     let (text, expected) = match flag.kind {
         Kind::Boolean => (value.as_bool().map(|value| value.to_string()), "true or false"),
         Kind::Int(..) | Kind::Long(..) => (value.as_integer().map(|value| value.to_string()), "a number"),
-        _ => (value.as_str().map(str::to_owned), "a string, in quotes"),
+        _ => (value.as_str().map(str::to_owned), "a quoted string"),
     };
     text.ok_or_else(|| BadConfig::new(source, format!("'{key}' must be {expected}")))
 }

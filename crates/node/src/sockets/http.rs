@@ -22,13 +22,17 @@ pub(crate) struct HttpSockets {
 impl HttpSockets {
     pub(crate) fn bind(config: &Config) -> Result<HttpSockets, StartError> {
         if config.registry.is_some() && !HAS_REGISTRY {
-            return Err(
-                BadConfig::new("registry", "the schema registry needs the cargo feature `registry`").into()
-            );
+            return Err(BadConfig::new(
+                "registry",
+                "the schema registry requires the cargo feature `registry`",
+            )
+            .into());
         }
         if !cfg!(feature = "http") {
             return match config.http_addresses().next() {
-                Some(_) => Err(BadConfig::new("http", "the pages need the cargo feature `http`").into()),
+                Some(_) => {
+                    Err(BadConfig::new("http", "the web console requires the cargo feature `http`").into())
+                }
                 None => Ok(HttpSockets::default()),
             };
         }
@@ -43,7 +47,7 @@ impl HttpSockets {
                     let missing = if metrics.is_some() { "pages" } else { "pages, metrics or health" };
                     tracing::warn!(
                         target: LOG_TARGET,
-                        "{error}; no {missing} over HTTP; --http chooses an address"
+                        "{error}; not serving {missing} over HTTP; choose another address with --http"
                     );
                 })
                 .ok(),

@@ -73,7 +73,7 @@ fn postgres(url: &str) -> io::Result<Box<dyn WalStore>> {
 
 #[cfg(not(feature = "postgres"))]
 fn postgres(_url: &str) -> io::Result<Box<dyn WalStore>> {
-    Err(io::Error::other("it needs the cargo feature `postgres`"))
+    Err(io::Error::other("it requires the cargo feature `postgres`"))
 }
 
 fn probed_client(
@@ -87,7 +87,11 @@ fn probed_client(
         Probe::SHORT.run(&client, &[]).map_err(|source| StartError::Bucket { url: url.to_owned(), source })
     };
     if may_write && probe()?.keeps_versions {
-        tracing::warn!(target: LOG_TARGET, url, "the bucket has versioning, so deleted objects continue to cost money");
+        tracing::warn!(
+            target: LOG_TARGET,
+            url,
+            "the bucket has versioning enabled, so you continue to pay for deleted objects"
+        );
     }
     Ok(client)
 }
@@ -99,5 +103,5 @@ fn client(url: &str, endpoint: Option<&str>) -> io::Result<Client> {
 
 #[cfg(not(feature = "s3"))]
 fn client(_url: &str, _endpoint: Option<&str>) -> io::Result<Client> {
-    Err(io::Error::other("it needs the cargo feature `s3`"))
+    Err(io::Error::other("it requires the cargo feature `s3`"))
 }

@@ -34,10 +34,10 @@ pub(super) fn create_if_missing(config: &Config, host: &Host) -> Result<(), Star
             tracing::info!(
                 target: LOG_TARGET,
                 users = ?config.first_users.keys(),
-                "the first SCRAM users are created"
+                "created the initial SCRAM users"
             );
         }
-        results => tracing::warn!(target: LOG_TARGET, ?results, "cannot create the first SCRAM users"),
+        results => tracing::warn!(target: LOG_TARGET, ?results, "cannot create the initial SCRAM users"),
     }
     Ok(())
 }
@@ -83,7 +83,7 @@ pub(super) fn warn_if_missing(config: &Config, settings: &Settings, host: &Host)
             tracing::warn!(
                 target: LOG_TARGET,
                 listener = listener.name,
-                "no client can log in at this listener, because no user has a password for {}: {}",
+                "no client can log in on this listener, because no user has a password for {}: {}",
                 mechanisms.join(" or "),
                 advice(config, first)
             );
@@ -106,7 +106,7 @@ fn block_on<T: Send>(work: impl Future<Output = T> + Send) -> Option<T> {
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().spawn_scoped(scope, look);
         let thread = thread.inspect_err(
-            |error| tracing::warn!(target: LOG_TARGET, %error, "cannot start a thread to look for users"),
+            |error| tracing::warn!(target: LOG_TARGET, %error, "cannot start a thread to check for users"),
         );
         thread.ok()?.join().ok()?
     })
@@ -118,7 +118,7 @@ fn advice(config: &Config, mechanism: &str) -> String {
     let wal = config.wal.as_ref().map_or_else(String::new, |url| format!(" --wal '{url}'"));
     let (stopped, place) = match (&config.storage, &config.bucket) {
         (Storage::Memory, _) => {
-            return "add one with `ottla user add` through another listener, or enable PLAIN too".to_owned();
+            return "add one with `ottla user add` through another listener, or also enable PLAIN".to_owned();
         }
         (_, Some(url)) if !config.archive => ("all nodes", format!("--bucket {url}{endpoint}{wal}")),
         (Storage::Folder(folder), Some(url)) => {

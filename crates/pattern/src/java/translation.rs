@@ -264,7 +264,7 @@ impl Translator<'_> {
             self.output.other_captures = Some("a capturing group with a possessive quantifier");
         }
         if item.has_captures && !item.consumes && (!item.may_consume || most.is_none_or(|most| most > 1)) {
-            self.output.other_captures = Some("a repeated capturing group that can match the empty text");
+            self.output.other_captures = Some("a repeated capturing group that can match the empty string");
         }
         if item.may_consume {
             let most = most.map(|most| most.to_string()).unwrap_or_default();

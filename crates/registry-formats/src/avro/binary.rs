@@ -32,7 +32,7 @@ impl<'a> Input<'a> {
     }
 
     fn too_short(&self, count: usize) -> Fault {
-        Fault::new(format!("the payload ends early: {} of {count} bytes are there", self.remaining()))
+        Fault::new(format!("the payload ends early: only {} of {count} bytes are present", self.remaining()))
     }
 
     /// Reads a zigzag varint whose type has this many bits.
@@ -64,7 +64,7 @@ impl<'a> Input<'a> {
 
     pub(super) fn length(&mut self) -> Result<usize, Fault> {
         let length = self.long()?;
-        usize::try_from(length).map_err(|_| Fault::new(format!("{length} is not a possible length")))
+        usize::try_from(length).map_err(|_| Fault::new(format!("{length} is not a valid length")))
     }
 
     /// Reads the number of a symbol or a branch, of which there are `count`.
@@ -72,14 +72,14 @@ impl<'a> Input<'a> {
         let index = self.int()?;
         let valid = usize::try_from(index).ok().filter(|index| *index < count);
         valid.ok_or_else(|| {
-            Fault::new(format!("there is no {what} {index}; the schema has {count}, from 0 on"))
+            Fault::new(format!("there is no {what} {index}; the schema has {count}, numbered from 0"))
         })
     }
 }
 
 pub(super) fn utf8(bytes: &[u8]) -> Result<&str, Fault> {
     str::from_utf8(bytes)
-        .map_err(|error| Fault::new(format!("the string is not UTF-8 at its byte {}", error.valid_up_to())))
+        .map_err(|error| Fault::new(format!("the string is not UTF-8 at byte {}", error.valid_up_to())))
 }
 
 pub(super) fn write_long(number: i64, out: &mut Vec<u8>) {

@@ -213,7 +213,7 @@ pub(super) fn may_take(of: &Type, value: &Value) -> bool {
 
 pub(super) fn too_much_work(limit: usize) -> Fault {
     Fault::limit(format!(
-        "the value, its defaults and the branches that it may fit have more than {limit} parts; \
-         send less, or wrap values of unions as {{\"TYPE\": VALUE}}"
+        "the value, its defaults and the branches that it could match have more than {limit} parts; send \
+         less data, or wrap union values as {{\"TYPE\": VALUE}}"
     ))
 }

@@ -31,8 +31,8 @@ pub(super) fn incompatibilities(reader: &Types, writer: &Types) -> Vec<Incompati
         Ok(None) => Vec::new(),
         Ok(Some(list)) => comparison.report(list),
         Err(TooComplex) => {
-            let message = "the reader and the writer have too many or too deeply nested types to be compared; \
-                           simplify them, or set the compatibility to NONE";
+            let message = "the reader and writer types are too many or too deeply nested to compare; \
+                simplify them, or set the compatibility to NONE";
             vec![Incompatibility { kind: "TOO_COMPLEX", path: "/".to_owned(), message: message.to_owned() }]
         }
     }
@@ -309,13 +309,13 @@ impl<'a> Comparison<'a> {
         let reader = |pair: Pair| self.reader.describe(pair.reader);
         let writer = |pair: Pair| self.writer.describe(pair.writer);
         let text = match cause {
-            Cause::Inner(_) => "the reader cannot read a part of the writer's type".to_owned(),
+            Cause::Inner(_) => "the reader cannot read part of the writer's type".to_owned(),
             Cause::Type(pair) => format!("the reader's {} cannot read the writer's {}", reader(pair), writer(pair)),
             Cause::Name(pair) => {
                 format!("the reader's {} has neither the name of the writer's {} nor an alias for it", reader(pair), writer(pair))
             }
             Cause::Size { reader, writer } => {
-                format!("the reader's fixed has {reader} bytes, and the writer's has {writer}")
+                format!("the reader's fixed has {reader} bytes, but the writer's has {writer}")
             }
             Cause::Symbols { reader, writer } => format!(
                 "the reader's enum {} has no default, and lacks the writer's symbols {}",

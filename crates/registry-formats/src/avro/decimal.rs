@@ -21,7 +21,7 @@ impl Decimal {
     pub(super) fn from_bytes(bytes: &[u8], scale: i64) -> Result<Decimal, Fault> {
         if bytes.len() > MAX_BYTES {
             return Err(Fault::limit(format!(
-                "the decimal has {} bytes, and the limit is {MAX_BYTES}",
+                "the decimal has {} bytes, but the limit is {MAX_BYTES}",
                 bytes.len()
             )));
         }
@@ -77,7 +77,7 @@ impl Decimal {
             let limit = precision.min(MAX_DIGITS);
             let Some(length) = usize::try_from(length).ok().filter(|length| *length <= limit) else {
                 return Err(Fault::new(format!(
-                    "the decimal has {length} digits, and its type allows {limit}"
+                    "the decimal has {length} digits, but its type allows {limit}"
                 )));
             };
             self.digits = format!("{:0<length$.length$}", self.digits);

@@ -108,11 +108,9 @@ impl Encoder<'_> {
             let step = Step::Field(&field.name);
             match (members.get(&field.name), &field.default) {
                 (Some(value), _) => self.part(step, field.type_id, value, form)?,
-                (None, Some(default)) => {
-                    self.part(step, field.type_id, &default.value, Form::Default).map_err(|fault| {
-                        fault.with_note(" in the default of the schema; give the field a value")
-                    })?
-                }
+                (None, Some(default)) => self
+                    .part(step, field.type_id, &default.value, Form::Default)
+                    .map_err(|fault| fault.with_note(" in the schema's default; give the field a value"))?,
                 (None, None) => return Err(missing(field)),
             }
         }

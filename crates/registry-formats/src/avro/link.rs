@@ -117,7 +117,7 @@ impl Linker {
     fn check_union(&self, id: TypeId) -> Result<(), String> {
         let Kind::Union(branches) = self.kind(id) else { return Ok(()) };
         if branches.iter().any(|branch| matches!(self.kind(*branch), Kind::Union(_))) {
-            return Err("a union contains a union; list all branches in one".to_owned());
+            return Err("a union contains another union; list all branches in a single union".to_owned());
         }
         match NameIndex::new(branches.len(), |index| self.all[branches[index].0].branch_name()) {
             Ok(_) => Ok(()),

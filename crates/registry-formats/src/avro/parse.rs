@@ -128,8 +128,8 @@ impl Parser<'_> {
     fn reference_in_object(&mut self, name: String, namespace: &str) -> Result<TypeId, SchemaError> {
         self.refuse_if_new(|| {
             format!(
-                "the \"type\" of an object is a primitive type, record, error, enum, array, map or fixed, not {}; \
-                 to use a named type, write its name without an object around it",
+                "the \"type\" of an object must be a primitive type, record, error, enum, array, map or \
+                 fixed, not {}; to use a named type, write its name without an object around it",
                 quoted(&name)
             )
         })?;

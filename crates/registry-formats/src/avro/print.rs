@@ -16,7 +16,8 @@ pub(super) fn text(types: &Types) -> Result<String, SchemaError> {
     }
     if printer.out.len() > MAX_SCHEMA_BYTES {
         return Err(SchemaError::TooLarge(format!(
-            "the schema has {} bytes when it is printed, and the limit is {MAX_SCHEMA_BYTES}; move parts of it into references",
+            "the schema has {} bytes when printed, but the limit is {MAX_SCHEMA_BYTES}; move parts of it \
+             into references",
             printer.out.len()
         )));
     }

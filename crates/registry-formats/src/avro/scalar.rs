@@ -89,14 +89,14 @@ pub(super) fn write(
             if bytes.len() != fixed.size {
                 let name = excerpt(fixed.header.name.full());
                 return Err(Fault::new(format!(
-                    "{name} has {} bytes, and the value has {}",
+                    "{name} has {} bytes, but the value has {}",
                     fixed.size,
                     bytes.len()
                 )));
             }
             out.extend(bytes);
         }
-        other => return Err(Fault::expected(&format!("a value of the type {}", other.keyword()), value)),
+        other => return Err(Fault::expected(&format!("a value of type {}", other.keyword()), value)),
     }
     Ok(())
 }
@@ -108,7 +108,7 @@ fn write_primitive(
     out: &mut Vec<u8>,
 ) -> Result<(), Fault> {
     let expected = |what: &str| Fault::expected(what, value);
-    let no_real = |name: &str| expected(&format!("a number that fits a {name}"));
+    let no_real = |name: &str| expected(&format!("a number that fits in a {name}"));
     match of {
         Primitive::Null => value.as_null().ok_or_else(|| expected("null"))?,
         Primitive::Boolean => out.push(value.as_bool().ok_or_else(|| expected("true or false"))?.into()),

@@ -217,7 +217,7 @@ pub(super) fn read(text: &str, strictness: Strictness) -> Result<Json, SchemaErr
     match trailing {
         Some(offset) if strictness == Strictness::New => {
             reader.position += offset;
-            Err(reader.error("text follows the schema; remove it, even if it is a comment"))
+            Err(reader.error("there is text after the schema; remove it, even if it is a comment"))
         }
         _ => Ok(value),
     }
@@ -267,7 +267,7 @@ impl<'a> Reader<'a> {
                 [b' ' | b'\t' | b'\n' | b'\r', ..] => 1,
                 [b'/', b'/', ..] => rest.find(['\n', '\r']).unwrap_or(rest.len()),
                 [b'/', b'*', ..] => {
-                    4 + rest[2..].find("*/").ok_or_else(|| self.error("the comment has no end"))?
+                    4 + rest[2..].find("*/").ok_or_else(|| self.error("the comment is not closed"))?
                 }
                 bytes => return Ok(bytes.first().copied()),
             };
@@ -334,10 +334,9 @@ impl<'a> Reader<'a> {
                 self.position += strings.byte_offset();
                 Ok(text)
             }
-            _ => {
-                Err(self
-                    .error("the string has no end, a wrong escape, or a control character without an escape"))
-            }
+            _ => Err(self.error(
+                "the string is not closed, or has an invalid escape or an unescaped control character",
+            )),
         }
     }
 
@@ -352,7 +351,7 @@ impl<'a> Reader<'a> {
             "true" => Json::Bool(true),
             "false" => Json::Bool(false),
             word => number(word).ok_or_else(|| {
-                self.error(&format!("{} is not a value of JSON; put text in double quotes", quoted(word)))
+                self.error(&format!("{} is not a JSON value; put text in double quotes", quoted(word)))
             })?,
         };
         self.position += length;

@@ -69,7 +69,7 @@ pub(super) fn walk(
     match walker.input.remaining() {
         0 => Ok(()),
         _ => Err(Fault::new(format!(
-            "the value ends after {} of {} bytes; it may have been written with another schema",
+            "the value ends after {} of {} bytes; it may have been written with a different schema",
             walker.input.position(),
             payload.len()
         ))),
@@ -125,7 +125,7 @@ impl<'a, V: Visitor> Walker<'a, V> {
             Primitive::Null => Scalar::Null,
             Primitive::Boolean => match self.input.array()? {
                 [byte @ (0 | 1)] => Scalar::Boolean(byte == 1),
-                [byte] => return Err(Fault::new(format!("a boolean is the byte 0 or 1, not {byte}"))),
+                [byte] => return Err(Fault::new(format!("a boolean must be the byte 0 or 1, not {byte}"))),
             },
             Primitive::Int => Scalar::Integer(self.input.int()?),
             Primitive::Long => Scalar::Integer(self.input.long()?),
@@ -171,7 +171,7 @@ impl<'a, V: Visitor> Walker<'a, V> {
                 index += 1;
             }
             if block.end.is_some_and(|end| end != self.input.position()) {
-                return Err(Fault::new("a block does not have the size that stands in front of it"));
+                return Err(Fault::new("a block's size does not match its size prefix"));
             }
         }
         self.emit(Event::Close, id)
@@ -192,7 +192,7 @@ impl<'a, V: Visitor> Walker<'a, V> {
             self.zero_sized_items += count;
             if self.zero_sized_items > MAX_VALUE_NODES as u64 {
                 return Err(Fault::limit(format!(
-                    "arrays have more than {MAX_VALUE_NODES} items without bytes"
+                    "arrays have more than {MAX_VALUE_NODES} zero-length items"
                 )));
             }
         }

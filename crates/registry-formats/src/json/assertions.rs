@@ -46,7 +46,7 @@ pub(super) fn read(
 }
 
 const TYPE_FORM: Form =
-    "one of object, array, string, integer, number, boolean and null, or an array of these";
+    "one of object, array, string, integer, number, boolean or null, or an array of these";
 
 fn types(value: &Value) -> Option<Types> {
     let names = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
@@ -75,7 +75,7 @@ fn tighten(slot: &mut Option<Bound>, bound: Bound, end: End) {
 fn count(value: &Value) -> Result<u64, Form> {
     let whole =
         || value.as_f64().filter(|count| *count >= 0.0 && count.fract() == 0.0).map(|count| count as u64);
-    value.as_u64().or_else(whole).ok_or("an integer that is 0 or more")
+    value.as_u64().or_else(whole).ok_or("a non-negative integer")
 }
 
 /// Reads a list of required properties.
@@ -83,5 +83,5 @@ pub(super) fn names(value: &Value) -> Result<BTreeSet<String>, Form> {
     let names = value
         .as_array()
         .and_then(|names| names.iter().map(|name| name.as_str().map(str::to_owned)).collect());
-    names.ok_or("an array of the names of properties")
+    names.ok_or("an array of property names")
 }

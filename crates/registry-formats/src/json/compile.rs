@@ -23,8 +23,8 @@ use std::sync::Arc;
 const MAX_SUBSCHEMAS: usize = 50_000;
 /// The most subschemas of any kind.
 const MAX_PLACES: usize = 4 * MAX_SUBSCHEMAS;
-const CYCLE: &str = "$ref leads back to this subschema without entering a property or an element, so no validation \
-                     would end; move the $ref into \"properties\" or \"items\"";
+const CYCLE: &str = "$ref leads back to this subschema without entering a property or an element, so \
+    validation would never end; move the $ref into \"properties\" or \"items\"";
 
 pub(super) fn compile(
     documents: &Documents<'_>,
@@ -318,8 +318,8 @@ impl<'a> Compiler<'_, 'a> {
         if pattern.states > MAX_PATTERN_STATES - self.pattern_states {
             if self.strictness == Strictness::New {
                 return Err(SchemaError::TooLarge(format!(
-                    "at {}: with {} the patterns of the schema are too large to compile; use fewer patterns, and \
-                     minLength and maxLength in place of large counts",
+                    "at {}: with {}, the schema's patterns are too large to compile; use fewer patterns, and \
+                     use minLength and maxLength instead of large repetition counts",
                     self.documents.locate(place),
                     quote(text)
                 )));
@@ -329,7 +329,7 @@ impl<'a> Compiler<'_, 'a> {
         self.check_room(pattern.states)?;
         if self.is_strict(place) && !pattern.is_usable() {
             let problem = format!(
-                "the pattern {} is not a regular expression of ECMA-262, or is too large; correct it",
+                "the pattern {} is not a valid ECMA-262 regular expression, or is too large; correct it",
                 quote(text)
             );
             return Err(self.documents.invalid(place, &problem));

@@ -197,14 +197,15 @@ impl<'a> Documents<'a> {
             let Some(resource) = self.by_import_name.get(url).or_else(by_url) else {
                 let url = quote(url);
                 let problem = format!(
-                    "$ref names the unknown schema {url}. No URL or file is ever read: register that schema under a \
-                     subject, and add it to \"references\" with the name {url}"
+                    "$ref refers to the unknown schema {url}. URLs and files are never fetched: register \
+                     that schema under a subject, and add it to \"references\" with the name {url}"
                 );
                 return Err(self.invalid(from, &problem));
             };
             self.find(*resource, fragment)
         };
-        let problem = || format!("$ref {} leads to no subschema; correct the part after #", quote(reference));
+        let problem =
+            || format!("$ref {} does not point to a subschema; correct the part after #", quote(reference));
         target.ok_or_else(|| self.invalid(from, &problem()))
     }
 

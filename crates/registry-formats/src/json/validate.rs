@@ -56,8 +56,8 @@ impl Validator {
         let violation = self.first_violation(self.graph.root, value);
         if meter::is_exhausted() {
             return Err(ValueError::new(
-                "validating the value takes too much work; make it smaller or flatter, or simplify the references \
-                 and patterns of the schema",
+                "validating the value is too expensive; make it smaller or flatter, or simplify the schema's \
+                 references and patterns",
             ));
         }
         let Some(mut violation) = violation else { return Ok(()) };
@@ -153,7 +153,7 @@ fn describe(error: &ValidationError<'_>, path: &mut String) -> String {
     match error.kind() {
         ValidationErrorKind::Required { property } => {
             push_name(path, property.as_str().unwrap_or_default());
-            "the schema requires this property, and it is missing".to_owned()
+            "this required property is missing".to_owned()
         }
         ValidationErrorKind::AdditionalProperties { unexpected }
         | ValidationErrorKind::UnevaluatedProperties { unexpected } => {
@@ -174,5 +174,5 @@ fn describe(error: &ValidationError<'_>, path: &mut String) -> String {
 }
 
 fn type_message(types: Types, value: &Value) -> String {
-    format!("the value is of type {}, and must be {}", Types::of(value).describe(), types.describe())
+    format!("the value is of type {}, but must be {}", Types::of(value).describe(), types.describe())
 }

@@ -81,7 +81,8 @@ fn check_fields(scope: &str, message: &MessageProto, is_proto3: bool) -> Result<
 
 fn check_enum(scope: &str, enumeration: &EnumProto, is_proto3: bool) -> Result<(), String> {
     let scope = qualify(scope, &enumeration.name);
-    let first = enumeration.values.first().ok_or_else(|| format!("the enum {scope} needs a constant"))?;
+    let first =
+        enumeration.values.first().ok_or_else(|| format!("the enum {scope} needs at least one constant"))?;
     if is_proto3 && first.number != 0 {
         return Err(format!("the first constant of the enum {scope} must be 0 in proto3"));
     }

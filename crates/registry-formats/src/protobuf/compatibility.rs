@@ -11,7 +11,7 @@ pub(super) fn incompatibilities(reader: &Types, writer: &Types) -> Vec<Incompati
         Comparison { reader, writer, pending: VecDeque::new(), seen: BTreeSet::new(), reasons: Vec::new() };
     if reader.package != writer.package {
         let message = format!(
-            "the reader has the package \"{}\", and the writer \"{}\"",
+            "the reader has the package \"{}\", but the writer has \"{}\"",
             reader.package, writer.package
         );
         comparison.report("PACKAGE_CHANGED", String::new(), message);
@@ -23,7 +23,7 @@ pub(super) fn incompatibilities(reader: &Types, writer: &Types) -> Vec<Incompati
         match read.get(name) {
             Some(read) => comparison.enqueue(read, written),
             None => {
-                let message = format!("the writer has the message {name}, and the reader does not");
+                let message = format!("the writer has the message {name}, but the reader does not");
                 comparison.report("MESSAGE_REMOVED", written.full_name.clone(), message);
             }
         }
@@ -78,7 +78,7 @@ impl<'a> Comparison<'a> {
             if field.label == Label::Required
                 && counterpart.is_none_or(|other| other.label != Label::Required)
             {
-                let message = format!("the reader requires field {number}, and the writer does not");
+                let message = format!("the reader requires field {number}, but the writer does not");
                 self.report("REQUIRED_FIELD_ADDED", path(read, field), message);
             }
             if let Some(other) = counterpart
@@ -86,14 +86,14 @@ impl<'a> Comparison<'a> {
             {
                 let ours = declared_type(self.reader, field);
                 let theirs = declared_type(self.writer, other);
-                let message = format!("field {number} is {ours} for the reader, and {theirs} for the writer");
+                let message = format!("field {number} is {ours} in the reader, but {theirs} in the writer");
                 self.report(kind, path(read, field), message);
             }
         }
         for field in fields(written).filter(|field| field.label == Label::Required) {
             if read.field(field.number).is_none() {
                 let message =
-                    format!("the writer requires field {}, and the reader does not have it", field.number);
+                    format!("the writer requires field {}, but the reader does not have it", field.number);
                 self.report("REQUIRED_FIELD_REMOVED", path(written, field), message);
             }
         }
@@ -141,7 +141,7 @@ impl<'a> Comparison<'a> {
             };
             for field in members.iter().filter(|field| reader_oneof(field) != Some(counterpart)) {
                 let message = format!(
-                    "the writer has field {} in the oneof {name}, and the reader does not",
+                    "the writer has field {} in the oneof {name}, but the reader does not",
                     field.number
                 );
                 self.report("ONEOF_FIELD_REMOVED", path(written, field), message);
@@ -167,7 +167,7 @@ impl<'a> Comparison<'a> {
             let name = &read.oneofs[oneof];
             let numbers = format!("{} and {}", first.number, other.number);
             let message = format!(
-                "the reader has the fields {numbers} in the oneof {name}, and the writer may set both"
+                "the reader has the fields {numbers} in the oneof {name}, but the writer may set both"
             );
             self.report(kind, format!("{}.{name}", read.full_name), message);
         }

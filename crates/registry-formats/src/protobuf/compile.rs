@@ -90,7 +90,7 @@ fn compile_file(
     let text = print(&file, options(), ImportOrder::AsDeclared)?;
     // The text must stay within the limits, because it is parsed again after it has been stored.
     if text.len() > MAX_SCHEMA_BYTES {
-        return Err(too_many(MAX_SCHEMA_BYTES, "bytes when it is printed with full names"));
+        return Err(too_many(MAX_SCHEMA_BYTES, "bytes when printed with full names"));
     }
     prepare(&text)?;
     let normalized_text =
@@ -101,5 +101,5 @@ fn compile_file(
 }
 
 fn not_a_file(why: &str) -> SchemaError {
-    SchemaError::Invalid(format!("the descriptor is not that of a valid .proto file: {why}"))
+    SchemaError::Invalid(format!("the descriptor does not describe a valid .proto file: {why}"))
 }

@@ -173,7 +173,7 @@ impl Decoder<'_> {
             let (keys, values) = values.split_at(values.partition_point(|(index, _)| *index == 0));
             let key = match self.value(&entry.fields[0], keys, depth)? {
                 Value::String(key) => key,
-                Value::Object(_) => return Err(ValueError::new("the key of a map is not UTF-8")),
+                Value::Object(_) => return Err(ValueError::new("a map key is not UTF-8")),
                 other => other.to_string(),
             };
             object.insert(key, self.value(&entry.fields[1], values, depth)?);

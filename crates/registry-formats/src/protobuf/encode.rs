@@ -81,7 +81,7 @@ impl<'a> Encoder<'a> {
         let url = object[TYPE_KEY].as_str().unwrap_or_default();
         let message =
             url.rsplit('/').next().and_then(|name| self.types.message_named(name)).ok_or_else(|| {
-                within(TYPE_KEY, expected("a message of the schema or of its imports", &object[TYPE_KEY]))
+                within(TYPE_KEY, expected("a message from the schema or its imports", &object[TYPE_KEY]))
             })?;
         let mut content = Vec::new();
         if WellKnown::of(message).is_some() {
@@ -125,20 +125,20 @@ impl<'a> Encoder<'a> {
                 continue;
             }
             if let Some((other, _)) = values.insert(field.number, (field, value)) {
-                return Err(refuse(format!("the field {} is given twice", other.name)));
+                return Err(refuse(format!("the field {} appears twice", other.name)));
             }
             if let Some(oneof) = field.oneof
                 && let Some(other) = cases.insert(oneof, &field.name)
             {
                 return Err(refuse(format!(
-                    "{other} is set too, and the oneof {} takes one field",
+                    "{other} is also set, but the oneof {} allows only one field",
                     message.oneofs[oneof]
                 )));
             }
         }
         let mut required = message.required.iter().map(|index| &message.fields[*index]);
         if let Some(missing) = required.find(|field| !values.contains_key(&field.number)) {
-            return Err(within(&missing.name, ValueError::new("it is required, and missing")));
+            return Err(within(&missing.name, ValueError::new("it is required but missing")));
         }
         for (field, value) in values.into_values() {
             self.field(field, value, out).map_err(|error| within(&field.name, error))?;
@@ -241,7 +241,7 @@ impl<'a> Encoder<'a> {
             (Type::Float | Type::Double, _) => float(field.field_type, value),
             _ => integer(value).and_then(|number| write_integer(field.field_type, number)),
         };
-        raw.ok_or_else(|| expected(&format!("a value of the type {}", self.types.type_name(field)), value))
+        raw.ok_or_else(|| expected(&format!("a value of type {}", self.types.type_name(field)), value))
     }
 }
 

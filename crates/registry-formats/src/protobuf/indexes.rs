@@ -13,7 +13,7 @@ pub(super) fn read_indexes<'a>(
     payload: &[u8],
 ) -> Result<(&'a MessageType, usize), ValueError> {
     let no_indexes =
-        || ValueError::new("the payload does not begin with the indexes of a message of the schema");
+        || ValueError::new("the payload does not begin with valid message indexes for the schema");
     let mut reader = Reader::new(payload);
     let mut next = || {
         reader.varint().ok().and_then(|value| usize::try_from(unzigzag(value)).ok()).ok_or_else(no_indexes)

@@ -71,9 +71,9 @@ impl Linker<'_> {
         if package.len() > MAX_NAME_BYTES {
             return Err(long_name(package));
         } else if package.split('.').count() > MAX_PACKAGE_PARTS {
-            return Err(too_many(MAX_PACKAGE_PARTS, "parts in the name of its package"));
+            return Err(too_many(MAX_PACKAGE_PARTS, "parts in its package name"));
         } else if !package.is_empty() && !package.split('.').all(is_identifier) {
-            return Err(invalid(format!("\"{}\" is not a valid name of a package", excerpt(package))));
+            return Err(invalid(format!("\"{}\" is not a valid package name", excerpt(package))));
         }
         let messages = self.declare_scope(package, &file.messages, &file.enums, &file.extensions)?;
         if self.file == 0 {
@@ -212,7 +212,7 @@ impl Linker<'_> {
         } else if is_strict {
             let name = &extendee.full_name;
             return Err(invalid(format!(
-                "{place}: {name} allows no extension with the number {}",
+                "{place}: {name} does not allow an extension with the number {}",
                 field.number
             )));
         }
@@ -301,7 +301,7 @@ impl Linker<'_> {
         let Some((full_name, symbol)) = found else {
             let remedy = match self.missing.first() {
                 Some(path) => format!("add a reference with the name {}", excerpt(path)),
-                None => "declare it, or import its file and add a reference to that".to_owned(),
+                None => "declare it, or import its file and add a reference to that file".to_owned(),
             };
             return Err(invalid(format!("{place} uses the unknown type {}; {remedy}", excerpt(name))));
         };

@@ -112,7 +112,7 @@ impl<'a> Options<'a> {
                 None if self.is_strict && !parts[0].is_extension => {
                     let name = excerpt(&option_name(&parts));
                     let why =
-                        format!("the option {name} is unknown or has a wrong value; correct or remove it");
+                        format!("the option {name} is unknown or has an invalid value; correct or remove it");
                     return Err(malformed(scope, &why));
                 }
                 None => {

@@ -72,7 +72,7 @@ impl FileReader {
             let RawValue::Bytes(content) = value else { continue };
             self.declarations += usize::from(number != 1);
             if self.declarations > MAX_DECLARATIONS {
-                return Err(too_many(MAX_DECLARATIONS, "declarations, with those of its imports"));
+                return Err(too_many(MAX_DECLARATIONS, "declarations, including those of its imports"));
             }
             match (container, number) {
                 (Container::Message, 3) if depth == MAX_MESSAGE_DEPTH => {
@@ -144,7 +144,7 @@ pub(super) fn prepare(text: &str) -> Result<String, SchemaError> {
             TokenKind::Word if size.tokens == 0 && token == "edition" => return Err(no_editions()),
             TokenKind::Symbol if token.starts_with("/*") => {
                 let line = 1 + prepared.matches('\n').count();
-                return Err(SchemaError::Invalid(format!("line {line}: the comment has no end; add */")));
+                return Err(SchemaError::Invalid(format!("line {line}: the comment is not closed; add */")));
             }
             _ => size.add(kind, token)?,
         }
@@ -190,7 +190,7 @@ impl<'a> TextSize<'a> {
         } else if self.name_bytes > MAX_NAME_BYTES + "optional.".len() {
             Err(long_name(token))
         } else if self.copied_bytes > MAX_COPIED_BYTES {
-            Err(too_many(MAX_COPIED_BYTES, "bytes of options of extension ranges"))
+            Err(too_many(MAX_COPIED_BYTES, "bytes of extension range options"))
         } else {
             Ok(())
         }

@@ -57,7 +57,7 @@ impl Validator<'_> {
             let mut fields = message.required.iter().map(|index| &message.fields[*index]);
             let missing =
                 fields.find(|field| !required.contains(&field.number)).map_or("", |field| &field.name);
-            return Err(within(missing, ValueError::new("it is required, and missing")));
+            return Err(within(missing, ValueError::new("it is required but missing")));
         }
         Ok(())
     }
@@ -122,7 +122,7 @@ impl Validator<'_> {
 pub(super) fn wrong_wire_type(types: &Types, field: &Field, found: WireType) -> String {
     let found = wire_type_name(found);
     format!(
-        "the wire type is {found}, and {} needs {}",
+        "the wire type is {found}, but {} needs {}",
         types.type_name(field),
         wire_type_name(field.wire_type())
     )

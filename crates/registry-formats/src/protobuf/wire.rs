@@ -10,8 +10,8 @@ pub(super) const MAX_NESTING: usize = 100;
 /// Why bytes cannot be read.
 pub(super) type Fault = &'static str;
 
-const TRUNCATED: Fault = "the bytes end in the middle of a value";
-pub(super) const TOO_DEEP: Fault = "messages are nested more than 100 deep";
+const TRUNCATED: Fault = "the data ends in the middle of a value";
+pub(super) const TOO_DEEP: Fault = "messages are nested more than 100 levels deep";
 
 /// A value as the wire format has it, without a type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -138,7 +138,7 @@ impl<'a> Reader<'a> {
         let tag = self.varint()?;
         let number = u32::try_from(tag >> 3).ok().filter(|number| (1..=MAX_FIELD_NUMBER).contains(number));
         let number = number.ok_or("a tag has a field number that is 0 or too high")?;
-        Ok((number, WireType::try_from(tag & 7).map_err(|_| "a tag has a wire type that does not exist")?))
+        Ok((number, WireType::try_from(tag & 7).map_err(|_| "a tag has an invalid wire type")?))
     }
 
     /// The value after a tag.
@@ -154,7 +154,7 @@ impl<'a> Reader<'a> {
                 Ok(RawValue::Bytes(bytes))
             }
             WireType::StartGroup => self.group(number),
-            WireType::EndGroup => Err("a group ends that has not begun"),
+            WireType::EndGroup => Err("an end-group tag has no matching start"),
         }
     }
 
@@ -178,7 +178,7 @@ impl<'a> Reader<'a> {
                 (closed, WireType::EndGroup) => match inner.pop() {
                     None if closed == number => return Ok(RawValue::Group(&self.bytes[start..end])),
                     Some(opened) if closed == opened => {}
-                    _ => return Err("a group ends with the number of another field"),
+                    _ => return Err("an end-group tag has the wrong field number"),
                 },
                 (number, wire_type) => _ = self.value(number, wire_type)?,
             }

@@ -112,7 +112,7 @@ fn a_false_count_or_length_allocates_nothing() {
     assert_eq!(nulls.decode(&[long(1000), vec![0]].concat()), Ok(Value::from(vec![Value::Null; 1000])));
     let twice = [long(MAX_VALUE_NODES as i64), long(1), vec![0]].concat();
     for payload in [[long(i64::MAX), vec![0]].concat(), [long(i64::MIN), vec![0, 0]].concat(), twice] {
-        assert!(nulls.validate(&payload).unwrap_err().message.contains("items without bytes"));
+        assert!(nulls.validate(&payload).unwrap_err().message.contains("zero-length items"));
         for source in [array(r#""null""#), array(r#""int""#), record("R", [("a", r#""bytes""#)])] {
             assert!(schema(&source).decode(&payload).is_err());
             assert_tiles(&schema(&source).explain(&payload), &payload);
@@ -158,5 +158,5 @@ fn the_search_for_a_branch_ends() {
     let other = record("B", [("a", r#"["A","B"]"#)]);
     let twins = schema(&record("A", [("a", format!(r#"["A",{other}]"#))]));
     let value = (0..60).fold(json!(1), |inner, _| json!({"a": inner}));
-    assert!(twins.encode(&value, None).unwrap_err().message.contains("wrap values of unions"));
+    assert!(twins.encode(&value, None).unwrap_err().message.contains("wrap union values"));
 }

@@ -17,7 +17,7 @@ fn an_error_names_the_place_and_the_fix() {
         (inner(r#"{"type":"array"}"#), r#"field zip of a.Customer: "items" is missing"#),
         (record("R", [("a\\u001b", r#""int""#)]), r#"field a\u{1b} of R: the name "a\u{1b}" is not valid"#),
         ("{\n  \"type\": \"int\",\n}".to_owned(), "line 3, column 1: expected a key in double quotes"),
-        (r#"{"type":"int","p":NaN}"#.to_owned(), r#"column 19: "NaN" is not a value of JSON"#),
+        (r#"{"type":"int","p":NaN}"#.to_owned(), r#"column 19: "NaN" is not a JSON value"#),
         (String::new(), "expected a value, found the end"),
     ] {
         let Err(SchemaError::Invalid(message)) = parse(&source, &[], Strictness::New) else {

@@ -47,7 +47,7 @@ fn a_logical_type_takes_several_forms() {
 fn no_value_is_rounded_or_guessed() {
     for (source, written, expected) in [
         (DECIMAL, json!("1.005"), "more than 2 digits after the point"),
-        (DECIMAL, json!("1000"), "has 6 digits, and its type allows 5"),
+        (DECIMAL, json!("1000"), "has 6 digits, but its type allows 5"),
         (DECIMAL, json!("1,5"), r#"expected a decimal such as "12.50", found "1,5""#),
         (DECIMAL, json!(0.123_456_789_012_345_68), "more than 2 digits after the point"),
         (DECIMAL, json!("½"), "expected a decimal such as"),
@@ -55,23 +55,23 @@ fn no_value_is_rounded_or_guessed() {
         (DECIMAL, json!("£12.50"), "expected a decimal such as"),
         (DECIMAL, json!("\u{80}5"), "expected a decimal such as"),
         (DECIMAL, json!("1\r"), "expected a decimal such as"),
-        (DECIMAL, json!("\u{4}\u{d2}\u{d2}"), "has 6 digits, and its type allows 5"),
+        (DECIMAL, json!("\u{4}\u{d2}\u{d2}"), "has 6 digits, but its type allows 5"),
         (
             r#"{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}"#,
             json!("not-a-valid-uuid"),
             "a UUID",
         ),
         (TIMESTAMP, json!("2016-12-31T23:59:60Z"), "of the form 2026-01-31T12:30:00.000Z"),
-        (r#""float""#, json!(16_777_217), "a number that fits a float"),
-        (r#""float""#, json!(1e-60), "a number that fits a float"),
-        (r#""double""#, json!(9_007_199_254_740_993_u64), "a number that fits a double"),
+        (r#""float""#, json!(16_777_217), "a number that fits in a float"),
+        (r#""float""#, json!(1e-60), "a number that fits in a float"),
+        (r#""double""#, json!(9_007_199_254_740_993_u64), "a number that fits in a double"),
         (TIMESTAMP, json!("2026-01-31T12:30:00"), "of the form 2026-01-31T12:30:00.000Z"),
         (TIMESTAMP, json!("2026-01-31T12:30:00.0001Z"), "of the form 2026-01-31T12:30:00.000Z"),
         (LOCAL, json!("2026-01-31T12:30:00+02:00"), "of the form 2026-01-31T12:30:00.000000 "),
         (DATE, json!("2026-02-30"), "of the form 2026-01-31 "),
         (r#""int""#, json!(1u64 << 31), "a whole number of 32 bits"),
         (r#""long""#, json!(1.5), "a whole number of 64 bits"),
-        (r#""float""#, json!(1e39), "a number that fits a float"),
+        (r#""float""#, json!(1e39), "a number that fits in a float"),
         (r#""bytes""#, json!("世"), "for each byte"),
     ] {
         let error = rewrite(&schema(source), &written).unwrap_err();
@@ -112,7 +112,7 @@ fn a_missing_field_gets_its_default() {
     assert_eq!(rewrite(&schema, &json!({"wrong": 1})), Ok(shown));
     assert_eq!(
         rewrite(&schema, &json!({})).unwrap_err(),
-        "field wrong: expected a whole number of 32 bits, found null in the default of the schema; give the field a value"
+        "field wrong: expected a whole number of 32 bits, found null in the schema's default; give the field a value"
     );
 }
 
@@ -143,10 +143,10 @@ fn an_error_in_a_payload_names_the_field() {
         (&[2, 4][..], "field to[0]: there is no branch 2"),
         (&[2, 2, 0x80], "field to[0].zip: the payload ends early"),
         (&[2, 2, 0xff, 0xff, 0xff, 0xff, 0x10], "field to[0].zip: a number has more than 32 bits"),
-        (&[1, 4, 0, 0, 0], "field to: a block does not have the size"),
-        (&[1, 1], "field to: -1 is not a possible length"),
+        (&[1, 4, 0, 0, 0], "field to: a block's size does not match"),
+        (&[1, 1], "field to: -1 is not a valid length"),
         (&[0, 2, 2, 0xff, 0, 0], "field notes: the string is not UTF-8"),
-        (&[0, 2, 2, b'a', 2, 0], r#"field notes["a"]: a boolean is the byte 0 or 1, not 2"#),
+        (&[0, 2, 2, b'a', 2, 0], r#"field notes["a"]: a boolean must be the byte 0 or 1, not 2"#),
         (&[0, 0, 0], "the value ends after 2 of 3 bytes"),
     ] {
         let error = order().validate(payload).unwrap_err();

@@ -29,7 +29,7 @@ fn assert_too_large(schema: &Value, expected: &str) {
 
 fn assert_too_much_work(schema: &Schema, payload: &str) {
     let error = schema.validate(payload.as_bytes()).unwrap_err();
-    assert!(error.message.contains("too much work"), "{error}");
+    assert!(error.message.contains("too expensive"), "{error}");
 }
 
 #[test]

@@ -167,11 +167,11 @@ fn what_has_no_meaning_is_always_refused() {
         ("", "is not JSON"),
         ("{} {}", "is not JSON"),
         ("\"string\"", "must be a JSON object"),
-        (r##"{"$ref": "#/definitions/missing"}"##, "leads to no subschema"),
-        (r##"{"$ref": "#/title", "title": "t"}"##, "leads to no subschema"),
-        (r##"{"$ref": "#"}"##, "no validation would end"),
-        (r##"{"anyOf": [{"type": "null"}, {"not": {"$ref": "#"}}]}"##, "no validation would end"),
-        (r##"{"dependencies": {"a": {"$ref": "#"}}}"##, "no validation would end"),
+        (r##"{"$ref": "#/definitions/missing"}"##, "does not point to a subschema"),
+        (r##"{"$ref": "#/title", "title": "t"}"##, "does not point to a subschema"),
+        (r##"{"$ref": "#"}"##, "validation would never end"),
+        (r##"{"anyOf": [{"type": "null"}, {"not": {"$ref": "#"}}]}"##, "validation would never end"),
+        (r##"{"dependencies": {"a": {"$ref": "#"}}}"##, "validation would never end"),
     ] {
         for strictness in [Strictness::New, Strictness::Accepted] {
             let error = parse_text(text, strictness).unwrap_err();
@@ -196,10 +196,16 @@ fn a_malformed_keyword_is_refused_in_a_new_schema_and_ignored_in_an_accepted_one
         (json!({"multipleOf": 0}), "\"multipleOf\" must be a number above 0"),
         (json!({"maximum": "5"}), "\"maximum\" must be a number"),
         (json!({"oneOf": []}), "\"oneOf\" must be an array of at least one"),
-        (json!({"pattern": "("}), "the pattern \"(\" is not a regular expression"),
-        (json!({"patternProperties": {"[": false}}), "the pattern \"[\" is not a regular expression"),
+        (json!({"pattern": "("}), "the pattern \"(\" is not a valid ECMA-262 regular expression"),
+        (
+            json!({"patternProperties": {"[": false}}),
+            "the pattern \"[\" is not a valid ECMA-262 regular expression",
+        ),
         (json!({"$schema": DRAFT_2020, "items": [true]}), "\"prefixItems\""),
-        (json!({"definitions": {"unused": {"$ref": "other.json"}}}), "at #/definitions/unused: $ref names"),
+        (
+            json!({"definitions": {"unused": {"$ref": "other.json"}}}),
+            "at #/definitions/unused: $ref refers to",
+        ),
     ] {
         let mut schema = keywords;
         schema["maxItems"] = json!(1);

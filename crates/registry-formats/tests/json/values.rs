@@ -40,7 +40,7 @@ fn an_error_names_the_field() {
     for (value, path, message) in [
         ("1", "", "is not of type \"object\""),
         (r#"{"a": {"b": [1, 7]}}"#, "a.b[1]", "greater than the maximum of 5"),
-        (r#"{"a": {"b": "x"}}"#, "a.b", "of type string, and must be array or null"),
+        (r#"{"a": {"b": "x"}}"#, "a.b", "of type string, but must be array or null"),
         (r#"{"closed": {}}"#, "closed.id", "missing"),
         (r#"{"closed": {"id": 1, "extra": 2}}"#, "closed.extra", "does not allow this property"),
         (r#"{"empty": {"extra": 2}}"#, "empty.extra", "does not allow this property"),

@@ -112,7 +112,7 @@ fn imported_types_count_where_they_are_used() {
     let reasons =
         with("message A { B b = 1; } message B { A a = 1; string n = 2; }").incompatibilities(&writer);
     let reasons: Vec<_> = reasons.iter().map(|reason| (&*reason.path, &*reason.message)).collect();
-    assert_eq!(reasons, [("B.n", "field 2 is string for the reader, and int32 for the writer")]);
+    assert_eq!(reasons, [("B.n", "field 2 is string in the reader, but int32 in the writer")]);
 }
 
 #[test]

@@ -86,7 +86,7 @@ fn small_input_that_would_need_much_memory() {
         format!("message M {{ extensions {}1 to 2 [(a) = '{}']; }}", "1, ".repeat(2000), "a".repeat(2000));
     let list = format!("option ({}) = [{}1];", "a".repeat(1000), "1,".repeat(5000));
     assert!(is_too_large(&list, "bytes of options"));
-    assert!(is_too_large(&ranges, "extension ranges"));
+    assert!(is_too_large(&ranges, "extension range options"));
 }
 
 #[test]
@@ -96,13 +96,17 @@ fn nested_values() {
     let deepest = schema.decode(&payload(100)).unwrap();
     assert_eq!(schema.encode(&deepest, Some("Scalars")).unwrap(), payload(100));
     assert!(
-        schema.encode(&json!({ "next": deepest }), Some("Scalars")).unwrap_err().message.contains("100 deep")
+        schema
+            .encode(&json!({ "next": deepest }), Some("Scalars"))
+            .unwrap_err()
+            .message
+            .contains("100 levels deep")
     );
-    assert!(schema.validate(&payload(101)).unwrap_err().message.contains("100 deep"));
-    assert!(schema.decode(&payload(2_000)).unwrap_err().message.contains("100 deep"));
-    assert!(schema.explain(&payload(2_000)).last().unwrap().meaning.contains("100 deep"));
+    assert!(schema.validate(&payload(101)).unwrap_err().message.contains("100 levels deep"));
+    assert!(schema.decode(&payload(2_000)).unwrap_err().message.contains("100 levels deep"));
+    assert!(schema.explain(&payload(2_000)).last().unwrap().meaning.contains("100 levels deep"));
     let groups = [&[0][..], &[0x4b; 50_000]].concat();
-    assert!(crate::protobuf::schema(LEGACY).validate(&groups).unwrap_err().message.contains("100 deep"));
+    assert!(crate::protobuf::schema(LEGACY).validate(&groups).unwrap_err().message.contains("100 levels deep"));
     let any = |inner: Vec<u8>, _| [field(b"\x0a", b"/google.protobuf.Any"), field(b"\x12", &inner)].concat();
     let anys = [&[2, 2], &*field(b"\x32", &(0..300).fold(Vec::new(), any))].concat();
     assert_eq!(schema.decode(&anys).unwrap()["detail"]["@type"], "/google.protobuf.Any");

@@ -143,7 +143,7 @@ fn what_protoc_refuses_is_taken_only_from_a_registry() {
         ("message M { reserved 1 to 3; int32 a = 2; }", "M.a has the reserved number 2"),
         ("message M { int32 a = 19000; }", "the reserved number 19000"),
         ("message M { reserved 'a'; int32 a = 2; }", "M.a has a reserved name"),
-        ("enum E {}", "the enum E needs a constant"),
+        ("enum E {}", "the enum E needs at least one constant"),
         ("enum E { A = 1; }", "must be 0"),
         ("enum E { A = 0; B = 0; }", "allow_alias"),
         ("enum E { A = 0; } enum F { A = 0; }", "A is declared twice"),
@@ -215,7 +215,7 @@ fn a_refusal_names_the_place() {
     assert!(refusal(&STANDARD.encode(b"\x62\x08editions")).contains("editions are not supported"));
     assert!(refusal("AAAA").contains("neither a .proto file nor a FileDescriptorProto"));
     assert!(refusal(" ").contains("empty"));
-    assert!(refusal("message M {}\n/* open").starts_with("line 2: the comment has no end"));
+    assert!(refusal("message M {}\n/* open").starts_with("line 2: the comment is not closed"));
     let broken = parse(&proto3("import 'b';"), &[("b", "message {")], Strictness::New).unwrap_err();
     assert!(broken.to_string().starts_with("the reference b: line 1:"), "{broken}");
 }

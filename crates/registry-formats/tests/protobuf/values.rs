@@ -105,11 +105,11 @@ fn validation_names_the_field() {
         (ORDER, &b"\0\x3a\0\x3a\x03\x0a\x01\xff"[..], "field lines[1].sku: the string is not UTF-8"),
         (ORDER, b"\0\x4a\x02\x12\0", "field address.zip: the wire type is LEN, and int32 needs VARINT"),
         (ORDER, b"\0\x4a\x02\x18\0", "field address: shop.common.Address has no field with the number 3"),
-        (ORDER, b"\0\x32\x01\x80", "field deltas: the bytes end in the middle of a value"),
-        (ORDER, b"\0\x52\x05a", "field token: the bytes end in the middle of a value"),
+        (ORDER, b"\0\x32\x01\x80", "field deltas: the data ends in the middle of a value"),
+        (ORDER, b"\0\x52\x05a", "field token: the data ends in the middle of a value"),
         (ORDER, b"\0\0", "a tag has a field number that is 0 or too high"),
-        (LEGACY, b"\0\x0a\0\x4b\x4c", "field result[0].url: it is required, and missing"),
-        (LEGACY, b"\0\x0a\0\x4b\x54", "field result[0]: a group ends with the number of another field"),
+        (LEGACY, b"\0\x0a\0\x4b\x4c", "field result[0].url: it is required but missing"),
+        (LEGACY, b"\0\x0a\0\x4b\x54", "field result[0]: an end-group tag has the wrong field number"),
         (LEGACY, b"\0\x0a\0\x40\x03", "field kind: legacy.Search.Kind has no constant with the number 3"),
     ] {
         assert_eq!(schema(text).validate(payload).unwrap_err().to_string(), expected);
@@ -129,18 +129,18 @@ fn encoding_names_the_field() {
         (json!([]), "expected an object for shop.Order, found an array"),
         (
             json!({ "lines": [{}, { "count": -1 }] }),
-            "field lines[1].count: expected a value of the type uint32, found -1",
+            "field lines[1].count: expected a value of type uint32, found -1",
         ),
         (
             json!({ "lines_by_sku": { "a": { "sk": 1 } } }),
             "field lines_by_sku[\"a\"].sk: shop.Order.Line has no such field",
         ),
-        (json!({ "status": "OLD" }), "field status: expected a value of the type shop.Status, found \"OLD\""),
-        (json!({ "order_id": 1.5 }), "field order_id: expected a value of the type int64, found 1.5"),
-        (json!({ "order_id": 1, "orderId": 2 }), "field orderId: the field order_id is given twice"),
+        (json!({ "status": "OLD" }), "field status: expected a value of type shop.Status, found \"OLD\""),
+        (json!({ "order_id": 1.5 }), "field order_id: expected a value of type int64, found 1.5"),
+        (json!({ "order_id": 1, "orderId": 2 }), "field orderId: the field order_id appears twice"),
         (
             json!({ "card": "", "voucher": {} }),
-            "field voucher: card is set too, and the oneof payment takes one field",
+            "field voucher: card is also set, but the oneof payment allows only one field",
         ),
         (json!({ "token": "*" }), "field token: expected bytes in base64, found \"*\""),
     ] {
@@ -170,7 +170,7 @@ fn each_byte_is_explained() {
         (11, "status", SpanRole::Value, "PAID (1)"),
         (12, "15", SpanRole::Tag, "field 15, VARINT"),
         (13, "15", SpanRole::Value, "9"),
-        (14, "token", SpanRole::Unreadable, "the bytes end in the middle of a value"),
+        (14, "token", SpanRole::Unreadable, "the data ends in the middle of a value"),
     ];
     assert_eq!(spans, expected);
 }

@@ -117,7 +117,7 @@ impl UnfinishedCopy {
     /// The medium fails.
     pub fn finish(self, rows: &mut dyn Iterator<Item = LogRecord>) -> Result<(), OpenError> {
         let UnfinishedCopy { mut log, target, identity } = self;
-        let failed = || OpenError::medium("the new folder", "writing");
+        let failed = || OpenError::medium("the new directory", "writing");
         log.flush().map_err(io::Error::other).map_err(failed())?;
         log.snapshotter().write(log.end(), rows).map_err(io::Error::other).map_err(failed())?;
         log.close().map_err(io::Error::other).map_err(failed())?;

@@ -90,7 +90,7 @@ fn behind<E: From<OpenError>, F: FnOnce(std::io::Error) -> OpenError>(
 ) -> Result<(), E> {
     let size = file.size().map_err(explain())?;
     if size > end {
-        let reason = format!("{} bytes behind the end of the snapshot", size - end);
+        let reason = format!("{} bytes after the end of the snapshot", size - end);
         visit(SnapshotItem::Damage { offset: end, reason })?;
     }
     Ok(())
@@ -127,7 +127,7 @@ fn header(
     fill(file, &mut bytes, 0, &SnapshotError::Header)?;
     let found = SnapshotHeader::check(&bytes, identity)?;
     if found.position != position {
-        return Err(ReadFault::Damage(format!("it is the snapshot of position {}", found.position)));
+        return Err(ReadFault::Damage(format!("it is the snapshot for position {}", found.position)));
     }
     Ok((found, bytes))
 }

@@ -94,7 +94,7 @@ impl LogCore {
         if self.archive().is_some()
             && let Err(error) = self.update_bucket()
         {
-            tracing::warn!(%error, "the archive lacks the end of the log until the next start");
+            tracing::warn!(%error, "the end of the log will be missing from the archive until the next startup");
         }
         let Some(store) = self.slot_store() else { return };
         // A heartbeat may be in flight.

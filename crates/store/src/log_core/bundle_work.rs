@@ -38,7 +38,7 @@ impl LogCore {
             Ok(())
         };
         if let Err(WriteError::Unavailable(error)) = work() {
-            tracing::warn!(%error, "the bucket lacks the newest part of the WAL");
+            tracing::warn!(%error, "the newest part of the WAL has not been copied to the bucket");
         }
     }
 
@@ -53,7 +53,10 @@ impl LogCore {
         if !store.epoch.is_deposed()
             && let Err(WriteError::Unavailable(error)) = bundler.copy_up_to(self.durable(), &self.recent)
         {
-            tracing::warn!(%error, "the bucket lacks the end of the WAL until another node leads");
+            tracing::warn!(
+                %error,
+                "the end of the WAL will be missing from the bucket until another node becomes leader"
+            );
         }
         self.note_reached();
     }

@@ -41,9 +41,9 @@ impl LogCore {
         let may_vanish = self.store.is_gone().is_some();
         while self.wait_for_maintenance(last, may_vanish) {
             if self.store.is_gone() == Some(true) {
-                let error = "it was removed, moved or replaced while the broker ran".to_owned();
+                let error = "it was removed, moved or replaced while the broker was running".to_owned();
                 return self.fail(LogFailure {
-                    file: "the data folder".to_owned(),
+                    file: "the data directory".to_owned(),
                     doing: "checking",
                     error,
                 });

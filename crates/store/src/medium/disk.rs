@@ -39,7 +39,8 @@ impl DiskMedium {
     /// Opens `folder`, makes it if it does not exist, and locks it.
     pub fn open(folder: &Path) -> Result<DiskMedium, OpenError> {
         let name = folder.display().to_string();
-        make_folder(folder, &mut sync_folder).map_err(OpenError::medium(&name, "making the data folder"))?;
+        make_folder(folder, &mut sync_folder)
+            .map_err(OpenError::medium(&name, "creating the data directory"))?;
         let path = folder.join(LOCK);
         let lock = OpenOptions::new()
             .read(true)
@@ -51,7 +52,7 @@ impl DiskMedium {
             .map_err(OpenError::medium(&path.display().to_string(), "opening the lock file"))?;
         take_lock(&lock, name)?;
         write_pid(&lock).map_err(OpenError::medium(&path.display().to_string(), "writing the lock file"))?;
-        let buffered = open_direct(&path, true).err().map(|error| format!("O_DIRECT says: {error}"));
+        let buffered = open_direct(&path, true).err().map(|error| format!("O_DIRECT failed: {error}"));
         Ok(DiskMedium {
             folder: folder.to_owned(),
             buffered,
@@ -69,12 +70,12 @@ impl DiskMedium {
     /// There is no such folder, or another process uses it.
     pub fn open_to_read(folder: &Path) -> Result<DiskMedium, OpenError> {
         let name = folder.display().to_string();
-        std::fs::read_dir(folder).map_err(OpenError::medium(&name, "reading the data folder"))?;
+        std::fs::read_dir(folder).map_err(OpenError::medium(&name, "reading the data directory"))?;
         let lock = lock_file(folder).map_err(OpenError::medium(&name, "opening the lock file"))?;
         take_lock(&lock, name)?;
         // A process that finds the folder locked reads our process id, if the lock file can be written.
         let _ = write_pid(&lock);
-        let buffered = Some("it is only read".to_owned());
+        let buffered = Some("it is opened read-only".to_owned());
         Ok(DiskMedium {
             folder: folder.to_owned(),
             buffered,
@@ -109,7 +110,7 @@ impl DiskMedium {
     #[must_use]
     pub fn through_page_cache(self) -> DiskMedium {
         let large_direct = self.buffered.is_none();
-        DiskMedium { buffered: Some("that is asked for".to_owned()), large_direct, ..self }
+        DiskMedium { buffered: Some("that was requested".to_owned()), large_direct, ..self }
     }
 
     fn file(&self, name: &str, plain: File) -> Arc<dyn MediumFile> {
@@ -136,7 +137,7 @@ fn take_lock(lock: &File, folder: String) -> Result<(), OpenError> {
         Ok(()) => Ok(()),
         Err(TryLockError::WouldBlock) => Err(OpenError::Locked { folder, pid: read_pid(lock) }),
         Err(TryLockError::Error(source)) => {
-            Err(OpenError::Medium { file: folder, doing: "locking the data folder", source })
+            Err(OpenError::Medium { file: folder, doing: "locking the data directory", source })
         }
     }
 }

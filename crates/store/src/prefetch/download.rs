@@ -31,7 +31,7 @@ impl Download {
             Ok(bytes) if bytes.len() < COPIED_BYTES => self.bytes = Some(Bytes::copy_from_slice(&bytes)),
             Ok(bytes) => self.bytes = Some(bytes),
             // A reader that needs these bytes asks the bucket itself, and reports the error.
-            Err(error) => tracing::debug!(%error, file = ?self.file, "reading ahead has failed"),
+            Err(error) => tracing::debug!(%error, file = ?self.file, "prefetching failed"),
         }
     }
 

@@ -18,8 +18,8 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 
 pub(super) const DIVERGED: OpenError = OpenError::Refused(
-    "the archive has records that this folder lacks, so the folder is outdated or damaged: \
-     use the current folder, or make a new one with `ottla restore --resume`",
+    "the archive has records that are missing from this directory, so the directory is outdated or damaged: \
+     use the current directory, or create a new one with `ottla restore --resume`",
 );
 
 pub(super) fn open(
@@ -52,21 +52,22 @@ pub(super) fn open(
 
 /// Checks that folder and bucket belong together, or makes them so if both are empty (C-33).
 fn bind(medium: &dyn Medium, client: &Client, options: &Options) -> Result<BucketIdentity, OpenError> {
-    let failed = |doing| OpenError::medium("the data folder", doing);
+    let failed = |doing| OpenError::medium("the data directory", doing);
     let files = Listing::of(medium.list().map_err(failed("listing"))?);
     let found = BucketIdentity::read(client)?;
     let refusal = match found.map(|found| found.usage) {
         Some(Usage::Log) => {
-            Some("the bucket holds a whole log, not an archive: leave out --archive and --data")
+            Some("the bucket holds a complete log, not an archive: omit --archive and --data")
         }
         Some(_) if !files.identity => Some(
-            "the bucket is the archive of another folder: if that one is lost, `ottla restore --resume` fills this one",
+            "the bucket is the archive of a different directory: if that directory is lost, restore into \
+             this one with `ottla restore --resume`",
         ),
-        _ if files.identity && !files.is_archived => {
-            Some("this folder was created without an archive, and cannot get one: choose an empty folder")
-        }
+        _ if files.identity && !files.is_archived => Some(
+            "this directory was created without an archive, and one cannot be added: choose an empty directory",
+        ),
         None if !files.is_empty() => {
-            Some("this folder has an archive, but this bucket is empty: check --bucket")
+            Some("this directory has an archive, but this bucket is empty: check --bucket")
         }
         _ => None,
     };
@@ -79,9 +80,9 @@ fn bind(medium: &dyn Medium, client: &Client, options: &Options) -> Result<Bucke
     medium.sync_names().map_err(failed("syncing"))?;
     match found.map_or_else(|| own.create(client), Ok)? {
         found if found == own => Ok(own),
-        _ => {
-            Err(OpenError::Refused("the bucket is the archive of another folder: check --bucket and --data"))
-        }
+        _ => Err(OpenError::Refused(
+            "the bucket is the archive of a different directory: check --bucket and --data",
+        )),
     }
 }
 

@@ -85,7 +85,8 @@ impl LogFollower {
         };
         if usage == Usage::Archive {
             return Err(OpenError::Refused(
-                "the bucket is the archive of a data folder: add --archive and --data, or use `ottla restore` if the folder is lost",
+                "the bucket is the archive of a data directory: add --archive and --data, or use `ottla \
+                 restore` if the directory is lost",
             ));
         }
         let (scan, last_slot_read) = (BucketScan::new(client, found)?, client.clock.now());

@@ -104,8 +104,8 @@ impl BucketScan {
             let response = self.reader.send(&self.follower.request())?;
             if matches!(&response, Response::Object(bytes) if Fence::decode(bytes).is_some()) {
                 return Err(OpenError::Refused(
-                    "the log continues in another store: check --wal, or finish `ottla wal add` or `ottla wal remove` by \
-                     running it again",
+                    "the log continues in another store: check --wal, or rerun the unfinished `ottla wal \
+                     add` or `ottla wal remove`",
                 ));
             }
             let was_absent = response == Response::Absent;
@@ -233,7 +233,7 @@ fn list_from_snapshot(
     Err(missing(
         client,
         format!("the object before {}", snapshot.key()),
-        "the newest snapshot is replayed from it",
+        "replay from the newest snapshot starts there",
     ))
 }
 

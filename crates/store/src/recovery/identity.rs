@@ -36,7 +36,7 @@ fn new_identity(medium: &dyn Medium, options: &Options, listing: &Listing) -> Re
     if !listing.is_empty() {
         return Err(OpenError::Missing {
             file: IDENTITY.to_owned(),
-            why: "the folder holds data, and only the identity says how to read it".to_owned(),
+            why: "the directory holds data that cannot be read without the identity file".to_owned(),
         });
     }
     let identity = choose_identity(options)?;

@@ -151,7 +151,7 @@ impl Scan {
         let place = self.likely_place(&breaks);
         let reason = found(place).unwrap_or(ChainBreak::Group(GroupError::NoGroup));
         if end < self.proven {
-            let what = format!("{reason}, but a snapshot shows that the log went on");
+            let what = format!("{reason}, but a snapshot shows that the log continued");
             return Err(self.damaged(place, what));
         }
         if let Some((proof, header)) = self.find_proof(end)? {

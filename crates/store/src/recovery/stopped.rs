@@ -44,15 +44,15 @@ impl StoppedLog {
         replay: &mut dyn FnMut(ReplayItem),
     ) -> Result<StoppedLog, OpenError> {
         let identity = read_identity(&*medium, 0)?;
-        let names = medium.list().map_err(OpenError::medium("the data folder", "listing"))?;
+        let names = medium.list().map_err(OpenError::medium("the data directory", "listing"))?;
         let blobs: Arc<dyn BlobStore> = match (Listing::of(names).is_archived, archive) {
             (false, None) => Arc::new(FileBlobs::new(Arc::clone(&medium))),
             (true, Some(client)) => Arc::new(BucketBlobs::load(client, None)?),
             (true, None) => {
-                return Err(OpenError::Refused("the folder has an archive: name it with --archive"));
+                return Err(OpenError::Refused("the directory has an archive: specify it with --archive"));
             }
             (false, Some(_)) => {
-                return Err(OpenError::Refused("the folder has no archive: leave out --archive"));
+                return Err(OpenError::Refused("the directory has no archive: omit --archive"));
             }
         };
         let archive = archive.map(|client| check_archive(&*medium, identity, client)).transpose()?;
@@ -99,7 +99,7 @@ impl StoppedLog {
         match scan.replay_to_end(&mut |_| {}) {
             Ok(()) if scan.follower.slot() == end => Ok(()),
             Ok(()) | Err(OpenError::Outdated) => {
-                Err(OpenError::Refused("a broker still writes to the archive: stop it first"))
+                Err(OpenError::Refused("a broker is still writing to the archive: stop it first"))
             }
             Err(error) => Err(error),
         }
@@ -110,9 +110,11 @@ fn archive_identity(client: &Client) -> Result<BucketIdentity, OpenError> {
     match BucketIdentity::read(client)? {
         Some(found) if found.usage == Usage::Archive => Ok(found),
         Some(_) => Err(OpenError::Refused(
-            "the bucket holds a cluster, not an archive: `ottla restore` makes a folder of it",
+            "the bucket holds a cluster, not an archive: use `ottla restore` to create a directory from it",
         )),
-        None => Err(OpenError::Refused("there is no archive in the bucket: check its name and the prefix")),
+        None => {
+            Err(OpenError::Refused("there is no archive in the bucket: check the bucket name and prefix"))
+        }
     }
 }
 
@@ -120,7 +122,9 @@ fn archive_identity(client: &Client) -> Result<BucketIdentity, OpenError> {
 fn check_archive(medium: &dyn Medium, identity: Identity, client: &Client) -> Result<BucketScan, OpenError> {
     let found = archive_identity(client)?;
     if found.identity != identity {
-        return Err(OpenError::Refused("the bucket is the archive of another folder: check --archive"));
+        return Err(OpenError::Refused(
+            "the bucket is the archive of a different directory: check --archive",
+        ));
     }
     let mut scan = BucketScan::new(client, found)?;
     scan.replay_to_end(&mut |_| {})?;

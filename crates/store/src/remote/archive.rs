@@ -81,7 +81,7 @@ impl Archive {
                 return Ok(bytes.slice(..len));
             }
         }
-        Err(io::Error::other(format!("the log on the disk is damaged after position {}", chain.end())))
+        Err(io::Error::other(format!("the log on disk is damaged after position {}", chain.end())))
     }
 
     /// A segment file may end before the segment does. The remaining bytes are zeros then.

@@ -46,7 +46,7 @@ pub(crate) fn write_claim(client: &Client, own: Seal) -> io::Result<Vec<Seal>> {
         // A successor deletes the claims before its own.
         let others = Vec::from_iter(others);
         if found.is_empty() && !others.iter().any(|other| other.slot.claim.epoch > own.slot.claim.epoch) {
-            return Err(io::Error::other("the store refuses to create a free key"));
+            return Err(io::Error::other("the store refuses to create a key that does not exist yet"));
         }
         Ok(others)
     })

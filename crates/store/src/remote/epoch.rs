@@ -124,7 +124,7 @@ impl Epoch {
                 "another node has taken over the bucket"
             }
             WriteOutcome::Occupied(_) => {
-                "the slot has bytes that this node did not write; `ottla bucket probe` checks the store"
+                "the slot contains bytes that this node did not write; check the store with `ottla bucket probe`"
             }
         };
         Err(failure(error.to_owned()))
@@ -145,7 +145,7 @@ impl Epoch {
     pub(crate) fn resign(&self, position: u64) {
         let seal = Seal { slot: self.slot(position), nonce: self.first.claim.nonce, is_resignation: true };
         if let Err(error) = self.create(seal.slot, seal.encode(self.identity.log_id)) {
-            tracing::warn!(%error, "the epoch was not sealed; the next node waits for the lease to end");
+            tracing::warn!(%error, "the epoch was not sealed; the next leader will wait for the lease to expire");
         }
     }
 
@@ -155,7 +155,9 @@ impl Epoch {
             let response = self.client.retry(|bucket| execute(bucket, &writer.request(), &[]))?;
             match response {
                 Response::Absent if backoff.has_timed_out() => {
-                    return Err(io::Error::other("the store refuses to create a free key"));
+                    return Err(io::Error::other(
+                        "the store refuses to create a key that does not exist yet",
+                    ));
                 }
                 Response::Absent => backoff.pause(),
                 _ => {}

@@ -38,8 +38,8 @@ impl BucketOptions {
                     .ok_or_else(|| io::Error::other("the object `secret` cannot be created"))
             }
         })?;
-        let damaged =
-            "the object `secret` is damaged: stop all nodes and delete it; the next start makes a new one";
+        let damaged = "the object `secret` is damaged: stop all nodes and delete it; a new one is created at \
+            the next startup";
         stored[..].try_into().map_err(|_| OpenError::Refused(damaged))
     }
 }
@@ -84,7 +84,7 @@ fn why_missing(client: &Client) -> io::Result<&'static str> {
     let seal = first.and_then(|bytes| Seal::decode_of_any_log(&bytes, Slot::default()));
     if seal.is_some_and(|seal| seal.is_resignation) && client.list(LOG_FOLDER, "")?.len() <= IMPORT_SLOTS {
         return Ok(
-            "the import into this bucket is not finished: wait for `ottla import folder`, or run it again",
+            "the import into this bucket has not finished: wait for `ottla import folder`, or run it again",
         );
     }
     Ok("the bucket has a log, but its object `identity` was deleted: restore that object")

@@ -30,11 +30,11 @@ pub(crate) fn note_reached(client: &Client, position: u64) {
         let (lower, others): (Vec<_>, Vec<_>) =
             notes()?.into_iter().map(|note| note.key).partition(|other| *other < key);
         if others.is_empty() {
-            return Err(io::Error::other("the store refuses to create a free key"));
+            return Err(io::Error::other("the store refuses to create a key that does not exist yet"));
         }
         if lower.is_empty() { Ok(()) } else { bucket.delete(&lower) }
     });
     if let Err(error) = noted {
-        tracing::warn!(%error, position, "the end of the log was not noted in the bucket");
+        tracing::warn!(%error, position, "the end of the log was not recorded in the bucket");
     }
 }

@@ -168,7 +168,10 @@ impl SlotStore {
             match error {
                 WriteError::Unavailable(error) if self.retries_without_limit.load(Relaxed) => {
                     let store = WalOutage::store_of(&error);
-                    tracing::warn!(%error, "{store} does not accept the log; nothing is acknowledged until it does");
+                    tracing::warn!(
+                        %error,
+                        "{store} is not accepting log writes; nothing is acknowledged until it does"
+                    );
                 }
                 WriteError::Unavailable(error) => return Err(failure(slot, &error)),
                 WriteError::Fatal(failure) => return Err(failure),

@@ -25,7 +25,7 @@ impl SlotThreads {
         let idle = self.0.lock().pop();
         let thread = idle.map_or_else(|| self.spawn(), Ok)?;
         let assignment = Assignment { write: Box::new(write), thread: thread.clone() };
-        thread.send(assignment).map_err(|_| io::Error::other("the thread for the slot has ended"))
+        thread.send(assignment).map_err(|_| io::Error::other("the slot's thread has exited"))
     }
 
     fn spawn(&self) -> io::Result<Sender<Assignment>> {

@@ -290,7 +290,10 @@ impl RunFiles {
             Ok(open) => open,
             Err(RunError::Freed { .. }) => return Ok(()),
             Err(error) => {
-                tracing::error!(%error, "a range of a run could not be freed, and stays until the run is removed");
+                tracing::error!(
+                    %error,
+                    "a range of a run could not be freed, and will remain until the run is removed"
+                );
                 return Ok(());
             }
         };

@@ -137,7 +137,7 @@ impl PartView {
         if fits {
             Ok(())
         } else {
-            Err(self.damaged(part.data, "the log knows a part here that does not fit"))
+            Err(self.damaged(part.data, "the log refers to a part here that does not match"))
         }
     }
 
@@ -200,7 +200,7 @@ impl PartView {
         if first >= self.part.data && page.end() <= self.part.data + self.part.bytes {
             return Ok(());
         }
-        Err(self.damaged(place, "the directory page tells of bytes outside its part"))
+        Err(self.damaged(place, "the directory page refers to bytes outside its part"))
     }
 
     /// Finds the first stretch that `wanted` holds for. It must hold for all that follow one it holds for, and for a
@@ -284,7 +284,7 @@ impl PartView {
                 break;
             }
             if stretches.last().is_some_and(|last| last.end != stretch.place) {
-                return Err(self.damaged(stretch.place, "the directory leaves a gap before this place"));
+                return Err(self.damaged(stretch.place, "the directory has a gap before this position"));
             }
             stretches.push(stretch);
             cursor.index += 1;

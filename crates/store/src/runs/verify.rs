@@ -58,7 +58,7 @@ impl PartReport {
         }
         let part = &self.row.part;
         if self.faults.is_empty() && bytes != part.bytes {
-            let what = format!("the directory tells of {bytes} bytes, the part has {}", part.bytes);
+            let what = format!("the directory lists {bytes} bytes, but the part has {}", part.bytes);
             self.faults.push(RunError::Damaged { file: run_name(part.run), offset: part.directory, what });
         }
     }

@@ -227,7 +227,7 @@ impl SegmentFiles {
         if free >= wanted {
             return Ok(());
         }
-        let why = format!("a new segment and a snapshot want {wanted} bytes, {free} are free");
+        let why = format!("a new segment and a snapshot need {wanted} bytes, but only {free} are free");
         Err(io::Error::new(io::ErrorKind::StorageFull, why))
     }
 

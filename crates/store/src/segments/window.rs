@@ -146,7 +146,9 @@ impl FileWindow {
         let read = move || read_ahead(file.as_ref(), offset, piece, &to_fill, &filled);
         let thread = std::thread::Builder::new().name("ottla-read-ahead".to_owned()).spawn(read);
         thread
-            .inspect_err(|error| tracing::warn!(%error, "no thread reads ahead; the start takes longer"))
+            .inspect_err(
+                |error| tracing::warn!(%error, "cannot start a read-ahead thread; startup will take longer"),
+            )
             .ok()?;
         for _ in 0..AHEAD {
             empty.send(self.pool.take(2 * self.piece)).ok()?;

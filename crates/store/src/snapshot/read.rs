@@ -145,7 +145,7 @@ pub(crate) fn find_newest(
         // Everything is checked before the first record is applied, because applying cannot be undone.
         let checked = match check_snapshot(Arc::clone(&file), identity) {
             Ok((first, last)) if first == position => Ok(last),
-            Ok((other, _)) => Err(format!("it is the snapshot of position {other}")),
+            Ok((other, _)) => Err(format!("it is the snapshot for position {other}")),
             Err(why) => Err(why.to_string()),
         };
         match checked {

@@ -11,7 +11,7 @@ use ottla_bucket::{Client, WalStore};
 use ottla_disk_format::slots::{BUNDLE_FOLDER, Fence, LOG_FOLDER, Slot, SlotObject, Timing, WAL_KEY};
 
 pub(super) const IS_RUNNING: OpenError =
-    OpenError::Refused("a node of the cluster is running: stop all nodes first");
+    OpenError::Refused("a cluster node is still running: stop all nodes first");
 
 /// Returns the number of slots that were copied. `progress` receives the bytes of each.
 ///
@@ -27,7 +27,7 @@ pub fn add_wal(
     if let Some(binding) = repaired_binding(bucket)? {
         binding.check(bucket, wal, true)?;
         if fenced_slot(&binding.client(bucket, wal))?.is_some() {
-            return Err(OpenError::Refused("`ottla wal remove` is not finished: run it again"));
+            return Err(OpenError::Refused("`ottla wal remove` did not finish: run it again"));
         }
     } else {
         let end = end_of_stopped(bucket)?;
@@ -115,7 +115,7 @@ fn end_of_stopped(client: &Client) -> Result<Slot, OpenError> {
 
 pub(super) fn identity_of_cluster(client: &Client) -> Result<BucketIdentity, OpenError> {
     let found = BucketIdentity::read(client)?.filter(|found| found.usage == Usage::Log);
-    found.ok_or(OpenError::Refused("there is no cluster in the bucket: check its name and the prefix"))
+    found.ok_or(OpenError::Refused("there is no cluster in the bucket: check the bucket name and prefix"))
 }
 
 pub(super) fn copy_slots(

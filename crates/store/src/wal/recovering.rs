@@ -24,8 +24,8 @@ use ottla_disk_format::slots::{BUNDLE_FOLDER, REACHED_FOLDER, Seal, Slot, Timing
 const THREAD_FACTOR: usize = 4;
 
 const NO_BUNDLES: OpenError = OpenError::Refused(
-    "the bucket has no copy of the WAL, because an older version has written it: save what remains with \
-     `ottla restore --without-wal`, and make a new cluster of that with `ottla import folder`",
+    "the bucket has no copy of the WAL, because an older version wrote it: recover what remains with `ottla \
+     restore --without-wal`, then create a new cluster from that with `ottla import folder`",
 );
 
 /// The outcome of [`recover_wal`].

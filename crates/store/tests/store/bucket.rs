@@ -211,7 +211,7 @@ fn an_archive_catches_up_after_an_outage_and_a_resumed_copy_fences_the_original(
     write(&mut original, &small(3));
     original.drive_maintenance();
     assert!(original.close().unwrap_err().to_string().contains("taken over"));
-    assert_refused(archived(&folder, &bucket), "the folder is outdated");
+    assert_refused(archived(&folder, &bucket), "the directory is outdated");
 }
 
 #[test]
@@ -226,11 +226,11 @@ fn c_33_folders_and_buckets_that_do_not_belong_together_are_refused() {
     )
     .unwrap();
     assert_refused(whole(&archive), "add --archive");
-    assert_refused(archived(&new, &log), "leave out --archive");
+    assert_refused(archived(&new, &log), "omit --archive");
     assert_refused(archived(&new, &archive), "restore --resume");
     assert_refused(archived(&plain, &empty), "without an archive");
     assert_refused(archived(&folder, &empty), "this bucket is empty");
-    assert_refused(archived(&folder, &other), "another folder");
+    assert_refused(archived(&folder, &other), "a different directory");
     assert_refused(Arc::new(folder), "is in a bucket");
     log.with_objects(|objects| objects.remove("identity"));
     assert_refused(whole(&log), "was deleted");

@@ -181,7 +181,7 @@ fn t_255_a_record_of_an_unknown_kind_is_refused_with_its_place() {
     let error = open(&medium, quiet()).unwrap_err().to_string();
     assert_eq!(
         error,
-        "segment-000000000000, entry at offset 8256: record kind 250 version 0 is not known: \
-         use the version of the program that wrote it"
+        "segment-000000000000, entry at offset 8256: record kind 250 version 0 is unknown: \
+         use the Ottla version that wrote it"
     );
 }

@@ -357,7 +357,7 @@ fn a_log_that_ends_before_the_last_piece_of_its_snapshot_is_refused() {
     medium.damage("segment-000000000000", group as usize, &[0; 4096]);
     drop(opened);
     let error = order(&medium.restart()).unwrap_err().to_string();
-    assert!(error.contains("a snapshot shows that the log went on"), "{error}");
+    assert!(error.contains("a snapshot shows that the log continued"), "{error}");
 }
 
 #[test]

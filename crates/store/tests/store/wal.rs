@@ -78,7 +78,7 @@ fn c_38_a_bucket_opens_only_with_its_own_wal() {
     write(&mut log, &[small(1)]);
     assert_eq!([groups_in(&bucket), groups_in(&fast)], [0, 2]);
     assert_refused(attach(&bucket, None), "add --wal");
-    assert_refused(attach(&bucket, Some(&other)), "is not the WAL of this bucket");
+    assert_refused(attach(&bucket, Some(&other)), "is not this bucket's WAL");
     // A node that has looked for the binding just before it was made.
     assert_refused(open(bucket.client()), "continues in another store");
     assert_eq!(open(attach(&bucket, Some(&fast)).unwrap()).unwrap().1, [small(1)]);

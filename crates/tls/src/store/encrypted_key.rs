@@ -64,7 +64,7 @@ pub(super) fn decrypt_traditional(
     data: &[u8],
     password: &str,
 ) -> Result<PrivateKeyDer<'static>, String> {
-    let damaged = "the line DEK-Info of the private key is damaged";
+    let damaged = "the private key's DEK-Info line is damaged";
     let (cipher, hex) = header.split_once(',').filter(|(cipher, _)| cipher.len() < 24).ok_or(damaged)?;
     let byte = |at: usize| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
     let iv: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect::<Option<_>>().ok_or(damaged)?;
@@ -86,7 +86,7 @@ pub(super) fn decrypt_traditional(
 
 fn decrypt_pbes2(parameters: &Any, data: &[u8], password: &str) -> Result<Plaintext, String> {
     let parameters: pbes2::Parameters =
-        parameters.decode_as().map_err(|_| unsupported("PBES2 and another cipher than AES or DES"))?;
+        parameters.decode_as().map_err(|_| unsupported("PBES2 and a cipher other than AES or DES"))?;
     match &parameters.kdf {
         pbes2::Kdf::Pbkdf2(pbkdf2) => check_iterations(pbkdf2.iteration_count)?,
         pbes2::Kdf::Scrypt(scrypt) => {

@@ -17,7 +17,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use sha1::{Digest, Sha1};
 
 const DIGEST_BYTES: usize = 20;
-const DAMAGED: &str = "the JKS file is damaged or cut short; copy it again, as a binary file";
+const DAMAGED: &str = "the JKS file is damaged or truncated; copy it again in binary mode";
 
 struct Entry<'a> {
     alias: &'a [u8],

@@ -32,14 +32,14 @@ pub(super) fn key_entry(bytes: &[u8], password: &str) -> Result<Option<KeyEntry>
     let key = match keys[..] {
         [] => return Ok(None),
         [key] => key.private_key(password)?,
-        _ => return Err(format!("there are {} private keys, it must be one", keys.len())),
+        _ => return Err(format!("there are {} private keys, but there must be exactly one", keys.len())),
     };
     Ok(Some(KeyEntry { alias: String::new(), key, certificates: certificates_of(&blocks)? }))
 }
 
 fn text(bytes: &[u8]) -> Result<Zeroizing<String>, String> {
     let text = ottla_text::decode_or_latin1("", bytes);
-    text.map(Zeroizing::new).map_err(|error| format!("it is none of PEM, DER, PKCS12 and JKS: {error}"))
+    text.map(Zeroizing::new).map_err(|error| format!("it is not PEM, DER, PKCS12 or JKS: {error}"))
 }
 
 fn certificates_of(blocks: &[Block<'_>]) -> Result<Vec<CertificateDer<'static>>, String> {
@@ -71,7 +71,9 @@ fn blocks(text: &str) -> Result<Vec<Block<'_>>, String> {
             Some(Block { line, label, body })
         });
         blocks
-            .push(block.ok_or_else(|| format!("line {line}: the PEM block has no END line; copy it whole"))?);
+            .push(block.ok_or_else(|| {
+                format!("line {line}: the PEM block has no END line; copy the whole block")
+            })?);
     }
     Ok(blocks)
 }
@@ -84,7 +86,7 @@ impl Block<'_> {
             }
             "OPENSSH PRIVATE KEY" => {
                 return Err(
-                    "the key is one of OpenSSH; convert it: `ssh-keygen -p -m PKCS8 -f FILE`".to_owned()
+                    "the key is in OpenSSH format; convert it: `ssh-keygen -p -m PKCS8 -f FILE`".to_owned()
                 );
             }
             _ => match self.body.split_once("DEK-Info:") {
@@ -148,7 +150,7 @@ mod tests {
     #[test]
     fn a_damaged_block_is_named_by_its_line() {
         let cut = read(&format!("{BLOCK}{}{BLOCK}", &BLOCK[..35]));
-        assert_eq!(cut.unwrap_err(), "line 5: the PEM block has no END line; copy it whole");
+        assert_eq!(cut.unwrap_err(), "line 5: the PEM block has no END line; copy the whole block");
         let garbled = read(&format!("\n{}", BLOCK.replace("AQID", "AQ?D")));
         assert_eq!(garbled.unwrap_err(), "line 2: the PEM block is not valid base64; copy it again");
     }

@@ -21,7 +21,7 @@ pub(super) fn key_entries(bytes: &[u8], password: &str) -> Result<Vec<KeyEntry>,
     const MAX_KEYS: usize = 100;
     let archive = open(bytes, "ssl.keystore.password", password)?;
     if archive.keys.len() > MAX_KEYS {
-        return Err(format!("there are more than {MAX_KEYS} private keys; give the key a file of its own"));
+        return Err(format!("there are more than {MAX_KEYS} private keys; put the key in its own file"));
     }
     let entry = |key: &PrivateKeyBag| KeyEntry {
         alias: key.friendly_name.clone().unwrap_or_default(),
@@ -62,10 +62,10 @@ fn open(bytes: &[u8], setting: &str, password: &str) -> Result<Pkcs12Archive, St
                 return format!("{setting} does not decrypt all of the PKCS12 file; save it with one password for the store and its keys");
             }
             Error::UnsupportedEncryptionScheme | Error::UnsupportedMacAlgorithm => {
-                "uses another cipher than AES, 3DES and RC2-40, or another MAC than HMAC with SHA-1 or SHA-2"
+                "uses a cipher other than AES, 3DES or RC2-40, or a MAC other than HMAC with SHA-1 or SHA-2"
             }
-            Error::InvalidParameters => "asks for more than 1000000 iterations",
-            _ => "is damaged, is encoded in BER, or uses another cipher than AES, 3DES and RC2-40",
+            Error::InvalidParameters => "requires more than 1000000 iterations",
+            _ => "is damaged, is BER-encoded, or uses a cipher other than AES, 3DES or RC2-40",
         };
         format!(
             "the PKCS12 file {why}; convert it to PEM: `openssl pkcs12 -legacy -nodes -in FILE -out new.pem`"

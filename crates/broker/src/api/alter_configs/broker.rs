@@ -23,8 +23,8 @@ pub(super) async fn alter(
     let listeners = match affected_listeners(ctx, &change) {
         Ok(listeners) if listeners.is_empty() => return submit(ctx, author, change, validate_only).await,
         Ok(_) if ctx.nodes().len() > 1 => {
-            let why =
-                "a cluster cannot change keystores or truststores this way: replace the files on each node";
+            let why = "keystores and truststores cannot be changed this way in a cluster: replace the files \
+                on each node";
             return Ok(Err(invalid_request(why)));
         }
         Ok(listeners) => listeners,
@@ -48,7 +48,7 @@ fn affected_listeners(ctx: &Context, change: &ConfigChange) -> Result<Vec<Arc<dy
             && !listeners.iter().any(|tls| tls.has_store_key(key))
         {
             return Err(invalid_request(format!(
-                "'{key}': no listener with TLS has the lower-case name '{name}'"
+                "'{key}': there is no TLS listener whose lowercase name is '{name}'"
             )));
         }
     }

@@ -31,7 +31,7 @@ pub(super) async fn check(
     if topic.is_empty() || ctx.rights(session).allows(Operation::Write, Resource::Topic(&topic)) {
         return Ok(Ok(()));
     }
-    let why = format!("configuring dead letters needs the right WRITE on the topic in {TOPIC_KEY}");
+    let why = format!("configuring dead letters requires the WRITE permission on the topic in {TOPIC_KEY}");
     Ok(Err((ErrorCode::TOPIC_AUTHORIZATION_FAILED, why)))
 }
 

@@ -28,7 +28,7 @@ pub(super) fn alter(
         let level = match op {
             ConfigOp::Set(name) => Some(level(&name)?),
             ConfigOp::Delete if logger == ROOT => {
-                return Err(invalid_request("the root logger always has a level"));
+                return Err(invalid_request("the root logger's level cannot be removed"));
             }
             ConfigOp::Delete => None,
             ConfigOp::Append(_) | ConfigOp::Subtract(_) => {
@@ -39,7 +39,7 @@ pub(super) fn alter(
             let names = known.into_keys().collect::<Vec<_>>().join(", ");
             return Err((
                 ErrorCode::INVALID_CONFIG,
-                format!("there is no logger '{logger}'; there are {names}"),
+                format!("there is no logger '{logger}'; the loggers are {names}"),
             ));
         }
         changes.push((logger, level));
@@ -47,7 +47,7 @@ pub(super) fn alter(
     if validate_only || loggers.try_set(changes) {
         return Ok(());
     }
-    Err(invalid_request("this broker is embedded in a program that sets the log levels itself"))
+    Err(invalid_request("this broker is embedded in an application that controls the log levels"))
 }
 
 fn level(name: &str) -> Result<LevelFilter, Rejection> {

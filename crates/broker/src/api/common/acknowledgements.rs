@@ -29,7 +29,7 @@ pub(crate) fn session_key(
     let group_id = group_id.ok_or_else(|| invalid("GroupId is null"))?;
     let member_id = member_id
         .filter(|id| is_share_member_id(id))
-        .ok_or_else(|| invalid("MemberId needs 1 to 36 characters"))?;
+        .ok_or_else(|| invalid("MemberId must be 1 to 36 characters long"))?;
     Ok(ShareSessionKey {
         group_id: group_id.into(),
         member_id: member_id.into(),
@@ -42,7 +42,7 @@ pub(crate) fn invalid(why: &str) -> ShareFailure {
 }
 
 pub(crate) fn topic_denied() -> ShareFailure {
-    (ErrorCode::TOPIC_AUTHORIZATION_FAILED, "the client may not read the topic".to_owned())
+    (ErrorCode::TOPIC_AUTHORIZATION_FAILED, "the client is not authorized to read the topic".to_owned())
 }
 
 pub(crate) fn session_failure(error: ShareSessionError) -> ShareFailure {

@@ -66,7 +66,8 @@ pub(crate) fn complete<R>(mut outcome: &mut Outcome<R>, completion: Completion<R
             completion(response);
         }
         Outcome::Nothing => {
-            *outcome = Outcome::Close("acks is 0 and the client may not write to a topic".to_owned());
+            *outcome =
+                Outcome::Close("acks is 0 and the client is not authorized to write to a topic".to_owned());
         }
         Outcome::Close(_) | Outcome::SendAndClose(..) | Outcome::Muted(..) => {}
     }

@@ -26,10 +26,10 @@ pub(crate) fn check_name(ctx: &Context, resource_type: i8, name: &str) -> Result
         // The dynamic configuration of brokers is the same for all nodes. That of an absent node can still be deleted.
         BROKER if name.parse().is_ok_and(|id: i32| id >= 0) && !matches!(ctx.role, Role::Single) => Ok(()),
         BROKER | BROKER_LOGGER if name.parse() != Ok(ctx.node_id) => {
-            Err(format!("the broker that answers is {}, not '{name}'", ctx.node_id))
+            Err(format!("this is broker {}, not '{name}'", ctx.node_id))
         }
-        CLIENT_METRICS if name.is_empty() => Err("a subscription to client metrics needs a name".to_owned()),
-        GROUP if name.is_empty() => Err("a group's configuration needs the group id".to_owned()),
+        CLIENT_METRICS if name.is_empty() => Err("a client metrics subscription requires a name".to_owned()),
+        GROUP if name.is_empty() => Err("a group configuration requires a group id".to_owned()),
         _ => Ok(()),
     }
 }

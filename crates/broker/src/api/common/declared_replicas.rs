@@ -33,7 +33,7 @@ pub(crate) async fn declare_replicas(
     let results = ctx.host.submit(AlterConfigs { changes, validate_only: false }).await?;
     let mut errors = results.into_iter().filter_map(Result::err);
     if let Some(error) = errors.find(|error| !matches!(error, TopicError::UnknownName(_))) {
-        tracing::warn!(%error, "an assignment of replicas was not stored, so Metadata shows another");
+        tracing::warn!(%error, "a replica assignment was not stored, so Metadata reports a different one");
     }
     Ok(())
 }

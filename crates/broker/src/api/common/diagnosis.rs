@@ -74,8 +74,8 @@ pub(crate) fn refusal(
     let request = request(ctx, session, transactional_id, producer);
     if let Some(timeout_ms) = ctx.host.settings().observe(|observer| observer.refused(&request)) {
         let why = format!(
-            "the transaction timed out: the broker aborted it after transaction.timeout.ms ({timeout_ms} ms), which \
-             raised the epoch"
+            "the transaction timed out: the broker aborted it after transaction.timeout.ms ({timeout_ms} \
+             ms), which bumped the epoch"
         );
         ctx.refused(TransactionalId(&Text::from(transactional_id)), code, &Reason(Some("T-141"), why));
     }

@@ -64,7 +64,7 @@ pub(crate) async fn describe<G: GroupDescription>(
             {
                 (
                     ErrorCode::TOPIC_AUTHORIZATION_FAILED,
-                    "the group uses topics that the client may not describe",
+                    "the group uses topics that the client is not authorized to describe",
                 )
             }
             Some(group) if with_operations => {

@@ -22,10 +22,10 @@ pub(crate) fn entity<'a>(
     let mut entity = QuotaEntity::new();
     for (type_name, name) in components {
         if !TYPES.contains(&&**type_name) {
-            return Err(format!("an entity has the types user, client-id and ip, not '{type_name}'"));
+            return Err(format!("the entity type must be user, client-id or ip, not '{type_name}'"));
         }
         if name.is_some_and(|name| name.is_empty()) {
-            return Err(format!("the name of a {type_name} is empty"));
+            return Err(format!("the {type_name} name is empty"));
         }
         if &**type_name == IP
             && let Some(name) = name
@@ -41,7 +41,7 @@ pub(crate) fn entity<'a>(
         return Err("an entity needs a user, a client-id or an ip".to_owned());
     }
     if entity.contains_key(IP) && entity.len() > 1 {
-        return Err("an ip stands alone in an entity".to_owned());
+        return Err("an ip cannot be combined with other types in an entity".to_owned());
     }
     Ok(entity)
 }
@@ -54,7 +54,7 @@ pub(crate) fn limit(entity: &QuotaEntity, key: &str, value: f64) -> Result<f64, 
     let of_ip = entity.contains_key(IP);
     let kind = QuotaKind::of_key(key).filter(|kind| of_ip == (*kind == QuotaKind::ConnectionCreation));
     let Some(kind) = kind else {
-        return Err(format!("'{key}' is not a quota of this kind of entity"));
+        return Err(format!("'{key}' is not a valid quota for this entity type"));
     };
     if !value.is_finite() || value <= 0.0 {
         return Err(format!("the quota {key} must be a number above 0, not {value}"));

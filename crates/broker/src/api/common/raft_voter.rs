@@ -12,14 +12,14 @@ pub(crate) fn check(
     directory_id: Uuid,
 ) -> Option<(ErrorCode, &'static str)> {
     if cluster_id.is_some_and(|id| *id != ctx.cluster_id) {
-        return Some((ErrorCode::INCONSISTENT_CLUSTER_ID, "the cluster id is that of another cluster"));
+        return Some((ErrorCode::INCONSISTENT_CLUSTER_ID, "the cluster id belongs to a different cluster"));
     }
     if voter_id < 0 {
-        return Some((ErrorCode::INVALID_REQUEST, "the id of the voter is negative"));
+        return Some((ErrorCode::INVALID_REQUEST, "the voter id is negative"));
     }
-    directory_id.is_zero().then_some((ErrorCode::INVALID_REQUEST, "the directory id of the voter is zero"))
+    directory_id.is_zero().then_some((ErrorCode::INVALID_REQUEST, "the voter's directory id is zero"))
 }
 
 /// The refusal of a legal request.
 pub(crate) const FIXED: (ErrorCode, &str) =
-    (ErrorCode::UNSUPPORTED_VERSION, "the voters of this cluster cannot change: kraft.version is 0");
+    (ErrorCode::UNSUPPORTED_VERSION, "this cluster's voters cannot be changed: kraft.version is 0");

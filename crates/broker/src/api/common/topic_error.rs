@@ -26,7 +26,7 @@ pub(crate) fn explain(error: &TopicError) -> (ErrorCode, String) {
 
 /// The code and the message for a topic whose partitions the client's quota does not allow.
 pub(crate) fn over_quota() -> (ErrorCode, String) {
-    let why = "the client has used up its quota controller_mutation_rate: try again after throttle_time_ms";
+    let why = "the client has exceeded its controller_mutation_rate quota: retry after throttle_time_ms";
     (ErrorCode::THROTTLING_QUOTA_EXCEEDED, why.to_owned())
 }
 

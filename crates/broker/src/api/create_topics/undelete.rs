@@ -36,8 +36,9 @@ pub(super) async fn answer(
             vec![result.unwrap_or_else(|refusal| refused(ctx, topic.name.clone(), refusal))]
         }
         (topics, _) => {
-            let why =
-                format!("{UNDELETE_KEY} takes a topic id, in a request with one topic and no other option");
+            let why = format!(
+                "{UNDELETE_KEY} takes a topic id, and the request must have one topic and no other options"
+            );
             let refusal = (ErrorCode::INVALID_REQUEST, why);
             topics.iter().map(|topic| refused(ctx, topic.name.clone(), refusal.clone())).collect()
         }
@@ -63,10 +64,14 @@ async fn undelete(
     let old_name =
         ctx.host.read_catalog(move |shard, _| Some(shard.catalog().stored_topic(id)?.name.clone()));
     let Some(old_name) = old_name.await? else {
-        return Ok(Err((ErrorCode::UNKNOWN_TOPIC_ID, "no deleted topic with this id is kept".to_owned())));
+        return Ok(Err((
+            ErrorCode::UNKNOWN_TOPIC_ID,
+            "no deleted topic with this id has been kept".to_owned(),
+        )));
     };
     if !may_undelete(&ctx.rights(session).for_request(ApiKey::CREATE_TOPICS, version), &old_name, name) {
-        let why = "undeleting needs Delete on the deleted topic, and Read on it to give it another name";
+        let why =
+            "undeleting requires the Delete permission on the deleted topic, and also Read to rename it";
         return Ok(Err((ErrorCode::TOPIC_AUTHORIZATION_FAILED, why.to_owned())));
     }
     let command = UndeleteTopic { id, old_name: old_name.clone(), name: name.to_owned() };

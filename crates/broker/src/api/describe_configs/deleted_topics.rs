@@ -35,7 +35,7 @@ pub(super) async fn answer(ctx: &Context, session: &Session) -> Result<DescribeC
     } else {
         let why = match setting {
             None => "ottla.history.ms is not set".to_owned(),
-            Some(_) => format!("the cluster needs level {HISTORY_LEVEL}; see `ottla cluster level`"),
+            Some(_) => format!("the cluster must be at level {HISTORY_LEVEL}; see `ottla cluster level`"),
         };
         result.error_code = ErrorCode::POLICY_VIOLATION.0;
         result.error_message = Some(format!("deleted topics are not kept: {why}").into());

@@ -47,7 +47,7 @@ async fn answer_frame(
 ) -> Result<Reader, LocalRequestError> {
     let LocalUser { ctx, session } = user;
     let no_response = |why: &str| LocalRequestError::NoResponse(why.to_owned());
-    let row = ApiRow::find(key).ok_or_else(|| no_response("the API is not served"))?;
+    let row = ApiRow::find(key).ok_or_else(|| no_response("the API is not supported"))?;
     if let Some(metrics) = ctx.metrics().api(key) {
         metrics.bytes_in.add(bytes.len() as u64);
     }
@@ -72,7 +72,7 @@ async fn answer_frame(
             }
             Reply::Muted(inner, _) => reply = *inner,
             Reply::Close(why) => return Err(no_response(&why)),
-            Reply::Nothing => return Err(no_response("the request asks for no response")),
+            Reply::Nothing => return Err(no_response("the request does not expect a response")),
         }
     };
     Ok(frame::read_response_header(&response.slice(PREFIX as usize..), key, version)?.1)

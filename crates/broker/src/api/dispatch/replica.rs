@@ -40,8 +40,7 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) 
         (action, &call.ctx.role)
     {
         let Some(upstream) = call.session.upstream(route, call.ctx.node_id, &call.ctx.response_budget) else {
-            let why =
-                "the client has changed between a password and a delegation token, and must connect again";
+            let why = "the client switched between a password and a delegation token, and must reconnect";
             return Box::pin(std::future::ready(Reply::Close(why.to_owned())));
         };
         let produce = (&*request as &dyn Any).downcast_ref();

@@ -75,7 +75,7 @@ async fn judge_and_answer(request: Box<dyn AnyRequest>, call: &Call) -> AnyOutco
         count => {
             let most = partition_lists::MAX_NUMBERS;
             return Outcome::Close(format!(
-                "the request lists {count} partitions or ids, and may list {most}"
+                "the request lists {count} partitions or ids, but the limit is {most}"
             ));
         }
     }

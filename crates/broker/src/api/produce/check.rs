@@ -132,7 +132,7 @@ impl SuspectRecords {
     fn at_fault(&self, fault: TopicViolation) -> (Vec<(i32, String)>, bool) {
         let (least, most) = match fault {
             TopicViolation::All => {
-                let why = "its batch says that timestamps are of the append".to_owned();
+                let why = "its batch has the timestamp type LogAppendTime".to_owned();
                 let most = i32::try_from(MOST_NAMED).unwrap_or(i32::MAX);
                 return ((0..self.count.min(most)).map(|number| (number, why.clone())).collect(), true);
             }
@@ -257,7 +257,7 @@ pub(super) fn check(
     now: Millis,
 ) -> Result<CheckedBatch, BatchRefusal> {
     let none =
-        || BatchRefusal::new(ErrorCode::INVALID_RECORD, "there is no record batch, and there must be one");
+        || BatchRefusal::new(ErrorCode::INVALID_RECORD, "a record batch is required, but there is none");
     let payload = records.filter(|records| !records.is_empty()).ok_or_else(none)?.to_bytes();
     framing(&payload)?;
     let batch = Batch::only(&payload)?;
@@ -265,11 +265,11 @@ pub(super) fn check(
     if version < 7 && header.compression() == Ok(Compression::Zstd) {
         return Err(BatchRefusal::new(
             ErrorCode::UNSUPPORTED_COMPRESSION_TYPE,
-            "zstd needs version 7 or later",
+            "zstd requires version 7 or later",
         ));
     }
     if header.base_offset != 0 {
-        let why = format!("the base offset is {}, and must be 0", header.base_offset);
+        let why = format!("the base offset is {} but must be 0", header.base_offset);
         return Err(BatchRefusal::new(ErrorCode::INVALID_RECORD, why));
     }
     if header.producer_id >= 0 && header.producer_epoch < 0 {
@@ -296,7 +296,8 @@ fn contents(batch: &Batch, rule: &BatchRule) -> Result<RecordSummary, BatchRefus
     judged.map_err(|error| match error {
         _ if is_too_large => too_large(rule),
         BatchError::Codec(CodecError::TooLarge { cap, .. }) if cap == rule.max_decompressed => {
-            let why = format!("its records have more than max.decompressed.message.bytes, which is {cap}");
+            let why =
+                format!("its decompressed records exceed max.decompressed.message.bytes, which is {cap}");
             BatchRefusal::new(ErrorCode::INVALID_RECORD, why)
         }
         error => error.into(),
@@ -340,7 +341,7 @@ fn framing(bytes: &[u8]) -> Result<(), BatchRefusal> {
     const MAGIC_AT: usize = 16;
     /// The length of an empty record of the oldest format.
     const SHORTEST: i32 = 14;
-    let cut = || BatchRefusal::new(ErrorCode::INVALID_RECORD, "the bytes end before the record batch does");
+    let cut = || BatchRefusal::new(ErrorCode::INVALID_RECORD, "the record batch is truncated");
     let length = bytes.get(BEFORE_LENGTH..).and_then(|rest| rest.first_chunk()).ok_or_else(cut)?;
     let length = i32::from_be_bytes(*length);
     if length < SHORTEST {

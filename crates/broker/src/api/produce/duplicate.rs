@@ -51,7 +51,7 @@ pub(super) async fn refusal(
         // Clients retry after this code.
         None => Some(with_reason(
             ErrorCode::KAFKA_STORAGE_ERROR,
-            "the batch with the same sequence numbers cannot be read at the moment".to_owned(),
+            "the batch with the same sequence numbers is temporarily unreadable".to_owned(),
         )),
     })
 }

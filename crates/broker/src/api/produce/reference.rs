@@ -131,8 +131,9 @@ fn encode(batch: &CheckedBatch, address: ObjectAddress) -> Bytes {
 /// On the leader: the batch that a reference stands for.
 pub(super) fn decode(records: Option<&Records>) -> Result<CheckedBatch, BatchRefusal> {
     let bytes = records.map(Records::to_bytes).filter(|bytes| bytes.len() == REFERENCE_BYTES);
-    let bytes = bytes
-        .ok_or_else(|| BatchRefusal::new(ErrorCode::CORRUPT_MESSAGE, "this is no reference to a batch"))?;
+    let bytes = bytes.ok_or_else(|| {
+        BatchRefusal::new(ErrorCode::CORRUPT_MESSAGE, "this is not a valid batch reference")
+    })?;
     let (header, mut rest) = (BatchHeader::parse(&bytes)?, &bytes[HEADER_SIZE..]);
     let (address, keyless) =
         (ObjectAddress::from_bits(rest.get_u64()), Some(rest.get_i32()).filter(|record| *record >= 0));

@@ -116,7 +116,7 @@ impl<'a> CheckSchedule<'a> {
         work::move_to(Pool::Batches).await;
         self.clock.pause().await;
         if self.clock.is_exhausted() || self.recompressed_bytes > self.ctx.limits.max_request_bytes {
-            let why = "the other batches of the request took all its time or memory: send this batch again";
+            let why = "the request ran out of time or memory on its other batches: resend this batch";
             return Err(BatchRefusal::new(ErrorCode::REQUEST_TIMED_OUT, why));
         }
         let now = self.ctx.host.settings().now();

@@ -47,7 +47,7 @@ impl<'a> Validator<'a> {
         batch: &CheckedBatch,
     ) -> Result<(), BatchRefusal> {
         if batch.address.is_some() {
-            let why = "the node that took the batch did not know yet that the topic validates schemas: send it again";
+            let why = "the node that received the batch did not yet know that the topic validates schemas: resend it";
             return Err(refusal(ErrorCode::KAFKA_STORAGE_ERROR, why.to_owned()));
         }
         let topic = match topic {
@@ -66,7 +66,7 @@ impl<'a> Validator<'a> {
         self.is_first_batch = false;
         let records = faults?;
         let Some((number, first)) = records.first() else { return Ok(()) };
-        let why = format!("the topic validates schemas, and refuses record {number} of the batch: {first}");
+        let why = format!("record {number} of the batch failed schema validation: {first}");
         Err(BatchRefusal { records, ..refusal(ErrorCode::INVALID_RECORD, why) })
     }
 
@@ -117,10 +117,10 @@ impl<'a> Validator<'a> {
         }
         let limit = self.ctx.limits.max_work_time;
         Err(if self.is_first_batch {
-            let why = format!("validating the batch takes more than {limit:?}: send smaller batches");
+            let why = format!("validating the batch took more than {limit:?}: send smaller batches");
             refusal(ErrorCode::MESSAGE_TOO_LARGE, why)
         } else {
-            let why = format!("validating the request takes more than {limit:?}: send this batch again");
+            let why = format!("validating the request took more than {limit:?}: resend this batch");
             refusal(ErrorCode::REQUEST_TIMED_OUT, why)
         })
     }

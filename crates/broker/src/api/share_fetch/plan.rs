@@ -96,6 +96,6 @@ fn find<'a>(
     Ok((
         &topic.name,
         log,
-        state.ok_or(unknown("no member of the share group has subscribed to the partition"))?,
+        state.ok_or(unknown("no member of the share group is subscribed to the partition"))?,
     ))
 }

@@ -22,7 +22,7 @@ pub(super) fn parse(
     if topic_names(request).any(|name| is_internal(name) || check_name(name).is_err()) {
         return Err((
             ErrorCode::STREAMS_INVALID_TOPOLOGY,
-            "the topology has an illegal topic name, or an internal topic of the broker",
+            "the topology contains an invalid topic name, or one of the broker's internal topics",
         ));
     }
     if let Some(why) = malformed(request) {
@@ -86,7 +86,7 @@ fn malformed(request: &StreamsGroupHeartbeatRequest) -> Option<&'static str> {
     let faults = [
         (
             subtopologies(request).any(|one| !one.source_topic_regex.is_empty()),
-            "streams groups have no SourceTopicRegex: use group.protocol=classic",
+            "streams groups do not support SourceTopicRegex: use group.protocol=classic",
         ),
         (is_blank(&request.member_id), "MemberId is blank"),
         (is_blank(&request.group_id), "GroupId is blank"),
@@ -94,21 +94,24 @@ fn malformed(request: &StreamsGroupHeartbeatRequest) -> Option<&'static str> {
         (request.rack_id.as_ref().is_some_and(is_blank), "RackId is blank"),
         (
             joins && rebalance_timeout(request.rebalance_timeout_ms).is_none(),
-            "a join needs RebalanceTimeoutMs",
+            "RebalanceTimeoutMs is required when joining",
         ),
         (
             joins && !lists.iter().all(|list| list.as_ref().is_some_and(Vec::is_empty)),
-            "a join needs three empty lists of tasks",
+            "all three task lists must be empty when joining",
         ),
-        (joins != request.topology.is_some(), "a join needs Topology, and no other heartbeat may have it"),
+        (
+            joins != request.topology.is_some(),
+            "Topology is required when joining, and not allowed in other heartbeats",
+        ),
         (
             epoch == member_epoch::LEAVE_TEMPORARILY && request.instance_id.is_none(),
-            "MemberEpoch -2 needs InstanceId",
+            "MemberEpoch -2 requires InstanceId",
         ),
         (epoch < member_epoch::LEAVE_TEMPORARILY, "MemberEpoch is below -2"),
         (
             lists.iter().any(|list| list.is_some() != lists[0].is_some()),
-            "all three lists of tasks are null, or none is",
+            "the three task lists must be all null or all non-null",
         ),
         (tasks > MAX_OWNED_PARTITIONS, "the lists have more than a million tasks"),
         (joined > MAX_COPARTITIONED, "CopartitionGroups have more than 20,000 topics"),
@@ -125,7 +128,7 @@ fn topology(topology: &wire::Topology) -> Result<Topology, &'static str> {
 
 fn subtopology(one: &wire::Subtopology) -> Result<Subtopology, &'static str> {
     if one.state_changelog_topics.iter().any(|topic| topic.partitions != 0) {
-        return Err("a changelog has a partition count; the broker derives it");
+        return Err("a changelog topic must not specify a partition count; the broker derives it");
     }
     let names = |group: &wire::CopartitionGroup| {
         let sources = group.source_topics.iter().map(|index| one.source_topics.get(index as usize).cloned());
@@ -143,7 +146,7 @@ fn subtopology(one: &wire::Subtopology) -> Result<Subtopology, &'static str> {
         repartition_sinks: sorted_names(&one.repartition_sink_topics),
         changelogs: internal_topics(&one.state_changelog_topics),
         copartitioned: copartitioned
-            .ok_or("a copartition group has an index without a topic")?
+            .ok_or("a copartition group has an index that does not refer to a topic")?
             .into_iter()
             .collect(),
     })

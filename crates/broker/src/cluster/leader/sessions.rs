@@ -55,7 +55,7 @@ impl Leader {
             if let Err(mismatch) = check_settings(std::slice::from_ref(&self.settings), &declared)
                 && declared.version == self.settings.version
             {
-                tracing::warn!(address.host, address.port, %mismatch, "a node has other settings than the leader");
+                tracing::warn!(address.host, address.port, %mismatch, "a node's settings differ from the leader's");
             }
             host.submit_detached(DeclareSettings(address.clone(), declared));
         }

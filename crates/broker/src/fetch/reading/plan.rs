@@ -81,9 +81,9 @@ impl Display for ReadError {
         f.write_str(match self {
             ReadError::UnknownTopicName | ReadError::UnknownTopicId => "there is no such topic",
             ReadError::UnknownPartition => "the topic has no such partition",
-            ReadError::LeaderEpochBehind => "the leader epoch is below the partition's",
-            ReadError::LeaderEpochAhead => "the leader epoch is above the partition's",
-            ReadError::FetchedEpochAhead => "the epoch of the last record is above the partition's",
+            ReadError::LeaderEpochBehind => "the leader epoch is older than the partition's",
+            ReadError::LeaderEpochAhead => "the leader epoch is newer than the partition's",
+            ReadError::FetchedEpochAhead => "the last fetched epoch is newer than the partition's",
             ReadError::OutOfRange(range) => return range.fmt(f),
             ReadError::Storage => "the batches cannot be read from the log",
         })

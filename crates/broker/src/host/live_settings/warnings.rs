@@ -17,8 +17,8 @@ impl Warnings {
     pub(in crate::host) fn forgotten_producers(&self) {
         if !self.has_logged_producers.swap(true, Ordering::Relaxed) {
             tracing::warn!(
-                "there are more producers than ottla.producers.max: the least recently used are forgotten, and a batch that one \
-                 of them sends again is appended a second time"
+                "there are more producers than ottla.producers.max: the least recently used are evicted, and \
+                 a batch that an evicted producer retries is appended again"
             );
         }
     }
@@ -35,7 +35,7 @@ impl Warnings {
         if !keys.is_empty() {
             tracing::warn!(
                 keys,
-                "each of these settings is accepted for compatibility with Kafka and has no effect"
+                "these settings are accepted for compatibility with Kafka but have no effect"
             );
         }
     }

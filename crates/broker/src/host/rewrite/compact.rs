@@ -32,7 +32,7 @@ pub(super) enum Fault {
     Broken(String),
     /// One batch has more keys than there is memory for.
     #[error(
-        "a batch at offset {0} has more keys than fit into log.cleaner.dedupe.buffer.size: set it higher"
+        "a batch at offset {0} has more keys than fit in log.cleaner.dedupe.buffer.size: increase that setting"
     )]
     TooManyKeys(i64),
     /// The new run cannot be written, or the broker stops.

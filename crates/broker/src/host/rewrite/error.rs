@@ -8,13 +8,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 #[derive(Debug, thiserror::Error)]
 pub(in crate::host) enum JobError {
     /// The broker stops.
-    #[error("the broker stops")]
+    #[error("the broker is shutting down")]
     Stopped,
     /// The job has a bug.
     #[error("it panicked: {0}; please report this as a bug")]
     Panicked(String),
     /// The system gives no thread.
-    #[error("no thread for it: {0}")]
+    #[error("cannot start a thread for it: {0}")]
     Thread(io::Error),
     /// The log cannot be read.
     #[error("the log cannot be read: {0}")]
@@ -28,7 +28,7 @@ pub(in crate::host) enum JobError {
         what: String,
     },
     /// The system gives no random bytes.
-    #[error("no secret for the digests of keys: {0}")]
+    #[error("cannot generate a secret for hashing keys: {0}")]
     Secret(String),
     /// A run cannot be read or written.
     #[error(transparent)]

@@ -198,7 +198,11 @@ impl Output {
         let damaged = &mut self.written.report.damaged;
         if damaged.range(PartPlace::metadata(place.run)..PartPlace::metadata(place.run + 1)).next().is_none()
         {
-            tracing::error!(run = place.run, %error, "a damaged run is quarantined; `ottla log verify` shows which records are affected");
+            tracing::error!(
+                run = place.run,
+                %error,
+                "quarantined a damaged run; `ottla log verify` shows which records are affected"
+            );
         }
         damaged.insert(place);
         Ok(())

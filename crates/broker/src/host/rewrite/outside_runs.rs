@@ -16,7 +16,7 @@ pub(super) fn check_batches_exist(shard: &Shard, log: &Log) -> Result<(), OpenEr
     }
     if shard.partitions().object_bytes() > 0 {
         return Err(OpenError::Refused(
-            "`ottla restore` has not finished this folder: remove it, and restore again",
+            "`ottla restore` did not finish writing this directory: remove it and restore again",
         ));
     }
     let (segments, start_of) = (log.segments(), |segment: u64| LogPosition(segment * log.segment_size()));
@@ -31,7 +31,7 @@ pub(super) fn check_batches_exist(shard: &Shard, log: &Log) -> Result<(), OpenEr
     {
         Some(missing) => Err(OpenError::Missing {
             file: format!("segment-{missing:012}"),
-            why: "it has batches that are nowhere else".to_owned(),
+            why: "it holds the only copy of some batches".to_owned(),
         }),
         None => Ok(()),
     }

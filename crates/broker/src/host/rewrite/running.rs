@@ -41,7 +41,7 @@ struct Installation {
 impl Rewriter {
     pub(super) fn start(&mut self, now: Millis, planned: maintenance::Job) {
         let maintenance::Job { id, kind, cost, memory_bytes, borrows_reserve, task } = planned;
-        tracing::debug!(id = id.0, ?kind, bytes = cost.bytes, parts = cost.parts, "a job begins");
+        tracing::debug!(id = id.0, ?kind, bytes = cost.bytes, parts = cost.parts, "job started");
         let job = Job {
             runs: self.runs.clone(),
             reader: self.reader.clone(),
@@ -164,7 +164,7 @@ impl Rewriter {
         let bytes = installation.written_bytes;
         let duration = now.since(job.since);
         let report = std::mem::take(&mut installation.report);
-        tracing::debug!(id = id.0, ?kind, bytes, ms = duration.0, "a job has ended");
+        tracing::debug!(id = id.0, ?kind, bytes, ms = duration.0, "job finished");
         self.metrics_of(kind).jobs.add(1);
         self.finish(now, shard, id, Ok(report));
         (kind == JobKind::Flush).then_some((bytes, duration))

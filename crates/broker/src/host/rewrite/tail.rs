@@ -224,7 +224,7 @@ fn check(batch: &StoredBatch, bytes: &[u8]) -> Result<(), String> {
     let is_it = head.size == bytes.len()
         && (head.base_offset, head.last_offset) == (batch.base_offset, batch.last_offset);
     if !is_it {
-        return Err(format!("it has not the batch at offset {}", batch.base_offset.0));
+        return Err(format!("it does not contain the batch at offset {}", batch.base_offset.0));
     }
     if head.matches(bytes) { Ok(()) } else { Err("the checksum of a batch does not match".to_owned()) }
 }

@@ -72,7 +72,9 @@ pub(crate) async fn run_for_leader(
     settings: &Settings,
 ) -> Option<JobOutcome> {
     let Some(task) = assignment.task(settings.cleaner_buffer) else {
-        tracing::warn!("this version cannot run a job of the leader; the leader does it instead");
+        tracing::warn!(
+            "this version cannot run a job assigned by the leader; the leader will run it instead"
+        );
         return None;
     };
     let mut pace = StopOnDrop(Pace::new(reader.clone(), !reader.is_driven()));
@@ -84,7 +86,7 @@ pub(crate) async fn run_for_leader(
         // Only the leader knows whether a run should exist, so it confirms damage itself.
         Ok(result) => result.report.damaged.is_empty().then(|| JobOutcome::of(result)),
         Err(error) => {
-            tracing::warn!(%error, "a job has failed; the leader does it instead");
+            tracing::warn!(%error, "a job has failed; the leader will run it instead");
             None
         }
     }

@@ -79,11 +79,11 @@ fn check_distinct(listeners: &[(String, String)]) -> Result<(), ListenerError> {
     let mut ports = BTreeSet::new();
     for (name, address) in listeners {
         if !names.insert(name) {
-            return Err(ListenerError::Clash(format!("the name {name} occurs twice")));
+            return Err(ListenerError::Clash(format!("the name {name} appears twice")));
         }
         let (host, port) = address.rsplit_once(':').unwrap_or((address, "0"));
         if port != "0" && !ports.insert((port, host.starts_with('['))) {
-            return Err(ListenerError::Clash(format!("the port {port} occurs twice")));
+            return Err(ListenerError::Clash(format!("the port {port} appears twice")));
         }
     }
     Ok(())
@@ -103,13 +103,13 @@ fn advertised(
         let host = host.trim_matches(['[', ']']);
         if ["0.0.0.0", "::"].contains(&host) {
             let why =
-                format!("clients cannot connect to {host}, give the host name or address that they use");
+                format!("clients cannot connect to {host}; specify the host name or address that they use");
             return Err(ListenerError::Advertised(why));
         }
         let port = port.parse().unwrap_or(0);
         let address = AdvertisedAddress { host: host.to_owned(), port };
         if addresses.insert(name.clone(), address).is_some() {
-            return Err(ListenerError::Advertised(format!("the name {name} occurs twice")));
+            return Err(ListenerError::Advertised(format!("the name {name} appears twice")));
         }
     }
     Ok(addresses)

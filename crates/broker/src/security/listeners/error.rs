@@ -45,8 +45,8 @@ pub enum ListenerError {
     Tls(#[from] TlsError),
     /// Every client of a listener off loopback would be a super user (S-16).
     #[error(
-        "listener {0} accepts anonymous clients from the network, and User:ANONYMOUS is in super.users; remove it \
-         there, or set ottla.allow.anonymous.super.user=true"
+        "listener {0} accepts anonymous clients from the network, and User:ANONYMOUS is in super.users; \
+         remove it from that list, or set ottla.allow.anonymous.super.user=true"
     )]
     AnonymousSuperUser(String),
 }

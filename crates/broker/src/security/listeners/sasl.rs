@@ -24,20 +24,27 @@ impl ListenerConfig {
         let enabled = value("sasl.enabled.mechanisms");
         for name in enabled.split(',').map(str::trim).filter(|name| !name.is_empty()) {
             if name == "GSSAPI" {
-                tracing::warn!(target: LOGGER, listener = self.name, "GSSAPI is not offered, because Ottla has no Kerberos");
+                tracing::warn!(
+                    target: LOGGER,
+                    listener = self.name,
+                    "GSSAPI is not offered, because Ottla does not support Kerberos"
+                );
                 continue;
             }
             let known = SaslMechanism::ALL.into_iter().find(|known| known.name() == name);
             let mechanism = known.ok_or_else(|| {
                 let all = SaslMechanism::ALL.map(SaslMechanism::name).join(", ");
-                refused(format!("the SASL mechanism {name} is not served; these are: {all}"))
+                refused(format!(
+                    "the SASL mechanism {name} is not supported; the supported mechanisms are {all}"
+                ))
             })?;
             let reauth = settings.value_for(&self.name, Some(name), "connections.max.reauth.ms");
             let reauth = reauth.and_then(|text| text.trim().parse::<u64>().ok()).filter(|millis| *millis > 0);
             mechanisms.insert(mechanism, reauth.map(Duration::from_millis));
         }
         if mechanisms.is_empty() {
-            let why = "a listener with SASL needs sasl.enabled.mechanisms other than GSSAPI, for example SCRAM-SHA-512";
+            let why = "a SASL listener needs a mechanism other than GSSAPI in sasl.enabled.mechanisms, for \
+                example SCRAM-SHA-512";
             return Err(refused(why.to_owned()));
         }
         let number = |key: &str| value(key).trim().parse::<u64>().unwrap_or(0);
@@ -86,7 +93,7 @@ impl ListenerConfig {
         let jaas = JaasConfig::parse(&line);
         let jaas = jaas.map_err(|source| ListenerError::Jaas { listener: self.name.clone(), source })?;
         if jaas.module != LoginModule::Plain {
-            let why = "sasl.jaas.config of the mechanism PLAIN must name PlainLoginModule";
+            let why = "sasl.jaas.config for the PLAIN mechanism must use PlainLoginModule";
             return Err(ListenerError::Mechanisms { listener: self.name.clone(), why: why.to_owned() });
         }
         Ok(PlainUsers::new(jaas.users()))

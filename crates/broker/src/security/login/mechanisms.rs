@@ -212,7 +212,7 @@ fn plain(users: &PlainUsers, token: &[u8]) -> Result<Progress, LoginFailure> {
 
 fn scram_first(scram: Scram, token: &[u8], context: &TokenContext<'_>) -> Result<Progress, LoginFailure> {
     if token.len() > MAX_CLIENT_FIRST_BYTES {
-        return Err(LoginFailure::private("", "the first message of SCRAM is too long"));
+        return Err(LoginFailure::private("", "the first SCRAM message is too long"));
     }
     let first = ClientFirst::parse(token).map_err(|error| LoginFailure::of_scram("", &error))?;
     let mechanism = stored_mechanism(scram);
@@ -265,7 +265,7 @@ fn scram_final(
     let last_token = exchange.finish(token).map_err(|error| LoginFailure::of_scram(&user, &error))?;
     // A client can wait between its two messages (S-01).
     if credential.as_ref().is_none_or(|credential| credential.is_revoked(context.access)) {
-        return Err(LoginFailure::private(&user, "the credential was revoked during the login"));
+        return Err(LoginFailure::private(&user, "the credential was revoked during login"));
     }
     let mut success = LoginSuccess { credential, last_token, ..LoginSuccess::of_user(&user) };
     if let Some(StoredCredential::DelegationToken(token)) = &success.credential {
@@ -284,7 +284,8 @@ fn bearer(
         MessageError::Scheme => LoginFailure::public("", error),
         MessageError::Malformed(why) => LoginFailure::private("", why),
     })?;
-    let verifier = options.tokens.as_ref().ok_or_else(|| LoginFailure::private("", "there are no keys"))?;
+    let verifier =
+        options.tokens.as_ref().ok_or_else(|| LoginFailure::private("", "no signing keys are available"))?;
     let accepted = match verifier.verify(&message.token, context.wall_seconds) {
         Ok(accepted) => accepted,
         Err(error) => return Ok(Progress::RefusedBearer(LoginFailure::private("", error))),

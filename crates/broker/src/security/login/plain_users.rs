@@ -74,9 +74,11 @@ impl LivePlainUsers {
         match file.users(text) {
             Ok(users) => {
                 *self.current.write() = Arc::new(users);
-                tracing::info!(target: AUDIT_TARGET, listener, ?file, "users of PLAIN loaded");
+                tracing::info!(target: AUDIT_TARGET, listener, ?file, "PLAIN users loaded");
             }
-            Err(why) => tracing::error!(target: LOGGER, listener, "{why}; the previous users stay in force"),
+            Err(why) => {
+                tracing::error!(target: LOGGER, listener, "{why}; the previous users remain in effect")
+            }
         }
     }
 }

@@ -37,13 +37,12 @@ impl Endpoint {
             return Ok(Endpoint::File(PathBuf::from(path)));
         }
         let uri = url.parse::<Uri>().ok().filter(|uri| matches!(uri.scheme_str(), Some("http" | "https")));
-        let uri =
-            uri.ok_or_else(|| format!("{URL_KEY} must be an address with https://, http:// or file:"))?;
+        let uri = uri.ok_or_else(|| format!("{URL_KEY} must start with https://, http:// or file:"))?;
         let is_allowed = value(ALLOW_HTTP_KEY).eq_ignore_ascii_case("true");
         if uri.scheme_str() == Some("http") && !is_loopback(&uri) && !is_allowed {
             return Err(format!(
-                "{URL_KEY} has http://, so a host on the way could replace the keys and log in as any user; use \
-                 https://, or set {ALLOW_HTTP_KEY}=true if you trust the network"
+                "{URL_KEY} uses http://, so an attacker on the network path could replace the keys and log \
+                 in as any user; use https://, or set {ALLOW_HTTP_KEY}=true if you trust the network"
             ));
         }
         let roots = match value("ottla.sasl.oauthbearer.jwks.ca.location") {
@@ -92,7 +91,7 @@ impl Endpoint {
                 let mut response = agent.get(uri).call().map_err(|error| error.to_string())?;
                 if response.status().as_u16() != 200 {
                     return Err(format!(
-                        "the answer has the status {}, and redirects are not followed",
+                        "the response has status {}, and redirects are not followed",
                         response.status()
                     ));
                 }
@@ -119,8 +118,11 @@ fn is_loopback(uri: &Uri) -> bool {
 /// never leave it.
 fn proxy(uri: &Uri, variables: &Matcher) -> Result<Option<Proxy>, String> {
     let Some(found) = variables.intercept(uri).filter(|_| !is_loopback(uri)) else { return Ok(None) };
-    let illegal =
-        || format!("the proxy for {URL_KEY} must be http:// or https://; or name the provider in NO_PROXY");
+    let illegal = || {
+        format!(
+            "the proxy for {URL_KEY} must use http:// or https://; alternatively, add the provider to NO_PROXY"
+        )
+    };
     let mut builder = Proxy::builder(match found.uri().scheme_str() {
         Some("http") => ProxyProtocol::Http,
         Some("https") => ProxyProtocol::Https,
@@ -143,7 +145,7 @@ fn proxy(uri: &Uri, variables: &Matcher) -> Result<Option<Proxy>, String> {
 fn certificates(path: &str) -> Result<Vec<Certificate<'static>>, String> {
     let found = Store::read(Path::new(path)).and_then(|store| store.certificates(""));
     let why = match found {
-        Ok(found) if found.is_empty() => format!("{path}: there is no certificate"),
+        Ok(found) if found.is_empty() => format!("{path}: no certificate found"),
         Ok(found) => return Ok(found.iter().map(|one| Certificate::from_der(one).to_owned()).collect()),
         Err(error) => error.to_string(),
     };

@@ -72,7 +72,8 @@ impl KeySource {
         let of_thread = Arc::clone(&shared);
         let thread = thread::Builder::new().name("ottla-jwks".to_owned());
         let started = thread.spawn(move || of_thread.keep_up_to_date(is_read, stamp));
-        started.map_err(|error| format!("no thread for the keys of tokens: {error}"))?;
+        started
+            .map_err(|error| format!("cannot start a thread to refresh the token signing keys: {error}"))?;
         Ok(KeySource { shared })
     }
 
@@ -139,10 +140,10 @@ impl KeyState {
     /// revokes them (S-161).
     fn read(&self) -> Result<(), String> {
         let parsed = self.endpoint.read().map(|text| KeySet::parse(&text));
-        let mut consequence = "the previous keys stay in force";
+        let mut consequence = "the previous keys remain in effect";
         if let Ok(Err(KeySetError::NoKey(_))) = parsed {
             *self.keys.write() = Arc::default();
-            consequence = "all tokens are refused";
+            consequence = "all tokens are rejected";
         }
         match parsed.and_then(|keys| keys.map_err(|error| error.to_string())) {
             Ok(keys) => {
@@ -150,14 +151,13 @@ impl KeyState {
                     target: LOGGER,
                     from = self.endpoint.name(),
                     keys = keys.len(),
-                    "the keys that sign tokens are read"
+                    "token signing keys loaded"
                 );
                 *self.keys.write() = Arc::new(keys);
                 Ok(())
             }
             Err(why) => {
-                let why =
-                    format!("the keys that sign tokens cannot be read from {}: {why}", self.endpoint.name());
+                let why = format!("cannot read the token signing keys from {}: {why}", self.endpoint.name());
                 tracing::error!(target: LOGGER, "{why}; {consequence}");
                 Err(why)
             }

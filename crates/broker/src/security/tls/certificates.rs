@@ -46,9 +46,9 @@ impl ChainSummary {
                 .push("the certificates are out of order: each must be followed by its issuer".to_owned());
         }
         let lost = previous.into_iter().flat_map(|previous| previous.names.difference(&self.names));
-        warnings.extend(
-            lost.map(|name| format!("the new certificate lacks the name {name} of the previous one")),
-        );
+        warnings.extend(lost.map(|name| {
+            format!("the new certificate is missing the name {name}, which the previous one had")
+        }));
         warnings
     }
 }

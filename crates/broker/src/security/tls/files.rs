@@ -53,10 +53,10 @@ impl TlsFiles {
             (Some(path), None, None) => Keystore::File(path),
             (None, Some(key), Some(chain)) => Keystore::Text { key: Zeroizing::new(key), chain },
             (None, None, None) => {
-                return Err(format!("TLS needs ssl.keystore.location, or {KEY} and {CHAIN}"));
+                return Err(format!("TLS requires ssl.keystore.location, or {KEY} and {CHAIN}"));
             }
             (Some(_), Some(_), Some(_)) => return Err(both_given("ssl.keystore.location")),
-            _ => return Err(format!("{KEY} and {CHAIN} are given both or not at all")),
+            _ => return Err(format!("{KEY} and {CHAIN} must be set together")),
         };
         let truststore = match (path("ssl.truststore.location"), given(CERTIFICATES)) {
             (Some(_), Some(_)) => return Err(both_given("ssl.truststore.location")),
@@ -103,7 +103,7 @@ impl TlsFiles {
     pub(super) fn trust(&self) -> Result<Trust, String> {
         let store = self.read_truststore()?;
         let store =
-            store.ok_or(format!("ssl.client.auth needs ssl.truststore.location or {CERTIFICATES}"))?;
+            store.ok_or(format!("ssl.client.auth requires ssl.truststore.location or {CERTIFICATES}"))?;
         Trust::of_store(&store, &self.truststore_password).map_err(|error| error.to_string())
     }
 
@@ -125,7 +125,7 @@ impl TlsFiles {
 }
 
 fn both_given(location: &str) -> String {
-    format!("{location} and inline PEM exclude each other")
+    format!("{location} cannot be used together with inline PEM")
 }
 
 fn read(path: &Path) -> Result<Store, String> {

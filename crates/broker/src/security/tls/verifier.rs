@@ -27,7 +27,7 @@ pub(super) fn client_name(rules: &MappingRules, certificate: &[u8]) -> Result<St
     let subject = subject_name(certificate).map_err(|error| error.to_string())?;
     match rules.apply(&subject) {
         Ok(Some(name)) if !name.is_empty() => Ok(name),
-        Ok(_) => Err(format!("no rule of ssl.principal.mapping.rules gives a name to {subject:?}")),
+        Ok(_) => Err(format!("no rule in ssl.principal.mapping.rules maps {subject:?} to a name")),
         Err(error) => Err(format!("{error}: {subject:?}")),
     }
 }

@@ -51,7 +51,7 @@ impl Address {
 fn login(settings: &Settings, mode: SslMode) -> io::Result<Config> {
     let user = settings.get("user");
     let user =
-        user.ok_or_else(|| invalid("name the user as in postgres://USER@HOST/DATABASE, or set PGUSER"))?;
+        user.ok_or_else(|| invalid("specify the user, as in postgres://USER@HOST/DATABASE, or set PGUSER"))?;
     let application = settings.get("application_name").or(settings.get("fallback_application_name"));
     let mut config = Config::new();
     config.user(user).dbname(settings.get("dbname").unwrap_or(user)).ssl_mode(mode);
@@ -77,7 +77,7 @@ fn servers(settings: &Settings, config: &Config) -> io::Result<Vec<Server>> {
         return Err(invalid("host and hostaddr must have the same number of items"));
     }
     if ports.len() > 1 && ports.len() != count {
-        return Err(invalid("give one port, or one for each host"));
+        return Err(invalid("specify one port, or one per host"));
     }
     let server = |index: usize| {
         let item = |list: &[&str], index: usize| {
@@ -85,7 +85,7 @@ fn servers(settings: &Settings, config: &Config) -> io::Result<Vec<Server>> {
         };
         let ip = item(&ips, index);
         let host = item(&hosts, index).or_else(|| ip.clone()).ok_or_else(|| {
-            invalid("name the servers as in postgres://USER@HOST:PORT,HOST:PORT/DATABASE, or set PGHOST")
+            invalid("specify the servers, as in postgres://USER@HOST:PORT,HOST:PORT/DATABASE, or set PGHOST")
         })?;
         let ip =
             ip.map(|ip| ip.parse().map_err(|_| invalid("hostaddr must be an IP address"))).transpose()?;
@@ -148,13 +148,13 @@ mod tests {
     fn a_wrong_part_is_named() {
         for (url, text) in [
             ("postgres://db:port/shop", "port"),
-            ("postgres:///shop", "name the servers"),
+            ("postgres:///shop", "specify the servers"),
             ("postgres://db/shop?currentSchema=a", "currentSchema"),
             ("postgres://db/shop?sslmode=on", "sslmode"),
             ("postgres://db/shop?sslmode=verify-ca", "sslrootcert"),
             ("postgres://db/shop?sslmode=require&sslrootcert=/nowhere.pem", "/nowhere.pem"),
             ("postgres://db/shop?target_session_attrs=standby", "target_session_attrs"),
-            ("host=a,b port=1,2,3", "one for each host"),
+            ("host=a,b port=1,2,3", "one per host"),
             ("host=a service=missing", "PGSERVICEFILE"),
         ] {
             let error = parse(url, &[]).err().unwrap();

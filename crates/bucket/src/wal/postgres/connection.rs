@@ -166,7 +166,9 @@ impl Watchdog {
             exchange.await
         };
         drop(timeout(CANCEL_TIMEOUT, cancellation).await);
-        Err(timed_out(format!("PostgreSQL has not answered within {limit:.0?}; it may wait for its standby")))
+        Err(timed_out(format!(
+            "PostgreSQL did not respond within {limit:.0?}; it may be waiting for its standby"
+        )))
     }
 }
 

@@ -18,7 +18,7 @@ fn with_causes(error: &Error) -> String {
 /// The kind tells an error of the configuration from one that may pass.
 pub(super) fn explain(error: Error) -> io::Error {
     const PASSWORD: &str =
-        "; the password comes from PGPASSWORD, or from a line HOST:PORT:DATABASE:USER:PASSWORD of PGPASSFILE";
+        "; the password comes from PGPASSWORD, or from a HOST:PORT:DATABASE:USER:PASSWORD line in PGPASSFILE";
     let text =
         error.as_db_error().map_or_else(|| with_causes(&error), |refusal| refusal.message().to_owned());
     let cause = error.source().map(|cause| cause.downcast_ref::<io::Error>().map(io::Error::kind));
@@ -29,14 +29,14 @@ pub(super) fn explain(error: Error) -> io::Error {
         }
         (Some(&SqlState::INSUFFICIENT_PRIVILEGE | &SqlState::INVALID_SCHEMA_NAME), _) => (
             ErrorKind::PermissionDenied,
-            "; all nodes need the same user, with the right CREATE on its schema",
+            "; all nodes must use the same user, with the CREATE privilege on its schema",
         ),
         (Some(&SqlState::INVALID_CATALOG_NAME), _) => {
             (ErrorKind::InvalidInput, "; create it, or correct the URL")
         }
         (None, _) if text.contains("password missing") => (ErrorKind::PermissionDenied, PASSWORD),
         (None, _) if text.contains("channel binding") => {
-            (ErrorKind::InvalidInput, "; channel_binding=require needs TLS and a login with SCRAM")
+            (ErrorKind::InvalidInput, "; channel_binding=require needs TLS and SCRAM authentication")
         }
         (None, Some(None | Some(ErrorKind::InvalidData))) if text.contains("TLS") => {
             (ErrorKind::InvalidInput, "; check sslmode and sslrootcert")

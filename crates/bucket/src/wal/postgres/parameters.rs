@@ -54,7 +54,7 @@ const KEYWORDS: [(&str, &str, Values); 43] = [
     ("min_protocol_version", "PGMINPROTOCOLVERSION", Only(&["3.0"])),
     ("max_protocol_version", "PGMAXPROTOCOLVERSION", Only(&["3.0", "3.2", "latest"])),
     ("channel_binding", "PGCHANNELBINDING", Only(&["disable", "prefer", "require"])),
-    ("require_auth", "PGREQUIREAUTH", Unsupported("channel_binding=require admits only SCRAM over TLS")),
+    ("require_auth", "PGREQUIREAUTH", Unsupported("channel_binding=require allows only SCRAM over TLS")),
     ("requirepeer", "PGREQUIREPEER", Unsupported("the owner of a socket is not checked")),
     ("sslmode", "PGSSLMODE", Only(&["disable", "allow", "prefer", "require", "verify-ca", "verify-full"])),
     ("requiressl", "PGREQUIRESSL", Only(&["0", "1"])),
@@ -152,12 +152,14 @@ fn read_service(service: &str, home: Option<&Path>, variable: Variables<'_>) -> 
         if lines.any(|line| line == heading) {
             let pair = |line: &str| match line.split_once('=') {
                 Some((keyword, value)) => Ok((keyword.to_owned(), value.to_owned())),
-                None => Err(failed(format!("a line of {heading} is not KEYWORD=VALUE"))),
+                None => Err(failed(format!("a line in {heading} is not KEYWORD=VALUE"))),
             };
             return lines.take_while(|line| !line.starts_with('[')).map(pair).collect();
         }
     }
-    Err(invalid(format!("the service {service:?} is not defined: set PGSERVICEFILE to the file that has it")))
+    Err(invalid(format!(
+        "the service {service:?} is not defined: set PGSERVICEFILE to the file that defines it"
+    )))
 }
 
 /// Reads a service file or a password file.

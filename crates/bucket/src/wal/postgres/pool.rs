@@ -125,7 +125,12 @@ impl Pool {
                 return Err(error);
             }
             if state.last_refusal.replace(Instant::now()).is_none_or(|time| time.elapsed() >= REFUSAL_PAUSE) {
-                tracing::warn!(%error, %server, open, "the WAL refuses a further connection; continuing with those that are open");
+                tracing::warn!(
+                    %error,
+                    %server,
+                    open,
+                    "the WAL refused an additional connection; continuing with the open ones"
+                );
             }
         }
     }

@@ -50,17 +50,17 @@ fn report(server: &Server, status: &Status) {
         tracing::warn!(
             %server,
             standbys,
-            "the primary of the WAL waits for no standby: unless its storage is replicated, as in most managed \
-             services, a failover can lose acknowledged records; set synchronous_standby_names"
+            "the WAL primary does not wait for a standby: unless its storage is replicated, as in most \
+             managed services, a failover can lose acknowledged records; set synchronous_standby_names"
         );
     } else {
-        tracing::info!(%server, standbys, ?synchronous_names, "found the primary of the WAL");
+        tracing::info!(%server, standbys, ?synchronous_names, "found the WAL primary");
     }
     if let Some(roles) = &status.other_roles {
         tracing::warn!(
             ?roles,
-            "other roles have rights on the tables of the WAL, which hold records and credentials; remove them with \
-             REVOKE and ALTER DEFAULT PRIVILEGES"
+            "other roles have privileges on the WAL tables, which hold records and credentials; remove them \
+             with REVOKE and ALTER DEFAULT PRIVILEGES"
         );
     }
 }
@@ -75,7 +75,7 @@ fn mend(connection: &mut Connection, status: &Status, namespace: &Namespace) -> 
             (row.try_get(0).map_err(explain)?, row.try_get(1).map_err(explain)?);
         if let Some(span) = namespace.span_of_table(table) {
             connection.script(&namespace.adopt(status.id, schema, span))?.replicated()?;
-            tracing::warn!(table, from = ?schema, to = ?status.schema, "a table of the WAL was in another schema, and was moved");
+            tracing::warn!(table, from = ?schema, to = ?status.schema, "moved a WAL table that was in another schema");
         }
     }
     Ok(())
@@ -122,5 +122,5 @@ fn ask_all(pool: &Arc<Pool>, id: u64, known_schema: Option<&str>) -> io::Result<
     let newest = primaries
         .into_iter()
         .max_by_key(|Answer { status, .. }| (status.timeline.clone(), Reverse(status.index)));
-    newest.ok_or_else(|| io::Error::new(kind, format!("no primary can be used: {}", failures.join("; "))))
+    newest.ok_or_else(|| io::Error::new(kind, format!("no usable primary: {}", failures.join("; "))))
 }

@@ -38,7 +38,7 @@ pub(super) fn ask(
 ) -> io::Result<Status> {
     let mut query = |sql: &str| {
         let row = connection.query(sql, &[])?.and_then(|mut rows| rows.value.pop());
-        row.ok_or_else(|| invalid("this server lacks functions of PostgreSQL"))
+        row.ok_or_else(|| invalid("this server lacks required PostgreSQL functions"))
     };
     let schemas = query(&sql::find_schema(id))?;
     let found = known_schema.or(schemas.try_get(0).map_err(explain)?);

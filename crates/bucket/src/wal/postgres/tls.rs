@@ -21,7 +21,7 @@ use x509_parser::oid_registry as oid;
 
 /// The advice of `ottla_tls` names the settings of Kafka's clients. These are the ones of libpq.
 const ADVICE: [(&str, &str); 4] = [
-    ("set ssl.endpoint.identification.algorithm to the empty value", "use sslmode=verify-ca"),
+    ("set ssl.endpoint.identification.algorithm to an empty string", "use sslmode=verify-ca"),
     ("--tls-ca or ssl.truststore.location", "sslrootcert"),
     ("the truststore", "sslrootcert"),
     ("the keystore", "the server's ssl_cert_file"),
@@ -76,9 +76,7 @@ fn verification(settings: &Settings) -> io::Result<(SslMode, ServerVerifier)> {
         || io::Result::Ok(trust(settings)?.map_or(ServerVerifier::Unverified, ServerVerifier::Chain));
     let required_trust = || {
         trust(settings)?.ok_or_else(|| {
-            invalid(
-                "this sslmode needs sslrootcert=FILE with the certificate of the CA, or sslrootcert=system",
-            )
+            invalid("this sslmode requires sslrootcert=FILE with the CA certificate, or sslrootcert=system")
         })
     };
     // `requiressl` is the former name. Where the two disagree, the stricter one counts.
@@ -90,7 +88,7 @@ fn verification(settings: &Settings) -> io::Result<(SslMode, ServerVerifier)> {
         None | Some("verify-full") if uses_system => {
             (SslMode::Require, ServerVerifier::ChainAndHost(Trust::of_system().map_err(invalid)?))
         }
-        _ if uses_system => return Err(invalid("sslrootcert=system needs sslmode=verify-full")),
+        _ if uses_system => return Err(invalid("sslrootcert=system requires sslmode=verify-full")),
         Some("disable") => (SslMode::Disable, ServerVerifier::Unverified),
         None | Some("allow" | "prefer") => (SslMode::Prefer, chain_if_known()?),
         Some("require") => (SslMode::Require, chain_if_known()?),
@@ -119,7 +117,8 @@ fn identity(settings: &Settings) -> io::Result<Option<Identity>> {
         return Ok(None);
     }
     let Some(chain) = read(settings, "sslcert", "postgresql.crt")? else { return Ok(None) };
-    let key = read(settings, "sslkey", "postgresql.key")?.ok_or_else(|| invalid("sslcert needs sslkey"))?;
+    let key =
+        read(settings, "sslkey", "postgresql.key")?.ok_or_else(|| invalid("sslcert requires sslkey"))?;
     Identity::of_parts(&chain, &key, Passwords { store: "", key: "" }).map(Some).map_err(invalid)
 }
 

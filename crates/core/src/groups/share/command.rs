@@ -162,11 +162,11 @@ pub enum AcknowledgeError {
 
 words! { AcknowledgeError:
     AcknowledgeError::Malformed => {
-        "acknowledgements must ascend without overlap, and have one valid type or one for each offset"
+        "acknowledgements must be in ascending order without overlaps, and have either one valid type or one per offset"
     },
     AcknowledgeError::UnknownTopic => "there is no such topic",
     AcknowledgeError::UnknownPartition => "the share group has not fetched from this partition",
-    AcknowledgeError::NeverDelivered => "an offset is beyond those that the group has delivered",
+    AcknowledgeError::NeverDelivered => "an offset is beyond the records that the group has delivered",
     AcknowledgeError::NotAcquired => "the member has no lock on a record; the lock may have expired",
     AcknowledgeError::RenewDisabled => "the group's share.renew.acknowledge.enable is false",
 }
@@ -225,6 +225,6 @@ pub enum ShareOffsetsError {
 words! { ShareOffsetsError:
     ShareOffsetsError::InvalidGroupId => "the group id is empty",
     ShareOffsetsError::UnknownGroup => "there is no share group with this id",
-    ShareOffsetsError::NotEmpty => "the group has members; they have to leave first",
+    ShareOffsetsError::NotEmpty => "the group still has members; they must leave first",
     ShareOffsetsError::NoMemory => NO_MEMORY,
 }

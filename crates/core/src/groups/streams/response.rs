@@ -46,13 +46,13 @@ impl Change<'_> {
         let mut statuses = Vec::new();
         if member.topology_epoch < group.topology.epoch {
             let detail = format!(
-                "the member has topology epoch {}, the group {}",
+                "the member has topology epoch {}, but the group has {}",
                 member.topology_epoch, group.topology.epoch
             );
             statuses.push((StatusCode::StaleTopology, detail));
         }
         if record.epochs.group_epoch > record.epochs.assignment_epoch {
-            let detail = "the group waits for its initial rebalance delay or its assignment interval";
+            let detail = "the group is waiting for its initial rebalance delay or its assignment interval";
             statuses.push((StatusCode::AssignmentDelayed, detail.to_owned()));
         }
         statuses.extend(group.resolution.obstacle.clone());
@@ -61,7 +61,7 @@ impl Change<'_> {
         {
             statuses.push((
                 StatusCode::ShutdownApplication,
-                format!("member {requester} has requested that the application stops"),
+                format!("member {requester} has requested an application shutdown"),
             ));
         }
         let lacks = |tag: &&str| member.tags.iter().all(|(key, _)| key != tag);
@@ -69,7 +69,7 @@ impl Change<'_> {
         if !missing.is_empty() {
             statuses.push((
                 StatusCode::MissingClientTags,
-                format!("the member lacks the client tags {}", missing.join(", ")),
+                format!("the member is missing the client tags {}", missing.join(", ")),
             ));
         }
         statuses

@@ -76,13 +76,13 @@ pub(in crate::groups) fn check_topology(topology: &Topology) -> Result<(), &'sta
     if !all.is_sorted_by(|a, b| a.id < b.id) {
         Err("two subtopologies have the same id")
     } else if all.iter().any(|one| inputs(one).next().is_none()) {
-        Err("a subtopology reads no topic")
+        Err("a subtopology has no source topic")
     } else if all
         .iter()
         .flat_map(|one| &one.repartition_sources)
         .any(|topic| !sinks.contains(&topic.name) && topic.partitions <= 0)
     {
-        Err("no subtopology writes a repartition topic that another one reads")
+        Err("a subtopology reads a repartition topic that no subtopology writes")
     } else if all.iter().flat_map(inputs).any(|name| !counts.contains_key(name)) {
         Err("repartition topics form a loop without a source topic")
     } else {
@@ -101,7 +101,7 @@ fn partition_counts<'a>(
         let given: BTreeSet<i32> = names.iter().filter_map(|name| fixed.get(name)).copied().collect();
         if given.len() > 1 {
             return Err(format!(
-                "joined topics need equal partition counts: {}",
+                "joined topics must have the same partition count: {}",
                 list(&names.iter().collect())
             ));
         }
@@ -120,7 +120,7 @@ fn partition_counts<'a>(
     for InternalTopic { name, .. } in internal_topics(topology) {
         if let Some((has, needs)) = existing(name).zip(counts.get(name)).filter(|(has, needs)| has != *needs)
         {
-            return Err(format!("the internal topic {name} has {has} partitions and needs {needs}"));
+            return Err(format!("the internal topic {name} has {has} partitions but needs {needs}"));
         }
     }
     Ok((counts, tasks))

@@ -43,8 +43,8 @@ pub(in crate::json) fn incompatibilities(reader: &Graph, writer: &Graph) -> Vec<
 }
 
 fn too_complex() -> Difference {
-    let message = "comparing the reader with the writer takes too much work; give the branches of large unions a \
-                   required property with a const, or register the schema under the compatibility level NONE";
+    let message = "comparing the reader with the writer is too expensive; give the branches of large unions \
+        a required property with a const, or register the schema with compatibility level NONE";
     Difference::new("SCHEMA_TOO_COMPLEX", "", message)
 }
 

@@ -68,7 +68,7 @@ pub(super) fn compare_types(reader: Types, writer: Types) -> Option<Difference> 
         if reader.is_empty() { "no value".to_owned() } else { format!("only {}", reader.describe()) };
     let missing = missing.describe();
     let message = format!(
-        "the writer can write {missing}, and the reader accepts {accepted}; let the reader accept both"
+        "the writer can write {missing}, but the reader accepts {accepted}; make the reader accept both"
     );
     Some(Difference::new(kind, "type", message))
 }
@@ -81,8 +81,8 @@ pub(super) fn compare_values(
 ) -> Option<Difference> {
     let accepted = reader.values.as_ref()?;
     let Some(written) = writer.values() else {
-        let message = "the reader accepts only the values of an enum or a const, and the writer can write others; \
-                       remove the list from the reader";
+        let message = "the reader accepts only the values of an enum or a const, but the writer can write \
+            others; remove the list from the reader";
         return Some(Difference::new("ENUM_ARRAY_ADDED", "enum", message));
     };
     let values = written.iter().map(|(key, value)| ListedValue { key, value });
@@ -92,7 +92,7 @@ pub(super) fn compare_values(
     let has_new = budget.pay(accepted.len()) && accepted.keys().any(|key| !written.contains_key(key));
     let kind = if has_new { "ENUM_ARRAY_CHANGED" } else { "ENUM_ARRAY_NARROWED" };
     let message = format!(
-        "the writer can write {}, and the reader does not list it; add it to the reader's enum",
+        "the writer can write {}, but the reader does not list it; add it to the reader's enum",
         excerpt(missing.key)
     );
     Some(Difference::new(kind, "enum", message))
@@ -128,13 +128,13 @@ fn tighter_limit(
     match writer {
         Some(writer) => {
             let message = format!(
-                "the reader has {keyword} {reader}, and the writer's limit is {writer}; relax the reader's"
+                "the reader has {keyword} {reader}, but the writer's limit is {writer}; relax the reader's limit"
             );
             Difference::new(tightened, keyword, message)
         }
         None => {
             let message = format!(
-                "the reader has {keyword} {reader}, and the writer has no such limit; remove it from the reader"
+                "the reader has {keyword} {reader}, but the writer has no such limit; remove it from the reader"
             );
             Difference::new(added, keyword, message)
         }
@@ -153,8 +153,8 @@ fn compare_divisor(divisor: &Number, writer: &Writer<'_>) -> Option<Difference> 
         Some(_) => "MULTIPLE_OF_CHANGED",
     };
     let message = format!(
-        "the reader accepts only multiples of {divisor}, and the writer can write other numbers; remove multipleOf \
-         from the reader, or use a divisor of the writer's"
+        "the reader accepts only multiples of {divisor}, but the writer can write other numbers; remove \
+         multipleOf from the reader, or use a divisor of the writer's value"
     );
     Some(Difference::new(kind, "multipleOf", message))
 }
@@ -168,8 +168,8 @@ pub(super) fn compare_strings(
         let pattern = quote(&pattern.text);
         let kind = if patterns().next().is_some() { "PATTERN_CHANGED" } else { "PATTERN_ADDED" };
         let message = format!(
-            "the reader has the pattern {pattern}, and the writer does not; patterns are compared as text, so remove \
-             it from the reader, or put it next to the writer's in an anyOf"
+            "the reader has the pattern {pattern}, but the writer does not; patterns are compared as text, \
+             so remove it from the reader, or put it next to the writer's in an anyOf"
         );
         Difference::new(kind, "pattern", message)
     });

@@ -34,7 +34,7 @@ impl From<RegistryError> for Fault {
     fn from(error: RegistryError) -> Fault {
         match error.code {
             RegistryCode::Store | RegistryCode::NoLeader => Fault::Unavailable(error),
-            _ => Fault::Invalid(format!("names a schema that cannot be used: {error}")),
+            _ => Fault::Invalid(format!("references a schema that cannot be used: {error}")),
         }
     }
 }
@@ -66,8 +66,8 @@ impl SchemaHandle {
             return Ok(schema);
         }
         if self.parsed.is_some() && *reloaded_bytes > MAX_RELOADS_PER_CACHE_SIZE * registry.cache_bytes() {
-            let message = "the batch alternates between more schemas than the memory holds; send smaller batches, \
-                           or raise ottla.memory.limit.bytes";
+            let message = "the batch alternates between more schemas than fit in memory; send smaller \
+                batches, or raise ottla.memory.limit.bytes";
             return Err(RegistryError { code: RegistryCode::Store, message: message.to_owned() }.into());
         }
         let schema = if self.validates {
@@ -141,9 +141,9 @@ impl<'a> SideCheck<'a> {
         });
         let verdict = match framed {
             Some(framed) => self.judge(&framed, registry, clock).await,
-            None => {
-                Err(Fault::Invalid("names no schema: write it with a serializer of the registry".to_owned()))
-            }
+            None => Err(Fault::Invalid(
+                "does not reference a schema: write it with a schema registry serializer".to_owned(),
+            )),
         };
         match verdict {
             Ok(()) => Ok(None),
@@ -179,7 +179,7 @@ impl<'a> SideCheck<'a> {
         let Some(schema) = schema else { return Ok(()) };
         let schema = schema.get(registry, &mut self.reloaded_bytes).await?;
         guarded(clock, || schema.validate(&framed.payload))?.map_err(|error| {
-            Fault::Invalid(format!("does not fit version {number} of subject '{subject}': {error}"))
+            Fault::Invalid(format!("does not conform to version {number} of subject '{subject}': {error}"))
         })
     }
 
@@ -195,7 +195,7 @@ impl<'a> SideCheck<'a> {
             Entry::Vacant(entry) => entry.insert(match registry.schema(key, "").await {
                 Ok(schema) => Ok(SchemaHandle::new(schema, false)),
                 Err(error) if error.code == RegistryCode::NoSchema => Err(Fault::Invalid(format!(
-                    "names the schema with {key}, which the registry does not have"
+                    "references the schema with {key}, which is not in the registry"
                 ))),
                 Err(error) => Err(error.into()),
             }),
@@ -203,7 +203,9 @@ impl<'a> SideCheck<'a> {
         let schema =
             schema.as_mut().map_err(|fault| fault.clone())?.get(registry, &mut self.reloaded_bytes).await?;
         guarded(clock, || schema.record_name(&framed.payload))?.ok_or_else(|| {
-            Fault::Invalid(format!("is of no named type of the schema with {key}, so it has no subject"))
+            Fault::Invalid(format!(
+                "is not one of the named types in the schema with {key}, so it has no subject"
+            ))
         })
     }
 }
@@ -220,13 +222,15 @@ async fn accepted_version(
             return Ok(AcceptedVersion { subject, number: version.version, schema });
         }
         Some(version) => format!("is the deleted version {} of subject '{subject}'", version.version),
-        None => format!("is no version of subject '{subject}'"),
+        None => format!("is not a version of subject '{subject}'"),
     };
-    Err(Fault::Invalid(format!("names the schema with {key}, which {why}: register it there")))
+    Err(Fault::Invalid(format!("references the schema with {key}, which {why}: register it there")))
 }
 
 /// Calls the code of a language and counts its time. A panic refuses the record.
 fn guarded<T>(clock: &mut WorkClock, work: impl FnOnce() -> T) -> Result<T, Fault> {
     let result = clock.measure(|| catch_unwind(AssertUnwindSafe(work)));
-    result.map_err(|_| Fault::Invalid("has made Ottla fail: please report it as a bug".to_owned()))
+    result.map_err(|_| {
+        Fault::Invalid("caused an internal error in Ottla: please report this as a bug".to_owned())
+    })
 }

@@ -15,7 +15,7 @@ impl<'a> Comparison<'a> {
         self.report(path, compare_counts(node.assertions.item_count, count, &ITEMS));
         if node.assertions.unique_items && count.max > 1 && !writer.assertions().any(|own| own.unique_items) {
             let message =
-                "the reader has uniqueItems, and the writer can repeat an element; remove it from the reader";
+                "the reader has uniqueItems, but the writer can repeat an element; remove it from the reader";
             self.report(path, [Difference::new("UNIQUE_ITEMS_ADDED", "uniqueItems", message)]);
         }
         let others = OtherItems::of(reader, || Some(self.certain_evaluators(reader, writer)));
@@ -66,8 +66,8 @@ impl<'a> Comparison<'a> {
                 "ADDITIONAL_ITEMS_REMOVED"
             };
             let message = format!(
-                "the writer can write an element at position {}, and the reader allows none there; let the reader \
-                 accept it",
+                "the writer can write an element at position {}, but the reader allows none there; make the \
+                 reader accept it",
                 element.index
             );
             self.report(path, [Difference::new(kind, reader.keyword, message)]);
@@ -88,8 +88,8 @@ impl<'a> Comparison<'a> {
                 || (own_count.max <= count.max && self.member_trial(own, vec![reader]).is_none());
         }
         if !has_enough || !has_few_enough {
-            let message = "the reader demands elements with contains, minContains or maxContains that the writer does \
-                           not promise; remove these keywords from the reader, or use the writer's";
+            let message = "the reader's contains, minContains or maxContains requires elements that the \
+                writer does not guarantee; remove these keywords from the reader, or use the writer's";
             self.report(path, [Difference::new(kind, "contains", message)]);
         }
     }

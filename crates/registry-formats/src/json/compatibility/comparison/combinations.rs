@@ -22,8 +22,8 @@ impl<'a> Comparison<'a> {
             }
         }
         if reader.node().not.is_some_and(|id| !self.never_matches(reader.at(id), writer)) {
-            let message = "the reader's \"not\" may refuse values that the writer can write; remove it from the \
-                           reader, or let it refuse no more than the writer's";
+            let message = "the reader's \"not\" may reject values that the writer can write; remove it from \
+                the reader, or make it reject no more than the writer's";
             self.report(path, [Difference::new("NOT_TYPE_EXTENDED", "not", message)]);
         }
         if let Some(condition) = reader.node().condition {
@@ -211,8 +211,9 @@ impl<'a> Comparison<'a> {
 
 fn overlapping_branches(first: usize, second: usize) -> Difference {
     let message = format!(
-        "a value of the writer may match both branch {first} and branch {second} of the reader's oneOf, which refuses \
-         such a value; use anyOf in the reader, or give each branch a required property with a const of its own"
+        "a value from the writer may match both branch {first} and branch {second} of the reader's oneOf, \
+         which rejects such a value; use anyOf in the reader, or give each branch a required property with \
+         its own const"
     );
     Difference::new("COMBINED_TYPE_SUBSCHEMAS_CHANGED", "oneOf", message)
 }

@@ -65,8 +65,8 @@ impl<'a> Comparison<'a> {
                 "REQUIRED_ATTRIBUTE_ADDED"
             };
             let message = format!(
-                "the reader requires the property {}, and the writer can leave it out; remove it from the reader's \
-                 \"required\", or give it a default",
+                "the reader requires the property {}, but the writer can omit it; remove it from the \
+                 reader's \"required\", or give it a default",
                 quote(name)
             );
             self.report(pair.path, [Difference::new(kind, "required", message)]);
@@ -115,8 +115,8 @@ impl<'a> Comparison<'a> {
                     self.add_goal(schema, written, path);
                 } else if self.member_trial(schema, written).is_some() {
                     let message = format!(
-                        "the reader restricts the properties that match {}, and the writer can give them any value; \
-                         remove the pattern from the reader",
+                        "the reader restricts the properties that match {}, but the writer can give them any \
+                         value; remove the pattern from the reader",
                         quote(&pattern.text)
                     );
                     let difference =
@@ -147,9 +147,9 @@ impl<'a> Comparison<'a> {
                     "ADDITIONAL_PROPERTIES_NARROWED"
                 };
                 let message = format!(
-                    "the writer can write properties that it does not declare, and the reader's {keyword} refuses \
-                     them; keep the writer's {keyword} and patternProperties, or make this change once under the \
-                     compatibility level NONE"
+                    "the writer can write properties that it does not declare, and the reader's {keyword} \
+                     rejects them; keep the writer's {keyword} and patternProperties, or make this change \
+                     once with compatibility level NONE"
                 );
                 self.report(pair.path, [Difference::new(kind, keyword, message)]);
             }
@@ -203,8 +203,8 @@ impl<'a> Comparison<'a> {
                 (false, false) => "DEPENDENCY_SCHEMA_NARROWED",
             };
             let message = format!(
-                "for an object with the property {}, the reader demands more than the writer ({reason}); remove the \
-                 dependency from the reader, or use the writer's",
+                "for an object with the property {}, the reader requires more than the writer ({reason}); \
+                 remove the dependency from the reader, or use the writer's",
                 quote(name)
             );
             let keyword = format!("dependencies/{}", pointer_segment(name));
@@ -221,16 +221,16 @@ fn added_property(name: &str, keyword: String, writer_is_open: bool) -> Differen
     let name = quote(name);
     if writer_is_open {
         let message = format!(
-            "the reader declares the property {name}, and the writer's object is open, so its data may have {name} \
-             with any value. To add optional properties, give the object \"additionalProperties\": false from its \
-             first version (or close it once under the compatibility level NONE), or keep it open and use the level \
-             FORWARD"
+            "the reader declares the property {name}, but the writer's object is open, so its data may have \
+             {name} with any value. To add optional properties, give the object \"additionalProperties\": \
+             false from its first version (or close it once with compatibility level NONE), or keep it open \
+             and use level FORWARD"
         );
         return Difference::new("PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", keyword, message);
     }
     let message = format!(
-        "the reader declares the property {name}, and refuses values that the writer's additionalProperties or \
-         patternProperties allow for it; let the property accept these too"
+        "the reader declares the property {name}, and rejects values that the writer's additionalProperties \
+         or patternProperties allow for it; make the property accept these too"
     );
     Difference::new("PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", keyword, message)
 }
@@ -239,14 +239,14 @@ fn removed_property(name: &str, keyword: String, reader_is_closed: bool) -> Diff
     let name = quote(name);
     if reader_is_closed {
         let message = format!(
-            "the writer can write the property {name}, and the reader's object is closed and does not declare it; \
-             keep it in the reader as an optional property"
+            "the writer can write the property {name}, but the reader's object is closed and does not \
+             declare it; keep it in the reader as an optional property"
         );
         return Difference::new("PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", keyword, message);
     }
     let message = format!(
         "the writer can write the property {name} with values that the reader's additionalProperties or \
-         patternProperties refuse; keep it in the reader as an optional property"
+         patternProperties reject; keep it in the reader as an optional property"
     );
     Difference::new("PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", keyword, message)
 }
