@@ -52,7 +52,7 @@ def refusals(world):
     refused("is not s3://", "--bucket events")
     refused("is not an endpoint", f"--bucket {world.url} --bucket-endpoint localhost:9000")
     refused("add --archive", f"--bucket {world.url} --data data")
-    refused("nodes of a cluster", "--zone a")
+    refused("only applies to cluster nodes", "--zone a")
     refused("does not exist", f"--bucket {world.service.scheme}://missing")
     if world.store != "moto":  # It accepts any credentials and any checksum.
         refused("access is denied", **{world.service.secret_variable: "d3Jvbmc="})
@@ -130,7 +130,7 @@ def isolation(world):
     topic.produce(leader, 10)
     for node in replicas:
         node.process.send_signal(signal.SIGSTOP)
-    wait_until(lambda: "most of the other nodes cannot be reached" in leader.log.read_text(), "the leader hands over")
+    wait_until(lambda: "a majority of the other nodes are unreachable" in leader.log.read_text(), "the leader hands over")
     for node in replicas:
         node.process.send_signal(signal.SIGCONT)
     wait_until(lambda: sum(node.is_replica() for node in [leader, *replicas]) == 2 and leader.role(), "all have joined")

@@ -59,7 +59,7 @@ def http_during_outage(world):
     """A replica without its bucket is alive, is not ready, and has metrics. It joins again afterwards."""
     _, replica = start_cluster(world, BUCKET, count=2)
     world.proxy.is_down = True
-    wait_until(lambda: "cannot join the cluster again" in replica.log.read_text(), "the replica has ended", 120)
+    wait_until(lambda: "cannot rejoin the cluster" in replica.log.read_text(), "the replica has ended", 120)
     for _ in range(10):
         assert [status(replica, path) for path in ["/health", "/ready", "/metrics"]] == [200, 503, 200]
         time.sleep(0.3)

@@ -73,7 +73,7 @@ await check("users are added, get a new password and are deleted, and no page ha
   }
   assert.ok((await rows(page))[0].startsWith(`${HOSTILE} SCRAM-SHA-512`));
   await (await connect("auditor", "first-secret")).disconnect();
-  await follow(page, "Change password of auditor");
+  await follow(page, "Change password for auditor");
   await fill(page, { password: "auditor-secret", repeated: "auditor-secret" });
   await follow(page, "Change password", `Delete ${HOSTILE}`, "Delete user");
   await assert.rejects(connect("auditor", "first-secret"), /SASL/);
@@ -96,7 +96,7 @@ await check("ACLs are added, corrected, filtered and deleted", { ...NO_SCRIPT, s
   await follow(page, "Add ACL");
   await fill(page, { principal: "User:auditor", operations: "create", resource_name: "reports-*" });
   await follow(page, "Review");
-  assert.match(await page.innerText("[role=alert]"), /Enter "reports-" as a prefix/);
+  assert.match(await page.innerText("[role=alert]"), /Enter "reports-" and choose the prefixed pattern type/);
   await fill(page, { resource_name: "reports-" }, { pattern_type: "PREFIXED" });
   await follow(page, "Review", "Add ACL");
   assert.ok(await create("reports-1"));

@@ -90,7 +90,7 @@ await check("a reader can neither publish nor republish", { status: 403 }, async
   assert.doesNotMatch(await text(page), /Publish message/);
   await page.locator(".pick").first().check();
   await follow(page, "Republish selected", "Review");
-  assert.match(await text(page), /User:reader lacks the right WRITE/);
+  assert.match(await text(page), /User:reader does not have WRITE permission/);
   assert.equal((await page.goto(`${url}/actions/publish?topic=letters`)).status(), 403);
 });
 
@@ -107,7 +107,7 @@ await check("the results of a search are exported, but only from a readable topi
 
 await check("a reader sees neither a hidden deletion nor the changes, and cannot undelete", { status: 403 }, async (page) => {
   await openAs(page, "reader", "/history");
-  assert.match(await text(page), /No deleted topic is kept[^]*requires the permission ALTER/);
+  assert.match(await text(page), /no deleted topics to restore[^]*need ALTER permission/);
   assert.equal((await page.goto(`${url}/actions/undelete-topic?topic=old`)).status(), 403);
   await page.goto(`${url}/groups?sort=lag`);
   assert.deepEqual(await firstColumn(page), ["audit"]);
@@ -171,7 +171,7 @@ await check("a live page says when the broker stops answering, and recovers", {}
   await page.check("#refresh");
   broker.process.kill("SIGSTOP");
   try {
-    await page.waitForSelector("#stale:has-text('has not answered since')");
+    await page.waitForSelector("#stale:has-text('has not responded since')");
   } finally {
     broker.process.kill("SIGCONT");
   }

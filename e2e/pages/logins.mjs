@@ -103,7 +103,7 @@ await check("a user sees, publishes and resets only what the ACLs allow", { ...T
   assert.deepEqual([first("orders"), first("payments")], ["0", "4"]);
   for (const path of ["/topics/payments/messages", "/actions/delete-topic?topic=orders", "/transaction/abort?id=checkout-7", "/frames"]) {
     assert.equal((await page.goto(url + path)).status(), 403);
-    assert.match(await text(page), /User:alice lacks the right/);
+    assert.match(await text(page), /User:alice does not have \w+ permission/);
   }
 });
 

@@ -26,7 +26,7 @@ await check("a decoded record is found, and leads to its schema and to the diffe
   await follow(page, "letters-value, version 2");
   assert.equal(JSON.parse(await page.innerText("pre.schema")).name, "Letter");
   await follow(page, "Compare");
-  assert.match(await text(page), /compatible at the subject's level, BACKWARD/);
+  assert.match(await text(page), /compatible at the subject's compatibility level, BACKWARD/);
   assert.match((await page.locator(".added pre").allInnerTexts()).join(""), /"name": "note"/);
   await follow(page, "version 1", "post.Address, version 1");
   assert.match(await text(page), /Referenced by\s+letters-value, version 1/);

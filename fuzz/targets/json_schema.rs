@@ -21,6 +21,6 @@ fuzz_target!(|text: &str| {
         && writer.validate(payload).is_ok()
         && let Err(error) = reader.validate(payload)
     {
-        assert!(error.message.contains("too much work"), "{error}");
+        assert!(error.message.contains("too expensive"), "{error}");
     }
 });

@@ -81,7 +81,7 @@ fn log_configuration(config: &Config, unknown: &[String]) {
         tracing::warn!(
             target: LOG_TARGET,
             requested,
-            "the replication factor is 1: there is one node, so its disk has the only copy"
+            "the replication factor is 1: there is only one node, so its disk holds the only copy"
         );
     }
 }

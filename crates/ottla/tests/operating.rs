@@ -101,7 +101,7 @@ fn the_variables_of_kafkas_image_start_a_broker() {
     broker.terminate();
     assert_eq!(broker.event("unknown environment")["variables"], "KAFKA_NUM_PARTITION, OTTLA_LISTEM");
     assert_eq!(
-        broker.event("no meaning")["keys"],
+        broker.event("do not apply to Ottla")["keys"],
         "controller.listener.names, offsets.topic.replication.factor, process.roles"
     );
     assert_eq!(broker.event("the only copy")["requested"], "3");
@@ -187,7 +187,7 @@ fn refusals_say_what_to_do() {
         ("--log WARNING --data .", "ottla import kafka"),
         ("--data damaged", "ottla log salvage"),
         ("--config meta.properties", "did you mean 'num.partitions'"),
-        ("--config meta.properties", "one folder"),
+        ("--config meta.properties", "a single directory"),
         (&format!("--listen {}", other.address()), "--listen"),
     ] {
         let error = run(folder.path(), &format!("OTTLA_LISTEN=0 serve --http off {flags}")).unwrap_err();
@@ -238,7 +238,7 @@ fn a_properties_file_of_any_name_sets_what_the_flags_set() {
     assert!(folder.path().join("audit").exists());
     assert!(!broker.log.by_ref().any(|line| line.unwrap().contains("INFO")));
     let error = run(folder.path(), "config --set ottla.zone=a").unwrap_err();
-    assert!(error.contains("the key of --zone is 'broker.rack'"), "{error}");
+    assert!(error.contains("the key for --zone is 'broker.rack'"), "{error}");
 }
 
 #[test]

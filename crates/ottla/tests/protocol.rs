@@ -125,7 +125,7 @@ fn what_cannot_be_explained_is_said_with_a_remedy() {
     assert!(says("explain Fetch --version 99", 1).contains("Fetch has no version 99; it has 4-"));
     assert!(says("explain LeaderAndIsr", 1).contains("removed"));
     assert!(says("explain Fetch --schemas /nowhere.json", 1).contains("/nowhere.json"));
-    assert!(says("explain Fetch --schemas Cargo.toml", 1).contains("Cargo.toml is no schema"));
+    assert!(says("explain Fetch --schemas Cargo.toml", 1).contains("Cargo.toml is not a message schema"));
     assert!(says("explain Fetch --request --response", 2).contains("cannot be used with"));
 }
 

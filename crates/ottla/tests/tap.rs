@@ -179,7 +179,7 @@ async fn echo(mut socket: TcpStream) {
 #[tokio::test]
 async fn what_is_not_kafka_passes_untouched_and_is_said() {
     for (sent, what) in
-        [(&b"\x16\x03\x01\x02\0\x01\0\x01\xfc"[..], "TLS"), (b"GET / HTTP/1.1\r\n", "not Kafka's")]
+        [(&b"\x16\x03\x01\x02\0\x01\0\x01\xfc"[..], "TLS"), (b"GET / HTTP/1.1\r\n", "not the Kafka")]
     {
         let (tap, events) = tap_before(server(echo).await).await;
         let mut client = TcpStream::connect(tap.address()).await.unwrap();

@@ -143,7 +143,7 @@ impl Spot {
             let _ = write!(out, " {versions}");
         }
         match self.path.as_str() {
-            "" | "**" => out.push_str(", the answer"),
+            "" | "**" => out.push_str(", the response"),
             path => {
                 let _ = write!(out, ", `{path}`");
             }

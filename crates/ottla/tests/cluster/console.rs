@@ -48,7 +48,7 @@ async fn the_console_of_a_replica_follows_the_acls_of_the_cluster() {
     let replica = cluster.node().await;
     context(&leader).create_topic("t", 1, &[]).await.unwrap();
     let (_web, address) = start_console(&replica).await;
-    assert!(get(address, "/topics/t/0").await.contains("lacks the right"));
+    assert!(get(address, "/topics/t/0").await.contains(" permission on "));
 
     // The leader judges what a replica forwards for a user of its console.
     let everything = AclCreation {

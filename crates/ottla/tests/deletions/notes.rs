@@ -98,7 +98,7 @@ fn each_destructive_change_has_a_note_also_through_a_replica() {
 fn nothing_is_noted_or_kept_without_history_or_below_its_level() {
     let cases = [
         (Medium::Folder, &[][..], "ottla.history.ms is not set"),
-        (Medium::Bucket, &[HISTORY, "ottla.cluster.level.max=4"], "needs level 5"),
+        (Medium::Bucket, &[HISTORY, "ottla.cluster.level.max=4"], "must be at level 5"),
     ];
     for (medium, settings, why) in cases {
         let brokers = Brokers::new(medium, settings);

@@ -97,7 +97,7 @@ async fn state_beyond_the_memory_limit_is_refused_and_the_broker_keeps_working()
     assert_eq!(commit(&client, 0).await, None);
     assert_works(&ottla).await;
     assert!(ottla.peak() <= SMALLEST_LIMIT, "{} MiB", ottla.peak() >> 20);
-    assert!(ottla.stop().said.contains("new state was refused"));
+    assert!(ottla.stop().said.contains("new state was rejected"));
 
     let ottla = start(&data, &[], &[&limit]);
     let client = work::client(&ottla.address, LONG).await.unwrap();
@@ -147,5 +147,5 @@ fn connections_may_use_the_hard_limit_of_open_files_but_for_a_reserve() {
     let (_folder, data) = data();
     let ottla = start(&data, &["sh", "-c", "ulimit -Sn 64; ulimit -Hn 200; exec \"$@\"", "sh"], &[]);
     assert_eq!(served_connections(&ottla.address, 220).len(), 150);
-    assert!(ottla.stop().said.contains("the limit of open files allows no more"));
+    assert!(ottla.stop().said.contains("all that the open file limit allows"));
 }

@@ -210,8 +210,8 @@ fn acls_are_added_filtered_and_deleted() {
             ("host", ""),
         ]
     };
-    console.assert_refused("/actions/add-acl", &fields("TOPIC", "orders-*", "LITERAL"), "as a prefix");
-    console.assert_refused("/actions/add-acl", &fields("GROUP", "", "LITERAL"), "needs a name");
+    console.assert_refused("/actions/add-acl", &fields("TOPIC", "orders-*", "LITERAL"), "prefixed pattern");
+    console.assert_refused("/actions/add-acl", &fields("GROUP", "", "LITERAL"), "a resource name, or *");
     console.change("/actions/add-acl", &fields("TOPIC", "orders-", "PREFIXED"), "/acls");
     console.change("/actions/add-acl", &fields("TRANSACTIONAL_ID", HOSTILE, "LITERAL"), "/acls");
     let explain = format!("acl explain --principal {principal} --operation write --topic orders-eu");
@@ -246,10 +246,10 @@ fn quotas_are_set_edited_and_deleted() {
     let fields =
         |entity, user, quota| [("entity", entity), ("user", user), ("quota", quota), ("limit", "2 MiB")];
     for (wrong, why) in [
-        (fields("user", "app-*", "producer_byte_rate"), "no wildcard"),
+        (fields("user", "app-*", "producer_byte_rate"), "not a wildcard"),
         (fields("client-id", "alice", "producer_byte_rate"), "would be ignored"),
         (fields("user", "alice", "request_percentage"), "must be a number"),
-        (fields("ip", "", "producer_byte_rate"), "is not a quota of this kind"),
+        (fields("ip", "", "producer_byte_rate"), "is not a valid quota for this entity type"),
     ] {
         console.assert_refused("/actions/set-quota", &wrong, why);
     }
@@ -312,7 +312,7 @@ fn a_log_level_is_set_and_inherited_again() {
     assert!(loggers.contains(&json!({ "logger": "ottla_web", "level": "DEBUG" })));
     console.change(action, &[("level", "")], "/log-levels");
     assert_eq!(*applied.lock().unwrap(), "");
-    console.assert_refused("/actions/set-log-level?logger=root", &[("level", "")], "always has a level");
+    console.assert_refused("/actions/set-log-level?logger=root", &[("level", "")], "level cannot be removed");
 }
 
 #[test]
@@ -362,8 +362,8 @@ fn the_command_for_connections_logs_in_to_the_console() {
         assert_eq!([&rows[0]["principal"], &rows[0]["listener"]], ["User:admin", "SASL_PLAINTEXT"]);
     }
     for (login, why) in [
-        ("", "needs a login. Give --sasl-user"),
-        (" --sasl-user bob --sasl-password-file bob", "User:bob lacks the right DESCRIBE"),
+        ("", "requires a login. Use --sasl-user"),
+        (" --sasl-user bob --sasl-password-file bob", "User:bob does not have DESCRIBE permission"),
         (" --sasl-user alice --sasl-password-file bob", "the login failed"),
     ] {
         let output = console.run(&format!("{line}{login}"));

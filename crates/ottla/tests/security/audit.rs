@@ -130,7 +130,8 @@ fn s_25_s_30_s_41_doubtful_certificates_and_clients_of_another_protocol_are_warn
     ];
     assert_eq!(Client::logged_in(broker.address, "admin").alter((4, "1"), &change).0, 0);
     let (events, stderr) = broker.stop();
-    for warning in ["has expired", "out of order", "lacks the name O=Org, CN=old", "this listener has no TLS"]
+    for warning in
+        ["has expired", "out of order", "is missing the name O=Org, CN=old", "this listener does not use TLS"]
     {
         assert_eq!(stderr.matches(warning).count(), 1, "{warning}: {stderr}");
     }

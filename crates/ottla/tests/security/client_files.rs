@@ -92,7 +92,7 @@ fn files_without_a_truststore_use_the_roots_of_the_system() {
     ] {
         assert_eq!(world.connect(SASL_SSL, "ca.crt", &lines), (true, String::new()), "{lines}");
         let (succeeds, stderr) = world.connect(SASL_SSL, "other-ca.crt", &lines);
-        assert!(!succeeds && stderr.contains("none of the system's roots; name its CA with --tls-ca"), "{stderr}");
+        assert!(!succeeds && stderr.contains("any of the system's roots; specify its CA with --tls-ca"), "{stderr}");
         assert!(!world.connect(SASL_SSL, "ca.crt", &lines.replace("alice-secret", "wrong")).0, "{lines}");
     }
 }
@@ -146,7 +146,7 @@ fn checks_are_turned_off_by_the_words_of_both_clients() {
     assert!(!connect("ssl.ca.location=other-ca.crt\nssl.endpoint.identification.algorithm=").0);
     let (succeeds, stderr) =
         connect("ssl.ca.location=other-ca.crt\nenable.ssl.certificate.verification=false");
-    assert!(succeeds && stderr.contains("any server can pose as the broker"), "{stderr}");
+    assert!(succeeds && stderr.contains("any server can impersonate the broker"), "{stderr}");
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn security_properties_without_effect_are_named() {
         (SASL_SSL, &*login, "ssl.crl.location=list.crl", "it is not supported"),
         (SASL_SSL, &login, "ssl.trustore.location=ca.crt", "it is not supported"),
         (SASL_SSL, &login, "ssl_cafile=ca.crt", "it is not supported"),
-        (SASL_SSL, &login, "sasl.password=a-secret", "sasl.jaas.config is given too"),
+        (SASL_SSL, &login, "sasl.password=a-secret", "sasl.jaas.config is also set"),
         (SASL_SSL, &login, "sasl.oauthbearer.token.endpoint.url=file:///token", "the mechanism is PLAIN"),
     ] {
         let key = line.split('=').next().unwrap();

@@ -126,7 +126,7 @@ fn wrong_or_unauthorized_commands_change_nothing() {
         ("--principal User:a --topic t --operation fly", 2, "DESCRIBE_CONFIGS"),
         ("--principal User:a --topic t --consumer", 2, "--group"),
         ("--principal User:a --topic t --producer --cluster", 1, "CLUSTER"),
-        ("--principal User:a --topic t --producer --host example.org", 1, "would match no client"),
+        ("--principal User:a --topic t --producer --host example.org", 1, "would not match any client"),
     ] {
         world.fails(&format!("acl add {flags}"), status, message);
     }
@@ -159,6 +159,6 @@ fn s_147_users_are_changed_alike_in_a_cluster_and_in_a_folder() {
         assert_eq!(world.rows(&format!("user list{place}"))[0], "alice SCRAM-SHA-256 4096");
         world.succeeds(&format!("user delete alice{place}"));
         assert_eq!(world.json(&format!("user list{place}")), json!([]));
-        world.fails(&format!("user delete alice{place}"), 1, "there is no user alice");
+        world.fails(&format!("user delete alice{place}"), 1, "user alice does not exist");
     }
 }

@@ -14,8 +14,8 @@ fn s_22_s_24_keystores_that_cannot_be_used_are_named() {
     let authority = Authority::new("CA");
     let (one, other) = (authority.identity("one"), authority.identity("other"));
     for (settings, expected) in [
-        (vec![tls], "needs ssl.keystore.location"),
-        (vec![tls, ("ssl.keystore.key", &one.key)], "both or not at all"),
+        (vec![tls], "requires ssl.keystore.location"),
+        (vec![tls, ("ssl.keystore.key", &one.key)], "must be set together"),
         (vec![tls, ("ssl.keystore.location", "/nowhere.pem")], "/nowhere.pem"),
         (
             vec![
@@ -24,11 +24,11 @@ fn s_22_s_24_keystores_that_cannot_be_used_are_named() {
                 ("ssl.keystore.key", &one.key),
                 ("ssl.keystore.certificate.chain", &one.chain),
             ],
-            "exclude each other",
+            "cannot be used together with inline PEM",
         ),
         (
             vec![tls, ("ssl.keystore.key", &one.key), ("ssl.keystore.certificate.chain", &other.chain)],
-            "the key and the certificate cannot be used",
+            "the key does not match the certificate",
         ),
         (
             vec![tls, ("ssl.keystore.key", &one.chain), ("ssl.keystore.certificate.chain", &one.chain)],
@@ -48,11 +48,11 @@ fn s_103_s_123_mechanisms_and_login_modules_that_are_not_served_are_named() {
     let sasl = ("listeners", "SASL_PLAINTEXT://127.0.0.1:0");
     let jndi = "com.sun.security.auth.module.JndiLoginModule required x=\"secret\";";
     for (settings, expected) in [
-        (vec![sasl], "needs sasl.enabled.mechanisms"),
+        (vec![sasl], "in sasl.enabled.mechanisms"),
         (vec![sasl, ("sasl.enabled.mechanisms", "GSSAPI")], "other than GSSAPI"),
         (
             vec![sasl, ("sasl.enabled.mechanisms", "PLAIN"), ("sasl.jaas.config", jndi)],
-            "JndiLoginModule is not served",
+            "JndiLoginModule is not supported",
         ),
     ] {
         let refused = refusal(&settings);
@@ -67,7 +67,10 @@ fn s_17_the_console_of_a_secured_broker_may_listen_anywhere() {
     let builder = builder.set("sasl.enabled.mechanisms", "PLAIN").http("0.0.0.0:0");
     assert!(builder.clone().start().unwrap().http_address().unwrap().ip().is_unspecified());
     let refused = builder.set("ottla.http.login.listeners", "OTHER").start().unwrap_err().to_string();
-    assert!(refused.contains("no listener is named \"OTHER\"; there are SASL_PLAINTEXT"), "{refused}");
+    assert!(
+        refused.contains("no listener is named \"OTHER\"; the listeners are SASL_PLAINTEXT"),
+        "{refused}"
+    );
 }
 
 #[test]

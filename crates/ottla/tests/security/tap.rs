@@ -116,7 +116,7 @@ fn failed_handshakes_close_the_connection_and_are_reported() {
     let (authority, other) = (Authority::new("CA"), Authority::new("Other CA"));
     let broker = broker(&authority, "SSL");
     for (trusted, flags, expected) in [
-        (&other, "--tls-ca ca.pem", "leads to no CA of the truststore"),
+        (&other, "--tls-ca ca.pem", "does not chain to any CA in the truststore"),
         (&authority, LISTEN_TLS, "cannot accept the client"),
     ] {
         let mut tap = TapProcess::start(trusted, broker.address(), flags);
@@ -204,6 +204,6 @@ fn a_response_to_no_known_request_is_relayed_and_masked() {
     let answer = Client::plain(tap.address).exchange(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x07\xff\xff").unwrap();
     assert_eq!(answer, b"\0\0\0\x09secret");
     broker.join().unwrap();
-    let [_, capture] = tap.stop_after("answers no known request");
+    let [_, capture] = tap.stop_after("matches no known request");
     assert!(contains(&capture, b"\0\0\0\x09******"));
 }

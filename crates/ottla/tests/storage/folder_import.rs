@@ -71,7 +71,7 @@ fn an_import_that_ends_after_any_write_is_not_served_and_is_completed() {
         world.store.objects().retain(|key, _| kept.contains(key));
         if count < order.len() {
             let message = world.err(&format!("serve {CLUSTER}"), 1);
-            assert!(message.contains("import into this bucket is not finished"), "{message}");
+            assert!(message.contains("import into this bucket has not finished"), "{message}");
         }
         written.lock().unwrap().clear();
         world.out(IMPORT, "");
@@ -90,18 +90,18 @@ fn a_running_source_a_used_bucket_and_a_changed_source_are_refused() {
         let message = world.err(line, 1);
         assert!(message.contains(reason) && objects(&world, "") == before, "{line}: {message}");
     };
-    refuses(IMPORT, "data: there is no data folder");
+    refuses(IMPORT, "data: this is not an Ottla data directory");
     let broker = world.serve("--data data");
     refuses(IMPORT, "is in use by process");
     broker.stop();
     world.serve("--bucket s3://events/used").stop();
-    refuses("import folder data --bucket s3://events/used", "holds a log already");
+    refuses("import folder data --bucket s3://events/used", "already holds a log");
     refuses(&format!("import folder s3://events/used {CLUSTER}"), "holds a cluster, not an archive");
     refuses(&format!("import folder s3://events/none {CLUSTER}"), "there is no archive");
     refuses(&format!("{IMPORT} --archive s3://events/used"), "has no archive");
     world.out(IMPORT, "");
     world.serve(CLUSTER).stop();
-    refuses(IMPORT, "holds a log already");
+    refuses(IMPORT, "already holds a log");
     world.out("import folder data --bucket s3://events/unfinished", "");
     world.store.objects().retain(|key, _| !key.ends_with("/identity"));
     refuses(&format!("serve {CLUSTER}"), "`identity` was deleted");
@@ -138,10 +138,10 @@ fn an_archive_is_imported_with_its_folder_or_alone() {
     let all = records(&world, &broker);
     broker.stop();
     let outdated = format!("import folder outdated --archive s3://events/archive {CLUSTER}");
-    assert!(world.err(&outdated, 1).contains("the archive has records that this folder lacks"));
+    assert!(world.err(&outdated, 1).contains("the archive has records that are missing from this directory"));
     // As if the broker had crashed before its next copy.
     world.store.objects().clone_from(&archive);
-    assert!(world.err(IMPORT, 1).contains("name it with --archive"));
+    assert!(world.err(IMPORT, 1).contains("specify it with --archive"));
     world.out(&format!("{IMPORT} --archive s3://events/archive"), "");
     world.out("import folder s3://events/archive --bucket s3://events/alone", "");
     assert!(objects(&world, "archive/") == archive);
@@ -164,7 +164,7 @@ fn an_archive_that_grows_during_the_import_is_refused() {
     let earlier = objects(&world, "");
     world.serve(ARCHIVED).stop();
     *later.lock().unwrap() = std::mem::replace(&mut world.store.objects(), earlier);
-    assert!(world.err(&format!("import folder s3://events/archive {CLUSTER}"), 1).contains("still writes"));
+    assert!(world.err(&format!("import folder s3://events/archive {CLUSTER}"), 1).contains("still writing"));
     assert!(objects(&world, "new/identity").is_empty());
 }
 
@@ -177,7 +177,9 @@ fn a_backup_goes_round_the_circle_and_forgets_its_former_cluster() {
     world.out("backup backup --data data", "");
     drop(broker);
     world.out(&format!("import folder backup {CLUSTER}"), "");
-    assert!(world.err(&format!("serve {CLUSTER} --set ottla.cluster.level.max=3"), 2).contains("has level"));
+    assert!(
+        world.err(&format!("serve {CLUSTER} --set ottla.cluster.level.max=3"), 2).contains("is at level")
+    );
     // The former cluster would refuse this setting.
     let all = fill(&world, &format!("{CLUSTER} --set num.partitions=2"));
     assert!(all.starts_with(&first) && all.len() > first.len());

@@ -91,18 +91,18 @@ fn what_cannot_be_restored_is_refused_and_leaves_no_folder() {
     world.out(&format!("user add ann --data archived --archive --bucket {BUCKET}"), "secret\n");
     let _broker = world.serve(&format!("--data data {HISTORY}"));
     await_history(&world, "data");
-    let window = format!("reaches from {} to ", listing(&world, "data")["from"].as_str().unwrap());
+    let window = format!("which covers {} to ", listing(&world, "data")["from"].as_str().unwrap());
     for (line, status, words) in [
         ("restore data copy --until -2h", 1, window.as_str()),
         ("restore data copy --until 2999-01-01T00:00Z", 1, &window),
-        ("restore data copy --until now/7", 1, "the position does not belong"),
+        ("restore data copy --until now/7", 1, "the position does not correspond"),
         ("restore data copy --until yesterday", 2, "expected a time"),
         ("restore data copy --until now --resume", 2, "cannot be used with"),
         ("restore data data --until now", 1, "not empty"),
         ("restore data copy", 2, "--until TIME"),
         ("restore plain copy --until now", 1, "ottla.history.ms"),
-        ("restore archived copy --until now", 2, "give the bucket"),
-        ("restore copy other --until now", 2, "SOURCE is the data folder"),
+        ("restore archived copy --until now", 2, "use the bucket as the source"),
+        ("restore copy other --until now", 2, "SOURCE must be a broker's data directory"),
         ("history s3://events/s", 1, "has no history"),
         ("history s3://events/other", 2, "no log in the bucket"),
     ] {

@@ -181,7 +181,7 @@ async fn finish_names_what_is_in_use_and_force_aborts_it() {
     member.wait().unwrap();
     assert_eq!(report["aborted_transactions"], json!(["forgotten"]));
     assert_eq!(step.import("--finish")["copied_bytes"], 0);
-    step.refuses("", "has been finished");
+    step.refuses("", "is already finished");
     let copy = step.world.serve("--data copy");
     assert_eq!(step.on(&copy, "consume t -e --isolation read_committed", ""), "plain\n");
 }
@@ -213,10 +213,10 @@ fn a_truncated_source_and_a_new_topic_id_stop_the_import() {
     step.on_source("produce t", "lost\n");
     step.import("");
     step.source = step.world.serve("--data earlier");
-    step.refuses("", "it ends at offset 1, and the copy at 2");
+    step.refuses("", "it ends at offset 1, but the copy ends at 2");
     for _ in 0..2 {
         step.on_source("produce t", "anew\n");
-        step.refuses("--finish", "another batch at offset 1");
+        step.refuses("--finish", "a different batch at offset 1");
     }
     step.import("--recopy t");
     step.on_source("topic delete other", "");
@@ -242,7 +242,7 @@ fn a_copy_that_misses_a_tombstone_says_so_until_it_is_copied_again() {
     for _ in 0..2 {
         assert_eq!(step.import("--verify all")["late_topics"], json!(["t"]));
     }
-    step.refuses("--finish", "may keep deleted keys");
+    step.refuses("--finish", "may still contain deleted keys");
     assert_eq!(step.import("--recopy t")["late_topics"], json!([]));
     assert_eq!(step.assert_same_records(&step.finish(), "t"), 2);
 }
@@ -290,7 +290,7 @@ fn follow_copies_the_chosen_topics_until_a_signal() {
     let step = Move::new("--memory", "--bucket s3://events/copy");
     step.on_source("produce shop-a", "a\n");
     step.on_source("produce my-shop-b", "b\n");
-    step.refuses("--topics shop", "no topic of the source matches");
+    step.refuses("--topics shop", "no topic in the source matches");
     let mut follower = step.world.command(&step.line("--follow --topics shop-.*")).spawn().unwrap();
     let mut lines = BufReader::new(follower.stderr.as_mut().unwrap()).lines();
     assert!(lines.any(|line| line.unwrap().contains("caught up")));
@@ -313,7 +313,7 @@ fn the_data_of_a_broker_and_the_copy_of_another_cluster_are_refused() {
     step.source = step.world.serve("--memory");
     step.refuses("", "is a copy of cluster");
     step.place = "--data used";
-    step.refuses("", "has the data of a broker");
+    step.refuses("", "already contains a broker's data");
     for flags in ["--rate 10", "--topics *", "--force", "--set unknown"] {
         step.world.err(&step.line(flags), 2);
     }

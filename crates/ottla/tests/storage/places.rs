@@ -52,7 +52,7 @@ fn two_places_for_the_data_are_refused_from_every_source() {
         ("serve --bucket s3://events/s --config a.toml", "add --archive"),
         ("config --bucket s3://events/s --set log.dir=data", "add --archive"),
         ("user list --bucket s3://events/s --data data", "add --archive"),
-        ("config --archive", "needs --bucket"),
+        ("config --archive", "requires --bucket"),
         ("serve --memory --set log.dirs=data", "cannot be used with"),
         ("serve --config both.toml", "cannot be used with"),
     ] {

@@ -106,7 +106,9 @@ fn nested_values() {
     assert!(schema.decode(&payload(2_000)).unwrap_err().message.contains("100 levels deep"));
     assert!(schema.explain(&payload(2_000)).last().unwrap().meaning.contains("100 levels deep"));
     let groups = [&[0][..], &[0x4b; 50_000]].concat();
-    assert!(crate::protobuf::schema(LEGACY).validate(&groups).unwrap_err().message.contains("100 levels deep"));
+    assert!(
+        crate::protobuf::schema(LEGACY).validate(&groups).unwrap_err().message.contains("100 levels deep")
+    );
     let any = |inner: Vec<u8>, _| [field(b"\x0a", b"/google.protobuf.Any"), field(b"\x12", &inner)].concat();
     let anys = [&[2, 2], &*field(b"\x32", &(0..300).fold(Vec::new(), any))].concat();
     assert_eq!(schema.decode(&anys).unwrap()["detail"]["@type"], "/google.protobuf.Any");

@@ -29,8 +29,10 @@ pub(super) fn refused_connection(deployment: &mut Deployment) -> Result<(), Stri
         process::wait_until(LIMIT, "a refused connection", || {
             deployment.write_burst(32, "")?;
             let output = deployment.cluster.nodes[0].output();
-            warning =
-                output.lines().find(|line| line.contains("refuses a further connection")).map(str::to_owned);
+            warning = output
+                .lines()
+                .find(|line| line.contains("refused an additional connection"))
+                .map(str::to_owned);
             Ok(warning.is_some())
         })?;
         expect_text(&warning.unwrap_or_default(), reason)?;
@@ -60,7 +62,7 @@ fn delay_commits(deployment: &Deployment) -> Result<(), String> {
 pub(super) fn blocked_commits(deployment: &mut Deployment) -> Result<(), String> {
     let blames_wal = |node: &Node| {
         let output = node.output();
-        output.contains("the WAL does not accept the log") || output.contains("the WAL is not available")
+        output.contains("the WAL is not accepting log writes") || output.contains("the WAL is not available")
     };
     deployment.start()?;
     let writes = deployment.write_without_standby()?;

@@ -31,7 +31,7 @@ pub(super) fn dropped_database(deployment: &mut Deployment) -> Result<(), String
     deployment.pair.primary.sql_in("postgres", "CREATE DATABASE ottla OWNER ottla")?;
     expect_refusal(&mut deployment.cluster.nodes[0], "ottla wal recover")?;
     let report = guide::follow(deployment, guide::LOST_DATABASE)?;
-    expect_text(&report, "the newest record that was recovered was written at 2")?;
+    expect_text(&report, "the newest recovered record was written at 2")?;
     if report.contains("aborted 0") {
         return Err(format!("the open transaction was not aborted: {report}"));
     }
@@ -65,7 +65,7 @@ pub(super) fn old_backup(deployment: &mut Deployment) -> Result<(), String> {
     // A clean stop leaves nothing that only the database has.
     deployment.stop()?;
     let recover = ["wal", "recover", "--bucket", BUCKET, "--wal", &deployment.pair.url()];
-    expect_text(&process::output(&mut deployment.command(&recover), LIMIT)?, "the log is whole")?;
+    expect_text(&process::output(&mut deployment.command(&recover), LIMIT)?, "the log is intact")?;
     deployment.pair.primary.sql_in("postgres", "DROP DATABASE ottla WITH (FORCE)")?;
     deployment.pair.primary.sql_in("postgres", "ALTER DATABASE backup RENAME TO ottla")?;
     expect_refusal_without_change(deployment, 0)?;
@@ -154,7 +154,7 @@ pub(super) fn older_bucket(deployment: &mut Deployment) -> Result<(), String> {
     deployment.delete_object(newest)?;
     let before = deployment.objects()?;
     let report = guide::follow(deployment, guide::OLDER_BUCKET)?;
-    expect_text(&report, "the newest record that was recovered was written at 2")?;
+    expect_text(&report, "the newest recovered record was written at 2")?;
     expect_kept(deployment, before)?;
     let node = start_on_prefix(deployment, "saved", Some(url))?;
     let end = requests::end_offset(node.address(), LIMIT).ok_or("the topic was not saved")?;
@@ -167,7 +167,7 @@ pub(super) fn older_bucket(deployment: &mut Deployment) -> Result<(), String> {
     deployment.acknowledged.push(requests::produce(node.address(), "new".to_owned())?);
     deployment.verify(node.address())?;
     deployment.delete_object(older)?;
-    expect_text(&salvage(deployment, "unnamed")?, "it is called recovered-")
+    expect_text(&salvage(deployment, "unnamed")?, "the topic was restored as recovered-")
 }
 
 fn salvage(deployment: &Deployment, folder: &str) -> Result<String, String> {

@@ -58,7 +58,7 @@ fn refuse_password_in_url(deployment: &mut Deployment) -> Result<(), String> {
 pub(super) fn grants(deployment: &mut Deployment) -> Result<(), String> {
     let warning = |deployment: &Deployment| {
         let output = deployment.cluster.nodes[0].output();
-        output.lines().find(|line| line.contains("other roles have rights")).map(str::to_owned)
+        output.lines().find(|line| line.contains("other roles have privileges")).map(str::to_owned)
     };
     let privileges = "ALTER DEFAULT PRIVILEGES FOR ROLE ottla GRANT SELECT ON TABLES TO reporter";
     deployment.pair.primary.sql(&format!("CREATE ROLE reporter; {privileges}"))?;

@@ -39,7 +39,7 @@ fn refused_extras_are_named_and_the_import_finishes() {
     relay.refuse::<ListTransactionsRequest>(ErrorCode::UNKNOWN_SERVER_ERROR, |_| true);
     relay.refuse::<DescribeLogDirsRequest>(ErrorCode::INVALID_REQUEST, |_| true);
     let text = step.text("--dry-run");
-    assert!(text.contains("the source answers DescribeConfigs with INVALID_REQUEST\n"), "{text}");
+    assert!(text.contains("the source responds to DescribeConfigs with INVALID_REQUEST\n"), "{text}");
     assert!(text.contains("not copied: the ACLs: the source denies DescribeAcls to this user\n"), "{text}");
     let report = step.import("--finish");
     let extras = [

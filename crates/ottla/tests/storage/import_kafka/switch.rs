@@ -26,13 +26,13 @@ fn a_second_finish_compares_the_copy_with_the_source() {
     assert_eq!(step.import("--finish")["advanced_groups"], json!(["readers"]));
     step.on_source("produce t", "forgotten\n");
     for flags in ["--finish", "--finish --force --verify all"] {
-        step.refuses(flags, "the source has got records that the copy lacks, in t.");
+        step.refuses(flags, "the source has received records that the copy lacks, in t.");
     }
     // The ends are equal again, and the records are not.
     let copy = step.world.serve(step.place);
     step.on(&copy, "produce t", "new\n");
     copy.stop();
-    step.refuses("--finish", "it has another batch at offset 2. A client has continued to use the source.");
+    step.refuses("--finish", "it has a different batch at offset 2. A client has kept using the source.");
     assert_eq!(step.on(&step.world.serve(step.place), "consume t -e", ""), "0\n1\nnew\n");
 }
 
@@ -93,11 +93,11 @@ fn settings_of_the_brokers_are_carried_over_or_named() {
     let unlimited = format!("message.timestamp.after.max.ms={}", i64::MAX);
     let text = step.text("--dry-run");
     for line in [
-        format!("set on the topics, because the source's brokers have other defaults: {unlimited}"),
-        "stored with the copy, and kept by a broker that does not set them: offsets.retention.minutes=129600"
+        format!("set on the topics, because the source's brokers have different defaults: {unlimited}"),
+        "stored with the copy, and used unless the broker sets them: offsets.retention.minutes=129600"
             .to_owned(),
         format!(
-            "will change unless `ottla serve` gets these values of the source's brokers: log.{unlimited}, num.partitions=4"
+            "will change unless you pass `ottla serve` these values from the source's brokers: log.{unlimited}, num.partitions=4"
         ),
     ] {
         assert!(text.lines().any(|printed| printed == line), "{line}\n{text}");
