@@ -3,6 +3,7 @@
 pub(crate) mod bootstrap;
 pub(crate) mod console;
 pub(crate) mod metrics_page;
+pub(crate) mod plain_http;
 pub(crate) mod security;
 
 use crate::failure::{Failure, name_principal};

@@ -1,6 +1,6 @@
 //! `ottla health`: the readiness check for images without an HTTP client.
 
-use crate::connection::metrics_page;
+use crate::connection::{metrics_page, plain_http};
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
 use ottla_node::Http;
@@ -49,9 +49,7 @@ impl Health {
     }
 }
 
-fn check(address: &str) -> Result<(), Box<dyn std::error::Error>> {
-    let request = ureq::get(format!("http://{address}/ready")).config().proxy(None).max_redirects(0);
-    let mut response =
-        request.http_status_as_error(false).timeout_global(Some(REQUEST_TIMEOUT)).build().call()?;
-    if response.status().is_success() { Ok(()) } else { Err(response.body_mut().read_to_string()?.into()) }
+fn check(address: &str) -> Result<(), String> {
+    let (status, body) = plain_http::get(&format!("http://{address}/ready"), REQUEST_TIMEOUT)?;
+    if status.is_success() { Ok(()) } else { Err(body) }
 }
