@@ -116,7 +116,7 @@ fn start_as_in_the_image(default_address: &str, flags: &[&str]) -> (String, Stri
     let dockerfile = include_str!("../../../Dockerfile");
     let variable = dockerfile.split_whitespace().find_map(|word| word.strip_suffix("=0.0.0.0:8081")).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
-    command.args(["serve", "--memory", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]).args(flags);
+    command.args(["serve", "--memory", "--listen", "127.0.0.1:0", "--http", "off"]).args(flags);
     command.env(variable, default_address).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap();
     let mut line = String::new();

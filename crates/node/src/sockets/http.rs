@@ -82,10 +82,12 @@ impl HttpSockets {
 
 fn listen_if_free_for_registry(address: &str) -> Option<TcpListener> {
     let warn = |error: &StartError| {
+        // The advice of the whole error is for an address that the user has chosen.
+        let cause = std::error::Error::source(error).map_or_else(|| error.to_string(), ToString::to_string);
         tracing::warn!(
             target: LOG_TARGET,
-            "{error}; starting without a separate port for the schema registry. Set OTTLA_REGISTRY to another \
-             address, or to off"
+            "cannot listen on {address}: {cause}; starting without a separate port for the schema registry. Set \
+             OTTLA_REGISTRY to another address, or to off"
         );
     };
     listen(address).inspect_err(warn).ok()

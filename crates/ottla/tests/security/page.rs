@@ -1,6 +1,6 @@
 //! The set-ups of docs/guide/security.md, run as they are printed, but on free ports.
 
-use crate::security::world::{Authority, Client};
+use crate::security::world::{Authority, Client, Identity};
 use ottla_auth::scram::Mechanism;
 use ottla_wire::messages::DescribeClusterRequest;
 use std::io::{BufRead, BufReader};
@@ -104,4 +104,19 @@ fn s_147_the_set_ups_of_the_page_run_as_printed() {
         |name: &str| Client::encrypted(broker.address, &servers.pem(), Some(&clients.identity(name)));
     assert!(rules_the_cluster(client("admin")));
     assert!(!rules_the_cluster(client("alice")));
+}
+
+#[test]
+#[ignore = "needs the command openssl, version 3; .ci/run runs it"]
+fn the_certificates_that_the_page_creates_work() {
+    let folder = tempfile::tempdir().unwrap();
+    let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap();
+    let (script, _) = PAGE.split("```sh\n").nth(1).unwrap().split_once("```").unwrap();
+    let created = Command::new("sh").args(["-ec", script]).current_dir(folder.path()).output().unwrap();
+    assert!(created.status.success(), "{}", String::from_utf8_lossy(&created.stderr));
+
+    let with_client_certificates = commands("ottla serve").pop().unwrap();
+    let broker = serve(&with_client_certificates, folder.path());
+    let admin = Identity { chain: read("admin.pem"), key: read("admin.key") };
+    assert!(rules_the_cluster(Client::encrypted(broker.address, &read("ca.pem"), Some(&admin))));
 }
