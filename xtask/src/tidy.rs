@@ -54,10 +54,6 @@ struct Lists {
     type_names: Vec<String>,
     /// For each check: the folders that do not pass yet.
     pending: Pending,
-    /// Files over 800 lines without tests, each with the reason.
-    long_files: BTreeMap<String, String>,
-    /// Functions over budget, as `file:function`, each with the reason.
-    functions: BTreeMap<String, String>,
 }
 
 /// The modules of one folder level, lowest first.
@@ -97,7 +93,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     }
     let mut findings = dependencies::check(&root, &packages, &sources, &lists);
     findings.extend(tables.check(&root)?);
-    let (mut code, sizes) = budgets::check(&sources, &lists);
+    let (mut code, sizes) = budgets::check(&sources);
     findings.append(&mut code);
     findings.append(&mut text::check(&root, &files)?);
     findings.append(&mut named::check(&root, &files)?);

@@ -1,73 +1,38 @@
 //! Lengths of functions and files, and what each crate says of itself.
+//!
+//! The lengths are advice. A hard limit invites squeezed code: tuples as parameters, and several assignments on one
+//! line.
 
 use super::source::is_test_item;
-use super::{Finding, Lists, Source};
+use super::{Finding, Source};
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 
 const FUNCTION_LINES: usize = 70;
-const ARGUMENTS: usize = 5;
-const FILE_LINES: usize = 800;
-const FILE_WARN: usize = 500;
+const ARGUMENTS: usize = 7;
+const FILE_LINES: usize = 500;
 
-pub(super) fn check(sources: &[Source], lists: &Lists) -> (Vec<Finding>, String) {
+/// Prints a note for each long file and function. Returns the findings, and a summary of the lengths.
+pub(super) fn check(sources: &[Source]) -> (Vec<Finding>, String) {
     let mut findings = Vec::new();
     let mut lengths = Vec::new();
-    let mut used = Vec::new();
     for Source { file, text, tree } in sources {
         let mut walk = Walk { test: file.contains("/tests/"), functions: Vec::new(), last_line: 0 };
         walk.visit_file(tree);
-        check_file(file, walk.last_line, lists, &mut findings, &mut used);
-        for function in &walk.functions {
-            lengths.push(function.lines);
-            check_function(file, function, lists, &mut findings, &mut used);
+        if walk.last_line > FILE_LINES {
+            println!("{file}: note: {} lines without tests; split it if it has two jobs", walk.last_line);
+        }
+        for Function { name, lines, arguments } in walk.functions {
+            lengths.push(lines);
+            if lines > FUNCTION_LINES || arguments > ARGUMENTS {
+                println!("{file}: note: {name} has {lines} lines and {arguments} arguments");
+            }
         }
         check_opening(file, text, &mut findings);
-    }
-    let listed = lists.functions.keys().chain(lists.long_files.keys());
-    for stale in listed.filter(|name| !used.contains(*name)) {
-        let what = "is listed in xtask/tidy.toml but within its budget: take it off the list".to_owned();
-        findings.push(Finding { place: stale.clone(), what });
     }
     lengths.sort_unstable();
     let ninetieth = lengths.get(lengths.len() * 9 / 10).copied().unwrap_or(0);
     (findings, format!("{} functions, nine in ten within {ninetieth} lines", lengths.len()))
-}
-
-fn check_file(file: &str, lines: usize, lists: &Lists, findings: &mut Vec<Finding>, used: &mut Vec<String>) {
-    if lines > FILE_LINES {
-        if lists.long_files.contains_key(file) {
-            used.push(file.to_owned());
-        } else {
-            let what = format!("{lines} lines without tests; {FILE_LINES} is the limit");
-            findings.push(Finding { place: file.to_owned(), what });
-        }
-    } else if lines > FILE_WARN {
-        println!("{file}: note: {lines} lines without tests; past {FILE_WARN}, think of a second file");
-    }
-}
-
-fn check_function(
-    file: &str,
-    function: &Function,
-    lists: &Lists,
-    findings: &mut Vec<Finding>,
-    used: &mut Vec<String>,
-) {
-    let long = function.lines > FUNCTION_LINES;
-    let wide = function.arguments > ARGUMENTS;
-    if !long && !wide {
-        return;
-    }
-    let name = format!("{file}:{}", function.name);
-    if lists.functions.contains_key(&name) {
-        return used.push(name);
-    }
-    let what = format!(
-        "{} lines and {} arguments; {FUNCTION_LINES} and {ARGUMENTS} are the limits",
-        function.lines, function.arguments
-    );
-    findings.push(Finding { place: name, what });
 }
 
 /// A crate opens with what it is for and what it must not know.
