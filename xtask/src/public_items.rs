@@ -1,5 +1,6 @@
 //! `cargo xtask public-items`: no cargo feature and no public item of the crates for users may vanish or change its
-//! signature (docs/guide/compatibility.md). It reads the sources, so it needs no build and no nightly compiler.
+//! signature, and no exhaustive type may grow (docs/guide/compatibility.md). It reads the sources, so it needs no build
+//! and no nightly compiler.
 
 mod listing;
 mod modules;
@@ -80,12 +81,16 @@ mod tests {
             pub struct Broker { pub port: u16, secret: u8 }
             pub enum Http { Off, At(String) }
             pub struct Unexported;
+            pub struct Pair { pub left: u8, pub right: u8 }
+            #[non_exhaustive]
+            pub enum Kind { First }
         }
         mod methods {
             use crate::inner::Broker;
             impl Broker { pub fn stop(self, wait: std::time::Duration) -> bool { true } }
         }
         pub use inner::{Broker, Http};
+        pub use inner::{Kind, Pair};
     ";
 
     fn listed(source: &str) -> BTreeSet<String> {
@@ -103,9 +108,24 @@ mod tests {
         assert_eq!(lost_by("pub fn stop", "pub(crate) fn stop"), stop);
         assert_eq!(lost_by("-> bool", "-> u8"), stop);
         assert_eq!(lost_by("pub port", "port"), ["ottla::Broker.port u16"]);
-        assert_eq!(lost_by("Off, ", ""), ["ottla::Http::Off"]);
+        assert_eq!(lost_by("Off, ", ""), ["ottla::Http has exactly {At,Off}", "ottla::Http::Off"]);
         assert_eq!(lost_by("#[derive(Clone)]", ""), ["ottla::Broker impl Clone"]);
-        assert_eq!(lost_by("Broker, Http}", "Broker}").len(), 4);
+        assert_eq!(lost_by("Broker, Http}", "Broker}").len(), 6);
+    }
+
+    #[test]
+    fn only_a_type_that_says_so_may_grow() {
+        assert_eq!(lost_by("Off, ", "Off, Auto, "), ["ottla::Http has exactly {At,Off}"]);
+        assert_eq!(lost_by("At(String)", "At(String, u16)"), ["ottla::Http::At has exactly {0}"]);
+        for (old, new) in [
+            ("pub right: u8", "pub right: u8, pub third: u8"),
+            ("pub right: u8", "pub right: u8, hidden: u8"),
+            ("pub struct Pair", "#[non_exhaustive] pub struct Pair"),
+        ] {
+            assert_eq!(lost_by(old, new), ["ottla::Pair has exactly {left,right}"]);
+        }
+        assert_eq!(lost_by("First", "First, Second"), [] as [String; 0]);
+        assert_eq!(lost_by("secret: u8", "secret: u8, pub more: u8"), [] as [String; 0]);
     }
 
     #[test]

@@ -54,17 +54,40 @@ fn parts(item: &Item) -> Vec<String> {
         Item::Static(item) => vec![format!(" {}", text(&item.ty))],
         Item::Type(item) => vec![format!(" = {}", text(&item.ty))],
         Item::Fn(item) => vec![format!(" {}", function(&item.sig))],
-        Item::Struct(item) => [fields(&item.fields, false), derives(&item.attrs)].concat(),
+        Item::Struct(item) => {
+            let are_all_public = item.fields.iter().all(|field| is_public(&field.vis));
+            let all = exhaustive(&item.attrs, field_names(&item.fields)).filter(|_| are_all_public);
+            [fields(&item.fields, false), derives(&item.attrs), Vec::from_iter(all)].concat()
+        }
         Item::Enum(item) => {
             let variants = item.variants.iter().flat_map(|variant| {
                 let ends = fields(&variant.fields, true).into_iter().chain([String::new()]);
-                ends.map(|end| format!("::{}{end}", variant.ident))
+                let has_fields = !variant.fields.is_empty();
+                let all = exhaustive(&variant.attrs, field_names(&variant.fields)).filter(|_| has_fields);
+                ends.chain(all).map(|end| format!("::{}{end}", variant.ident))
             });
-            variants.chain(derives(&item.attrs)).collect()
+            let names = item.variants.iter().map(|variant| variant.ident.to_string());
+            variants.chain(derives(&item.attrs)).chain(exhaustive(&item.attrs, names)).collect()
         }
         Item::Trait(item) => item.items.iter().filter_map(trait_member).collect(),
         _ => Vec::new(),
     }
+}
+
+/// The line that lists all fields or variants of a type. A caller may name them all, so adding one breaks that caller,
+/// and also makes this line vanish.
+fn exhaustive(attributes: &[syn::Attribute], names: impl Iterator<Item = String>) -> Option<String> {
+    let may_grow = attributes.iter().any(|attribute| attribute.path().is_ident("non_exhaustive"));
+    let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
+    (!may_grow).then(|| format!(" has exactly {{{}}}", names.join(",")))
+}
+
+fn field_names(fields: &syn::Fields) -> impl Iterator<Item = String> {
+    fields.iter().enumerate().map(|(index, field)| field_name(index, field))
+}
+
+fn field_name(index: usize, field: &syn::Field) -> String {
+    field.ident.as_ref().map_or_else(|| index.to_string(), ToString::to_string)
 }
 
 fn trait_member(member: &TraitItem) -> Option<String> {
@@ -78,11 +101,7 @@ fn trait_member(member: &TraitItem) -> Option<String> {
 
 fn fields(fields: &syn::Fields, are_all_public: bool) -> Vec<String> {
     let public = fields.iter().enumerate().filter(|(_, field)| are_all_public || is_public(&field.vis));
-    let line = |(index, field): (usize, &syn::Field)| {
-        let name = field.ident.as_ref().map_or_else(|| index.to_string(), ToString::to_string);
-        format!(".{name} {}", text(&field.ty))
-    };
-    public.map(line).collect()
+    public.map(|(index, field)| format!(".{} {}", field_name(index, field), text(&field.ty))).collect()
 }
 
 fn derives(attributes: &[syn::Attribute]) -> Vec<String> {
