@@ -17,7 +17,8 @@ const FRAMES: &str = include_str!("../../crates/wire/tests/golden/smallest_frame
 fn main() {
     for (number, row) in SAMPLES.lines().skip(1).enumerate() {
         let columns: Vec<&str> = row.split('\t').collect();
-        let (name, version) = (columns[0], columns[2].parse().unwrap());
+        let name = columns[0];
+        let version = columns[2].parse().unwrap();
         let Some(mut seed) = chosen_by(name, version) else { continue };
         seed.extend(unhex(columns[3]));
         for target in ["frame", "explain", "json"] {

@@ -46,7 +46,8 @@ fn read(file: &[u8]) -> (Vec<Vec<u8>>, bool) {
     medium.create("identity").unwrap().write_at(&identity.encode(), 0).unwrap();
     medium.create(&Folder::snapshot_name(POSITION)).unwrap().write_at(file, 0).unwrap();
     let folder = Folder::open(Arc::new(medium)).unwrap();
-    let (mut rows, mut ended) = (Vec::new(), false);
+    let mut rows = Vec::new();
+    let mut ended = false;
     let walked = folder.snapshot::<OpenError>(POSITION, &mut |found| {
         match found {
             SnapshotItem::Chunk { entries, .. } => {

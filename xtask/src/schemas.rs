@@ -136,7 +136,8 @@ fn check(from: &[PathBuf], here: &Path) -> Result<(), String> {
 }
 
 fn difference(file: &str, theirs: &Schema, ours: &Schema) -> String {
-    let (theirs, ours) = (print(theirs), print(ours));
+    let theirs = print(theirs);
+    let ours = print(ours);
     let place = theirs.lines().zip(ours.lines()).find(|(a, b)| a != b);
     let (theirs, ours) = place.unwrap_or(("(length)", "(length)"));
     format!("schemas/{file} differs:\n  Kafka: {}\n  here:  {}", theirs.trim(), ours.trim())

@@ -37,7 +37,8 @@ fn explained() -> Case {
     let frame = frame::request(7, Some(&Text::from("producer-1")), &produce(13, 20), 12);
     let frame = frame.map(|frame| frame.to_bytes()).unwrap_or_default();
     let race = |what, options: Options| {
-        let (mine, theirs) = (frame.clone(), frame.clone());
+        let mine = frame.clone();
+        let theirs = frame.clone();
         Race {
             what,
             ours: work(|| (), move |()| explain::request(TableSet::built_in(), black_box(&mine), &options)),
@@ -69,7 +70,8 @@ where
         peer.encode(&mut out, version).is_ok_and(|()| out == bytes),
         "{name}: the peer writes other bytes"
     );
-    let (ours, peer) = (Rc::new(ours), Rc::new(peer));
+    let ours = Rc::new(ours);
+    let peer = Rc::new(peer);
     Case {
         name: format!("{name} v{version}"),
         races: vec![
@@ -82,7 +84,8 @@ where
 
 /// Bytes to a value, and the value dropped.
 fn decode<O: Message + 'static, P: Decodable + 'static>(version: i16, bytes: &Bytes) -> Race {
-    let (mine, theirs) = (bytes.clone(), bytes.clone());
+    let mine = bytes.clone();
+    let theirs = bytes.clone();
     Race {
         what: "decode",
         ours: work(move || Reader::new(mine.clone()), move |r| O::decode(r, version)),
@@ -121,7 +124,8 @@ fn encode_again<O: Message + 'static, P: Encodable + 'static>(
     ours: Rc<O>,
     peer: Rc<P>,
 ) -> Race {
-    let (mine, theirs) = (RefCell::new(Writer::new()), RefCell::new(BytesMut::new()));
+    let mine = RefCell::new(Writer::new());
+    let theirs = RefCell::new(BytesMut::new());
     Race {
         what: "encode, buffer used again",
         ours: work(

@@ -12,7 +12,8 @@ use race::{Plan, Row};
 
 fn main() {
     let mut arguments = std::env::args().skip(1);
-    let (mut plan, mut filter) = (Plan { rounds: 300, slice_us: 1000 }, String::new());
+    let mut plan = Plan { rounds: 300, slice_us: 1000 };
+    let mut filter = String::new();
     let mut bench = false;
     while let Some(argument) = arguments.next() {
         match argument.as_str() {

@@ -64,8 +64,10 @@ impl Row {
 
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (ours, peer) = (median(&self.ours), median(&self.peer));
-        let (our_best, peer_best) = (best(&self.ours), best(&self.peer));
+        let ours = median(&self.ours);
+        let peer = median(&self.peer);
+        let our_best = best(&self.ours);
+        let peer_best = best(&self.peer);
         let ratios: Vec<f64> = self.ours.iter().zip(&self.peer).map(|(ours, peer)| peer / ours).collect();
         write!(f, "| {} | {} ", self.name, self.what)?;
         write!(f, "| {} [{}] | {} [{}] ", short(ours), short(our_best), short(peer), short(peer_best))?;
@@ -94,7 +96,8 @@ pub(crate) fn run(plan: &Plan, case: Case) -> Vec<Row> {
         .into_iter()
         .map(|race| {
             let slice = Duration::from_micros(plan.slice_us);
-            let (ours, peer) = (calls_in(slice, &race.ours), calls_in(slice, &race.peer));
+            let ours = calls_in(slice, &race.ours);
+            let peer = calls_in(slice, &race.peer);
             let mut row = Row { name: name.clone(), what: race.what, ours: Vec::new(), peer: Vec::new() };
             for round in 0..plan.rounds {
                 if round % 2 == 0 {

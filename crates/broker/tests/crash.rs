@@ -74,7 +74,8 @@ fn so_does_a_crash_some_time_after_a_call_found_no_space() {
 #[test]
 fn without_a_crash_everything_is_there() {
     let mut kinds = BTreeSet::new();
-    let (mut pieces, mut snapshots) = (0, 0);
+    let mut pieces = 0;
+    let mut snapshots = 0;
     for seed in 100..110 {
         let medium = FaultMedium::new(seed);
         let mut ledger = Ledger::new(format!("seed {seed}, no crash"));

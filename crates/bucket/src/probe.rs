@@ -238,7 +238,8 @@ mod tests {
     #[test]
     fn a_probe_that_is_stopped_at_any_step_keeps_no_object() {
         for steps in 0..7 {
-            let (bucket, mut remaining) = (MemoryBucket::new(1), 0..steps);
+            let bucket = MemoryBucket::new(1);
+            let mut remaining = 0..steps;
             let result = Probe::SHORT.run_with(&bucket.client(), &[], &mut |_| remaining.next().is_some());
             assert!(result.unwrap_err().to_string().contains("interrupted"));
             assert!(bucket.with_objects(|objects| objects.is_empty()));

@@ -308,7 +308,8 @@ impl Client {
         let mut pause = FIRST_PAUSE;
         loop {
             let result = self.first_connection().await;
-            let (is_first, remaining) = (pause == FIRST_PAUSE, patience.saturating_sub(started.elapsed()));
+            let is_first = pause == FIRST_PAUSE;
+            let remaining = patience.saturating_sub(started.elapsed());
             match &result {
                 Err(error @ ClientError::Unreachable { .. }) if !remaining.is_zero() => {
                     if is_first {

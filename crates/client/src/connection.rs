@@ -114,7 +114,8 @@ impl Connection {
                 Exchange::Bearer if answer.auth_bytes.is_empty() => return Ok(()),
                 // The broker refuses the token, and says so once that is acknowledged.
                 Exchange::Bearer => {
-                    (token, exchange) = (oauthbearer::ACKNOWLEDGEMENT.to_vec(), Exchange::Bearer);
+                    token = oauthbearer::ACKNOWLEDGEMENT.to_vec();
+                    exchange = Exchange::Bearer;
                     continue;
                 }
                 Exchange::Scram(mut scram) if !scram.is_answered() => {
@@ -125,7 +126,8 @@ impl Connection {
                     return scram.finish(&answer.auth_bytes).map_err(|error| self.untrusted(&error));
                 }
             };
-            (token, exchange) = (next, Exchange::Scram(last));
+            token = next;
+            exchange = Exchange::Scram(last);
         }
     }
 

@@ -53,7 +53,8 @@ pub fn check_topic_config(name: &str, value: &str) -> Result<(), ConfigError> {
     let key = topic_key::find(name).ok_or_else(|| ConfigError::UnknownKey(name.to_owned()))?;
     key.kind.check(name, value)?;
     if name == "remote.storage.enable" && value.trim().eq_ignore_ascii_case("true") {
-        let (name, value) = (name.to_owned(), value.to_owned());
+        let name = name.to_owned();
+        let value = value.to_owned();
         let expected = "false, because this broker has no tiered storage".to_owned();
         return Err(ConfigError::BadValue { name, value, expected });
     }

@@ -356,7 +356,7 @@ mod tests {
         let mut tick = |now: i64| {
             let mut out = Effects::default();
             let wall = world.wall.after(Millis(now));
-            world.tokens.tick((Millis(now), wall), &Settings::default(), &mut out);
+            world.tokens.tick(Millis(now), wall, &Settings::default(), &mut out);
             world.carry_out(out);
             (world.tokens.all().count(), world.tokens.deadline())
         };

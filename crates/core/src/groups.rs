@@ -154,7 +154,8 @@ impl Groups {
     /// Judges a command. The replies to JoinGroup and SyncGroup may come from a later step.
     pub(crate) fn step(
         &mut self,
-        (now, wall): (Millis, Millis),
+        now: Millis,
+        wall: Millis,
         command: GroupCommand,
         catalog: &Catalog,
         out: &mut Effects,
@@ -192,7 +193,8 @@ impl Groups {
             return turn.refuse_join(ticket, &command.member_id, JoinError::InvalidGroupId);
         }
         if !(self.rules.min_session..=self.rules.max_session).contains(&command.session_timeout) {
-            let (least, most) = (self.rules.min_session.0, self.rules.max_session.0);
+            let least = self.rules.min_session.0;
+            let most = self.rules.max_session.0;
             let facts = Facts::Bounds { given: command.session_timeout.0, least, most };
             let refused = Rejection::on(JoinError::InvalidSessionTimeout, facts);
             return turn.refuse_join(ticket, &command.member_id, refused);
@@ -294,7 +296,8 @@ impl Groups {
     /// of a classic group.
     pub(crate) fn admit_commit(
         &mut self,
-        (now, catalog): (Millis, &Catalog),
+        now: Millis,
+        catalog: &Catalog,
         member: &MemberRef,
         kind: CommitKind,
         partitions: impl Iterator<Item = TopicPartition>,
@@ -349,7 +352,7 @@ impl Groups {
         self.groups.get(group_id)
     }
 
-    pub(crate) fn tick(&mut self, (now, wall): (Millis, Millis), catalog: &Catalog, out: &mut Effects) {
+    pub(crate) fn tick(&mut self, now: Millis, wall: Millis, catalog: &Catalog, out: &mut Effects) {
         self.start_timers(now, catalog);
         let due = self.timers.iter().take_while(|(at, _)| *at <= now).take(EXPIRE_AT_ONCE);
         let due: Vec<String> = due.map(|(_, group_id)| group_id.clone()).collect();

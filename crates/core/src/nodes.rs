@@ -365,7 +365,9 @@ mod tests {
     }
 
     fn submit<C: Command>(shard: &mut Shard, command: C) -> C::Reply {
-        let (mut effects, ticket, mut reply) = (Effects::default(), Ticket::new(TicketId(0)), None);
+        let mut effects = Effects::default();
+        let ticket = Ticket::new(TicketId(0));
+        let mut reply = None;
         shard.step(Millis(0), command.into_input(ticket), &mut effects);
         for effect in effects.drain() {
             match effect {
@@ -438,8 +440,8 @@ mod tests {
     fn c_23_c_24_c_30_a_closed_number_stays_closed_and_is_never_handed_out_again() {
         let shard = &mut Shard::new(Settings::default());
         submit(shard, registration(10, true)).unwrap();
-        let (first, second) =
-            (submit(shard, ReserveObjects).unwrap(), submit(shard, ReserveObjects).unwrap());
+        let first = submit(shard, ReserveObjects).unwrap();
+        let second = submit(shard, ReserveObjects).unwrap();
         let probes = [4, 5, first.end - 1, second.start, second.end];
         let is_open = |shard: &Shard| probes.map(|object| shard.nodes().is_open(object));
         for remaining in [5..first.end, 3..first.end, second.end..second.end, second.clone()] {

@@ -44,7 +44,8 @@ mod tests {
 
     #[test]
     fn only_the_last_batch_may_exceed_the_capacity() {
-        let (full, large) = (vec![1; CAPACITY], vec![2; CAPACITY + 1]);
+        let full = vec![1; CAPACITY];
+        let large = vec![2; CAPACITY + 1];
         let (bytes, addresses) = encode(7, 5, &[&full, &large]).unwrap();
         assert_eq!(bytes[..28], *b"OTTLADAT\0\0\0\0\x07\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0");
         assert_eq!((addresses[0].object(), addresses[0].offset()), (5, 32));

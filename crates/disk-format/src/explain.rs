@@ -259,8 +259,15 @@ mod tests {
             (value_of(&spans, "number"), value_of(&spans, "epoch")),
             (FieldValue::Number(9), FieldValue::Number(4))
         );
-        let (log_id, shard, epoch, sequence, position) = (0xabcd, 3, 7, 41, 8192);
-        let (durable, payload, entries, previous) = (8000, 0, 0, 5);
+        let log_id = 0xabcd;
+        let shard = 3;
+        let epoch = 7;
+        let sequence = 41;
+        let position = 8192;
+        let durable = 8000;
+        let payload = 0;
+        let entries = 0;
+        let previous = 5;
         let header =
             GroupHeader { log_id, shard, epoch, sequence, position, durable, payload, entries, previous };
         let mut bytes = vec![0; GROUP_HEADER];

@@ -368,7 +368,8 @@ fn access() -> Vec<LogRecord> {
 
 fn nodes() -> Vec<LogRecord> {
     let address = |port| NodeAddress { host: "a".to_owned(), port };
-    let (zone, listeners) = (Some("z".to_owned()), vec![("SSL".to_owned(), address(9092))]);
+    let zone = Some("z".to_owned());
+    let listeners = vec![("SSL".to_owned(), address(9092))];
     vec![Node { id: 2, is_live: true, zone, listeners, internal: Some(address(9093)) }.into()]
 }
 
@@ -448,7 +449,8 @@ fn streams_group() -> StreamsGroupUpdated {
     let ConsumerGroupUpdated { group_id, epochs, removed, mut members, .. } = consumer_group();
     let ConsumerMember { member_id, instance_id, rack_id, client_id, client_host, rebalance_timeout, .. } =
         members.remove(0);
-    let (endpoint, tags) = (Some((text("e"), 8080)), vec![(text("k"), text("v"))]);
+    let endpoint = Some((text("e"), 8080));
+    let tags = vec![(text("k"), text("v"))];
     let internal = |name| {
         vec![InternalTopic { name: text(name), partitions: 2, replication_factor: 3, configs: tags.clone() }]
     };
@@ -480,7 +482,8 @@ fn streams_group() -> StreamsGroupUpdated {
         revoking: vec![(task(true), 5)],
     };
     let topology = Some(Box::new(Topology { epoch: 4, subtopologies: vec![subtopology] }));
-    let (members, targets) = (vec![(member, assignment)], vec![(text("m"), vec![task(false)])]);
+    let members = vec![(member, assignment)];
+    let targets = vec![(text("m"), vec![task(false)])];
     StreamsGroupUpdated {
         group_id,
         topology,
@@ -690,7 +693,8 @@ fn read_snapshot(line: &str) -> (SnapshotHeader, Vec<(u64, Vec<u8>)>) {
     let bytes = unhex(golden()[line]);
     let header = SnapshotHeader::check(bytes.first_chunk().unwrap(), &identity().unwrap()).unwrap();
     let mut reader = ChunkReader::new(&header);
-    let (mut rest, mut found) = (&bytes[SNAPSHOT_HEADER..], Vec::new());
+    let mut rest = &bytes[SNAPSHOT_HEADER..];
+    let mut found = Vec::new();
     while let ChunkStep::Payload(len) = reader.step(&rest[..reader.header_len()]).unwrap() {
         let (chunk, after) = rest.split_at(reader.header_len() + len);
         let entries = reader.entries(chunk).unwrap();

@@ -135,7 +135,8 @@ impl Protocol {
     }
 
     fn append(&self, leader: &mut Leader) {
-        let (slot, mut bytes) = (leader.next, vec![0; GROUP_HEADER]);
+        let slot = leader.next;
+        let mut bytes = vec![0; GROUP_HEADER];
         let header = GroupHeader {
             log_id: self.identity.log_id,
             shard: 0,
@@ -160,7 +161,8 @@ impl Protocol {
             response => response,
         };
         if writer.as_mut()?.handle(response)? != WriteOutcome::Written {
-            (*role, *state) = (Role::Stopped, Vec::new());
+            *role = Role::Stopped;
+            *state = Vec::new();
             return None;
         }
         *writer = None;
@@ -189,7 +191,8 @@ impl Protocol {
     }
 
     fn new_reader_finds_all_acknowledged(&self, world: &World) -> bool {
-        let (mut node, mut world) = (self.start(world), world.clone());
+        let mut node = self.start(world);
+        let mut world = world.clone();
         while !matches!(self.follow(&mut world, &mut node), Some(Event::Absent | Event::Outdated)) {}
         world.acknowledged.iter().all(|slot| node.1.contains(slot))
     }
@@ -219,13 +222,15 @@ impl Model for Protocol {
     }
 
     fn next_state(&self, before: &World, (number, action): (usize, Action)) -> Option<World> {
-        let (mut world, mut node) = (before.clone(), before.nodes[number].clone());
+        let mut world = before.clone();
+        let mut node = before.nodes[number].clone();
         match (action, &mut node.0) {
             (Action::Start, _) => node = self.start(&world),
             (Action::Claim, Role::Follower { follower, is_claiming: is_claiming @ false })
                 if world.claims < self.claims =>
             {
-                (world.claims, *is_claiming) = (world.claims + 1, true);
+                world.claims = world.claims + 1;
+                *is_claiming = true;
                 follower.claim(world.claims);
             }
             (Action::Append, Role::Leader(leader))

@@ -106,7 +106,8 @@ pub async fn import_kafka(
     output: Output,
     stop: impl Future<Output = ()>,
 ) -> Result<Report, ImportFailure> {
-    let (mode, depth) = (options.mode, options.verify);
+    let mode = options.mode;
+    let depth = options.verify;
     let mut importer = Importer::start(client, options, output).await?;
     match mode {
         _ if importer.is_finished() => importer.finish_again(depth).await?,

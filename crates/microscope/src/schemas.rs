@@ -299,7 +299,8 @@ mod tests {
     #[test]
     fn tables_made_at_run_time_equal_the_built_in_ones() {
         let schemas = Schemas::read(&all()).unwrap();
-        let (made, built_in) = (schemas.tables(), TableSet::built_in());
+        let made = schemas.tables();
+        let built_in = TableSet::built_in();
         assert_eq!(made.messages().len(), built_in.messages().len());
         for table in built_in.messages() {
             let made = made.message(table.name).unwrap();

@@ -19,7 +19,8 @@ fn unhex(text: &str) -> Bytes {
 fn every_sample_becomes_json_and_the_same_bytes_again() {
     for row in SAMPLES.lines().skip(1) {
         let columns: Vec<&str> = row.split('\t').collect();
-        let (version, bytes) = (columns[2].parse().unwrap(), unhex(columns[3]));
+        let version = columns[2].parse().unwrap();
+        let bytes = unhex(columns[3]);
         let table = TableSet::built_in().message(columns[0]).unwrap();
         let mut r = Reader::new(bytes.clone());
         let json = json::decode(table, version, &mut r, Options { opened: true }).unwrap();
@@ -37,7 +38,7 @@ fn whole_frames_come_back() {
         for version in info.request_versions.iter() {
             let frame = smallest_frame(info.key, Direction::Request, version).unwrap();
             let shown = json::decode_request(set, &frame, Options::default()).unwrap();
-            assert_eq!(json::encode_request(info, version, &shown["body"], (0, Some(""))), Ok(frame));
+            assert_eq!(json::encode_request(info, version, &shown["body"], 0, Some("")), Ok(frame));
         }
         for version in info.response_versions.iter() {
             let frame = smallest_frame(info.key, Direction::Response, version).unwrap();
@@ -106,12 +107,13 @@ fn the_json_and_frames_of_a_second_implementation_come_out_both_ways() {
     for row in VECTORS.lines().skip(1) {
         let columns: Vec<&str> = row.split('\t').collect();
         let info = set.api(ApiKey(columns[0].parse().unwrap())).unwrap();
-        let (version, correlation_id) = (columns[3].parse().unwrap(), columns[4].parse().unwrap());
+        let version = columns[3].parse().unwrap();
+        let correlation_id = columns[4].parse().unwrap();
         let client_id: Option<String> = serde_json::from_str(columns[5]).unwrap();
-        let (json, frame) = (serde_json::from_str(columns[6]).unwrap(), unhex(columns[7]));
+        let json = serde_json::from_str(columns[6]).unwrap();
+        let frame = unhex(columns[7]);
         let (made, shown) = if columns[2] == "request" {
-            let header = (correlation_id, client_id.as_deref());
-            let made = json::encode_request(info, version, &json, header);
+            let made = json::encode_request(info, version, &json, correlation_id, client_id.as_deref());
             (made, json::decode_request(set, &frame, Options::default()))
         } else {
             let made = json::encode_response(info, version, &json, correlation_id);

@@ -74,7 +74,8 @@ impl TestBroker {
         let broker = TestBroker::new();
         broker.out(&format!("topic create {topics} -p {partitions} -c retention.ms=-1"), "");
         let line = |number| {
-            let (partition, digit) = (number % partitions, number / partitions);
+            let partition = number % partitions;
+            let digit = number / partitions;
             format!(r#"{{"partition":{partition},"value":"{digit}","timestamp":{}}}"#, digit * 1000) + "\n"
         };
         let lines: String = (0..partitions * 10).map(line).collect();

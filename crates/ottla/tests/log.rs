@@ -143,7 +143,8 @@ fn a_flipped_byte_anywhere_is_named_by_file_and_offset() {
         let places = (0..64).step_by(7).chain((64..extent.len).step_by(911)).chain([extent.len - 1]);
         for at in places {
             let ended = verify_flipped(folder.path(), &extent.file, extent.offset + at);
-            let (from, to) = (extent.offset, extent.offset + extent.len);
+            let from = extent.offset;
+            let to = extent.offset + extent.len;
             assert!(
                 names(&ended, &extent.file, from, to),
                 "{} at {at} of {extent:?}: {ended:?}",

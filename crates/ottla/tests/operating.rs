@@ -111,14 +111,15 @@ fn the_variables_of_kafkas_image_start_a_broker() {
 #[tokio::test]
 async fn the_log_systemd_and_the_health_check_follow_the_life_of_a_broker() {
     let folder = tempfile::tempdir().unwrap();
-    let (folder, socket) = (folder.path(), folder.path().join("notify"));
+    let folder = folder.path();
+    let socket = folder.join("notify");
     let systemd = UnixDatagram::bind(&socket).unwrap();
     let mut broker = Process::serve(
         folder,
         &format!("OTTLA_MEMORY=yes OTTLA_LISTEN=0 NOTIFY_SOCKET={}", socket.display()),
     );
-    let (address, health) =
-        (broker.address_after("serves on "), format!("health --http {}", broker.address_after("http://")));
+    let address = broker.address_after("serves on ");
+    let health = format!("health --http {}", broker.address_after("http://"));
     assert_eq!(run(folder, &health).unwrap(), "ready\n");
     assert_eq!(broker.event("log recovered")["replayed_records"], 0);
     assert_eq!(broker.event("started")["address"], *address);
@@ -144,7 +145,8 @@ async fn the_log_systemd_and_the_health_check_follow_the_life_of_a_broker() {
 #[test]
 fn json_logs_have_no_character_that_a_terminal_acts_on() {
     let folder = tempfile::tempdir().unwrap();
-    let (folder, name) = (folder.path(), "a\u{202e}\u{9b}\u{7f}b");
+    let folder = folder.path();
+    let name = "a\u{202e}\u{9b}\u{7f}b";
     let mut broker = Process::serve(
         folder,
         "OTTLA_MEMORY=yes OTTLA_LISTEN=0 OTTLA_AUDIT_LOG=audit
@@ -326,7 +328,8 @@ async fn a_backup_under_load_restores_whole_transactions_and_all_that_were_ackno
     let names = format!("{:?}", folder.path().join("copy").read_dir().unwrap().collect::<Vec<_>>());
     assert!(names.contains("run-"), "{names}");
     let restored = Broker::on_folder(folder.path().join("copy")).start().unwrap().records("t").unwrap();
-    let (original, transactions) = (broker.records("t").unwrap(), restored.len() / 2);
+    let original = broker.records("t").unwrap();
+    let transactions = restored.len() / 2;
     assert!(transactions >= 100);
     assert!(
         restored == [&original[..transactions], &original[original.len() / 2..][..transactions]].concat()

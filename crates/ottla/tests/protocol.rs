@@ -205,7 +205,8 @@ fn every_smallest_frame_survives_decoding_and_encoding() {
     {
         let page = json(&format!("explain {name}{side} --json"));
         let side = &page[side.to_ascii_lowercase()];
-        let (hex, version) = (side["bytes"].as_str().unwrap(), &side["version"]);
+        let hex = side["bytes"].as_str().unwrap();
+        let version = &side["version"];
         let response =
             if side["message"].as_str().unwrap().ends_with("Response") { " --response" } else { "" };
         let (json, status, err) =
@@ -294,7 +295,8 @@ fn capture() -> Vec<u8> {
         client: format!("10.0.0.{number}:40000").parse().unwrap(),
         server: "10.0.0.9:9092".parse().unwrap(),
     };
-    let (asks, answers) = (Direction::Request, Direction::Response);
+    let asks = Direction::Request;
+    let answers = Direction::Response;
     let mut faulty = frame("Fetch --version 12 --response --correlation-id 8");
     let last = faulty.len() - 1;
     faulty[last] = 9;

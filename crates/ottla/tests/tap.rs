@@ -292,7 +292,8 @@ async fn secrets_pass_but_are_not_told() {
     assert_eq!(seen.len(), 8);
     assert!(seen.iter().all(|seen| !seen.bytes.windows(6).any(|six| six == b"secret")));
     let keys: Vec<_> = seen.iter().map(|seen| seen.head.as_ref().map(|head| head.key)).collect();
-    let (handshake, authenticate) = (Some(ApiKey::SASL_HANDSHAKE), Some(ApiKey::SASL_AUTHENTICATE));
+    let handshake = Some(ApiKey::SASL_HANDSHAKE);
+    let authenticate = Some(ApiKey::SASL_AUTHENTICATE);
     assert_eq!(keys[..6], [handshake, handshake, None, None, authenticate, authenticate]);
     assert_eq!(&seen[2].bytes[4..], b"***********");
 }

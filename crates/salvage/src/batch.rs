@@ -10,7 +10,8 @@ use ottla_wire::batch::{Batch, BatchHeader};
 pub(crate) fn check_batch(record: &BatchAppended, bytes: &Bytes) -> Result<(), String> {
     let batch = Batch::only(bytes).map_err(|error| format!("the batch: {error}"))?;
     batch.check_crc().map_err(|error| format!("the batch: {error}"))?;
-    let (header, summary) = (batch.header(), &record.summary);
+    let header = batch.header();
+    let summary = &record.summary;
     let pairs = [
         ("base offset", header.base_offset, record.base_offset.0),
         ("leader epoch", header.partition_leader_epoch.into(), record.leader_epoch.into()),

@@ -135,7 +135,8 @@ fn snapshot<E: From<OpenError>>(
         SnapshotItem::Header { format, bytes } => {
             version = format;
             let bytes = Bytes::copy_from_slice(bytes);
-            let (kind, location) = (HeaderKind::Snapshot { position }, Location::new(&name, 0));
+            let kind = HeaderKind::Snapshot { position };
+            let location = Location::new(&name, 0);
             let fields = explain::snapshot_header(&bytes);
             sink(Item::Header(Header { kind, location, fields, bytes }))
         }
@@ -155,7 +156,8 @@ fn snapshot<E: From<OpenError>>(
         SnapshotItem::End { offset, bytes } => {
             let bytes = Bytes::copy_from_slice(bytes);
             let fields = explain::chunk_header(version, &bytes);
-            let (kind, location) = (HeaderKind::SnapshotEnd, Location::new(&name, offset));
+            let kind = HeaderKind::SnapshotEnd;
+            let location = Location::new(&name, offset);
             sink(Item::Header(Header { kind, location, fields, bytes }))
         }
         SnapshotItem::Damage { offset, reason } => {
@@ -200,7 +202,8 @@ fn group<E>(
     let Location { file, offset } = location.clone();
     let header = group.header;
     let bytes = Bytes::copy_from_slice(bytes);
-    let (kind, fields) = (HeaderKind::Group(header), explain::group_header(&bytes));
+    let kind = HeaderKind::Group(header);
+    let fields = explain::group_header(&bytes);
     sink(Item::Header(Header { kind, location, fields, bytes: bytes.clone() }))?;
     for one in group.entries() {
         let within = (one.position - header.position) as usize;
@@ -215,6 +218,7 @@ fn group<E>(
 }
 
 fn entry(is_row: bool, location: Location, bytes: Bytes) -> Item {
-    let (fields, decoded) = (explain::entry(&bytes).0, decode(&bytes));
+    let fields = explain::entry(&bytes).0;
+    let decoded = decode(&bytes);
     Item::Entry(Entry { is_row, location, bytes, fields, decoded })
 }

@@ -231,7 +231,8 @@ impl<'f> Recovery<'f> {
     /// Adds the offsets of a damaged batch: its record says that it begins at the next offset, and its own header
     /// agrees in the base offset or in the number of records.
     fn lose_batch(&mut self, batch: &BatchAppended, bytes: &[u8]) {
-        let (base, delta) = (batch.base_offset.0, batch.summary.last_offset_delta);
+        let base = batch.base_offset.0;
+        let delta = batch.summary.last_offset_delta;
         let is_plausible = BatchHeader::parse(bytes)
             .is_ok_and(|header| header.base_offset == base || header.last_offset_delta == delta);
         if is_plausible && delta >= 0 {

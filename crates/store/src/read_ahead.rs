@@ -162,7 +162,8 @@ impl ReadAhead {
     /// Records a read. If it begins where another one stopped, adds a job for the next range; returns whether it did.
     fn add_job(&self, source: ReadSource, range: &Range<u64>) -> bool {
         let mut table = self.table();
-        let (table, key) = (&mut *table, source.target.key());
+        let table = &mut *table;
+        let key = source.target.key();
         let follows = |(other, end): &(u64, u64)| {
             *other == key && (range.start.saturating_sub(self.slack)..=range.start).contains(end)
         };
@@ -193,7 +194,8 @@ impl ReadAhead {
     /// Reads a range that a reader has named, if a place is free. With more readers than places, evicting would make
     /// every such read useless, so it happens only now and then, for the ranges of readers that have left.
     pub(crate) fn request(&self, source: ReadSource, range: Range<u64>, pool: &Arc<Pool>) {
-        let (mut table, key) = (self.table(), source.target.key());
+        let mut table = self.table();
+        let key = source.target.key();
         if range.end - range.start > LARGEST
             || table.fetched.iter().any(|fetched| fetched.covers(key, &range))
         {
@@ -332,7 +334,9 @@ mod tests {
 
     #[test]
     fn a_reader_that_goes_forward_finds_the_next_range() {
-        let (ahead, pool, file) = (ReadAhead::new(128 * MIB), Pool::new(0), file());
+        let ahead = ReadAhead::new(128 * MIB);
+        let pool = Pool::new(0);
+        let file = file();
         let mut at = 100;
         let mut found = Vec::new();
         while at + MIB <= 8 * MIB {
@@ -355,7 +359,8 @@ mod tests {
 
     #[test]
     fn a_reader_that_jumps_and_other_files_find_nothing() {
-        let (ahead, file) = (ReadAhead::new(128 * MIB), file());
+        let ahead = ReadAhead::new(128 * MIB);
+        let file = file();
         for at in [0, 4 * MIB, 2 * MIB, 6 * MIB] {
             assert!(!ahead.add_job(source(1, &file), &(at..at + MIB)), "at {at}");
         }
@@ -369,7 +374,9 @@ mod tests {
 
     #[test]
     fn ranges_are_few_and_never_behind_the_end() {
-        let (ahead, pool, file) = (ReadAhead::new(128 * MIB), Pool::new(0), file());
+        let ahead = ReadAhead::new(128 * MIB);
+        let pool = Pool::new(0);
+        let file = file();
         for key in 0..20 {
             ahead.add_job(source(key, &file), &(0..MIB));
             assert!(ahead.add_job(source(key, &file), &(MIB..2 * MIB)));

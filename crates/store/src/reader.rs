@@ -322,7 +322,8 @@ impl LogReader {
 
     /// Begins to read a batch that a reader will want next, if it is large, on a disk, and has had no reader.
     pub fn read_ahead(&self, position: LogPosition, len: usize) {
-        let (ahead, range) = (&self.core.read_ahead, position.0..position.0 + len as u64);
+        let ahead = &self.core.read_ahead;
+        let range = position.0..position.0 + len as u64;
         if len as u64 >= ahead.large
             && self.bypasses_cache(range.start, Span::OneBatch)
             && range.end <= self.core.durable()
@@ -342,7 +343,8 @@ impl LogReader {
     /// Reads bytes that are not in recent groups. A large read takes them from ranges that were read ahead, and starts
     /// the read-ahead of the next range.
     fn read_stored(&self, position: u64, len: usize, mode: ReadMode, span: Span) -> io::Result<Bytes> {
-        let (store, ahead) = (&self.core.store, &self.core.read_ahead);
+        let store = &self.core.store;
+        let ahead = &self.core.read_ahead;
         if (len as u64) < ahead.large {
             return self.read_store(position, len, mode);
         }

@@ -158,18 +158,17 @@ impl Log {
         replay: &mut dyn FnMut(ReplayItem),
     ) -> Result<OpenLog, OpenError> {
         match location.into() {
-            Location::Folder(medium) => open_folder(medium, (options, callbacks), replay),
-            Location::Bucket(bucket) => bucket::open(bucket, (options, callbacks), replay),
-            Location::Archived(medium, bucket) => {
-                archived::open(medium, &bucket, (options, callbacks), replay)
-            }
+            Location::Folder(medium) => open_folder(medium, options, callbacks, replay),
+            Location::Bucket(bucket) => bucket::open(bucket, options, callbacks, replay),
+            Location::Archived(medium, bucket) => archived::open(medium, &bucket, options, callbacks, replay),
         }
     }
 }
 
 fn open_folder(
     medium: Arc<dyn Medium>,
-    (options, callbacks): (Options, Callbacks),
+    options: Options,
+    callbacks: Callbacks,
     replay: &mut dyn FnMut(ReplayItem),
 ) -> Result<OpenLog, OpenError> {
     let blobs = FileBlobs::new(Arc::clone(&medium));
@@ -183,7 +182,7 @@ fn open_folder(
         let removed = medium.remove(BACKUP_END).and_then(|()| medium.sync_names());
         removed.map_err(OpenError::medium(BACKUP_END, "removing"))?;
     }
-    begin(recovery, &listing, (options, callbacks), None)
+    begin(recovery, &listing, options, callbacks, None)
 }
 
 /// Opens the log of a copy that has neither a snapshot nor an identity yet. `last` is its last segment.
@@ -197,7 +196,7 @@ pub(crate) fn continue_copy(
     scan.replay(&mut |_| {})?;
     let recovery = RecoveryReport::new(None, &[], 0, &scan.chain);
     let options = Options { threads: false, zero_fill: false, ..Options::disk() };
-    Ok(begin(Recovery { scan, skipped: Vec::new(), recovery }, &listing, (options, Callbacks::none()), None)?
+    Ok(begin(Recovery { scan, skipped: Vec::new(), recovery }, &listing, options, Callbacks::none(), None)?
         .log)
 }
 
@@ -345,17 +344,21 @@ fn check_first(listing: &Listing, first: u64, skipped: &[DamagedSnapshot]) -> Re
 fn begin(
     Recovery { mut scan, skipped, recovery }: Recovery,
     listing: &Listing,
-    (options, callbacks): (Options, Callbacks),
+    options: Options,
+    callbacks: Callbacks,
     archive: Option<(Arc<Epoch>, BucketBlobs, Chain)>,
 ) -> Result<OpenLog, OpenError> {
     scan.make_durable()?;
-    let (identity, geometry, end) = (scan.files.identity, scan.geometry(), scan.chain.end());
+    let identity = scan.files.identity;
+    let geometry = scan.geometry();
+    let end = scan.chain.end();
     let number = geometry.segment_of(geometry.place_for(end, BLOCK));
     let in_use = scan.chain.last_group().is_some() && geometry.replay_segment(end) == number;
     let used = in_use.then(|| geometry.offset_of(end));
     let allocated = geometry.start_of(number) + prepare_segment(&scan.files, number, used, recovery.epoch)?;
 
-    let (medium, stats) = (Arc::clone(&scan.files.medium), Arc::new(LogStats::new()));
+    let medium = Arc::clone(&scan.files.medium);
+    let stats = Arc::new(LogStats::new());
     let groups =
         Arc::new(SegmentStore::new(scan.files, &options, Arc::clone(&stats), recovery.epoch, end..allocated));
     let (blobs, remote): (Arc<dyn BlobStore>, _) = match archive {
@@ -367,7 +370,8 @@ fn begin(
     let storage = storage(identity, listing, groups, blobs, remote);
     let log = start(
         (options, callbacks),
-        (identity, stats),
+        identity,
+        stats,
         storage,
         &scan.chain,
         snapshot_state(listing, &skipped),
@@ -403,12 +407,14 @@ fn snapshot_state(listing: &Listing, skipped: &[DamagedSnapshot]) -> State {
 /// Writes the opening group (C-12) and starts the log.
 fn start(
     settings: (Options, Callbacks),
-    (identity, stats): (Identity, Arc<LogStats>),
+    identity: Identity,
+    stats: Arc<LogStats>,
     storage: Storage,
     recovered: &Chain,
     state: State,
 ) -> Result<Log, OpenError> {
-    let (last, end) = (recovered.last_group(), recovered.end());
+    let last = recovered.last_group();
+    let end = recovered.end();
     let chain = GroupChain {
         epoch: next_epoch(recovered),
         sequence: last.map_or(0, |last| last.sequence),

@@ -99,7 +99,8 @@ impl<'a> Restore<'a> {
     }
 
     fn copy_segments(&self, is_needed: &dyn Fn(LogPosition, LogPosition) -> bool) -> Result<(), OpenError> {
-        let (geometry, end) = (self.found.identity.geometry, self.scan.follower.slot());
+        let geometry = self.found.identity.geometry;
+        let end = self.scan.follower.slot();
         let log = Inventory::of(&list_slots(self.client, LOG_FOLDER, "")?, end).log;
         let is_needed =
             |from, to| to > self.scan.snapshot.unwrap_or(0) || is_needed(LogPosition(from), LogPosition(to));
@@ -128,7 +129,8 @@ impl<'a> Restore<'a> {
     }
 
     fn copy_segment(&self, number: u64, objects: &[SlotObject]) -> io::Result<()> {
-        let (identity, geometry) = (self.found.identity, self.found.identity.geometry);
+        let identity = self.found.identity;
+        let geometry = self.found.identity.geometry;
         let mut bytes = vec![0; BLOCK as usize];
         SegmentHeader::of(&identity, number, 1).encode(&mut bytes);
         let reads =

@@ -147,7 +147,8 @@ impl Snapshotter {
     /// A replay from the new snapshot does not see the deletions that have raised the mark.
     fn store_erasure_mark(&self) -> io::Result<()> {
         let state = self.core.lock();
-        let (mark, stored) = (state.erasure_mark, state.stored_erasure_marks.clone());
+        let mark = state.erasure_mark;
+        let stored = state.stored_erasure_marks.clone();
         drop(state);
         if let Some(mark) = mark.filter(|mark| !stored.contains(mark)) {
             let mut file = self.core.blobs.create(&erasure_mark_name(mark))?;

@@ -106,7 +106,9 @@ impl RelayedFrame {
     /// A whole frame of a capture file, without a known header.
     pub fn from_capture(connection: u64, is_request: bool, at: SystemTime, bytes: Bytes) -> RelayedFrame {
         let size = bytes.len();
-        let (head, latency, note) = (None, None, None);
+        let head = None;
+        let latency = None;
+        let note = None;
         RelayedFrame {
             connection,
             is_request,

@@ -267,7 +267,9 @@ impl Relay {
         }
         // The secrets in a part of a frame cannot be located.
         let bytes = if is_whole { masked } else { masked.slice(..FIRST_BYTES.min(masked.len())) };
-        let (connection, at, _reservation) = (self.connection, SystemTime::now(), kept.reservation.clone());
+        let connection = self.connection;
+        let at = SystemTime::now();
+        let _reservation = kept.reservation.clone();
         let seen = RelayedFrame {
             connection,
             is_request,
@@ -341,7 +343,8 @@ async fn pass_rest(from: &mut Reader, to: &mut Writer) -> io::Result<()> {
 /// Ends with the direction of responses. A client that has closed its side, or sends what the broker no longer reads,
 /// still gets the remaining responses.
 async fn until_both_end<T>(upstream: impl Future<Output = ()>, downstream: impl Future<Output = T>) {
-    let (mut upstream, mut downstream) = (std::pin::pin!(upstream), std::pin::pin!(downstream));
+    let mut upstream = std::pin::pin!(upstream);
+    let mut downstream = std::pin::pin!(downstream);
     tokio::select! {
         _ = &mut downstream => {}
         () = &mut upstream => {

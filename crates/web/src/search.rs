@@ -121,7 +121,8 @@ impl Search {
             return Ok(Step::Match(Box::new(row)));
         }
         let slot = Arc::clone(&self.app.search_slots).acquire_owned().await.map_err(unreadable)?;
-        let (partition, offsets) = (cursor.unread.partition, cursor.unread.offsets.clone());
+        let partition = cursor.unread.partition;
+        let offsets = cursor.unread.offsets.clone();
         if offsets.end <= cursor.downloaded_from {
             self.read_ahead.download(&self.app.broker, &self.topic, &mut self.cursors, index).await?;
         }
@@ -216,13 +217,15 @@ impl WindowScan {
                     MAX_DECOMPRESSED
                 });
                 if let Some(last) = self.rows.get(self.max_rows - 1) {
-                    (self.offsets.end, self.oldest_ms) = (last.offset, last.timestamp_ms);
+                    self.offsets.end = last.offset;
+                    self.oldest_ms = last.timestamp_ms;
                     return Ok(());
                 }
                 if self.is_interrupted {
                     return Ok(());
                 }
-                (self.offsets.end, self.oldest_ms) = (header.base_offset, header.max_timestamp);
+                self.offsets.end = header.base_offset;
+                self.oldest_ms = header.max_timestamp;
                 if decompressed >= MAX_DECOMPRESSED {
                     return Ok(());
                 }
@@ -234,7 +237,8 @@ impl WindowScan {
 
     /// Adds the last matches of a batch, as many as fit. Returns the size of its records.
     fn add_matches(&mut self, piece: &RecordRange, batch: &Batch) -> Result<usize, BatchError> {
-        let (header, set) = (batch.header(), batch.records(MAX_DECOMPRESSED)?);
+        let header = batch.header();
+        let set = batch.records(MAX_DECOMPRESSED)?;
         let mut candidates = VecDeque::new();
         for record in set.iter() {
             let record = record?;

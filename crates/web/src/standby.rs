@@ -43,9 +43,11 @@ impl Standby {
         let (stop, stopped) = oneshot::channel();
         let serve = move || -> io::Result<()> {
             tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-                let (mut tasks, draining) = (JoinSet::new(), Draining::default());
+                let mut tasks = JoinSet::new();
+                let draining = Draining::default();
                 for (listener, routes) in listeners {
-                    let (listener, draining) = (TcpListener::from_std(listener)?, draining.clone());
+                    let listener = TcpListener::from_std(listener)?;
+                    let draining = draining.clone();
                     tasks.spawn(async move {
                         tokio::select! {
                             () = sleep(delay) => server::accept_all(listener, None, draining.clone(), routes).await,

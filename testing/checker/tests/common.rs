@@ -103,7 +103,8 @@ impl World {
             |history: &mut History, name| Worker { process: history.process(name), open: None, again: true };
         let workers = vec![worker(&mut history, "w0"), worker(&mut history, "w1")];
         let readers = ["r0", "r1"].map(|name| (history.process(name), vec![0; KEYS])).to_vec();
-        let (group, feeder) = (history.group("g"), history.process("feeder"));
+        let group = history.group("g");
+        let feeder = history.process("feeder");
         let logs = vec![Vec::new(); KEYS];
         let committed = vec![0; INPUTS];
         let random = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1;
@@ -147,7 +148,8 @@ impl World {
     fn feed(&mut self) {
         let key = self.below(INPUTS);
         let op = self.begin(self.feeder, Kind::Send);
-        let (lost, happens) = (self.below(8) == 0, self.below(2) == 0);
+        let lost = self.below(8) == 0;
+        let happens = self.below(2) == 0;
         for _ in 0..=self.below(2) {
             let value = self.value();
             self.history.write(op, self.keys[key], value);
@@ -170,7 +172,8 @@ impl World {
 
     /// A worker begins a transaction: it reads its input from the committed offset and writes what it makes of it.
     fn transform(&mut self, worker: usize) {
-        let (process, input) = (self.workers[worker].process, worker);
+        let process = self.workers[worker].process;
+        let input = worker;
         let op = self.begin(process, Kind::Txn);
         if self.workers[worker].again {
             self.history.push(op, Action::Assigned { key: self.keys[input] });
@@ -179,7 +182,8 @@ impl World {
         for offset in self.visible(input, open.next as usize, 3) {
             self.history.read(op, self.keys[input], offset as i64, self.logs[input][offset].0);
             open.next = offset as i64 + 1;
-            let (output, value) = (INPUTS + self.below(KEYS - INPUTS), self.value());
+            let output = INPUTS + self.below(KEYS - INPUTS);
+            let value = self.value();
             self.history.write_from(op, self.keys[output], value, (self.keys[input], offset as i64));
             let landed = self.append(output, value, State::Open);
             self.history.ack(op, value, landed);
@@ -195,10 +199,12 @@ impl World {
     fn finish(&mut self, worker: usize) {
         let Some(open) = self.workers[worker].open.take() else { return };
         let some = !open.records.is_empty();
-        let (kind, applied) = (self.below(8), self.below(2) == 0);
+        let kind = self.below(8);
+        let applied = self.below(2) == 0;
         let commits = kind > 1;
         if commits && some {
-            let (group, key) = (self.group, self.keys[open.input]);
+            let group = self.group;
+            let key = self.keys[open.input];
             self.history.push(open.op, Action::Offset { group, key, offset: open.next });
         }
         self.history.ending(open.op, if commits { Ending::Commit } else { Ending::Abort });
@@ -249,7 +255,8 @@ impl World {
 
     fn read(&mut self, reader: usize) {
         let key = self.below(KEYS);
-        let (process, at) = (self.readers[reader].0, self.readers[reader].1[key]);
+        let process = self.readers[reader].0;
+        let at = self.readers[reader].1[key];
         let op = self.begin(process, Kind::Poll);
         let offsets = self.visible(key, at, 4);
         let skips = offsets.len() > 2 && self.now(Fault::ReaderSkips);
@@ -267,7 +274,8 @@ impl World {
                 self.logs[key][offset].1 = State::Hidden;
             }
         }
-        let (high, stable) = (self.logs[key].len() as i64, self.stable(key) as i64);
+        let high = self.logs[key].len() as i64;
+        let stable = self.stable(key) as i64;
         let stable = if at > 0 && self.now(Fault::StableBack) { at as i64 - 1 } else { stable };
         self.history.push(op, Action::Ends { key: self.keys[key], high, stable });
         self.end(op, Outcome::Ok);
@@ -285,12 +293,14 @@ impl World {
                 for offset in self.visible(key, 0, usize::MAX) {
                     self.history.read(op, self.keys[key], offset as i64, self.logs[key][offset].0);
                 }
-                let (high, stable) = (self.logs[key].len() as i64, self.stable(key) as i64);
+                let high = self.logs[key].len() as i64;
+                let stable = self.stable(key) as i64;
                 self.history.push(op, Action::Ends { key: self.keys[key], high, stable });
                 self.history.push(op, Action::Drained { key: self.keys[key] });
             }
             for input in 0..INPUTS {
-                let (group, key) = (self.group, self.keys[input]);
+                let group = self.group;
+                let key = self.keys[input];
                 let offset = Some(self.committed[input]).filter(|offset| *offset > 0);
                 self.history.push(op, Action::Committed { group, key, offset });
             }

@@ -167,7 +167,8 @@ fn path_matches(pattern: &str, path: &str) -> bool {
     if let Some(end) = pattern.strip_prefix("**.") {
         return steps(path).ends_with(&steps(end));
     }
-    let (mut patterns, mut steps) = (steps(pattern).into_iter(), steps(path).into_iter());
+    let mut patterns = steps(pattern).into_iter();
+    let mut steps = steps(path).into_iter();
     loop {
         match (patterns.next(), steps.next()) {
             (Some("**"), _) | (None, None) => return true,
@@ -179,7 +180,9 @@ fn path_matches(pattern: &str, path: &str) -> bool {
 
 /// The steps of a path; dots between braces belong to a key.
 fn steps(path: &str) -> Vec<&str> {
-    let (mut out, mut start, mut depth) = (Vec::new(), 0, 0);
+    let mut out = Vec::new();
+    let mut start = 0;
+    let mut depth = 0;
     for (at, c) in path.char_indices() {
         match c {
             '{' => depth += 1,

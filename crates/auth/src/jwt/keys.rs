@@ -138,7 +138,8 @@ impl Material {
         let bytes = |name: &str| URL_SAFE_NO_PAD.decode(text(name)?.trim_end_matches('=')).ok();
         match text("kty")? {
             "RSA" => {
-                let (modulus, exponent) = (without_zeros(bytes("n")?), without_zeros(bytes("e")?));
+                let modulus = without_zeros(bytes("n")?);
+                let exponent = without_zeros(bytes("e")?);
                 let unused = modulus.first()?.leading_zeros() as usize;
                 (modulus.len() * 8 - unused >= LEAST_RSA_BITS).then_some(Material::Rsa { modulus, exponent })
             }

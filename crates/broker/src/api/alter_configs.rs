@@ -126,7 +126,7 @@ fn take_refused<R>(
     let mut refused = Vec::new();
     resources.retain(|resource| {
         let (resource_type, name) = key(resource);
-        let denied = config_rows::denied(rights, Operation::AlterConfigs, (resource_type, name));
+        let denied = config_rows::denied(rights, Operation::AlterConfigs, resource_type, name);
         refused.extend(denied.map(|error| ResourceResult {
             resource_type,
             resource_name: name.clone(),
@@ -197,7 +197,8 @@ async fn alter(
     let named_twice =
         |resource| ResourceResult::new(resource, Err(invalid_request("the resource is named twice")));
     let mut results: Vec<ResourceResult> = twice.into_iter().map(named_twice).collect();
-    let (mut resources, mut changes) = (Vec::new(), Vec::new());
+    let mut resources = Vec::new();
+    let mut changes = Vec::new();
     for one in asked {
         let resource = key(&one);
         let keys: Vec<Text> = one.ops.iter().map(|(key, ..)| key.clone()).collect();

@@ -50,7 +50,8 @@ pub(crate) async fn answer(
     let deletions = request.deletions.iter().map(|one| (one.name.clone(), deletion(one)));
     let upsertions = request.upsertions.iter().map(|one| (one.name.clone(), upsertion(one)));
     let mut results = Vec::with_capacity(counts.len());
-    let (mut names, mut changes) = (Vec::new(), Vec::new());
+    let mut names = Vec::new();
+    let mut changes = Vec::new();
     for (name, judged) in deletions.chain(upsertions) {
         // The unit is the user (S-141).
         if counts.get(&name).is_some_and(|count| *count > 1) {

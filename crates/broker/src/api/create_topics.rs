@@ -97,7 +97,8 @@ pub(crate) async fn answer(
             && !validate_only
             && matches!(ctx.role, Role::Single)
         {
-            let (topic, requested) = (&*topic.name, topic.replication_factor);
+            let requested = topic.replication_factor;
+            let topic = &*topic.name;
             tracing::warn!(
                 topic,
                 requested,

@@ -35,7 +35,8 @@ pub(crate) fn authorize(
         if version >= 6 { std::mem::take(&mut request.topics) } else { by_name(std::mem::take(request)) };
     let key = |topic: &DeleteTopicState| (topic.name.clone(), topic.topic_id);
     let repeated_keys = repeated(all.iter().map(key));
-    let (mut allowed, mut denied) = (Vec::new(), Vec::new());
+    let mut allowed = Vec::new();
+    let mut denied = Vec::new();
     for topic in all {
         // A topic that is named twice, or not in a legal way, is refused for that.
         let twice = repeated_keys.contains(&key(&topic));
@@ -169,7 +170,9 @@ async fn separate(
     };
     let names: Vec<Option<String>> = asked.iter().map(name_of).collect();
     let twice = repeated(names.iter().flatten());
-    let (mut once, mut refs, mut both) = (Vec::new(), Vec::new(), Vec::new());
+    let mut once = Vec::new();
+    let mut refs = Vec::new();
+    let mut both = Vec::new();
     for ((topic, reference), name) in asked.into_iter().zip(topics).zip(&names) {
         if name.as_ref().is_none_or(|name| !twice.contains(name)) {
             once.push(topic);

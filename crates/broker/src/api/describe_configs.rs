@@ -177,7 +177,8 @@ fn rows(
 /// Keys that tools read and that are not configuration keys of the core.
 fn fixed_rows(ctx: &Context) -> Vec<Row> {
     let row = |name, kind, value: String, doc| Row { doc, ..Row::single(name, kind, &value, Source::Static) };
-    let (list, id) = (Kind::List(&[]), Kind::Int(0, i32::MAX));
+    let list = Kind::List(&[]);
+    let id = Kind::Int(0, i32::MAX);
     let listeners: Vec<String> =
         ctx.listeners.iter().map(|served| format!("{}://{}", served.name(), served.advertised())).collect();
     let mut rows = vec![
@@ -215,7 +216,8 @@ fn config(row: Row, detail: Detail) -> DescribeConfigsResourceResult {
     let source = row.source();
     if source == Source::Logger {
         // A logger has no type, synonyms or documentation.
-        let (name, value) = (row.name, row.value.map(Text::from));
+        let name = row.name;
+        let value = row.value.map(Text::from);
         return DescribeConfigsResourceResult {
             name,
             value,

@@ -31,12 +31,14 @@ pub(crate) async fn answer(
     version: i16,
 ) -> Result<DescribeShareGroupOffsetsResponse, HostError> {
     let rights = ctx.rights(session).for_request(ApiKey::DESCRIBE_SHARE_GROUP_OFFSETS, version);
-    let (mut groups, mut partitions) = (Vec::new(), 0);
+    let mut groups = Vec::new();
+    let mut partitions = 0;
     for query in request.groups {
         let mut row = GroupRow { group_id: query.group_id.clone(), ..Default::default() };
         partitions += query.topics.iter().flatten().map(|topic| topic.partitions.len()).sum::<usize>();
         if !rights.allows(Operation::Describe, Resource::Group(&query.group_id)) {
-            (row.error_code, row.error_message) = (GROUP_DENIED, denied_text());
+            row.error_code = GROUP_DENIED;
+            row.error_message = denied_text();
         } else if partitions > MAX_PARTITIONS {
             row.error_code = ErrorCode::INVALID_REQUEST.0;
             row.error_message =

@@ -185,7 +185,8 @@ impl RequestHandler for Dispatch {
         listed.update(Session::take_principal);
         let session = &listed.session;
         if session.login().is_some_and(|login| login.expects_raw_token()) {
-            let (ctx, session) = (self.context(recording), Arc::clone(session));
+            let ctx = self.context(recording);
+            let session = Arc::clone(session);
             return Ok(Box::pin(async move { sasl_authenticate::answer_raw(&ctx, &session, &frame).await }));
         }
         let row = row(&frame);

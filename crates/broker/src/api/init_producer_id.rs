@@ -44,7 +44,8 @@ pub(crate) async fn answer(
     request: InitProducerIdRequest,
     version: i16,
 ) -> Result<InitProducerIdResponse, super::AnswerError> {
-    let (producer_id, epoch) = (ProducerId(request.producer_id), ProducerEpoch(request.producer_epoch));
+    let producer_id = ProducerId(request.producer_id);
+    let epoch = ProducerEpoch(request.producer_epoch);
     let given = match (producer_id, epoch) {
         (ProducerId::NONE, ProducerEpoch::NONE) => None,
         (ProducerId::NONE, _) | (_, ProducerEpoch::NONE) => {

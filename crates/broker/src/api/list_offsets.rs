@@ -118,7 +118,9 @@ async fn prefetch(
         return (queries.len(), None);
     }
     let mut count = queries.len();
-    let (mut indexes, mut wanted, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut indexes = Vec::new();
+    let mut wanted = Vec::new();
+    let mut bytes = 0;
     for (index, (query, lookup)) in queries.iter().zip(lookups).enumerate() {
         let Ok(Lookup::In { source, .. }) = lookup else { continue };
         let read = match (*source, query.kind) {
@@ -374,7 +376,8 @@ fn find(
         OffsetKind::LatestTime => partition.find_latest_time(isolation),
         OffsetKind::Time(time) => partition.find_time(time, from, isolation),
     };
-    let (end, log_start) = (partition.end(isolation), partition.log_start());
+    let end = partition.end(isolation);
+    let log_start = partition.log_start();
     source.map_or(Lookup::Nothing, |source| Lookup::In { source, end, log_start })
 }
 

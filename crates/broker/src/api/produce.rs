@@ -294,7 +294,8 @@ impl BatchChecks {
     ) -> Result<(Vec<Slot>, Vec<ProduceBatch>), AnswerError> {
         let settings = ctx.host.settings();
         let mut schedule = CheckSchedule::new(ctx, self, &request.topic_data);
-        let (mut slots, mut batches) = (Vec::new(), Vec::new());
+        let mut slots = Vec::new();
+        let mut batches = Vec::new();
         let mut validator = None;
         let now = settings.now();
         for topic in &request.topic_data {

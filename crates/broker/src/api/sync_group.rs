@@ -40,7 +40,8 @@ pub(crate) async fn answer(
         ctx.refused(Member(&request.group_id, &request.member_id), code, &why);
         return Ok(refused(code));
     }
-    let (group_id, member_id) = (request.group_id.clone(), request.member_id.clone());
+    let group_id = request.group_id.clone();
+    let member_id = request.member_id.clone();
     let assignments = request.assignments.iter();
     let sync = SyncGroup {
         member: member_ref(

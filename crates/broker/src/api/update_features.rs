@@ -62,7 +62,8 @@ pub(crate) async fn answer(
 
 /// Why an update is refused.
 fn refusal(update: &FeatureUpdateKey, version: i16) -> Option<String> {
-    let (feature, level) = (&*update.feature, update.max_version_level);
+    let feature = &*update.feature;
+    let level = update.max_version_level;
     let Some((_, highest)) = supported_levels(feature) else {
         return Some(format!("unknown feature '{feature}'"));
     };

@@ -143,7 +143,9 @@ impl DeadLetters {
 
     /// Reads the first records. One that is deleted or unreadable has no copy.
     async fn read_copies(&mut self, ctx: &Context) -> Result<Copies, Interruption> {
-        let (mut copies, mut bytes, mut last) = (Copies::new(), 0, self.offsets[0].0);
+        let mut copies = Copies::new();
+        let mut bytes = 0;
+        let mut last = self.offsets[0].0;
         for batch in topic_io::read(ctx, self.source, last).await? {
             last = last.max(Offset(batch.header().last_offset()));
             let Ok(records) = batch.records(MAX_DECOMPRESSED) else { continue };
@@ -185,7 +187,8 @@ impl DeadLetters {
     /// The partition for the dead letters. Creates the topic if the broker is configured to.
     async fn destination(&self, ctx: &Context) -> Result<Result<TopicPartition, &'static str>, Interruption> {
         let find = || {
-            let (name, partition) = (self.queue.clone(), self.source.partition);
+            let name = self.queue.clone();
+            let partition = self.source.partition;
             ctx.host.peek(move |shard, _, _| find_queue(shard.catalog(), &name, partition))
         };
         if let Some(result) = find().await? {

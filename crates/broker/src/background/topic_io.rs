@@ -113,7 +113,8 @@ impl Appender<'_> {
     async fn produce(&self, builder: BatchBuilder, keyless: bool) -> Result<Option<String>, Interruption> {
         let payload = builder.build()?;
         let summary = summary(Batch::only(&payload)?.header());
-        let (topic, partition) = (TopicRef::Id(self.at.topic), self.at.partition);
+        let topic = TopicRef::Id(self.at.topic);
+        let partition = self.at.partition;
         let batches = vec![ProduceBatch {
             topic,
             partition,

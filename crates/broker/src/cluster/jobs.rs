@@ -56,7 +56,8 @@ pub(super) async fn serve(
                 drop(sender.send(outcome));
             }
             if let Ok(Ok(Delegation { assignment, outcome })) = timeout(REPORT_INTERVAL, next).await {
-                (response.assignment, running) = (Some(assignment), Some(outcome));
+                response.assignment = Some(assignment);
+                running = Some(outcome);
             }
         }
         if running.as_ref().is_some_and(|sender| sender.is_closed()) {

@@ -184,7 +184,8 @@ impl Erasure {
 
     /// Returns none when the pass has ended.
     fn advance(&mut self, now: Millis, mut pass: Pass, context: &mut ErasureContext<'_>) -> Option<Pass> {
-        let (partitions, log) = (context.shard.partitions(), &mut *context.log);
+        let partitions = context.shard.partitions();
+        let log = &mut *context.log;
         let size = log.segment_size();
         match pass.stage {
             Stage::EndingSegment if pass.tail.is_some_and(|tail| !log.advance_to(tail)) => {}

@@ -35,7 +35,8 @@ impl EventLog {
                 self.log_retention(shard, moved)
             }
             LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) if !ended.marker.commit => {
-                let (transactional_id, partitions) = (&ended.state.transactional_id, ended.partitions.len());
+                let transactional_id = &ended.state.transactional_id;
+                let partitions = ended.partitions.len();
                 let timeout_ms = ended.state.timeout.0;
                 if self.is_timer {
                     limited(&self.timeouts, |suppressed| {
@@ -73,9 +74,11 @@ impl EventLog {
             return;
         };
         let deleted = old.log_start()..*log_start;
-        let (retention_ms, retention_bytes) =
-            (topic.settings.retention.map(|time| time.0), topic.settings.retention_bytes);
-        let (topic, partition, log_start) = (&topic.name, at.partition, log_start.0);
+        let retention_ms = topic.settings.retention.map(|time| time.0);
+        let retention_bytes = topic.settings.retention_bytes;
+        let topic = &topic.name;
+        let partition = at.partition;
+        let log_start = log_start.0;
         limited(&self.retention, |suppressed| {
             let offsets = log_start - deleted.start.0;
             info!(target: TARGET, topic, partition, offsets, log_start, retention_ms, retention_bytes, suppressed, "retention deleted records");
@@ -95,7 +98,8 @@ impl EventLog {
             GroupRecord::Deleted(_) if self.is_timer => return info!(target: TARGET, group, "group expired"),
             GroupRecord::Deleted(_) => return info!(target: TARGET, group, "group deleted"),
             GroupRecord::ClassicUpdated(updated) => {
-                let (generation, members) = (updated.generation, updated.members.len());
+                let generation = updated.generation;
+                let members = updated.members.len();
                 return limited(&self.rebalances, |suppressed| {
                     info!(target: TARGET, group, generation, members, suppressed, "group rebalanced");
                 });
@@ -148,7 +152,8 @@ fn log_catalog(shard: &Shard, record: &CatalogRecord) {
             info!(target: TARGET, group = new.group_id, configs = ?new.configs, "group configured");
         }
         CatalogRecord::BrokerConfigured(new) => {
-            let (old, new) = (shard.catalog().broker_configs(), BrokerConfigs::from_record(new));
+            let old = shard.catalog().broker_configs();
+            let new = BrokerConfigs::from_record(new);
             if new.protections() != old.protections() {
                 return info!(target: TARGET, settings = ?new.protections(), "stored the data protection settings");
             }

@@ -60,7 +60,8 @@ pub fn start_on_bucket(
     if has_claimed {
         return lead(follower, shard, options, skipped).map(ClusterHost::Leader);
     }
-    let (reader, end) = (follower.reader()?, follower.end());
+    let reader = follower.reader()?;
+    let end = follower.end();
     let (replica, host) = replica_host(shard, end, skipped.clone());
     let (ended, failure) = watch::channel(None);
     let thread = std::thread::Builder::new().name("ottla-follow".to_owned()).spawn(move || {
@@ -78,7 +79,8 @@ pub fn start_on_bucket(
 
 /// A node that does not fit its cluster must neither serve nor claim the log (C-37).
 fn check_fit(shard: &Shard, shared: Option<&SharedSettings>) -> Result<(), StartError> {
-    let (level, max_level) = (shard.nodes().level(), shard.catalog().given_settings().cluster_level_max);
+    let level = shard.nodes().level();
+    let max_level = shard.catalog().given_settings().cluster_level_max;
     if level > max_level {
         let why =
             format!("the cluster is at level {level}, but ottla.cluster.level.max is {max_level}: raise it");
@@ -123,7 +125,8 @@ fn read_and_claim_if(
 
 pub(super) fn replica_host(shard: Shard, end: LogPosition, skipped: SkippedTime) -> (Arc<Replica>, Host) {
     let replica = Arc::new(Replica::new(shard, end, Clock::start(skipped)));
-    let (metrics, settings) = (Arc::clone(&replica.metrics), Arc::clone(&replica.settings));
+    let metrics = Arc::clone(&replica.metrics);
+    let settings = Arc::clone(&replica.settings);
     (Arc::clone(&replica), Host { backend: Backend::Replica(replica), metrics, settings, traced: None })
 }
 
@@ -158,7 +161,9 @@ fn follow(
     replica: &Replica,
     shared: Option<&SharedSettings>,
 ) -> Result<bool, StartError> {
-    let (mut items, mut slots, mut step) = (Vec::new(), 0, FollowStep::AtEnd);
+    let mut items = Vec::new();
+    let mut slots = 0;
+    let mut step = FollowStep::AtEnd;
     let mut cleanup_slots = SLOTS_BETWEEN_CLEANUPS;
     let mut poll_interval = POLL_INTERVAL.start;
     loop {

@@ -131,7 +131,8 @@ pub(super) fn prepare(
 }
 
 fn log_callbacks(mailbox: &Mailbox) -> Callbacks {
-    let (durable, failed) = (mailbox.clone(), mailbox.clone());
+    let durable = mailbox.clone();
+    let failed = mailbox.clone();
     Callbacks {
         on_durable: Box::new(move |position| durable.report(Message::Durable(position))),
         on_failure: Box::new(move |why| failed.report(Message::LogFailed(why.to_string()))),

@@ -29,8 +29,8 @@ impl ProtectionTimer {
     pub(super) fn start(now: Millis, shard: &mut Shard, log: &Log) -> ProtectionTimer {
         shard.assume_protections(assumed(shard, log));
         let catalog = shard.catalog();
-        let (given, grace) =
-            (catalog.given_settings().given_protections(), catalog.settings().retention_grace);
+        let given = catalog.given_settings().given_protections();
+        let grace = catalog.settings().retention_grace;
         for (key, stored) in catalog.held_protections() {
             match given.get(&key) {
                 None => tracing::info!(
@@ -115,7 +115,8 @@ fn defer_default_retention(now: Millis, shard: &mut Shard) -> bool {
 /// What earlier starts have probably used for the keys that the log has not stored.
 fn assumed(shard: &Shard, log: &Log) -> Protections {
     let catalog = shard.catalog();
-    let (given, defaults) = (catalog.given_settings(), Settings::default());
+    let given = catalog.given_settings();
+    let defaults = Settings::default();
     let mut assumed = Protections::new();
     if catalog.topics().next().is_some() {
         assumed.extend(

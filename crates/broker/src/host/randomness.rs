@@ -56,7 +56,8 @@ mod tests {
 
     #[test]
     fn a_seed_repeats_and_goes_on() {
-        let (one, other) = (Randomness::seeded(7), Randomness::seeded(7));
+        let one = Randomness::seeded(7);
+        let other = Randomness::seeded(7);
         let first = one.uuid().unwrap();
         assert_eq!(first, other.clone().uuid().unwrap());
         assert_ne!(first, one.uuid().unwrap());

@@ -230,7 +230,8 @@ where
             };
             return Err(CloseReason::Normal(why));
         }
-        let (deadline, muted) = (self.deadline, self.muted_until);
+        let deadline = self.deadline;
+        let muted = self.muted_until;
         tokio::select! {
             biased;
             completed = next_replies(&mut self.pending), if !self.pending.is_empty() => self.send(completed).await,

@@ -107,7 +107,8 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
         limits: Arc<Limits>,
         bounds: FrameBounds,
     ) -> RequestReader<R> {
-        let (buffer, charge) = (BytesMut::new(), RequestCharge::default());
+        let buffer = BytesMut::new();
+        let charge = RequestCharge::default();
         let bounds = Arc::new(bounds);
         let takeover = Takeover::default();
         RequestReader { source, buffer, charge, paid: 0, busy: None, budget, limits, bounds, takeover }
@@ -213,7 +214,8 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
         if self.busy.is_none() && !(PREFIX..=READ_AHEAD).contains(&self.buffer.capacity()) {
             self.buffer = BytesMut::with_capacity(IDLE_BUFFER);
         }
-        let (idle, room) = (self.limits.max_idle, self.buffer.capacity());
+        let idle = self.limits.max_idle;
+        let room = self.buffer.capacity();
         match timeout(idle, self.source.read_buf(&mut self.buffer)).await.map(unnotified_end) {
             Err(_) => return Err(ReadError::Idle(idle)),
             Ok(Ok(0)) => return Err(ReadError::HungUp),
@@ -392,7 +394,8 @@ mod tests {
     #[tokio::test]
     async fn a_tls_connection_may_end_without_an_alert() {
         let next = async |sent| {
-            let (limits, bounds) = (Arc::new(Limits::default()), FrameBounds::of_requests());
+            let limits = Arc::new(Limits::default());
+            let bounds = FrameBounds::of_requests();
             let budget = RequestBudget::of(&limits, None);
             RequestReader::new(WithoutAlert(sent), budget, limits, bounds).next().await.1
         };

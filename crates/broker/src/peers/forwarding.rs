@@ -263,7 +263,8 @@ async fn relay_requests(
             && let Some((addresses, object)) = replacement.await.filter(|(_, object)| object.is_open())
             && let Some((_, held)) = pending.lock().back_mut()
         {
-            (frame, *held) = (addresses, Some(object));
+            frame = addresses;
+            *held = Some(object);
         }
         let (head, rest) = frame.split_at(frame.len().min(MAX_COPIED_BYTES));
         sink.write_all(&[&(frame.len() as u32).to_be_bytes(), head].concat()).await?;

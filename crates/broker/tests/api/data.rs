@@ -166,7 +166,8 @@ async fn b_74_records_are_never_null() {
 #[tokio::test]
 async fn a_fetch_waits_for_data_and_no_longer() {
     let server = broker(&[]).await;
-    let (mut reader, mut writer) = (Peer::connect(&server).await, Peer::connect(&server).await);
+    let mut reader = Peer::connect(&server).await;
+    let mut writer = Peer::connect(&server).await;
     let id = create(&mut writer, &[]).await;
     let mut request = fetch_request(id, 12, 0);
     request.max_wait_ms = 30_000;

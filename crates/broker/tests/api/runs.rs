@@ -66,7 +66,8 @@ async fn rewrite(
     }
     writer.finish().unwrap();
     let bytes = chunks.iter().map(|chunk| chunk.len() as u64).sum();
-    let (from, to) = (plan.sources[0].base_offset(), plan.last_offset().unwrap());
+    let from = plan.sources[0].base_offset();
+    let to = plan.last_offset().unwrap();
     let installs = vec![Install { partition: at, from, to, bytes, parts: parts.clone() }];
     let host = server.context().host();
     // The command has no reply; the following read waits for it.
@@ -98,7 +99,9 @@ async fn consume(
     max_bytes: i32,
     committed: bool,
 ) -> (Vec<u8>, Vec<i64>) {
-    let (mut all, mut aborted, mut next) = (Vec::new(), Vec::new(), from);
+    let mut all = Vec::new();
+    let mut aborted = Vec::new();
+    let mut next = from;
     loop {
         let mut request = fetch_request(id, 17, next);
         request.isolation_level = i8::from(committed);

@@ -74,7 +74,8 @@ impl Consumer {
     async fn new(server: &Server, topic_id: Uuid, member_id: &str) -> Consumer {
         let topics =
             vec![FetchTopic { topic_id, partitions: vec![FetchPartition::default()], ..Default::default() }];
-        let (group_id, member_id) = (Some("g".into()), Some(member_id.into()));
+        let group_id = Some("g".into());
+        let member_id = Some(member_id.into());
         let request = ShareFetchRequest {
             group_id,
             member_id,
@@ -124,7 +125,8 @@ impl Consumer {
 #[tokio::test]
 async fn g_112_g_114_g_132_a_fetch_wakes_for_new_records_a_release_a_free_window_and_a_closed_connection() {
     let (server, id) = queue(&[], "").await;
-    let (mut a, mut b) = (Consumer::new(&server, id, "a").await, Consumer::new(&server, id, "b").await);
+    let mut a = Consumer::new(&server, id, "a").await;
+    let mut b = Consumer::new(&server, id, "b").await;
     a.park().await;
     produce(&server, 100).await;
     assert_eq!(a.receive().await, (0, 1));

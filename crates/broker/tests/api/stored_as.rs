@@ -21,7 +21,8 @@ fn now() -> i64 {
 fn batch(codec: Compression, records: &[Record]) -> Bytes {
     let mut builder = BatchBuilder::new(codec);
     for (has_key, length, timestamp) in records {
-        let (key, value) = (has_key.then_some(&b"key"[..]), vec![b'v'; *length]);
+        let key = has_key.then_some(&b"key"[..]);
+        let value = vec![b'v'; *length];
         builder.push(&NewRecord { timestamp: *timestamp, key, value: Some(&value), headers: &[] });
     }
     builder.build().unwrap()
@@ -96,7 +97,8 @@ async fn records_may_be_too_large_when_decompressed() {
     let mut peer = Peer::connect(&server).await;
     create(&mut peer, &[("max.decompressed.message.bytes", "1000")]).await;
     for codec in Compression::ALL {
-        let (small, large) = (batch(codec, &[(false, 900, now())]), batch(codec, &[(false, 1100, now())]));
+        let small = batch(codec, &[(false, 900, now())]);
+        let large = batch(codec, &[(false, 1100, now())]);
         assert_eq!(code(&mut peer, small).await, ErrorCode::NONE, "{codec:?}");
         let expected = if codec == Compression::None { ErrorCode::NONE } else { ErrorCode::INVALID_RECORD };
         assert_eq!(code(&mut peer, large).await, expected, "{codec:?}");
@@ -120,7 +122,8 @@ async fn every_record_that_the_topic_refuses_is_named() {
     let server = broker(&[]).await;
     let mut peer = Peer::connect(&server).await;
     create(&mut peer, &[("cleanup.policy", "compact")]).await;
-    let (today, far) = (now(), now() + 100_000_000);
+    let today = now();
+    let far = now() + 100_000_000;
     for (records, expected, named) in [
         (vec![(true, 1, today), (false, 1, today), (true, 1, today), (false, 1, today)], 87, vec![1, 3]),
         (vec![(true, 1, today), (false, 1, today), (true, 1, far), (false, 1, far)], 32, vec![1, 2, 3]),

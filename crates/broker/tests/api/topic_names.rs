@@ -137,7 +137,8 @@ fn waiting(id: Uuid, version: i16, from: i64) -> FetchRequest {
 #[tokio::test]
 async fn a_fetch_that_waits_is_answered_when_its_topic_ends() {
     let server = broker(&[]).await;
-    let (mut peer, mut reader) = (Peer::connect(&server).await, Peer::connect(&server).await);
+    let mut peer = Peer::connect(&server).await;
+    let mut reader = Peer::connect(&server).await;
     let name = crate::api::data::TOPIC;
     for version in [4, 11, 12, 13, 18] {
         for recreated in [false, true] {
@@ -170,7 +171,8 @@ async fn a_fetch_that_waits_is_answered_when_its_topic_ends() {
 #[tokio::test]
 async fn a_fetch_that_waits_is_answered_when_its_offset_is_deleted() {
     let server = broker(&[]).await;
-    let (mut peer, mut reader) = (Peer::connect(&server).await, Peer::connect(&server).await);
+    let mut peer = Peer::connect(&server).await;
+    let mut reader = Peer::connect(&server).await;
     let id = crate::api::data::create(&mut peer, &[]).await;
     let mut builder = BatchBuilder::new(Compression::None);
     for _ in 0..3 {

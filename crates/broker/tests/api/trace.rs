@@ -84,7 +84,9 @@ async fn a_conversation_is_kept_whole_with_its_stages_and_the_verdict_on_a_fence
         );
         assert!(answer.faults().is_empty(), "{:?}", answer.faults());
     }
-    let (good, late, last) = (&all[2], &all[3], &all[4]);
+    let good = &all[2];
+    let late = &all[3];
+    let last = &all[4];
     assert_eq!(
         (&good.topics[..], good.verdicts.len(), good.errors.len()),
         (&["events".to_owned()][..], 0, 0)

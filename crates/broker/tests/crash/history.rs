@@ -191,7 +191,8 @@ fn produce_plain(ledger: &Ledger, chance: &mut Chance) -> Produce {
 }
 
 fn commit(ledger: &Ledger, chance: &mut Chance) -> CommitOffsets {
-    let (member, topics) = (nobody(chance), vec![new_offset(ledger, chance)]);
+    let member = nobody(chance);
+    let topics = vec![new_offset(ledger, chance)];
     CommitOffsets { member, topics, knows_member_epochs: true }
 }
 

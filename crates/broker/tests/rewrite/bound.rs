@@ -46,7 +46,8 @@ fn producers_are_muted_above_three_quarters_and_wait_at_the_bound() {
     assert!(poll(&mut waiting).is_none() && poll(&mut later).is_none());
     assert!(world.driven.host().metrics().waited.get() >= 2);
     world.run(20);
-    let (waiting, later) = (poll(&mut waiting).unwrap(), poll(&mut later).unwrap());
+    let waiting = poll(&mut waiting).unwrap();
+    let later = poll(&mut later).unwrap();
     world.answered(1, 4000, waiting).unwrap();
     world.answered(1, 1, later).unwrap();
     world.check();

@@ -24,7 +24,8 @@ struct Fetch {
 impl Fetch {
     /// Fetches a topic from its first offset on. The plan is made; nothing is read yet.
     fn planned(world: &mut World, topic: u8) -> Fetch {
-        let (host, reader) = (world.driven.host().clone(), world.driven.reader());
+        let host = world.driven.host().clone();
+        let reader = world.driven.reader();
         let advertised = AdvertisedAddress { host: "localhost".to_owned(), port: 9092 };
         let options = ContextOptions::new(advertised, "memory");
         let context = world.wait(Context::new(host, reader, options)).unwrap();

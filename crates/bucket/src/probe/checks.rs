@@ -44,7 +44,8 @@ impl<'a> Checks<'a> {
     }
 
     pub(super) fn create_first(&mut self) -> Result<(), ProbeError> {
-        let (key, body) = (self.new_key("0"), Bytes::from_static(b"0123456789"));
+        let key = self.new_key("0");
+        let body = Bytes::from_static(b"0123456789");
         let created = self.client.retry_transient(|bucket| bucket.create(&key, &body));
         self.has_written = created.is_ok();
         let properties = self.client.bucket.properties();
@@ -61,7 +62,9 @@ impl<'a> Checks<'a> {
     }
 
     pub(super) fn read_and_list(&mut self) -> Result<(), ProbeError> {
-        let (client, first, second) = (self.client, format!("{}0", self.folder), self.new_key("1"));
+        let client = self.client;
+        let first = format!("{}0", self.folder);
+        let second = self.new_key("1");
         let is_listed = |key: &str, after: &str| {
             let listing = client.retry_transient(|bucket| bucket.list(&self.folder, after));
             let listing = listing.map_err(|error| ProbeError::of(error, "listing", Right::List))?;

@@ -107,7 +107,8 @@ impl ImportKafka {
             Depth::Ends => Verification::Ends,
             Depth::All => Verification::All,
         };
-        let (topics, recopy) = (self.topics.clone(), self.recopy.clone());
+        let topics = self.topics.clone();
+        let recopy = self.recopy.clone();
         let options =
             ImportOptions { mode: self.mode(), config, topics, recopy, rate: self.rate, verify, schemas };
         let output = Output { say: |text| say(text), bar: progress_bar };

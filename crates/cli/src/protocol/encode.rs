@@ -107,7 +107,7 @@ impl Encode {
         let encoded = match direction {
             Direction::Request => {
                 let client = self.client_id.as_deref().or_else(|| header("clientId")?.as_str());
-                encode_request(api, version, message, (id, client))
+                encode_request(api, version, message, id, client)
             }
             Direction::Response => encode_response(api, version, message, id),
         };

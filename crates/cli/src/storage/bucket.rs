@@ -78,7 +78,8 @@ async fn until_signal<T: Send + 'static>(
     work: impl FnOnce(&AtomicBool) -> T + Send + 'static,
 ) -> Result<T, Failure> {
     let is_stopped = Arc::new(AtomicBool::new(false));
-    let (flag, (sender, result)) = (Arc::clone(&is_stopped), tokio::sync::oneshot::channel());
+    let flag = Arc::clone(&is_stopped);
+    let (sender, result) = tokio::sync::oneshot::channel();
     let signals = async {
         stop_signal().await;
         is_stopped.store(true, Relaxed);

@@ -41,7 +41,8 @@ impl Source {
     /// The client for the longest log that remains, and whether that may lack acknowledged writes. None if the bucket
     /// has no log without its WAL.
     pub(super) fn log(&self) -> Result<Option<(Client, bool)>, Failure> {
-        let (bucket, endpoint) = (self.bucket()?, self.bucket_endpoint.as_deref());
+        let bucket = self.bucket()?;
+        let endpoint = self.bucket_endpoint.as_deref();
         let failed = |error: ottla_store::OpenError| Failure::new(error.to_string()).within(&self.place);
         if self.without_wal && has_wal(&bucket).map_err(failed)? {
             return Ok(remaining_log(&bucket, None).map_err(failed)?.map(|log| (log.client, true)));

@@ -55,7 +55,8 @@ impl Catalog {
             CatalogCommand::CreateOffsetsTopic(command, ticket) => {
                 if !self.by_name.contains_key(OFFSETS_TOPIC) {
                     let configs = vec![("cleanup.policy".to_owned(), "compact".to_owned())];
-                    let (name, partitions) = (OFFSETS_TOPIC.to_owned(), self.settings.offsets_partitions);
+                    let name = OFFSETS_TOPIC.to_owned();
+                    let partitions = self.settings.offsets_partitions;
                     out.append(TopicCreated { id: command.0, name, partitions, configs, at: now });
                 }
                 out.reply(ticket, ());

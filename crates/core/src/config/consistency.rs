@@ -34,7 +34,8 @@ impl Settings {
         let contradiction = |name: &str, value: i64, why: String| {
             Err(ConfigError::Contradiction { name: name.to_owned(), value: value.to_string(), why })
         };
-        let (least, most) = (self.group_min_session_timeout, self.group_max_session_timeout);
+        let least = self.group_min_session_timeout;
+        let most = self.group_max_session_timeout;
         if least > most {
             let why = format!("group.max.session.timeout.ms is {}, so no member could join a group", most.0);
             return contradiction("group.min.session.timeout.ms", least.0, why);
@@ -47,7 +48,8 @@ impl Settings {
             return contradiction("default.replication.factor", replicas.into(), why);
         }
         if self.retention_ms() == 0 {
-            let (name, value) = ("log.retention.ms".to_owned(), "0".to_owned());
+            let name = "log.retention.ms".to_owned();
+            let value = "0".to_owned();
             return Err(ConfigError::BadValue { name, value, expected: "-1, or at least 1".to_owned() });
         }
         self.check_connections()?;

@@ -76,7 +76,8 @@ impl TopicSettings {
         if min_lag <= max_lag {
             return Ok(());
         }
-        let (name, value) = ("min.compaction.lag.ms".to_owned(), min_lag.0.to_string());
+        let name = "min.compaction.lag.ms".to_owned();
+        let value = min_lag.0.to_string();
         let why = format!("max.compaction.lag.ms is {} and must be at least as large", max_lag.0);
         Err(ConfigError::Contradiction { name, value, why })
     }

@@ -301,7 +301,8 @@ mod tests {
 
     #[test]
     fn the_old_version_is_accepted_until_every_live_node_is_known_to_have_the_new_one() {
-        let (old, new) = (of(&[], 1), of(&[(VERSION_KEY, "1"), ("num.partitions", "3")], 1));
+        let old = of(&[], 1);
+        let new = of(&[(VERSION_KEY, "1"), ("num.partitions", "3")], 1);
         let both = next_accepted(std::slice::from_ref(&old), &[Some(&new), Some(&old)]);
         assert_eq!(both, [old.clone(), new.clone()]);
         assert_eq!(next_accepted(&both, &[Some(&new), None]), both);

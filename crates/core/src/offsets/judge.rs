@@ -175,7 +175,7 @@ fn admit_member(
     others.groups.start_timers(now, catalog);
     others
         .groups
-        .admit_commit((now, catalog), member, kind, partitions)
+        .admit_commit(now, catalog, member, kind, partitions)
         .map_err(|refusal| refusal.map(OffsetError::Fenced))
 }
 

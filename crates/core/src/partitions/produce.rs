@@ -46,7 +46,7 @@ impl Partitions {
             let mut admission = Admission { now, check, transactional_id, others, out };
             self.admit_batches(&mut entries, &mut admission);
         }
-        let append = |entry: Entry| self.append_batch((others.wall, check), entry, others.catalog, out);
+        let append = |entry: Entry| self.append_batch(others.wall, check, entry, others.catalog, out);
         entries.into_iter().map(append).collect()
     }
 
@@ -107,7 +107,8 @@ impl Partitions {
 
     fn append_batch(
         &self,
-        (now, check): (Millis, TransactionCheck),
+        now: Millis,
+        check: TransactionCheck,
         entry: Entry,
         catalog: &Catalog,
         out: &mut Effects,
@@ -133,7 +134,7 @@ impl Partitions {
             }
             Verdict::Append => {
                 let address = batch.address;
-                let (record, appended) = placed(now, topic, (at, partition), batch);
+                let (record, appended) = placed(now, topic, at, partition, batch);
                 match address {
                     None => out.append(record),
                     Some(address) => out.append(BatchReferenced { batch: record, address }),
@@ -271,7 +272,8 @@ fn check_times(now: Millis, settings: &TopicSettings, batch: &ProduceBatch) -> R
 fn placed(
     now: Millis,
     topic: &Topic,
-    (at, partition): (TopicPartition, &Partition),
+    at: TopicPartition,
+    partition: &Partition,
     batch: ProduceBatch,
 ) -> (BatchAppended, AppendResult) {
     let ProduceBatch { mut summary, payload, .. } = batch;

@@ -82,7 +82,8 @@ impl Client {
             self.epoch = status.member_epoch;
             self.owned = status.assignment.unwrap().iter().map(|at| at.partition).collect();
         } else {
-            (self.epoch, self.owned) = (0, Vec::new());
+            self.epoch = 0;
+            self.owned = Vec::new();
         }
     }
 
@@ -164,7 +165,8 @@ fn check_owners(world: &mut World, clients: &[Client]) -> Vec<i32> {
     let ids = world.member_ids();
     let (members, zombies): (Vec<_>, Vec<_>) = clients.iter().partition(|client| ids.contains(&client.id));
     for zombie in zombies.into_iter().filter(|zombie| !zombie.owned.is_empty()) {
-        let (owner, offset) = (world.init("x"), new_offset(p(zombie.owned[0]), 1));
+        let owner = world.init("x");
+        let offset = new_offset(p(zombie.owned[0]), 1);
         assert!(world.stage_as("x", owner, &me(&zombie.id, zombie.epoch), false, vec![offset])[0].is_err());
     }
     let mut owned: Vec<i32> = members.iter().flat_map(|client| client.owned.clone()).collect();
@@ -186,7 +188,8 @@ proptest! {
             play(&mut world, &mut clients, number, event);
             check_owners(&mut world, &clients);
         }
-        let (rows, tail) = (world.shard.snapshot(), world.log.len());
+        let rows = world.shard.snapshot();
+        let tail = world.log.len();
         for _ in 0..120 {
             clients.iter_mut().for_each(|client| client.poll(&mut world));
             check_owners(&mut world, &clients);

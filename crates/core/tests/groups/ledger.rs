@@ -91,7 +91,8 @@ impl World {
         topics: Vec<TopicOffsets>,
     ) -> Results {
         let (producer_id, producer_epoch) = owner;
-        let (transactional_id, member) = (id.to_owned(), member.clone());
+        let transactional_id = id.to_owned();
+        let member = member.clone();
         let stage =
             StageOffsets { transactional_id, producer_id, producer_epoch, verify_only, member, topics };
         self.ask(stage).concat().into_iter().map(kind).collect()

@@ -30,7 +30,8 @@ fn followers_wait_for_the_leader_and_only_the_leader_sees_members() {
     let follower = world.join(&Joiner::new("b"));
     assert!(world.waits(follower));
     let leader = world.join(&Joiner::new("a").known());
-    let (leader, follower) = (world.joined(leader).unwrap(), world.joined(follower).unwrap());
+    let leader = world.joined(leader).unwrap();
+    let follower = world.joined(follower).unwrap();
     assert_eq!((leader.generation, leader.members.len()), (2, 2));
     assert_eq!((follower.leader.as_str(), follower.members.len()), ("a", 0));
     let waiting = world.sync(&me("b", 2), &[]);

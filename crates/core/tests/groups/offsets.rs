@@ -220,7 +220,8 @@ fn t_185_the_later_record_wins_not_the_later_marker() {
 #[test]
 fn t_185_t_187_two_transactions_stage_one_partition() {
     let mut world = World::new();
-    let (first, second) = (world.init("t1"), world.init("t2"));
+    let first = world.init("t1");
+    let second = world.init("t2");
     world.stage("t1", first, p(0), 1);
     world.stage("t2", second, p(0), 2);
     world.end("t2", second, true);

@@ -182,7 +182,8 @@ fn g_118_g_120_one_bad_acknowledgement_refuses_all_of_its_partition() {
 fn g_127_a_record_that_crashes_its_consumer_takes_no_other_with_it() {
     for limit in 3..=10 {
         let mut world = World::queue(&[("group.share.delivery.count.limit", &limit.to_string())]);
-        let (mut accepted, mut crashes) = (Vec::new(), 0);
+        let mut accepted = Vec::new();
+        let mut crashes = 0;
         while let [(first, last, _)] = world.poll("a")[..] {
             if (first..=last).contains(&5) {
                 crashes += 1;

@@ -167,7 +167,8 @@ fn t_184_an_unknown_group_has_no_offsets() {
 #[test]
 fn t_257_a_restart_at_any_point_replays_offsets_in_order() {
     let mut lived = World::new();
-    let (one, two) = (lived.init("one"), lived.init("two"));
+    let one = lived.init("one");
+    let two = lived.init("two");
     lived.stage("one", one, p(0), 1);
     lived.commit(&no_member(), p(0), 2).unwrap();
     lived.stage("two", two, p(0), 3);
@@ -192,7 +193,8 @@ fn b_23_the_offsets_share_the_fate_of_their_transaction() {
     let mut world = World::new();
     let mut expected = Vec::new();
     for n in 0..40 {
-        let (id, group) = (format!("id-{n}"), format!("group-{n}"));
+        let id = format!("id-{n}");
+        let group = format!("group-{n}");
         let owner = world.init(&id);
         let staged = world.stage_as(&id, owner, &anyone(&group), false, vec![new_offset(p(n % 10), 1)]);
         assert_eq!(staged, [Ok(())]);
@@ -251,7 +253,8 @@ fn b_46_a_group_that_was_only_added_is_never_unstable() {
 #[test]
 fn t_192_an_end_leaves_the_staged_offsets_of_others() {
     let mut world = World::new();
-    let (one, two) = (world.init("one"), world.init("two"));
+    let one = world.init("one");
+    let two = world.init("two");
     world.stage("one", one, p(0), 1);
     assert!(
         world

@@ -143,7 +143,8 @@ fn run(steps: &[(String, u8)]) {
             1 if threads.remove(&**id).is_some() => drop(world.stream(beat(id, -1)).unwrap()),
             _ => threads.entry(id).or_default().beat(&mut world, id, action % 2 == 0),
         }
-        let (mut active, mut in_process) = (BTreeSet::new(), BTreeMap::new());
+        let mut active = BTreeSet::new();
+        let mut in_process = BTreeMap::new();
         for (id, &(partition, is_standby)) in
             threads.iter().flat_map(|(id, thread)| thread.open.iter().map(move |task| (id, task)))
         {

@@ -128,7 +128,8 @@ fn t_49_t_57_what_a_client_may_not_send_leaves_no_trace() {
 fn b_34_t_52_expiry_goes_by_arrival_and_forgets_the_sequence() {
     let mut world = World::new();
     let mut old = batch(owner(7, 0), 0, 7, false);
-    (old.base_timestamp, old.max_timestamp) = (Millis(0), Millis(0));
+    old.base_timestamp = Millis(0);
+    old.max_timestamp = Millis(0);
     world.write(at(1, 0), old).unwrap();
     world.pass(86_000_000);
     assert_eq!(world.write(at(1, 0), batch(owner(7, 0), 9, 1, false)), Err(ProduceError::OutOfOrder));
@@ -274,7 +275,8 @@ fn timestamps_lie_near_the_brokers_clock() {
         summary.max_timestamp = Millis(latest);
         let mut input = producing(None, TransactionCheck::Add, &[(at(topic, 0), summary)]);
         if let Input::Partitions(PartitionCommand::Produce(produce, _)) = &mut input {
-            (produce.batches[0].earliest, produce.batches[0].stamped) = (Millis(earliest), stamped);
+            produce.batches[0].earliest = Millis(earliest);
+            produce.batches[0].stamped = stamped;
         }
         match world.ask(input) {
             Answer::Produce(mut results) => kind(results.remove(0)).map(|_| ()),

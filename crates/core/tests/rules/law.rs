@@ -244,7 +244,8 @@ impl Play {
                 let pieces = parts::some_pieces(&self.world, at, from, count);
                 if !pieces.is_empty() {
                     let run = self.world.log.len() as u64;
-                    let (per_part, gone) = (usize::from(per_part), gone.map(usize::from));
+                    let per_part = usize::from(per_part);
+                    let gone = gone.map(usize::from);
                     let installed = parts::installing(at, &pieces, run, per_part, gone);
                     self.world.append(LogRecord::Partitions(PartitionRecord::PartsInstalled(installed)));
                 }
@@ -314,7 +315,8 @@ fn check_visibility(shard: &Shard) {
 /// What is counted of runs and of the log is what the partitions refer to.
 fn check_runs(shard: &Shard) {
     let mut runs = std::collections::BTreeMap::<u64, (u64, u64)>::new();
-    let (mut tail, mut lies) = (0, false);
+    let mut tail = 0;
+    let mut lies = false;
     for (_, partition) in shard.partitions().iter() {
         for part in partition.parts() {
             let used = runs.entry(part.run).or_default();

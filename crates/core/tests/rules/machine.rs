@@ -193,7 +193,8 @@ fn t_06_what_the_broker_ends_bumps_whatever_the_client_speaks() {
 #[test]
 fn t_07_clients_of_both_versions_share_partitions_and_an_id() {
     let mut world = World::new();
-    let (old, new) = (world.init("old", None).unwrap(), world.init("new", None).unwrap());
+    let old = world.init("old", None).unwrap();
+    let new = world.init("new", None).unwrap();
     world.add("old", old, &[at(1, 0)]);
     assert_eq!(world.write_checked("old", old, at(1, 0), 0, TransactionCheck::Verify), Ok(0));
     assert_eq!(world.write_in("new", new, at(1, 0), 0), Ok(1));

@@ -181,7 +181,7 @@ impl Model {
                 assert_eq!(start, kept_from(before, self.world.now));
             }
             Event::Read { from, max, whole, committed } => {
-                self.read(Offset(i64::from(from)), (u64::from(max), whole), isolation(committed));
+                self.read(Offset(i64::from(from)), u64::from(max), whole, isolation(committed));
             }
             Event::Time { time, from, committed } => {
                 self.find(Millis(i64::from(time)), Offset(i64::from(from)), isolation(committed));
@@ -218,7 +218,7 @@ impl Model {
         read
     }
 
-    fn read(&self, from: Offset, (max, whole): (u64, bool), isolation: Isolation) {
+    fn read(&self, from: Offset, max: u64, whole: bool, isolation: Isolation) {
         let partition = self.world.shard.partitions().get(p0()).unwrap();
         let Ok(plan) = partition.read(from, max, whole, isolation) else {
             assert!(from < partition.log_start() || from > partition.high_watermark());
@@ -256,7 +256,8 @@ impl Model {
 
     fn find(&self, time: Millis, from: Offset, isolation: Isolation) {
         let partition = self.world.shard.partitions().get(p0()).unwrap();
-        let (start, end) = (partition.log_start(), partition.end(isolation));
+        let start = partition.log_start();
+        let end = partition.end(isolation);
         let there = |batch: &&Plain| batch.last >= from.max(start) && batch.last < end;
         let wanted = self.batches.iter().filter(there).find(|batch| batch.time >= time);
         let mut next = from.max(start);
@@ -309,7 +310,7 @@ proptest! {
         let mut model = Model::new();
         events.iter().for_each(|event| model.run(event));
         for from in 0..200 {
-            model.read(Offset(from), (4000, true), Isolation::Uncommitted);
+            model.read(Offset(from), 4000, true, Isolation::Uncommitted);
             model.find(Millis(from), Offset(0), Isolation::Committed);
         }
     }
@@ -325,7 +326,8 @@ fn six_with(configs: &[(&str, &str)]) -> World {
     world.create_topic(1, 1, configs);
     for number in 1..7 {
         let mut summary = plain(2);
-        (summary.size, summary.max_timestamp) = (100, Millis(1_000_000 + number * 10));
+        summary.size = 100;
+        summary.max_timestamp = Millis(1_000_000 + number * 10);
         world.write(p0(), summary).unwrap();
     }
     world

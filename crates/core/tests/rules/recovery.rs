@@ -115,7 +115,8 @@ fn b_22_t_256_an_open_transaction_survives_snapshots_with_data_and_without() {
 #[test]
 fn t_256_recovery_rebuilds_everything_about_a_partition() {
     let mut world = World::new();
-    let (one, two) = (world.init("one", None).unwrap(), world.init("two", None).unwrap());
+    let one = world.init("one", None).unwrap();
+    let two = world.init("two", None).unwrap();
     for sequence in 0..7 {
         world.write(at(1, 0), batch(owner(70, 1), sequence, 1, false)).unwrap();
     }

@@ -196,7 +196,8 @@ fn b_21_t_253_a_repeated_marker_ends_nothing_else() {
 #[test]
 fn t_206_aborted_transactions_are_listed_by_marker_with_their_first_offset_here() {
     let mut world = World::new();
-    let (one, two) = (world.init("one", None).unwrap(), world.init("two", None).unwrap());
+    let one = world.init("one", None).unwrap();
+    let two = world.init("two", None).unwrap();
     world.write_in("one", one, at(1, 1), 0).unwrap();
     world.write_in("one", one, at(1, 0), 0).unwrap();
     world.write_in("two", two, at(1, 0), 0).unwrap();

@@ -138,7 +138,8 @@ impl Play<'_> {
             if self.by == 1 {
                 self.scene.raise(self.kind, &mut world);
             }
-            let (from, known) = (world.log.len(), knowledge(&world, pair.0));
+            let from = world.log.len();
+            let known = knowledge(&world, pair.0);
             let end = world.shard.partitions().get(at(0)).unwrap().next_offset();
             let ask = self.kind.batch(pair, self.batch);
             let result = produced(world.ask(ask.clone()));
@@ -239,14 +240,14 @@ fn t_125_t_127_t_128_markers() {
                 for bumped in [false, true] {
                     let row = table.row(&format!("marker {} {epoch}", if bumped { 2 } else { 0 }));
                     let name = format!("{step:?} {epoch} {bumped} {owner}");
-                    play_marker(&scene, row, table.cell(row, step.column()), (by, bumped), &name);
+                    play_marker(&scene, row, table.cell(row, step.column()), by, bumped, &name);
                 }
             }
         }
     }
 }
 
-fn play_marker(scene: &Scene, row: &Row, cell: &str, (by, bumped): (i16, bool), name: &str) {
+fn play_marker(scene: &Scene, row: &Row, cell: &str, by: i16, bumped: bool, name: &str) {
     let mut world = scene.world.copy();
     let (producer_id, producer_epoch) = scene.pair(by);
     let known = knowledge(&world, producer_id);

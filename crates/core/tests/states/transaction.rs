@@ -98,7 +98,8 @@ struct Play<'a> {
 impl Play<'_> {
     fn run(self) {
         let mut world = self.scene.world.copy();
-        let (from, before) = (world.log.len(), known(&world));
+        let from = world.log.len();
+        let before = known(&world);
         let rows = world.shard.snapshot();
         let ends: Vec<_> =
             (0..3).map(|n| world.shard.partitions().get(at(n)).unwrap().next_offset()).collect();

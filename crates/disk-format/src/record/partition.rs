@@ -207,8 +207,8 @@ pub(crate) mod tests {
         prop_oneof![
             any_batch().prop_map(LogRecord::from),
             (any_batch(), any::<u64>()).prop_map(|(batch, bits)| {
-                let (batch, address) =
-                    (BatchAppended { payload: Bytes::new(), ..batch }, ObjectAddress::from_bits(bits));
+                let batch = BatchAppended { payload: Bytes::new(), ..batch };
+                let address = ObjectAddress::from_bits(bits);
                 BatchReferenced { batch, address }.into()
             }),
             (any_partition(), any_offset(), any::<u32>()).prop_map(|(partition, end, segment_bytes)| {

@@ -118,7 +118,8 @@ impl DirectoryPage {
 
     /// Number of the first stretch that `wanted` holds for, if it holds for all that follow one it holds for.
     pub fn first(&self, wanted: impl Fn(&Stretch) -> bool) -> Option<usize> {
-        let (mut low, mut high) = (0, self.entries);
+        let mut low = 0;
+        let mut high = self.entries;
         while low < high {
             let middle = usize::midpoint(low, high);
             if self.stretch(middle).is_some_and(|stretch| wanted(&stretch)) {

@@ -132,7 +132,8 @@ fn the_ends_of_a_run_come_back_and_any_flipped_bit_is_noticed() {
     row().encode(&mut table);
     let footer = RunFooter::of(50_000, &table);
     assert_eq!(footer.length, 53_248 + BLOCK);
-    let (head, foot) = (ID.header(), ID.footer(&footer));
+    let head = ID.header();
+    let foot = ID.footer(&footer);
     assert_eq!(ID.check_header(&head), Ok(()));
     assert_eq!(ID.check_footer(&foot, footer.length), Ok(footer));
     assert_eq!(ID.check_table(&footer, &table), Ok(vec![row()]));

@@ -49,7 +49,9 @@ impl BundleName {
 /// The first of these slots that form a bundle: groups of one segment, and the seals before them. It is empty if there
 /// are only seals.
 pub fn next_bundle(slots: impl Iterator<Item = SlotObject>, geometry: Geometry) -> Vec<SlotObject> {
-    let (mut bundle, mut bytes, mut segment) = (Vec::new(), 0, None);
+    let mut bundle = Vec::new();
+    let mut bytes = 0;
+    let mut segment = None;
     for object in slots {
         if !object.is_seal() {
             let own = geometry.segment_of(object.start(geometry));
@@ -86,7 +88,8 @@ pub fn decode_bundle(bytes: &[u8]) -> Option<Vec<(Slot, Range<usize>)>> {
     if !body.starts_with(PREFIX) || crc32c::crc32c(body) != u32::from_le_bytes(*checksum) {
         return None;
     }
-    let (mut slots, mut at) = (Vec::new(), PREFIX.len());
+    let mut slots = Vec::new();
+    let mut at = PREFIX.len();
     while at < body.len() {
         let claim = Claim { epoch: u32_at(body, at)?, nonce: u64_at(body, at + 4)? };
         let slot = Slot { claim, position: u64_at(body, at + 12)? };

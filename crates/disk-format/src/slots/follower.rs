@@ -171,7 +171,8 @@ impl Follower {
             self.chain.accept(place, &group).map_err(|reason| SlotError { slot, reason })?;
             place = self.chain.end();
         }
-        (self.slot.position, self.state) = (place, State::Reading);
+        self.slot.position = place;
+        self.state = State::Reading;
         Ok(Some(Event::Groups(bytes)))
     }
 }

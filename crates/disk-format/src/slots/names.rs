@@ -71,10 +71,8 @@ mod tests {
     #[test]
     fn c_11_keys_contain_the_claim() {
         let slot = Slot { claim: Claim { epoch: 3, nonce: 0xab }, position: 8192 };
-        let (log, snapshot) = (
-            "log/0000000003.00000000000000ab/00000000000000008192",
-            "snap/0000000003.00000000000000ab.00000000000000000007",
-        );
+        let log = "log/0000000003.00000000000000ab/00000000000000008192";
+        let snapshot = "snap/0000000003.00000000000000ab.00000000000000000007";
         assert_eq!([slot.key(), slot.claim.snapshot_key(7)], [log, snapshot]);
         assert_eq!([log, snapshot, "log/notes.txt"].map(Slot::parse_key), [Some(slot), None, None]);
         assert_eq!(Claim::parse_snapshot_key(snapshot), Some((slot.claim, 7)));

@@ -111,7 +111,8 @@ impl Importer {
         else {
             return self.unknown_configs(names.to_vec()).await;
         };
-        let (mut topics, mut refused) = (BTreeMap::new(), Vec::new());
+        let mut topics = BTreeMap::new();
+        let mut refused = Vec::new();
         for result in described {
             let name = result.resource_name.to_string();
             let what = format!("the configuration of {}", TOPIC.describe(&name));

@@ -310,7 +310,8 @@ pub(super) fn take_batch(records: &mut Bytes) -> Result<Option<(Batch, bool)>, S
 
 fn take_chunk(cursor: &mut Cursor, data: &PartitionData) -> Result<Option<Chunk>, String> {
     let from = cursor.offsets.start;
-    let (mut batches, mut is_converted) = (Vec::new(), false);
+    let mut batches = Vec::new();
+    let mut is_converted = false;
     let mut records = data.records.as_ref().map(Records::to_bytes).unwrap_or_default();
     while let Some((batch, is_legacy)) = take_batch(&mut records)? {
         is_converted |= is_legacy;

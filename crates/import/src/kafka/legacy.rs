@@ -41,7 +41,8 @@ fn convert(outer: &Message<'_>) -> Result<Batch, String> {
         return build(outer, codec, std::slice::from_ref(outer), 0);
     }
     let plain = unpack(outer, codec).map_err(|error| error.to_string())?;
-    let (mut rest, mut inner) = (&plain[..], Vec::new());
+    let mut rest = &plain[..];
+    let mut inner = Vec::new();
     while !rest.is_empty() {
         inner.push(take_message(&mut rest)?.ok_or(MALFORMED)?);
     }
@@ -129,7 +130,8 @@ fn parse(offset: i64, mut body: &[u8]) -> Option<Message<'_>> {
         1 => i64::from_be_bytes(take(&mut body)?),
         _ => return None,
     };
-    let (key, value) = (take_nullable(&mut body)?, take_nullable(&mut body)?);
+    let key = take_nullable(&mut body)?;
+    let value = take_nullable(&mut body)?;
     body.is_empty().then_some(Message { offset, format, attributes, timestamp, key, value })
 }
 
@@ -164,7 +166,8 @@ mod tests {
     fn converted(message: Vec<u8>) -> Vec<(i64, i64)> {
         let batch = take_converted(&mut message.into()).unwrap().unwrap();
         batch.check_crc().unwrap();
-        let (header, records) = (batch.header(), batch.records(1000).unwrap());
+        let header = batch.header();
+        let records = batch.records(1000).unwrap();
         let records =
             records.iter().map(Result::unwrap).inspect(|record| assert_eq!(record.value, Some(&b"v"[..])));
         records

@@ -98,7 +98,8 @@ struct Step {
 impl FileReader {
     /// A reader before the first byte.
     pub fn new() -> FileReader {
-        let (buffer, format) = (Vec::new(), Format::Unknown);
+        let buffer = Vec::new();
+        let format = Format::Unknown;
         FileReader { buffer, start: 0, offset: 0, skip: 0, format, time: Time(0) }
     }
 

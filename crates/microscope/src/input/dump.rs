@@ -152,7 +152,8 @@ impl Scan {
     /// An offset alone is the length. It removes the padding of the last word or line.
     fn end(&mut self, offset: u64) -> Result<(), String> {
         self.repeat_until(offset)?;
-        let (side, gap) = (self.side(), self.gap());
+        let side = self.side();
+        let gap = self.gap();
         let (Some(next), Some((_, bytes))) = (self.next[side], self.blocks.last_mut()) else { return Ok(()) };
         let (filler, most) = match self.notation {
             Notation::Characters => (b' ', MOST_PADDING_BYTES),
@@ -173,7 +174,8 @@ impl Scan {
         if !std::mem::take(&mut self.repeats) {
             return Ok(());
         }
-        let (side, row_bytes) = (self.side(), self.last_row_bytes);
+        let side = self.side();
+        let row_bytes = self.last_row_bytes;
         let missing = self.next[side].and_then(|next| usize::try_from(offset.checked_sub(next)?).ok());
         let missing =
             missing.filter(|missing| missing.is_multiple_of(row_bytes)).ok_or_else(|| self.gap())?;

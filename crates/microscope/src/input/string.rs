@@ -56,7 +56,8 @@ pub(super) fn literals(mut line: &str) -> impl Iterator<Item = Literal<'_>> {
             *quote == "\"" || !before.strip_suffix('b').unwrap_or(before).ends_with(char::is_alphanumeric)
         };
         let (at, quote) = line.match_indices(['"', '\'']).find(opens)?;
-        let (before, rest) = (&line[..at], &line[at + 1..]);
+        let before = &line[..at];
+        let rest = &line[at + 1..];
         let mut is_escaped = false;
         let end = rest.find(|c: char| {
             let closes = !is_escaped && quote.starts_with(c);

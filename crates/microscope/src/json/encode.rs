@@ -218,8 +218,8 @@ impl Encoder {
         }
         match field.ty {
             Type::Struct(table) => self.optional_struct(w, table, json, form),
-            Type::Array(element) => self.array(w, field, (*element, json), form),
-            ty => self.value(w, field, (ty, json), form),
+            Type::Array(element) => self.array(w, field, *element, json, form),
+            ty => self.value(w, field, ty, json, form),
         }
     }
 
@@ -248,7 +248,8 @@ impl Encoder {
         &mut self,
         w: &mut Writer,
         field: &'static FieldTable,
-        (ty, json): (Type, &Value),
+        ty: Type,
+        json: &Value,
         form: Encoding,
     ) -> EncodeResult {
         let Value::Array(elements) = json else { return Err(self.expected("a list", json)) };
@@ -261,7 +262,7 @@ impl Encoder {
             let _ = write!(step, "[{index}]");
             self.at(&step, |inner| match ty {
                 Type::Struct(table) => inner.structure(w, table, element),
-                ty => inner.value(w, field, (ty, element), form),
+                ty => inner.value(w, field, ty, element, form),
             })?;
         }
         Ok(())
@@ -271,7 +272,8 @@ impl Encoder {
         &mut self,
         w: &mut Writer,
         field: &'static FieldTable,
-        (ty, json): (Type, &Value),
+        ty: Type,
+        json: &Value,
         form: Encoding,
     ) -> EncodeResult {
         let at = At(self.table.name, field.name);

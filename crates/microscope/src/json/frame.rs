@@ -34,7 +34,7 @@ pub fn decode_request(set: &TableSet, frame: &Bytes, options: Options) -> Result
         let client_id = r.text_or_null(false, &at("ClientId"))?;
         json["clientId"] = client_id.map_or(Value::Null, |text| text.as_str().into());
     }
-    finish(&mut r, json, (info, Direction::Request, version), (header >= 2, options))
+    finish(&mut r, json, info, Direction::Request, version, header >= 2, options)
 }
 
 /// Decodes the response frame to a request of that API and version, including its size field: `apiKey`, `api`,
@@ -56,14 +56,17 @@ pub fn decode_response(
         "apiKey": info.key.0, "api": info.name, "version": version, "correlationId": correlation_id,
     });
     let flexible = info.response_header_version(version) >= 1;
-    finish(&mut r, json, (info, Direction::Response, version), (flexible, options))
+    finish(&mut r, json, info, Direction::Response, version, flexible, options)
 }
 
 fn finish(
     r: &mut Reader,
     mut json: Value,
-    (info, direction, version): (&ApiInfo, Direction, i16),
-    (flexible, options): (bool, Options),
+    info: &ApiInfo,
+    direction: Direction,
+    version: i16,
+    flexible: bool,
+    options: Options,
 ) -> Result<Value, DecodeError> {
     if flexible {
         let mut tags = ottla_wire::Tags::default();
@@ -103,7 +106,8 @@ pub fn encode_request(
     info: &ApiInfo,
     version: i16,
     json: &Value,
-    (correlation_id, client_id): (i32, Option<&str>),
+    correlation_id: i32,
+    client_id: Option<&str>,
 ) -> Result<Bytes, JsonError> {
     let table = info.request.ok_or_else(|| removed(info))?;
     let body = encode(table, version, json)?;

@@ -261,7 +261,8 @@ fn tls_and_foreign_traffic_are_left_alone() {
 
 #[test]
 fn a_frame_above_the_limit_is_passed_over() {
-    let (mut events, connection) = (Vec::new(), connection(1));
+    let mut events = Vec::new();
+    let connection = connection(1);
     let mut conversation = Conversation::new(connection, true, 1_000);
     let member_id = Text::from("m".repeat(5_000));
     let big = request(&ottla_wire::messages::HeartbeatRequest { member_id, ..Default::default() }, 4, 7);

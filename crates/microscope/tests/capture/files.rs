@@ -73,7 +73,8 @@ fn every_kind_of_link() {
 fn several_sections_interfaces_and_resolutions() {
     let file = small();
     let all = blocks(&file);
-    let (section, packets) = (&all[0], &all[2..]);
+    let section = &all[0];
+    let packets = &all[2..];
     let interface = |resolution: Option<u8>, offset: i64| {
         let mut options = Vec::new();
         if let Some(resolution) = resolution {

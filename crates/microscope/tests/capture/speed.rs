@@ -34,7 +34,9 @@ fn speed_of_a_200_mib_capture() {
         let mut read = 0;
         each(&path, &mut |chunk| read += chunk.iter().step_by(64).map(|b| usize::from(*b)).sum::<usize>());
         let plain = started.elapsed().as_secs_f64();
-        let (mut reading, mut frames, mut bytes) = (CaptureReader::new(Settings::default()), 0, 0);
+        let mut reading = CaptureReader::new(Settings::default());
+        let mut frames = 0;
+        let mut bytes = 0;
         let mut sink = |_: &_, _: &_, _, event| {
             if let Event::Frame(frame) = event {
                 frames += 1;
@@ -74,7 +76,8 @@ fn write(path: &std::path::Path) -> usize {
     use std::io::Write;
     let mut file = std::io::BufWriter::new(std::fs::File::create(path).unwrap());
     let mut writer = PcapngWriter::new();
-    let (mut size, mut id) = (0, 0);
+    let mut size = 0;
+    let mut id = 0;
     let mut put = |bytes: Vec<u8>| {
         size += bytes.len();
         file.write_all(&bytes).unwrap();

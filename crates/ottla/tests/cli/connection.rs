@@ -26,7 +26,8 @@ fn wait_for(pipe: &mut Option<impl Read>, part: &str) {
 
 #[test]
 fn commands_wait_for_a_broker_and_streams_survive_its_restart() {
-    let (address, folder) = (free_address("127.0.14.1"), tempfile::tempdir().unwrap());
+    let address = free_address("127.0.14.1");
+    let folder = tempfile::tempdir().unwrap();
     // A process that another test forks holds the folder's lock and the port until it calls exec.
     let start = || loop {
         match Broker::on_folder(folder.path()).listen(&address).start() {
@@ -92,7 +93,8 @@ fn a_wrong_address_is_explained_and_not_retried() {
 
 #[test]
 fn a_properties_file_can_name_the_cluster() {
-    let (broker, mut file) = (TestBroker::with_digits("t", 1), tempfile::NamedTempFile::new().unwrap());
+    let broker = TestBroker::with_digits("t", 1);
+    let mut file = tempfile::NamedTempFile::new().unwrap();
     writeln!(file, "bootstrap.servers={}", broker.0.address()).unwrap();
     let mut consume = command("", "consume t -c 1 --command-config");
     assert_eq!(

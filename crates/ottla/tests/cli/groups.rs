@@ -31,7 +31,8 @@ fn reset_creates_no_group_by_accident_and_stays_within_the_partition() {
 
 #[test]
 fn offsets_are_moved_restored_and_deleted() {
-    let (broker, saved) = (TestBroker::with_digits("a b c", 2), tempfile::NamedTempFile::new().unwrap());
+    let broker = TestBroker::with_digits("a b c", 2);
+    let saved = tempfile::NamedTempFile::new().unwrap();
     for (group, create, key) in [("g", "--create", "committed"), ("s", "--share", "start")] {
         let reset = |flags: &str| {
             broker.out(&format!("group reset {group} {flags}"), "");

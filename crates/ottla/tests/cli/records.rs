@@ -123,7 +123,8 @@ fn delimiters_have_escapes_and_keys_may_be_any_bytes() {
 
 #[test]
 fn files_are_sent_by_line_or_whole() {
-    let (broker, folder) = (TestBroker::new(), tempfile::tempdir().unwrap());
+    let broker = TestBroker::new();
+    let folder = tempfile::tempdir().unwrap();
     let [a, b, missing] = ["a", "b", "missing"].map(|name| folder.path().join(name).display().to_string());
     fs::write(&a, "1\n2").unwrap();
     fs::write(&b, "3").unwrap();

@@ -23,7 +23,8 @@ async fn page(node: &Node, path: &str) -> Value {
 #[tokio::test]
 async fn the_command_and_the_page_for_nodes_name_the_leader_and_the_levels() {
     let cluster = Cluster::new(&[]);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
     replica.wait_for_brokers(&[1, 2]).await;
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_ottla"));
     command.args(["cluster", "nodes", "--json", "-b", &replica.address.to_string()]);
@@ -34,7 +35,8 @@ async fn the_command_and_the_page_for_nodes_name_the_leader_and_the_levels() {
     let level = ottla_core::nodes::MAX_LEVEL;
     assert_eq!([&page["node_id"], &page["level"], &page["highest_level"]], [2, level, level]);
     for (index, (role, node)) in [("leader", &leader), ("replica", &replica)].into_iter().enumerate() {
-        let (row, line) = (&rows[index], &page["nodes"][index]);
+        let row = &rows[index];
+        let line = &page["nodes"][index];
         assert_eq!([&row["role"], &line["role"], &row["state"]], [role, role, "live"]);
         assert_eq!((&row["port"], &row["highest_level"]), (&json!(node.address.port()), &json!(level)));
         assert_eq!(line["listeners"], json!([format!("PLAINTEXT://{}", node.address)]));
@@ -44,7 +46,8 @@ async fn the_command_and_the_page_for_nodes_name_the_leader_and_the_levels() {
 #[tokio::test]
 async fn a_client_of_a_replica_is_not_a_connection_of_the_leader() {
     let cluster = Cluster::new(&[]);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
     let mut client = replica.connect().await;
     create(&mut client).await;
     assert_eq!(page(&replica, "/connections").await["total"], 1);

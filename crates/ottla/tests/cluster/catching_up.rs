@@ -15,7 +15,8 @@ const MAX_SLOTS: usize = 1000;
 
 /// A connection during each of whose requests the leader writes a slot. Also returns the count of those slots.
 fn slower_than(leader: &Host, bucket: &MemoryBucket) -> (Client, Arc<AtomicUsize>) {
-    let (leader, slots) = (leader.clone(), Arc::new(AtomicUsize::new(0)));
+    let leader = leader.clone();
+    let slots = Arc::new(AtomicUsize::new(0));
     let written = Arc::clone(&slots);
     let connection = bucket.connect(move |_| {
         if written.fetch_add(1, Relaxed) < MAX_SLOTS {
@@ -72,7 +73,8 @@ fn many_takeovers_add_no_requests_in_a_row_to_a_start() {
             log.flush().unwrap();
         }
     }
-    let (caller, in_a_row) = (thread::current().id(), Arc::new(AtomicUsize::new(0)));
+    let caller = thread::current().id();
+    let in_a_row = Arc::new(AtomicUsize::new(0));
     let calls = Arc::clone(&in_a_row);
     let connection = bucket.connect(move |_| {
         calls.fetch_add(usize::from(thread::current().id() == caller), Relaxed);

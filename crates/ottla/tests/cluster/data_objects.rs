@@ -39,9 +39,12 @@ async fn batches(node: &Node, topic: Uuid, from: i64) -> Vec<Batch> {
 #[tokio::test]
 async fn c_22_nothing_is_appended_before_its_object_exists_and_later_requests_wait_for_it() {
     let cluster = Cluster::new(&ALWAYS);
-    let (leader, replica, other) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
+    let other = cluster.node().await;
     let mut peer = replica.connect().await;
-    let (topic, first) = (create(&mut peer).await, start_uploads(&replica, &mut peer).await);
+    let topic = create(&mut peer).await;
+    let first = start_uploads(&replica, &mut peer).await;
     *replica.gate.prefix.lock().unwrap() = "data/";
     replica.gate.close();
     // The second request has no response, so it is sent inline.
@@ -73,7 +76,9 @@ async fn c_22_nothing_is_appended_before_its_object_exists_and_later_requests_wa
 async fn a_producer_without_idempotence_does_not_overtake_its_batch_on_the_previous_node() {
     // The delay grows with the flush time, which leaves room for a slow machine.
     let cluster = Cluster::new(&[ALWAYS[0], ("ottla.cluster.flush.ms", "2000")]);
-    let (leader, previous, next) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let previous = cluster.node().await;
+    let next = cluster.node().await;
     let mut earlier = previous.connect().await;
     create(&mut earlier).await;
     let first = start_uploads(&previous, &mut earlier).await;
@@ -99,7 +104,8 @@ async fn a_producer_without_idempotence_does_not_overtake_its_batch_on_the_previ
 #[tokio::test]
 async fn a_batch_in_an_object_gets_the_time_of_its_append() {
     let cluster = Cluster::new(&ALWAYS);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
     let mut peer = replica.connect().await;
     let topic = create_with(&mut peer, &[("message.timestamp.type", "LogAppendTime")]).await;
     let offset = start_uploads(&replica, &mut peer).await;
@@ -113,7 +119,8 @@ async fn a_batch_in_an_object_gets_the_time_of_its_append() {
 #[tokio::test]
 async fn a_replica_refuses_what_the_leader_refuses_and_no_client_can_send_a_reference() {
     let cluster = Cluster::new(&ALWAYS);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
     let mut peer = replica.connect().await;
     create_with(&mut peer, &[("max.message.bytes", "1000")]).await;
     start_uploads(&replica, &mut peer).await;
@@ -143,9 +150,11 @@ async fn a_replica_refuses_what_the_leader_refuses_and_no_client_can_send_a_refe
 #[tokio::test]
 async fn c_26_a_damaged_object_is_not_served() {
     let cluster = Cluster::new(&ALWAYS);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
     let mut peer = replica.connect().await;
-    let (topic, end) = (create(&mut peer).await, start_uploads(&replica, &mut peer).await);
+    let topic = create(&mut peer).await;
+    let end = start_uploads(&replica, &mut peer).await;
     let flip = || {
         cluster.bucket.with_objects(|objects| {
             let bytes = objects.get_mut("data/000000000000").unwrap();
@@ -164,7 +173,8 @@ async fn c_29_replicas_rewrite_merge_and_compact_and_the_objects_are_deleted() {
     let jobs = [("ottla.tail.max.batches", "8"), ("ottla.runs.max", "2"), ("log.cleaner.backoff.ms", "50")];
     for policy in ["delete", "compact"] {
         let cluster = Cluster::new(&[ALWAYS, jobs].concat());
-        let (leader, replica) = (cluster.node().await, cluster.node().await);
+        let leader = cluster.node().await;
+        let replica = cluster.node().await;
         let mut peer = replica.connect().await;
         let topic =
             create_with(&mut peer, &[("cleanup.policy", policy), ("max.compaction.lag.ms", "1")]).await;
@@ -187,7 +197,8 @@ async fn c_29_replicas_rewrite_merge_and_compact_and_the_objects_are_deleted() {
 #[tokio::test]
 async fn c_30_the_leader_does_the_job_of_a_replica_that_leaves() {
     let cluster = Cluster::new(&[&ALWAYS[..], &[("ottla.tail.max.batches", "100")]].concat());
-    let (leader, mut replica) = (cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let mut replica = cluster.node().await;
     let mut peer = replica.connect().await;
     let topic = create(&mut peer).await;
     start_uploads(&replica, &mut peer).await;

@@ -22,7 +22,8 @@ async fn s_135_a_deleted_user_gets_no_delegation_token_through_a_replica_that_la
         ),
         ("delegation.token.secret.key", "key"),
     ]);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
     let mut admin = leader.log_in("admin").await;
     let password = Secret::new("secret");
     let upsertion = ScramCredentialUpsertion {

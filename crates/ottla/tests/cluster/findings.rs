@@ -51,7 +51,9 @@ async fn let_alice_describe(admin: &mut Peer, resource_type: i8, name: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_shows_what_one_replica_has_found_to_those_who_may_see_it() {
     let cluster = crate::cluster::forwarding::secured();
-    let (leader, reader, other) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let reader = cluster.node().await;
+    let other = cluster.node().await;
     let mut admin = leader.log_in("admin").await;
     let topic = create(&mut admin).await;
     write_and_abort(&mut admin).await;
@@ -80,7 +82,8 @@ async fn every_node_shows_what_one_replica_has_found_to_those_who_may_see_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_without_its_leader_does_not_claim_that_there_are_no_findings() {
     let cluster = Cluster::new(&[]);
-    let (mut leader, replica) = (cluster.node().await, cluster.node().await);
+    let mut leader = cluster.node().await;
+    let replica = cluster.node().await;
     let (_web, address) = start_console(&replica).await;
     drop(leader.server.take());
     eventually(async || get(address, "/api/v1/findings").await.starts_with("HTTP/1.0 503")).await;

@@ -18,7 +18,8 @@ use ottla_wire::{ApiKey, ErrorCode, Text, frame};
 #[tokio::test]
 async fn pipelined_produce_requests_keep_their_order_with_and_without_responses() {
     let cluster = Cluster::new(&[]);
-    let (_leader, replica) = (cluster.node().await, cluster.node().await);
+    let _leader = cluster.node().await;
+    let replica = cluster.node().await;
     let mut peer = replica.connect().await;
     create(&mut peer).await;
     for number in 0..30 {
@@ -33,7 +34,8 @@ async fn pipelined_produce_requests_keep_their_order_with_and_without_responses(
 #[tokio::test]
 async fn t_14_only_the_leader_is_a_coordinator_and_lists_groups() {
     let cluster = Cluster::new(&[]);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
     create(&mut leader.connect().await).await;
     let partitions = vec![OffsetCommitRequestPartition::default()];
     let topics = vec![OffsetCommitRequestTopic { name: TOPIC.into(), partitions, ..Default::default() }];
@@ -50,7 +52,8 @@ async fn t_14_only_the_leader_is_a_coordinator_and_lists_groups() {
 #[tokio::test]
 async fn a_replica_describes_a_group_only_for_librdkafka_which_would_not_look_for_the_coordinator_again() {
     let cluster = Cluster::new(&[]);
-    let (_leader, replica) = (cluster.node().await, cluster.node().await);
+    let _leader = cluster.node().await;
+    let replica = cluster.node().await;
     for (software, code) in
         [("librdkafka", ErrorCode::NONE), ("apache-kafka-java", ErrorCode::NOT_COORDINATOR)]
     {
@@ -99,8 +102,10 @@ fn allow_alice(operation: i8) -> CreateAclsRequest {
 #[tokio::test]
 async fn the_leader_authorizes_a_forwarded_request_by_the_clients_principal() {
     let cluster = secured();
-    let (_leader, replica) = (cluster.node().await, cluster.node().await);
-    let (mut admin, mut alice) = (replica.log_in("admin").await, replica.log_in("alice").await);
+    let _leader = cluster.node().await;
+    let replica = cluster.node().await;
+    let mut admin = replica.log_in("admin").await;
+    let mut alice = replica.log_in("alice").await;
     create(&mut admin).await;
     assert_eq!(produced(&alice.call(&produce(1), 9).await), Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED));
     admin.call(&allow_alice(WRITE), 2).await;
@@ -116,8 +121,10 @@ async fn the_leader_authorizes_a_forwarded_request_by_the_clients_principal() {
 #[tokio::test]
 async fn c_19_a_replica_that_lags_authorizes_by_the_current_topics_acls_and_users() {
     let cluster = secured();
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
-    let (mut admin, mut alice) = (leader.log_in("admin").await, replica.log_in("alice").await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
+    let mut admin = leader.log_in("admin").await;
+    let mut alice = replica.log_in("alice").await;
     replica.gate.close();
     let topic = create(&mut admin).await;
     admin.call(&produce(1), 9).await;
@@ -144,8 +151,10 @@ async fn c_19_a_replica_that_lags_authorizes_by_the_current_topics_acls_and_user
 #[tokio::test]
 async fn g_112_closing_one_share_session_keeps_the_records_that_the_member_has_from_another_node() {
     let cluster = Cluster::new(&[]);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
-    let (mut near, mut far) = (leader.connect().await, replica.connect().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
+    let mut near = leader.connect().await;
+    let mut far = replica.connect().await;
     let topic_id = create(&mut near).await;
     let subscribed_topic_names = Some(vec![TOPIC.into()]);
     let join = ShareGroupHeartbeatRequest {
@@ -155,7 +164,8 @@ async fn g_112_closing_one_share_session_keeps_the_records_that_the_member_has_f
         ..Default::default()
     };
     assert_eq!(near.call(&join, 1).await.error_code, 0);
-    let (group_id, member_id) = (Some("g".into()), Some("m".into()));
+    let group_id = Some("g".into());
+    let member_id = Some("m".into());
     let open = ShareFetchRequest {
         group_id: group_id.clone(),
         member_id: member_id.clone(),
@@ -221,7 +231,8 @@ async fn a_connection_that_ends_for_another_reason_is_not_reset() {
 #[tokio::test]
 async fn the_bytes_of_a_request_count_once_on_each_node_however_often_it_is_decoded() {
     let cluster = Cluster::new(&[]);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
     let mut request = produce(1);
     request.topic_data[0].partition_data = vec![request.topic_data[0].partition_data[0].clone(); 200];
     replica.connect().await.call(&request, 9).await;

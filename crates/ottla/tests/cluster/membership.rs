@@ -17,7 +17,9 @@ use tokio::time::timeout;
 #[tokio::test]
 async fn c_23_c_24_a_node_is_in_metadata_during_its_session_and_keeps_its_id() {
     let cluster = Cluster::new(&[]);
-    let (leader, second, third) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let second = cluster.node().await;
+    let third = cluster.node().await;
     assert_eq!(third.wait_for_brokers(&[1, 2, 3]).await, 1);
     let found = second
         .connect()
@@ -32,15 +34,19 @@ async fn c_23_c_24_a_node_is_in_metadata_during_its_session_and_keeps_its_id() {
     let address = second.address;
     drop(second);
     third.wait_for_brokers(&[1, 3]).await;
-    let (_fourth, _second) = (cluster.node().await, cluster.node_at(Some(address)).await);
+    let _fourth = cluster.node().await;
+    let _second = cluster.node_at(Some(address)).await;
     leader.wait_for_brokers(&[1, 2, 3, 4]).await;
 }
 
 #[tokio::test]
 async fn c_15_c_25_a_takeover_repeats_no_forwarded_request_and_keeps_idle_connections() {
     let cluster = Cluster::new(&[]);
-    let (leader, mut successor, replica) = (cluster.node().await, cluster.node().await, cluster.node().await);
-    let (mut idle, mut busy) = (replica.connect().await, replica.connect().await);
+    let leader = cluster.node().await;
+    let mut successor = cluster.node().await;
+    let replica = cluster.node().await;
+    let mut idle = replica.connect().await;
+    let mut busy = replica.connect().await;
     create(&mut idle).await;
     assert_eq!(produced(&idle.call(&produce(1), 9).await), Ok(0));
 
@@ -62,7 +68,9 @@ async fn c_15_c_25_a_takeover_repeats_no_forwarded_request_and_keeps_idle_connec
 #[tokio::test]
 async fn only_librdkafka_sees_a_leader_that_has_left_also_through_a_replica_and_after_a_second_takeover() {
     let cluster = Cluster::new(&[]);
-    let (first, mut second, mut third) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    let first = cluster.node().await;
+    let mut second = cluster.node().await;
+    let mut third = cluster.node().await;
     create(&mut first.connect().await).await;
     third.gate.close();
     drop(first);
@@ -116,7 +124,8 @@ async fn only_librdkafka_sees_a_leader_that_has_left_also_through_a_replica_and_
 #[tokio::test]
 async fn one_fetch_of_kafkajs_fails_after_a_takeover_so_that_it_looks_for_its_coordinator() {
     let cluster = Cluster::new(&[]);
-    let (first, mut second) = (cluster.node().await, cluster.node().await);
+    let first = cluster.node().await;
+    let mut second = cluster.node().await;
     let mut peer = second.connect().await;
     let mut request = fetch(create(&mut peer).await, 0);
     request.topics[0].topic = TOPIC.into();

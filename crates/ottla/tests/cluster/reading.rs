@@ -9,8 +9,10 @@ use std::time::Duration;
 #[tokio::test]
 async fn c_18_a_replica_that_lags_answers_when_it_has_everything_that_was_acknowledged() {
     let cluster = Cluster::new(&[]);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
-    let (mut writer, mut reader) = (leader.connect().await, replica.connect().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
+    let mut writer = leader.connect().await;
+    let mut reader = replica.connect().await;
     create(&mut writer).await;
     assert_eq!(end_offset(&mut reader).await, 0);
 
@@ -25,8 +27,10 @@ async fn c_18_a_replica_that_lags_answers_when_it_has_everything_that_was_acknow
 #[tokio::test]
 async fn c_19_a_replica_that_lags_refuses_no_topic_and_no_offset_that_exists() {
     let cluster = Cluster::new(&[]);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
-    let (mut writer, mut reader) = (leader.connect().await, replica.connect().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
+    let mut writer = leader.connect().await;
+    let mut reader = replica.connect().await;
     replica.gate.close();
     let topic = create(&mut writer).await;
     // First the topic is unknown to the replica, and then the offset is beyond its end.
@@ -46,8 +50,10 @@ async fn c_19_a_replica_that_lags_refuses_no_topic_and_no_offset_that_exists() {
 #[tokio::test]
 async fn c_20_a_replica_shows_a_record_when_it_is_durable_and_needs_no_leader_for_that() {
     let cluster = Cluster::new(&[]);
-    let (mut leader, replica) = (cluster.node().await, cluster.node().await);
-    let (mut writer, mut reader) = (leader.connect().await, replica.connect().await);
+    let mut leader = cluster.node().await;
+    let replica = cluster.node().await;
+    let mut writer = leader.connect().await;
+    let mut reader = replica.connect().await;
     let topic = create(&mut writer).await;
     assert_eq!(end_offset(&mut reader).await, 0);
 
@@ -66,8 +72,10 @@ async fn c_20_a_replica_shows_a_record_when_it_is_durable_and_needs_no_leader_fo
 #[tokio::test]
 async fn c_27_c_31_a_replica_finds_batches_after_they_have_moved_into_runs() {
     let cluster = Cluster::new(&[("ottla.tail.max.batches", "4")]);
-    let (leader, replica) = (cluster.node().await, cluster.node().await);
-    let (mut writer, mut reader) = (leader.connect().await, replica.connect().await);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
+    let mut writer = leader.connect().await;
+    let mut reader = replica.connect().await;
     let topic = create(&mut writer).await;
     let slots = || {
         cluster.bucket.with_objects(|objects| {

@@ -35,7 +35,9 @@ async fn replicas(peer: &mut Peer) -> Vec<usize> {
 #[tokio::test]
 async fn a_topic_lists_as_many_live_nodes_as_it_has_declared() {
     let cluster = Cluster::new(&[("default.replication.factor", "2")]);
-    let (leader, second, third) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    let leader = cluster.node().await;
+    let second = cluster.node().await;
+    let third = cluster.node().await;
     leader.wait_for_brokers(&[1, 2, 3]).await;
     let mut peer = second.connect().await;
     let topic = |name: &str, replication_factor| CreatableTopic {
@@ -74,7 +76,9 @@ async fn a_topic_lists_as_many_live_nodes_as_it_has_declared() {
 #[tokio::test]
 async fn accepted_assignments_read_back_also_after_a_change_of_configuration_and_a_takeover() {
     let cluster = Cluster::new(&[]);
-    let (first, mut second, third) = (cluster.node().await, cluster.node().await, cluster.node().await);
+    let first = cluster.node().await;
+    let mut second = cluster.node().await;
+    let third = cluster.node().await;
     let mut peer = third.connect().await;
     let ids = |ids: &[i32]| ids.iter().copied().collect();
     let assignments = [(0, [3, 1]), (1, [3, 2])].map(|(partition_index, brokers)| {

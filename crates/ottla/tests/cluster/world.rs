@@ -140,7 +140,8 @@ impl Cluster {
         socket: TcpListener,
         advertised: Option<SocketAddr>,
     ) {
-        let (settings, internal) = (self.settings(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let settings = self.settings();
+        let internal = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let listener = ListenerConfig::all(&settings, "127.0.0.1:0").unwrap().remove(0);
         let served = listener.serve(&settings, advertised.unwrap_or(node.address)).unwrap();
         let options = NodeOptions {

@@ -58,7 +58,7 @@ impl Session {
     /// The response has record batches in decoded form.
     pub(crate) fn call(&mut self, api: &str, version: i16, request: &Value) -> Value {
         let info = TableSet::built_in().api_named(api).unwrap();
-        let frame = json::encode_request(info, version, request, (1, Some("fixture")));
+        let frame = json::encode_request(info, version, request, 1, Some("fixture"));
         self.kafka.send_bytes(&frame.unwrap_or_else(|error| panic!("{api}: {error}"))).unwrap();
         let frame = self.kafka.receive_bytes().unwrap_or_else(|error| panic!("{api}: {error}"));
         json::decode_response(info, version, &frame, json::Options { opened: true }).unwrap()["body"].take()

@@ -115,7 +115,9 @@ async fn batches_that_lie_are_refused() {
     let (_folder, data) = data();
     let ottla = Ottla::start(&data);
     let client = work::client(&ottla.address, LONG).await.unwrap();
-    let (count, delta, records) = (57, 23, HEADER_SIZE);
+    let count = 57;
+    let delta = 23;
+    let records = HEADER_SIZE;
     let most = i32::MAX.to_be_bytes();
     let cases = [
         ("a last offset delta below the count", spoilt(delta, &[0, 0, 0, 1])),
@@ -164,7 +166,8 @@ async fn decompression_bombs_are_refused_and_cost_little_memory_however_many_com
     for codec in [Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd] {
         let bomb = bomb(codec);
         let peers = (0..4).map(|_| {
-            let (bomb, client) = (bomb.clone(), client.apart());
+            let bomb = bomb.clone();
+            let client = client.apart();
             tokio::spawn(async move { produce(&client, bomb).await })
         });
         let peers: Vec<_> = peers.collect();

@@ -19,7 +19,8 @@ struct Disk {
 impl Disk {
     fn new(mebibytes: u64) -> Disk {
         let folder = tempfile::tempdir().unwrap();
-        let (image, mount) = (folder.path().join("image"), folder.path().join("mount"));
+        let image = folder.path().join("image");
+        let mount = folder.path().join("mount");
         fs::File::create(&image).unwrap().set_len(mebibytes << 20).unwrap();
         fs::create_dir(&mount).unwrap();
         let disk = Disk { folder };

@@ -41,7 +41,8 @@ async fn push(peer: &mut TcpStream, bytes: &[u8]) -> bool {
 /// Opens connections that send these bytes repeatedly until the broker stops reading, and read nothing.
 async fn crowd(address: &str, bytes: &Bytes, times: usize) -> Vec<TcpStream> {
     let peers = (0..CROWD).map(|_| {
-        let (address, bytes) = (address.to_owned(), bytes.clone());
+        let address = address.to_owned();
+        let bytes = bytes.clone();
         tokio::spawn(async move {
             let mut peer = TcpStream::connect(&address).await.ok()?;
             for _ in 0..times {
@@ -199,7 +200,8 @@ async fn produce_without_reading_stays_within_the_limit() {
 #[ignore = "takes a minute and gigabytes of disk: cargo xtask faults"]
 async fn giant_fetches_that_are_never_read_stay_within_the_limit() {
     let target = AttackedBroker::new(&[]).await;
-    let (big, small) = (target.topic("big", 8).await, target.topic("small", 100).await);
+    let big = target.topic("big", 8).await;
+    let small = target.topic("small", 100).await;
     let large = batch(Compression::None, &vec![7; 8 << 20], 1, -1);
     target.fill(&frame(&produce("big", (0..1).map(|_| (0, large.clone()))), 9), 12).await;
     let tiny = batch(Compression::None, b"x", 1, -1);
@@ -243,7 +245,8 @@ async fn batches_that_become_large_when_opened_stay_within_the_limit() {
         let bomb = batch(codec, &vec![0; 100 << 20], 1, -1);
         let request = frame(&produce("bombs", (0..1).map(|_| (0, bomb.clone()))), 9);
         let peers = (0..4).map(|_| {
-            let (address, request) = (target.ottla.address.clone(), request.clone());
+            let address = target.ottla.address.clone();
+            let request = request.clone();
             tokio::spawn(async move {
                 let mut peer = TcpStream::connect(&address).await.unwrap();
                 peer.write_all(&request).await.unwrap();

@@ -38,7 +38,8 @@ fn create(connection: &mut BlockingConnection<TcpStream>, topics: usize, num_par
 fn other_clients_are_answered_while_a_pattern_is_matched() {
     let (_folder, data) = data();
     let ottla = Ottla::start(&data);
-    let (mut slow, mut other) = (connect(&ottla), connect(&ottla));
+    let mut slow = connect(&ottla);
+    let mut other = connect(&ottla);
     for number in 0..1000 {
         let transactional_id = Some(format!("{number:0100}").into());
         let request =

@@ -26,7 +26,8 @@ async fn a_flipped_byte_is_harmless_or_named() {
     let seen = work::run(&ottla.address).await;
     assert!(seen.is_all(), "{seen:?}");
     assert!(ottla.stop().status.success());
-    let (mut refused, mut served) = (0, 0);
+    let mut refused = 0;
+    let mut served = 0;
     for entry in fs::read_dir(&data).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         for at in places(&data.join(&name)) {

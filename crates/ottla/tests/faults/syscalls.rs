@@ -30,8 +30,8 @@ async fn inject(call: &str, errors: &[&str], most: u32) -> Outcomes {
     let log = folder.path().join("strace").display().to_string();
     for error in errors {
         for nth in 1..=most {
-            let (trace, inject) =
-                (format!("trace={call}"), format!("inject={call}:error={error}:when={nth}"));
+            let trace = format!("trace={call}");
+            let inject = format!("inject={call}:error={error}:when={nth}");
             let words = ["strace", "-f", "--seccomp-bpf", "-qq", "-o", &log, "-e", &trace, "-e", &inject];
             let words: Vec<String> = words.iter().map(|&word| word.to_owned()).collect();
             run(&words, &format!("{call} {error} {nth}"), &mut outcomes).await;

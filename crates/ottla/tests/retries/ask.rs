@@ -291,7 +291,8 @@ impl RequestCase {
     /// Sends the request; returns the whole response, which must be a success.
     pub(crate) async fn send(&self, peer: &mut Connection) -> String {
         let RequestCase { what, version, place, owner } = self;
-        let (version, owner) = (*version, *owner);
+        let version = *version;
+        let owner = *owner;
         let answer = match what {
             RequestKind::InitNone => said(peer.call(&place.init_request(None), version).await),
             RequestKind::InitPair => said(peer.call(&place.init_request(Some(owner)), version).await),

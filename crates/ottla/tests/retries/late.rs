@@ -59,7 +59,8 @@ async fn t_102_t_104_old_requests_that_come_again_change_nothing_at_version_2() 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let broker = Broker::in_memory().advertise(&address).set("num.partitions", "3").start().unwrap();
-    let (behind, old) = (broker.address(), Arc::<Mutex<OldRequests>>::default());
+    let behind = broker.address();
+    let old = Arc::<Mutex<OldRequests>>::default();
     let kept = old.clone();
     tokio::spawn(async move {
         while let Ok((client, _)) = listener.accept().await {

@@ -32,7 +32,8 @@ async fn broker_that_loses_answers() -> (Broker, String, Arc<AtomicUsize>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let broker = Broker::in_memory().advertise(&address).set("num.partitions", "3").start().unwrap();
-    let (behind, asked) = (broker.address(), Arc::<AtomicUsize>::default());
+    let behind = broker.address();
+    let asked = Arc::<AtomicUsize>::default();
     let count = asked.clone();
     tokio::spawn(async move {
         while let Ok((client, _)) = listener.accept().await {

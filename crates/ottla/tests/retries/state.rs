@@ -61,7 +61,8 @@ impl Fixture {
             };
             OffsetFetchRequest { groups: vec![group], require_stable, ..Default::default() }
         };
-        let (plain, stable) = (ask(false), ask(true));
+        let plain = ask(false);
+        let stable = ask(true);
         let plain = peer.call(&plain, 8).await;
         let offset = plain.groups[0].topics[0].partitions[0].committed_offset;
         let stable = peer.call(&stable, 8).await;

@@ -237,7 +237,8 @@ async fn play(
 ) {
     let name = format!("{} {} {version}: {cell}, {}", event.what.join(" "), event.who, scene.place.id);
     let (answer, next) = cell.split_once('>').unwrap_or((cell, ""));
-    let (word, bumps) = (answer.trim_end_matches('+'), answer.ends_with('+'));
+    let word = answer.trim_end_matches('+');
+    let bumps = answer.ends_with('+');
     let before = describe(peer, &scene.place.id).await;
     let (said, pair) = scene.ask(peer, event, version).await;
     assert_eq!(said, code(event, word, version), "{name}");
@@ -260,7 +261,9 @@ async fn t_005_t_220_the_table_of_states_at_every_version() {
     let broker = Broker::in_memory().start().unwrap();
     let mut peer = Connection::connect(&broker).await;
     let place = Fixture::create(&mut peer, "t").await;
-    let (rows, mut played, mut scenes) = (rows(), 0, 0);
+    let rows = rows();
+    let mut played = 0;
+    let mut scenes = 0;
     for state in STATES {
         let mut scene = None;
         for (event, cells) in &rows {

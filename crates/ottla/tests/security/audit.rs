@@ -116,7 +116,8 @@ fn a_23_a_log_level_changes_while_the_broker_runs() {
 #[test]
 fn s_25_s_30_s_41_doubtful_certificates_and_clients_of_another_protocol_are_warned_of() {
     let authority = Authority::new("CA");
-    let (old, new) = (authority.identity_until("old", 2001), authority.identity("new"));
+    let old = authority.identity_until("old", 2001);
+    let new = authority.identity("new");
     let broker = Process::start(&[
         ("listeners", "SASL_PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0"),
         ("ssl.keystore.key", &old.key),

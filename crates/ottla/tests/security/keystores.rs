@@ -93,7 +93,8 @@ fn s_40_a_new_truststore_ends_the_trust_in_the_old_authority() {
 fn a_21_s_21_an_inline_key_is_stored_encrypted_and_never_shown() {
     let folder = tempfile::tempdir().unwrap();
     let authority = Authority::new("new");
-    let (old, new) = (Authority::new("old").identity("broker"), authority.identity("broker"));
+    let old = Authority::new("old").identity("broker");
+    let new = authority.identity("broker");
     let builder =
         on_folder(&folder).set("ssl.keystore.key", old.key).set("ssl.keystore.certificate.chain", old.chain);
     let start = |secret: &str| builder.clone().set("password.encoder.secret", secret).start();
@@ -117,7 +118,8 @@ fn a_21_s_21_an_inline_key_is_stored_encrypted_and_never_shown() {
 
 #[test]
 fn s_23_s_24_encrypted_keys_and_pkcs12_files_need_their_password() {
-    let (folder, authority) = (tempfile::tempdir().unwrap(), Authority::new("CA"));
+    let folder = tempfile::tempdir().unwrap();
+    let authority = Authority::new("CA");
     let identity = authority.identity("broker");
     let key = PrivateKeyDer::from_pem_slice(identity.key.as_bytes()).unwrap();
     let scheme =

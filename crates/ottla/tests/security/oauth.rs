@@ -193,7 +193,8 @@ fn s_156_s_159_keys_by_https_are_read_again_when_a_token_names_an_unknown_one() 
     let folder = tempfile::tempdir().unwrap();
     let ca = folder.path().join("ca.pem");
     fs::write(&ca, authority.pem()).unwrap();
-    let (old, new) = (Issuer::new("old"), Issuer::new("new"));
+    let old = Issuer::new("old");
+    let new = Issuer::new("new");
     let keys = Arc::new(Mutex::new(old.keys()));
     let address = publish(&authority.identity("issuer"), Arc::clone(&keys));
     let url = format!("https://localhost:{}/keys", address.port());

@@ -68,7 +68,8 @@ fn rules_the_cluster(mut client: Client) -> bool {
 #[test]
 fn s_147_the_set_ups_of_the_page_run_as_printed() {
     let folder = tempfile::tempdir().unwrap();
-    let (servers, clients) = (Authority::new("Server CA"), Authority::new("Client CA"));
+    let servers = Authority::new("Server CA");
+    let clients = Authority::new("Client CA");
     let server = servers.identity("broker");
     let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
     write("broker.pem", &format!("{}{}", server.key, server.chain));

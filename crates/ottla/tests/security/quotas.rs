@@ -25,16 +25,11 @@ fn broker() -> (Broker, Client) {
 
 /// Sets a limit of a user, or removes it.
 fn set_limit(client: &mut Client, user: &str, key: &'static str, limit: Option<f64>) {
-    set_limit_of(client, ("user", user), key, limit);
+    set_limit_of(client, "user", user, key, limit);
 }
 
 /// Sets a limit of an entity with one component, or removes it.
-fn set_limit_of(
-    client: &mut Client,
-    (kind, name): (&'static str, &str),
-    key: &'static str,
-    limit: Option<f64>,
-) {
+fn set_limit_of(client: &mut Client, kind: &'static str, name: &str, key: &'static str, limit: Option<f64>) {
     let entity = EntityData {
         entity_type: Text::from_static(kind),
         entity_name: Some(Text::from(name)),
@@ -134,7 +129,7 @@ fn q_13_a_type_twice_and_an_entity_twice_are_refused_and_nothing_is_changed() {
 #[test]
 fn q_28_connections_above_the_rate_of_their_address_are_held_and_closed() {
     let (broker, mut client) = broker();
-    set_limit_of(&mut client, ("ip", "127.0.0.1"), "connection_creation_rate", Some(1.0));
+    set_limit_of(&mut client, "ip", "127.0.0.1", "connection_creation_rate", Some(1.0));
     // Ten seconds of the rate may come at once.
     let mut all: Vec<Client> = (0..13).map(|_| Client::plain(broker.address())).collect();
     let begun = Instant::now();
@@ -142,7 +137,7 @@ fn q_28_connections_above_the_rate_of_their_address_are_held_and_closed() {
         all.iter_mut().filter_map(|one| one.try_call(&ApiVersionsRequest::default(), 0).ok()).count();
     assert_eq!(served, 10);
     assert!(begun.elapsed() >= Duration::from_millis(500), "{:?}", begun.elapsed());
-    set_limit_of(&mut client, ("ip", "127.0.0.1"), "connection_creation_rate", None);
+    set_limit_of(&mut client, "ip", "127.0.0.1", "connection_creation_rate", None);
     Client::plain(broker.address()).call(&ApiVersionsRequest::default(), 0);
 }
 

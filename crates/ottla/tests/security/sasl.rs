@@ -244,7 +244,8 @@ fn s_134_the_salt_of_an_unknown_user_survives_a_restart_and_differs_between_fold
         let challenge = client.token(b"n,,n=unknown,r=abc").auth_bytes;
         challenge.split(|byte| *byte == b',').nth(1).unwrap().to_vec()
     };
-    let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let one = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     assert_eq!(salt(&one), salt(&one));
     assert_ne!(salt(&one), salt(&other));
 }

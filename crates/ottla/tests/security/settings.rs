@@ -12,7 +12,8 @@ fn refusal(settings: &[(&str, &str)]) -> String {
 fn s_22_s_24_keystores_that_cannot_be_used_are_named() {
     let tls = ("listeners", "SSL://127.0.0.1:0");
     let authority = Authority::new("CA");
-    let (one, other) = (authority.identity("one"), authority.identity("other"));
+    let one = authority.identity("one");
+    let other = authority.identity("other");
     for (settings, expected) in [
         (vec![tls], "requires ssl.keystore.location"),
         (vec![tls, ("ssl.keystore.key", &one.key)], "must be set together"),

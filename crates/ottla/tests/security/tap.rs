@@ -113,7 +113,8 @@ fn each_side_has_tls_or_not_and_frames_are_decoded() {
 
 #[test]
 fn failed_handshakes_close_the_connection_and_are_reported() {
-    let (authority, other) = (Authority::new("CA"), Authority::new("Other CA"));
+    let authority = Authority::new("CA");
+    let other = Authority::new("Other CA");
     let broker = broker(&authority, "SSL");
     for (trusted, flags, expected) in [
         (&other, "--tls-ca ca.pem", "does not chain to any CA in the truststore"),

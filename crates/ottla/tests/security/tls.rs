@@ -124,7 +124,8 @@ fn s_30_bytes_of_another_protocol_are_answered_with_an_alert_or_the_end() {
 fn s_42_new_certificates_are_served_without_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("keystore.pem");
-    let (old, new) = (Authority::new("Old CA"), Authority::new("New CA"));
+    let old = Authority::new("Old CA");
+    let new = Authority::new("New CA");
     let write =
         |identity: &Identity| fs::write(&file, format!("{}{}", identity.key, identity.chain)).unwrap();
     write(&old.identity("broker"));
@@ -155,8 +156,10 @@ fn keystore(authority: &Authority) -> String {
 #[test]
 fn s_42_a_changed_file_is_read_without_a_signal() {
     let folder = tempfile::tempdir().unwrap();
-    let (file, next) = (folder.path().join("keystore.pem"), folder.path().join("next.pem"));
-    let (old, new) = (Authority::new("Old CA"), Authority::new("New CA"));
+    let file = folder.path().join("keystore.pem");
+    let next = folder.path().join("next.pem");
+    let old = Authority::new("Old CA");
+    let new = Authority::new("New CA");
     fs::write(&file, keystore(&old)).unwrap();
     let broker = Broker::in_memory()
         .set("listeners", "SSL://127.0.0.1:0")
@@ -175,7 +178,8 @@ fn s_42_a_changed_file_is_read_without_a_signal() {
 fn s_42_the_binary_reads_its_certificates_again_at_sighup() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("keystore.pem");
-    let (old, new) = (Authority::new("Old CA"), Authority::new("New CA"));
+    let old = Authority::new("Old CA");
+    let new = Authority::new("New CA");
     fs::write(&file, keystore(&old)).unwrap();
     let line =
         "ottla serve --memory --set listeners=SSL://127.0.0.1:0 --set ssl.keystore.location=keystore.pem";
@@ -200,7 +204,8 @@ fn s_20_s_28_s_33_both_versions_are_served_without_a_server_name_and_without_ear
         let builder = builder("SSL://127.0.0.1:0", &authority.identity("broker"), "");
         let broker = builder.set("ssl.enabled.protocols", enabled).start().unwrap();
         let mut config = client_config(&authority.pem(), None);
-        (config.enable_sni, config.enable_early_data) = (false, true);
+        config.enable_sni = false;
+        config.enable_early_data = true;
         let config = Arc::new(config);
         // The second connection resumes the session of the first.
         for _ in 0..2 {

@@ -117,7 +117,8 @@ fn s_166_s_169_owners_and_renewers_see_a_token_and_others_do_not() {
     let broker =
         broker.set("authorizer.class.name", AUTHORIZER).set("super.users", "User:admin").start().unwrap();
     let sasl = broker.addresses()[1].1;
-    let (mut admin, mut alice) = (Client::logged_in(sasl, "admin"), Client::logged_in(sasl, "alice"));
+    let mut admin = Client::logged_in(sasl, "admin");
+    let mut alice = Client::logged_in(sasl, "alice");
     let own = create(&mut alice);
     let of_admin = create(&mut admin);
     assert_eq!(described(&mut alice, None), [own.token_id.to_string()]);

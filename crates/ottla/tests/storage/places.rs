@@ -90,7 +90,8 @@ fn a_bucket_with_a_running_node_is_refused() {
 
 #[test]
 fn adding_a_user_does_not_apply_the_default_retention() {
-    let (world, flags) = (World::new(), "--data data --set log.retention.ms=-1");
+    let world = World::new();
+    let flags = "--data data --set log.retention.ms=-1";
     let broker = world.serve(flags);
     world.out(&format!("produce t -i json -b {}", broker.address), r#"{"value":"old","timestamp":1000}"#);
     broker.stop();

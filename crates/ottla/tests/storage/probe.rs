@@ -201,8 +201,10 @@ fn writers_that_are_throttled_lose_the_race() {
 /// then, it is as good as discarded, because the client asks for the slot.
 #[test]
 fn a_conflict_of_a_hedge_does_not_cancel_the_first_request() {
-    let (attempts, early_reads) = (Mutex::new(Vec::<String>::new()), Arc::new(AtomicUsize::new(0)));
-    let (in_flight, reads) = (Mutex::new(BTreeSet::new()), Arc::clone(&early_reads));
+    let attempts = Mutex::new(Vec::<String>::new());
+    let early_reads = Arc::new(AtomicUsize::new(0));
+    let in_flight = Mutex::new(BTreeSet::new());
+    let reads = Arc::clone(&early_reads);
     let answer = move |request: Request, store: &Store| {
         let key = &request.key;
         if request.operation() == "GetObject" && in_flight.lock().unwrap().contains(key) {

@@ -60,7 +60,8 @@ fn create(name: &str) -> CreateTopicsRequest {
 fn a_replica_that_takes_over_keeps_its_connections_and_their_logins() {
     for protocol in ["SASL_PLAINTEXT", "SASL_SSL"] {
         let cluster = Cluster::new(protocol);
-        let (leader, replica) = (cluster.node(), cluster.node());
+        let leader = cluster.node();
+        let replica = cluster.node();
         let mut admin = cluster.log_in(&replica.address, "admin");
         let mut alice = cluster.log_in(&replica.address, "alice");
         let mut waiting = cluster.log_in(&replica.address, "admin");

@@ -27,7 +27,8 @@ impl Log {
 
     /// Recovery looks for each group at the beginning of the next segment too, so the rest of a segment can be skipped.
     fn begin_group_at(&self, boundary: u64) {
-        let (core, mut state) = (&self.core, self.core.lock());
+        let core = &self.core;
+        let mut state = self.core.lock();
         let slot = core.store.slot(boundary, GROUP_HEADER);
         if core.store.reservation(slot.position) == Reservation::Ready {
             state.close_group(&*core.store);

@@ -432,7 +432,8 @@ fn punch(file: &File, offset: u64, len: u64) -> io::Result<()> {
 /// Where a file cannot have holes, the bytes are at least erased. The size of the file stays.
 fn write_zeros(file: &File, offset: u64, len: u64) -> io::Result<()> {
     const PIECE: usize = 256 << 10;
-    let (end, mut buffer) = (file.metadata()?.len().min(offset.saturating_add(len)), vec![0; PIECE]);
+    let end = file.metadata()?.len().min(offset.saturating_add(len));
+    let mut buffer = vec![0; PIECE];
     for start in (offset..end).step_by(PIECE) {
         let piece = &mut buffer[..(end - start).min(PIECE as u64) as usize];
         file.read_exact_at(piece, start)?;
@@ -468,7 +469,8 @@ mod tests {
 
     #[test]
     fn the_parent_of_each_new_folder_is_synced() {
-        let (root, mut synced) = (tempfile::tempdir().unwrap(), Vec::new());
+        let root = tempfile::tempdir().unwrap();
+        let mut synced = Vec::new();
         let mut sync = |folder: &Path| {
             synced.push(folder.to_owned());
             Ok(())

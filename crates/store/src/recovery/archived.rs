@@ -25,14 +25,16 @@ pub(super) const DIVERGED: OpenError = OpenError::Refused(
 pub(super) fn open(
     medium: Arc<dyn Medium>,
     bucket: &BucketOptions,
-    (options, callbacks): (Options, Callbacks),
+    options: Options,
+    callbacks: Callbacks,
     replay: &mut dyn FnMut(ReplayItem),
 ) -> Result<OpenLog, OpenError> {
     let found @ BucketIdentity { identity, .. } = bind(&*medium, &bucket.client, &options)?;
     let mut scan = BucketScan::new(&bucket.client, found)?;
     loop {
         scan.replay_to_end(&mut |_| {})?;
-        scan.last_group.map_or(Ok(()), |group| check_has_group(&*medium, identity, group))?;
+        scan.last_group
+            .map_or(Ok(()), |(position, checksum)| check_has_group(&*medium, identity, position, checksum))?;
         scan.follower.claim(bucket.nonce.wrapping_add(scan.follower.slot().position));
         if scan.next_event(&mut |_| {})? == Event::Leader {
             break;
@@ -47,7 +49,7 @@ pub(super) fn open(
     if recovery.scan.chain.end() < epoch.first.position {
         return Err(DIVERGED);
     }
-    begin(recovery, &listing, (options, callbacks), Some((epoch, blobs, scan.follower.chain().clone())))
+    begin(recovery, &listing, options, callbacks, Some((epoch, blobs, scan.follower.chain().clone())))
 }
 
 /// Checks that folder and bucket belong together, or makes them so if both are empty (C-33).
@@ -90,9 +92,11 @@ fn bind(medium: &dyn Medium, client: &Client, options: &Options) -> Result<Bucke
 pub(super) fn check_has_group(
     medium: &dyn Medium,
     identity: Identity,
-    (position, checksum): (u64, u32),
+    position: u64,
+    checksum: u32,
 ) -> Result<(), OpenError> {
-    let (name, mut found) = (segment_name(identity.geometry.segment_of(position)), [0; 4]);
+    let name = segment_name(identity.geometry.segment_of(position));
+    let mut found = [0; 4];
     match medium.open(&name).and_then(|file| file.read_at(&mut found, identity.geometry.offset_of(position)))
     {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(OpenError::medium(&name, "reading")(error)),

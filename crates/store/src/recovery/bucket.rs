@@ -89,7 +89,8 @@ impl LogFollower {
                  restore` if the directory is lost",
             ));
         }
-        let (scan, last_slot_read) = (BucketScan::new(client, found)?, client.clock.now());
+        let scan = BucketScan::new(client, found)?;
+        let last_slot_read = client.clock.now();
         Ok(LogFollower {
             bucket,
             options,
@@ -305,15 +306,17 @@ impl LogFollower {
         let listed = listing.and_then(|thread| thread.join().ok()?.ok());
         let listed = listed.map_or_else(|| BucketBlobs::listing(&bucket.client), Ok)?;
         let blobs = BucketBlobs::of_listing(&bucket.client, Some(Arc::clone(&epoch)), listed);
-        let (listing, stats) = (Listing::of(blobs.list()?), Arc::new(LogStats::new()));
+        let listing = Listing::of(blobs.list()?);
+        let stats = Arc::new(LogStats::new());
         let store = Arc::new(
             SlotStore::new(Arc::clone(&epoch), &bucket, options.threads, Arc::clone(&stats)).leading(),
         );
         let groups = Arc::new(Arc::clone(&store));
         let storage = storage(identity, &listing, groups, Arc::new(blobs), Some(Remote::Log(store)));
-        let (chain, skipped) = (scan.follower.chain(), &scan.snapshots.skipped);
+        let chain = scan.follower.chain();
+        let skipped = &scan.snapshots.skipped;
         let log =
-            start((options, callbacks), (identity, stats), storage, chain, snapshot_state(&listing, skipped));
+            start((options, callbacks), identity, stats, storage, chain, snapshot_state(&listing, skipped));
         let log = log.map_err(|error| if epoch.is_deposed() { OpenError::Outdated } else { error })?;
         Ok(OpenLog { log, recovery: RecoveryReport::new(scan.snapshot, skipped, scan.records, chain) })
     }
@@ -322,7 +325,8 @@ impl LogFollower {
 /// Follows the log without serving it, until this node leads.
 pub(super) fn open(
     bucket: BucketOptions,
-    (options, callbacks): (Options, Callbacks),
+    options: Options,
+    callbacks: Callbacks,
     replay: &mut dyn FnMut(ReplayItem),
 ) -> Result<OpenLog, OpenError> {
     let clock = Arc::clone(&bucket.client.clock);

@@ -98,7 +98,8 @@ impl BucketScan {
 
     /// Sends requests until the follower has an event.
     pub(crate) fn next_event(&mut self, replay: &mut dyn FnMut(ReplayItem)) -> Result<Event, OpenError> {
-        let (slot, client) = (self.follower.slot(), self.client.clone());
+        let slot = self.follower.slot();
+        let client = self.client.clone();
         let mut backoff = client.backoff();
         let event = loop {
             let response = self.reader.send(&self.follower.request())?;

@@ -30,7 +30,8 @@ impl ReplicaLog {
         identity: Identity,
         next: Slot,
     ) -> Result<ReplicaLog, OpenError> {
-        let (epoch, stats) = (Arc::new(Epoch::new(bucket, identity, next)), Arc::new(LogStats::new()));
+        let epoch = Arc::new(Epoch::new(bucket, identity, next));
+        let stats = Arc::new(LogStats::new());
         let blobs = BucketBlobs::load(&bucket.client, None)?;
         let listing = Listing::of(blobs.list()?);
         let store = Arc::new(SlotStore::new(Arc::clone(&epoch), bucket, options.threads, Arc::clone(&stats)));
@@ -49,8 +50,8 @@ impl ReplicaLog {
         let core = Arc::new(core);
         for _ in (0..options.read_ahead_threads).filter(|_| options.threads) {
             core.read_ahead.begin();
-            let (core, thread) =
-                (Arc::clone(&core), std::thread::Builder::new().name("ottla-ahead".to_owned()));
+            let core = Arc::clone(&core);
+            let thread = std::thread::Builder::new().name("ottla-ahead".to_owned());
             let spawned = thread.spawn(move || core.read_ahead.run(&core.read_pool, &core.stats.syncs));
             spawned.map_err(OpenError::medium("the log", "starting a thread for"))?;
         }
@@ -63,7 +64,8 @@ impl ReplicaLog {
 
     /// Makes the content of a slot readable.
     pub(super) fn add_groups(&self, slot: Slot, bytes: &[u8]) {
-        let (object, geometry) = (SlotObject { slot, size: bytes.len() as u64 }, self.core.identity.geometry);
+        let object = SlotObject { slot, size: bytes.len() as u64 };
+        let geometry = self.core.identity.geometry;
         let mut buffer = self.core.pool.take(bytes.len());
         buffer.write(bytes);
         self.core.recent.push(object.start(geometry), buffer);

@@ -128,6 +128,7 @@ fn check_archive(medium: &dyn Medium, identity: Identity, client: &Client) -> Re
     }
     let mut scan = BucketScan::new(client, found)?;
     scan.replay_to_end(&mut |_| {})?;
-    scan.last_group.map_or(Ok(()), |group| check_has_group(medium, identity, group))?;
+    scan.last_group
+        .map_or(Ok(()), |(position, checksum)| check_has_group(medium, identity, position, checksum))?;
     Ok(scan)
 }

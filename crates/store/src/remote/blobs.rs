@@ -115,7 +115,8 @@ impl BlobStore for BucketBlobs {
             (_, Some(position)) => self.epoch()?.first.claim.snapshot_key(position) + MANIFEST_SUFFIX,
             (None, None) => run_key(run_number(name).ok_or(io::ErrorKind::InvalidFilename)?),
         };
-        let (blobs, name) = (self.clone(), name.to_owned());
+        let blobs = self.clone();
+        let name = name.to_owned();
         Ok(Box::new(ObjectWriter {
             existing: self.objects.lock().get(&name).filter(|_| run_number(&name).is_some()).cloned(),
             blobs,

@@ -65,7 +65,8 @@ impl Bundler {
 
     /// Returns true once in each interval.
     pub(crate) fn begin_round(&self) -> bool {
-        let (now, mut next) = (self.epoch.client.clock.now(), self.next_round.lock());
+        let now = self.epoch.client.clock.now();
+        let mut next = self.next_round.lock();
         let is_due = now >= *next;
         if is_due {
             *next = now + Timing::BUNDLE_INTERVAL;
@@ -93,8 +94,8 @@ impl Bundler {
             if last_begun.is_none_or(|time| client.clock.now() > time + Timing::BUNDLE_LEASE) {
                 self.check_claim()?;
             }
-            let (name, begun) =
-                (BundleName { end: last.end(geometry), writer: first.claim }, client.clock.now());
+            let name = BundleName { end: last.end(geometry), writer: first.claim };
+            let begun = client.clock.now();
             self.stored.lock().insert(name);
             let in_memory = |object: SlotObject| {
                 (!object.is_seal()).then(|| recent.get(object.start(geometry), object.size as usize))?

@@ -105,7 +105,8 @@ impl DataObjects {
     /// The batches exceed [`crate::OBJECT_CAPACITY`], or the object may not exist: nothing may refer to it (C-22).
     pub fn create(&self, number: u64, batches: &[&[u8]]) -> io::Result<Vec<ObjectAddress>> {
         let (bytes, addresses) = encode(self.log_id, number, batches).ok_or(io::ErrorKind::FileTooLarge)?;
-        let (key, bytes) = (key(number), Bytes::from(bytes));
+        let key = key(number);
+        let bytes = Bytes::from(bytes);
         self.client.retry(|bucket| match bucket.create(&key, &bytes)? {
             Creation::Created => Ok(()),
             // No other node has this number, so an object there is from an earlier attempt (C-04).
@@ -139,12 +140,13 @@ impl DataObjects {
         let is_near = |one: &WantedBatch<'_>, next: &WantedBatch<'_>| {
             one.object == next.object && next.range.start <= one.range.end + MAX_GAP
         };
-        let (mut results, mut missing) = (vec![Bytes::new(); wanted.len()], Vec::new());
+        let mut results = vec![Bytes::new(); wanted.len()];
+        let mut missing = Vec::new();
         for near in wanted.chunk_by(is_near) {
             let content = self.cache.lock().content(near[0].object);
             match content.and_then(|content| content.try_lock()?.clone()) {
                 Some(bytes) => self
-                    .complete(near, (0, &bytes), leader_epoch)?
+                    .complete(near, 0, &bytes, leader_epoch)?
                     .into_iter()
                     .for_each(|(index, batch)| results[index] = batch),
                 None if mode == ReadMode::NonBlocking => return Err(io::ErrorKind::WouldBlock.into()),
@@ -154,7 +156,7 @@ impl DataObjects {
         let fetched = self.client.in_parallel(&missing, |near| {
             let (start, bytes) =
                 self.fetch(near[0].object, near[0].range.start..near[near.len() - 1].range.end)?;
-            self.complete(near, (start, &bytes), leader_epoch)
+            self.complete(near, start, &bytes, leader_epoch)
         })?;
         fetched.into_iter().flatten().for_each(|(index, batch)| results[index] = batch);
         Ok(results)
@@ -178,7 +180,7 @@ impl DataObjects {
     ) -> Option<Bytes> {
         let wanted = WantedBatch::new(0, batch)?;
         let start = wanted.range.start;
-        Some(self.complete(&[wanted], (start, bytes), leader_epoch).ok()?.pop()?.1)
+        Some(self.complete(&[wanted], start, bytes, leader_epoch).ok()?.pop()?.1)
     }
 
     /// Reads an object into the cache, and returns its size.
@@ -205,7 +207,8 @@ impl DataObjects {
     fn complete(
         &self,
         wanted: &[WantedBatch<'_>],
-        (start, bytes): (u64, &Bytes),
+        start: u64,
+        bytes: &Bytes,
         leader_epoch: i32,
     ) -> io::Result<Vec<(usize, Bytes)>> {
         let complete = |WantedBatch { index, batch, object, range, has_append_time }: &WantedBatch<'_>| {

@@ -150,7 +150,8 @@ impl Epoch {
     }
 
     pub(crate) fn create(&self, slot: Slot, bytes: Bytes) -> io::Result<WriteOutcome> {
-        let (mut writer, mut backoff) = (SlotWriter::new(slot, bytes), self.client.backoff());
+        let mut writer = SlotWriter::new(slot, bytes);
+        let mut backoff = self.client.backoff();
         loop {
             let response = self.client.retry(|bucket| execute(bucket, &writer.request(), &[]))?;
             match response {

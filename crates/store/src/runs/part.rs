@@ -206,7 +206,8 @@ impl PartView {
     /// Finds the first stretch that `wanted` holds for. It must hold for all that follow one it holds for, and for a
     /// page if it holds for its last stretch.
     pub(crate) fn seek(&self, wanted: impl Fn(&Stretch) -> bool) -> Result<Cursor, RunError> {
-        let (mut low, mut high) = (0, self.pages());
+        let mut low = 0;
+        let mut high = self.pages();
         while low < high {
             let middle = u32::midpoint(low, high);
             let page = self.page(middle, false)?;
@@ -317,7 +318,8 @@ impl PartView {
 
     /// A large read, whose reader may be sequential.
     fn read_forward(&self, range: Range<u64>) -> Result<Bytes, RunError> {
-        let (key, counts) = (self.part.run, &self.files.read_ahead.access_counts);
+        let key = self.part.run;
+        let counts = &self.files.read_ahead.access_counts;
         let non_blocking = self.run.non_blocking;
         if non_blocking && counts.count(key, &range) >= FILLED {
             return self.read_medium(range, false);

@@ -95,7 +95,9 @@ impl WindowRead {
             self.full = true;
         } else {
             self.first = if none { head.base_offset } else { self.first };
-            (self.start, self.end, self.last) = (start, at + head.size, head.last_offset);
+            self.start = start;
+            self.end = at + head.size;
+            self.last = head.last_offset;
         }
         !self.full && !self.past
     }
@@ -118,7 +120,8 @@ impl PartView {
             let Some(window) = self.window(&mut cursor, max, ReadPath::Adaptive, before_end)? else {
                 return Ok(nothing);
             };
-            let (first, last) = (nothing.first, nothing.last);
+            let first = nothing.first;
+            let last = nothing.last;
             let mut taking = WindowRead { start: 0, end: 0, first, last, full: false, past: false };
             self.walk(&window, |at, head| taking.take(wanted, at, head))?;
             let empty = taking.start == taking.end;

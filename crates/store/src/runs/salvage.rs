@@ -93,7 +93,8 @@ impl PartSalvage<'_> {
         } else {
             self.lose(to);
         }
-        (self.place, self.next) = (place, to);
+        self.place = place;
+        self.next = to;
         Ok(())
     }
 
@@ -107,7 +108,8 @@ impl PartSalvage<'_> {
             for (at, head) in heads {
                 let batch = bytes.slice(at..at + head.size);
                 if head.matches(&batch) {
-                    let (base_offset, last_offset) = (head.base_offset, head.last_offset);
+                    let base_offset = head.base_offset;
+                    let last_offset = head.last_offset;
                     let max_timestamp = head.max_timestamp;
                     (self.sink)(PartBatch { base_offset, last_offset, max_timestamp, bytes: batch })?;
                 } else {
@@ -115,7 +117,8 @@ impl PartSalvage<'_> {
                 }
             }
         }
-        (self.place, self.next) = (stretch.end, stretch.next_offset);
+        self.place = stretch.end;
+        self.next = stretch.next_offset;
         Ok(())
     }
 }

@@ -127,7 +127,8 @@ impl SegmentFiles {
     /// The bytes to allocate of a segment of which `used` are in use: at least twice as many, and all of them unless
     /// the medium is a disk with plenty of space.
     pub(crate) fn allocation_for(&self, used: u64) -> u64 {
-        let (doubled, whole) = (self.doubled(used), self.identity.geometry.segment_size());
+        let doubled = self.doubled(used);
+        let whole = self.identity.geometry.segment_size();
         let is_roomy = || self.is_disk() && self.medium.free_space().is_ok_and(|free| free >= PLENTY);
         if doubled < whole && is_roomy() { doubled } else { whole }
     }
@@ -223,7 +224,8 @@ impl SegmentFiles {
     }
 
     fn check_space(&self, bytes: u64) -> io::Result<()> {
-        let (free, wanted) = (self.medium.free_space()?, self.space_for(bytes));
+        let free = self.medium.free_space()?;
+        let wanted = self.space_for(bytes);
         if free >= wanted {
             return Ok(());
         }

@@ -32,7 +32,8 @@ impl Remnants {
 /// Erases a piece. Returns false if nothing remains.
 pub(super) fn step(store: &SegmentStore) -> Result<bool, LogFailure> {
     let mut remnants = store.remnants();
-    let (segment_end, ahead) = (remnants.segment_ends.pop(), remnants.ahead.clone());
+    let segment_end = remnants.segment_ends.pop();
+    let ahead = remnants.ahead.clone();
     drop(remnants);
     let (position, outcome) = match segment_end {
         Some(position) => (position, free_rest(store, position)),
@@ -55,7 +56,8 @@ pub(super) fn step(store: &SegmentStore) -> Result<bool, LogFailure> {
 
 fn free_rest(store: &SegmentStore, position: u64) -> io::Result<()> {
     let geometry = store.geometry();
-    let (file, offset) = (store.files.segment(geometry.segment_of(position))?, geometry.offset_of(position));
+    let file = store.files.segment(geometry.segment_of(position))?;
+    let offset = geometry.offset_of(position);
     match file.size()?.saturating_sub(offset) {
         0 => Ok(()),
         len => file.punch(offset, len),

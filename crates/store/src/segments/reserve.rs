@@ -121,16 +121,21 @@ impl Reserver {
         store: &SegmentStore,
         log: &dyn LogProgress,
     ) -> Result<Option<MaintenanceStep>, LogFailure> {
-        let (geometry, files) = (store.geometry(), &store.files);
-        let (end, wanted, size) = (log.end(), log.wanted(), geometry.segment_size());
+        let geometry = store.geometry();
+        let files = &store.files;
+        let end = log.end();
+        let wanted = log.wanted();
+        let size = geometry.segment_size();
         let Preparation { prepared, allocated, .. } = *store.preparation();
         let start = geometry.start_of(prepared);
-        let (allocation, used) = (allocated - start, end.max(wanted).saturating_sub(start));
+        let allocation = allocated - start;
+        let used = end.max(wanted).saturating_sub(start);
         let is_busy = geometry.end_of(prepared) - end <= size / 4 * 3;
         let (number, outcome) = if allocation < size && used > allocation / 2 {
             (prepared, files.grow(prepared, allocation, used))
         } else if allocation == size && (is_busy || used >= size) {
-            let (next, allocation) = (prepared + 1, if is_busy { size } else { files.allocation_for(0) });
+            let next = prepared + 1;
+            let allocation = if is_busy { size } else { files.allocation_for(0) };
             let filled = files.prepare(next, store.epoch, allocation);
             (next, filled.map(|filled| self.filled.insert(next, filled)).map(|_| allocation))
         } else {
@@ -191,7 +196,8 @@ impl Reserver {
     fn measure_groups(&mut self, store: &SegmentStore) {
         let sizes = store.stats.group_bytes.view();
         let counted = (sizes.count(), sizes.sum);
-        let (groups, bytes) = (counted.0 - self.counted.0, counted.1 - self.counted.1);
+        let groups = counted.0 - self.counted.0;
+        let bytes = counted.1 - self.counted.1;
         if let Some(average) = bytes.checked_div(groups) {
             self.average_group = average;
             self.counted = counted;

@@ -129,7 +129,8 @@ impl FileWindow {
     fn begin(&mut self, offset: u64) -> io::Result<()> {
         let size = ottla_disk_format::align_up(self.file.size()?);
         self.piece = usize::try_from(size).unwrap_or(PIECE).clamp(BLOCK as usize, PIECE);
-        (self.start, self.end) = (offset, offset);
+        self.start = offset;
+        self.end = offset;
         self.source = Some(if self.threads {
             self.spawn(offset).unwrap_or(PieceSource::Here)
         } else {
@@ -142,7 +143,8 @@ impl FileWindow {
     fn spawn(&self, offset: u64) -> Option<PieceSource> {
         let (empty, to_fill) = channel::<Buffer>();
         let (filled, pieces) = channel();
-        let (file, piece) = (Arc::clone(&self.file), self.piece);
+        let file = Arc::clone(&self.file);
+        let piece = self.piece;
         let read = move || read_ahead(file.as_ref(), offset, piece, &to_fill, &filled);
         let thread = std::thread::Builder::new().name("ottla-read-ahead".to_owned()).spawn(read);
         thread

@@ -30,7 +30,8 @@ impl BundledLog {
     pub(super) fn open(bucket: &Client, mut bundles: Vec<BundleName>) -> Result<Client, OpenError> {
         // A later leader has sealed what an earlier one may have continued in another copy of the WAL.
         bundles.sort_by_key(|name| name.writer);
-        let (mut slots, mut kept_bytes) = (BTreeMap::new(), 0);
+        let mut slots = BTreeMap::new();
+        let mut kept_bytes = 0;
         for some in bundles.chunks(bucket.parallelism) {
             for (slot, mut place) in
                 bucket.in_parallel(some, |name| read_places(bucket, *name))?.into_iter().flatten()

@@ -52,7 +52,8 @@ fn keys(bucket: &MemoryBucket, folder: &str) -> Vec<String> {
 
 #[cfg(test)]
 fn restore(bucket: &MemoryBucket, runs: Option<&BTreeSet<u64>>) -> MemoryMedium {
-    let (client, folder) = (bucket.client(), MemoryMedium::new());
+    let client = bucket.client();
+    let folder = MemoryMedium::new();
     Restore::replay(&client, Arc::new(folder.clone()), &|_| {}, &mut |_| {})
         .unwrap()
         .copy(&|_, _| true, runs)
@@ -135,8 +136,9 @@ fn c_27_c_28_c_29_objects_go_after_the_delay_and_the_older_snapshot_keeps_its_lo
 
 #[test]
 fn c_06_c_32_a_group_after_a_slow_slot_is_neither_acknowledged_nor_kept() {
-    let (bucket, gate, (sender, progress)) =
-        (MemoryBucket::new(1), Arc::new(Mutex::new(())), mpsc::channel());
+    let bucket = MemoryBucket::new(1);
+    let gate = Arc::new(Mutex::new(()));
+    let (sender, progress) = mpsc::channel();
     let held = Arc::clone(&gate);
     let slow =
         bucket.connect(move |key| match key.rsplit('/').next().and_then(|position| position.parse().ok()) {
@@ -146,7 +148,8 @@ fn c_06_c_32_a_group_after_a_slow_slot_is_neither_acknowledged_nor_kept() {
         });
     let mut old =
         open_on(whole(&slow), Options { threads: true, ..quiet() }, Callbacks::none()).unwrap().0.log;
-    let (closed, durable) = (gate.lock().unwrap(), old.durable());
+    let closed = gate.lock().unwrap();
+    let durable = old.durable();
     for events in [1, 2] {
         old.append(&small(1)).unwrap();
         old.kick();
@@ -199,7 +202,8 @@ fn batches_before_the_snapshot_are_read_by_a_successor_and_from_a_restored_folde
 
 #[test]
 fn an_archive_catches_up_after_an_outage_and_a_resumed_copy_fences_the_original() {
-    let (bucket, folder) = (MemoryBucket::new(1), MemoryMedium::new());
+    let bucket = MemoryBucket::new(1);
+    let folder = MemoryMedium::new();
     let (mut original, _) = open(archived(&folder, &bucket));
     for (number, requests) in [(1, 1), (2, u32::MAX)] {
         bucket.disconnect_after(requests);

@@ -123,7 +123,8 @@ fn a_scan_shows_what_lies_between_two_positions() {
         batches.push((place.payload.unwrap(), stored(&record)));
         opened.log.flush().unwrap();
     }
-    let (first, last) = (batches[1].0, &batches[6]);
+    let first = batches[1].0;
+    let last = &batches[6];
     let end = LogPosition(last.0.0 + last.1.len() as u64);
     assert_eq!(reader.segment_of(first), reader.segment_of(end));
     let mut seen = Vec::new();
@@ -314,7 +315,8 @@ fn the_pieces_of_a_snapshot_come_back_between_the_records_where_they_were_taken(
     let (mut opened, _) = open(&medium, quiet()).unwrap();
     opened.log.append(&small(0)).unwrap();
     let mut writer = opened.log.snapshotter().begin(opened.log.end()).unwrap();
-    let (mut row, mut expected) = (100, Vec::new());
+    let mut row = 100;
+    let mut expected = Vec::new();
     for (records, rows) in [(0, 2), (2, 1), (0, 1), (1, 0), (3, 2)] {
         for number in 1..=records {
             opened.log.append(&small(number)).unwrap();

@@ -306,7 +306,8 @@ fn scan_past_damage(runs: &Runs, part: &RunPart) -> (Vec<i64>, usize) {
     let Ok(mut scan) = runs.scan(part) else {
         unreachable!("the ends of the run are whole");
     };
-    let (mut found, mut errors) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut errors = 0;
     loop {
         match scan.next_batch() {
             Ok(Some(batch)) => found.push(batch.base_offset.0),

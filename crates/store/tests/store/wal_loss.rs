@@ -87,7 +87,8 @@ fn c_44_a_leader_bundles_what_its_predecessors_have_left() {
 
 #[test]
 fn c_45_an_old_copy_is_refused_and_changes_nothing() {
-    let (bucket, database) = (MemoryBucket::new(1), MemoryDatabase::new(1));
+    let bucket = MemoryBucket::new(1);
+    let database = MemoryDatabase::new(1);
     let (mut log, _) = open(process(&bucket, &database)).unwrap();
     write(&mut log, &[small(1)]);
     let copy = database.copy();
@@ -101,7 +102,8 @@ fn c_45_an_old_copy_is_refused_and_changes_nothing() {
 
 #[test]
 fn c_45_a_complete_copy_is_refused_while_the_original_has_a_leader() {
-    let (bucket, database) = (MemoryBucket::new(1), MemoryDatabase::new(1));
+    let bucket = MemoryBucket::new(1);
+    let database = MemoryDatabase::new(1);
     let (mut log, _) = open(process(&bucket, &database)).unwrap();
     write(&mut log, &[small(1)]);
     let options = BucketOptions::new(process(&bucket, &database.copy()), unique());
@@ -121,7 +123,8 @@ fn c_45_a_complete_copy_is_refused_while_the_original_has_a_leader() {
 
 #[test]
 fn c_45_only_one_of_two_equal_databases_continues() {
-    let (bucket, database) = (MemoryBucket::new(1), MemoryDatabase::new(1));
+    let bucket = MemoryBucket::new(1);
+    let database = MemoryDatabase::new(1);
     let (mut log, _) = open(process(&bucket, &database)).unwrap();
     write(&mut log, &[small(1)]);
     log.close().unwrap();
@@ -138,7 +141,8 @@ fn c_45_only_one_of_two_equal_databases_continues() {
 
 #[test]
 fn c_45_a_paused_leader_that_has_lost_the_bucket_leaves_it_alone() {
-    let (bucket, database) = (MemoryBucket::new(1), MemoryDatabase::new(1));
+    let bucket = MemoryBucket::new(1);
+    let database = MemoryDatabase::new(1);
     let (mut paused, _) = open(process(&bucket, &database)).unwrap();
     write(&mut paused, &[small(1)]);
     let (_successor, _) = open(process(&bucket, &database.copy())).unwrap();

@@ -207,7 +207,8 @@ pub(super) async fn find_topic(request: &PageRequest) -> Result<TopicDetail, Htt
 }
 
 pub(super) async fn find_key(request: &PageRequest) -> Result<KeyRow, HttpError> {
-    let (topic, name) = (request.text("topic"), request.text("key"));
+    let topic = request.text("topic");
+    let name = request.text("key");
     let keys = config::of_topic(&request.app.broker, topic.clone()).await?;
     let key = keys.ok_or_else(|| HttpError::no_topic(&topic))?.into_iter().find(|key| key.name == name);
     key.ok_or_else(|| HttpError::not_found(format!("{name:?} is not a topic configuration key")))

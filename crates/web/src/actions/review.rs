@@ -121,10 +121,13 @@ async fn partition_count(request: &PageRequest) -> Result<i32, HttpError> {
 
 async fn delete_records(request: &PageRequest, form: &Form) -> Result<Proposal, HttpError> {
     let detail = find_topic(request).await?;
-    let (only, offset) = (optional::<i32>(form, "partition")?, optional(form, "offset")?);
-    let (mut starts, mut rows) = (Vec::new(), Vec::new());
+    let only = optional::<i32>(form, "partition")?;
+    let offset = optional(form, "offset")?;
+    let mut starts = Vec::new();
+    let mut rows = Vec::new();
     for one in detail.partitions.iter().filter(|one| only.is_none_or(|only| only == one.partition)) {
-        let (partition, end) = (one.partition, one.high_watermark);
+        let partition = one.partition;
+        let end = one.high_watermark;
         let start = offset.unwrap_or(end);
         if start > end {
             return Err(HttpError::bad_request(format!(
@@ -145,7 +148,8 @@ async fn delete_records(request: &PageRequest, form: &Form) -> Result<Proposal, 
 
 async fn reset_offsets(request: &PageRequest, form: &Form) -> Result<Proposal, HttpError> {
     let mut group = find_idle_group(request).await?;
-    let (topic, partition) = (optional::<String>(form, "topic")?, optional::<i32>(form, "partition")?);
+    let topic = optional::<String>(form, "topic")?;
+    let partition = optional::<i32>(form, "partition")?;
     group.partitions.retain(|one| topic.as_ref().is_none_or(|topic| *topic == one.topic));
     group.partitions.retain(|one| partition.is_none_or(|partition| partition == one.partition));
     if group.partitions.is_empty() {
@@ -157,7 +161,8 @@ async fn reset_offsets(request: &PageRequest, form: &Form) -> Result<Proposal, H
     for same_topic in group.partitions.chunk_by(|a, b| a.topic == b.topic) {
         request.require(Right::Topic(&[Operation::Read]), &same_topic[0].topic)?;
     }
-    let (mut offsets, mut rows) = (Vec::new(), Vec::new());
+    let mut offsets = Vec::new();
+    let mut rows = Vec::new();
     for one in group.partitions {
         let target = target(request, form, &one).await?;
         let offset = target.min(one.end).max(one.start);

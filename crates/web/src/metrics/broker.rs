@@ -21,7 +21,8 @@ pub(super) fn process(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Resul
         started.as_secs_f64(),
     )?;
     encoder.gauge("ottla_uptime_seconds", "Time since the broker started", up.as_secs_f64())?;
-    let (address, id) = (app.broker.advertised().to_string(), app.broker.node_id().to_string());
+    let address = app.broker.advertised().to_string();
+    let id = app.broker.node_id().to_string();
     let labels = vec![("address", address.into()), ("id", id.into())];
     encoder.gauges("kafka_broker_info", "The advertised address and id of a broker", [(labels, 1_u32)])?;
     let is_leader = u32::from(!app.broker.is_replica());

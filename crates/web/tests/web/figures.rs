@@ -130,7 +130,8 @@ async fn the_wait_of_a_fetch_is_not_work() {
         world.client.call(Node::Any, fetch.clone()).await.unwrap();
     }
     let seconds = async |name| world.metric(&format!("ottla_request_{name}{{api=\"Fetch\"}}")).await;
-    let (wait, work) = (seconds("wait_seconds_total").await, seconds("work_seconds_sum").await);
+    let wait = seconds("wait_seconds_total").await;
+    let work = seconds("work_seconds_sum").await;
     assert!(wait > 0.0 && (wait + work - seconds("duration_seconds_sum").await).abs() < 1e-6);
     assert_eq!(world.metric("ottla_request_wait_seconds_total{api=\"CreateTopics\"}").await, 0.0);
 }

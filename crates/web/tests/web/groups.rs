@@ -22,8 +22,9 @@ async fn a_consumer_group_waits_for_a_revocation() {
     let world = World::new().await;
     world.client.topic("t", true).await.unwrap();
     for (member_epoch, topics) in [(0, Some(vec!["t".to_owned()])), (2, Some(vec![]))] {
-        let (group_id, member_id, rebalance_timeout) =
-            ("g".to_owned(), HOSTILE.to_owned(), Some(Millis(60_000)));
+        let group_id = "g".to_owned();
+        let member_id = HOSTILE.to_owned();
+        let rebalance_timeout = Some(Millis(60_000));
         world
             .host
             .submit(ConsumerHeartbeat {
@@ -101,7 +102,8 @@ async fn create_share_group(world: &World) -> TopicPartition {
 
 /// A member joins and acquires the whole window.
 async fn fill_window(world: &World, partition: TopicPartition) {
-    let (group_id, member_id) = ("g".to_owned(), HOSTILE.to_owned());
+    let group_id = "g".to_owned();
+    let member_id = HOSTILE.to_owned();
     let join =
         ShareHeartbeat { group_id: group_id.clone(), member_id: member_id.clone(), ..Default::default() };
     world.host.submit(join).await.unwrap().unwrap();

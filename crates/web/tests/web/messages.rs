@@ -11,7 +11,8 @@ use tower::ServiceExt;
 
 /// The timestamps of the matches of all pages.
 async fn times(world: &World, query: &str) -> Vec<i64> {
-    let (mut times, mut next) = (Vec::new(), Some(format!("?{query}")));
+    let mut times = Vec::new();
+    let mut next = Some(format!("?{query}"));
     while let Some(query) = next {
         let page = world.json(&format!("/topics/letters/messages{query}")).await;
         times.extend(

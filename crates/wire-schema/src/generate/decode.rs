@@ -66,7 +66,8 @@ fn read(site: &FieldSite<'_>, inside: Versions, tagged: bool) -> String {
 }
 
 fn read_nullable(site: &FieldSite<'_>, tagged: bool) -> String {
-    let (field, at) = (site.field(), site.at());
+    let field = site.field();
+    let at = site.at();
     if let FieldType::Struct(_) = &site.member.ty {
         let marker = if tagged { "tagged_marker" } else { "marker" };
         let some = format!("self.{field}.get_or_insert_default().read(r, version)?;");

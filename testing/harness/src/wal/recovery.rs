@@ -37,7 +37,8 @@ pub(super) fn dropped_database(deployment: &mut Deployment) -> Result<(), String
     }
 
     deployment.start()?;
-    let (input, output) = (pipeline::input(deployment)?.len(), pipeline::count_output(deployment)?);
+    let input = pipeline::input(deployment)?.len();
+    let output = pipeline::count_output(deployment)?;
     if input < BACKLOG || output < moved {
         return Err(format!("{input} of {BACKLOG} inputs and {output} of {moved} outputs were recovered"));
     }
@@ -87,7 +88,8 @@ fn expect_kept(deployment: &Deployment, before: impl IntoIterator<Item = String>
 
 /// The node on the clone cannot reach the leader, as from another network.
 pub(super) fn clone(deployment: &mut Deployment) -> Result<(), String> {
-    let (url, closed) = (deployment.pair.url(), ReservedPort::new()?);
+    let url = deployment.pair.url();
+    let closed = ReservedPort::new()?;
     let [leader, _, stranger] = &mut deployment.cluster.nodes[..] else {
         return Err("no three nodes".to_owned());
     };
@@ -194,7 +196,8 @@ pub(super) fn lost_folder(deployment: &mut Deployment) -> Result<(), String> {
     deployment.acknowledged.push(requests::produce(node.address(), "after".to_owned())?);
     deployment.verify(node.address())?;
     node.stop();
-    let (folder, url) = (node.data().display().to_string(), deployment.pair.url());
+    let folder = node.data().display().to_string();
+    let url = deployment.pair.url();
     process::output(
         &mut deployment.command(&["import", "folder", &folder, "--bucket", BUCKET, "--wal", &url]),
         LIMIT,

@@ -45,7 +45,8 @@ pub(crate) fn unknown_type(resource_type: i8) -> String {
 pub(crate) fn denied(
     rights: &Rights<'_>,
     operation: Operation,
-    (resource_type, name): (i8, &str),
+    resource_type: i8,
+    name: &str,
 ) -> Option<ErrorCode> {
     let (resource, code) = match resource_type {
         TOPIC => (Resource::Topic(name), ErrorCode::TOPIC_AUTHORIZATION_FAILED),
@@ -203,7 +204,8 @@ impl Layers {
             let name = key.name;
             let default =
                 broker_key(&format!("group.{}", name.replace("assignor.name", "assignors"))).unwrap_or(key);
-            let (kind, wire_type) = (key.kind, key.kind.wire_type());
+            let kind = key.kind;
+            let wire_type = key.kind.wire_type();
             let mut row =
                 Row { name: name.into(), read_only: false, kind, wire_type, ..self.broker_row(&default) };
             if row.value.is_none() {

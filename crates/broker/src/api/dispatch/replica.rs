@@ -46,7 +46,7 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) 
         let produce = (&*request as &dyn Any).downcast_ref();
         let route = produce.and_then(|request| produce::Route::choose(&call.ctx, &call.session, request));
         let replacement = produce.zip(route.as_ref()).and_then(|(request, route)| {
-            produce::upload(&call.ctx, &call.session, route, request, (call.version, call.correlation_id))
+            produce::upload(&call.ctx, &call.session, route, request, call.version, call.correlation_id)
         });
         let forwarded = upstream.forward(frame, replacement, action == OnReplica::Forwarded);
         return Box::pin(with_wait_timer(async move {

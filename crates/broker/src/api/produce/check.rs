@@ -145,7 +145,8 @@ impl SuspectRecords {
             Suspicion::Time(time) if (least..=most).contains(&time) => None,
             Suspicion::Time(time) => {
                 times = true;
-                let (least, most) = (least.0, most.0);
+                let least = least.0;
+                let most = most.0;
                 Some((*number, format!("timestamp {} is not between {least} and {most}", time.0)))
             }
         };
@@ -279,7 +280,8 @@ pub(super) fn check(
     let walked = contents(&batch, rule)?;
     let suspects = SuspectRecords::collect(&batch, &walked, rule, now);
     let batch = in_codec_of_topic(batch, rule)?;
-    let (header, payload) = (batch.header(), batch.bytes().clone());
+    let header = batch.header();
+    let payload = batch.bytes().clone();
     let mut summary = summary(header);
     let stamped = header.is_log_append_time();
     summary.max_timestamp = walked.latest.map_or(Millis::NONE, |(latest, _)| latest.max(Millis::NONE));
@@ -364,7 +366,9 @@ fn walk(batch: &Batch, rule: &BatchRule) -> Result<RecordSummary, BatchError> {
     let header = batch.header();
     let is_plain = header.compression()? == Compression::None;
     let cap = if is_plain { MOST_RECORDS } else { MOST_RECORDS.min(rule.max_decompressed) };
-    let (mut walked, mut expected, mut misplaced) = (RecordSummary::default(), 0, None);
+    let mut walked = RecordSummary::default();
+    let mut expected = 0;
+    let mut misplaced = None;
     batch.walk(cap, &mut |record| {
         if record.offset_delta != expected {
             misplaced = Some(BatchError::OffsetDelta { expected, found: record.offset_delta });

@@ -42,7 +42,8 @@ pub(crate) fn upload(
     session: &Arc<Session>,
     route: &Route,
     request: &ProduceRequest,
-    (version, correlation_id): (i16, i32),
+    version: i16,
+    correlation_id: i32,
 ) -> Option<Replacement> {
     let uploads = route.uploads.clone()?;
     let work = ctx.work.clone();
@@ -82,8 +83,10 @@ async fn check_all(
 ) -> Option<(Vec<CheckedBatch>, Vec<KeyedBatch>)> {
     let checks = BatchChecks::new(ctx, session, request, version);
     let mut schedule = CheckSchedule::new(ctx, &checks, &request.topic_data);
-    let (settings, rights) = (ctx.host.settings(), ctx.rights(session));
-    let (mut checked, mut batches) = (Vec::new(), Vec::<KeyedBatch>::new());
+    let settings = ctx.host.settings();
+    let rights = ctx.rights(session);
+    let mut checked = Vec::new();
+    let mut batches = Vec::<KeyedBatch>::new();
     for topic in &request.topic_data {
         let at = checks.topic_ref(topic);
         // This node has no rules for a topic that it does not know yet.
@@ -134,9 +137,10 @@ pub(super) fn decode(records: Option<&Records>) -> Result<CheckedBatch, BatchRef
     let bytes = bytes.ok_or_else(|| {
         BatchRefusal::new(ErrorCode::CORRUPT_MESSAGE, "this is not a valid batch reference")
     })?;
-    let (header, mut rest) = (BatchHeader::parse(&bytes)?, &bytes[HEADER_SIZE..]);
-    let (address, keyless) =
-        (ObjectAddress::from_bits(rest.get_u64()), Some(rest.get_i32()).filter(|record| *record >= 0));
+    let header = BatchHeader::parse(&bytes)?;
+    let mut rest = &bytes[HEADER_SIZE..];
+    let address = ObjectAddress::from_bits(rest.get_u64());
+    let keyless = Some(rest.get_i32()).filter(|record| *record >= 0);
     let mut time = || Some((Millis(rest.get_i64()), rest.get_i32())).filter(|(_, record)| *record >= 0);
     Ok(CheckedBatch {
         summary: summary(&header),

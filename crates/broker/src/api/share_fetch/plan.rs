@@ -40,8 +40,11 @@ impl FetchPlan {
     ) -> FetchPlan {
         let config = shard.catalog().group_config(group_id).share();
         let isolation = if config.is_read_committed { Isolation::Committed } else { Isolation::Uncommitted };
-        let (mut failures, mut unstarted, mut reads) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut wanted_records, mut readable_bytes) = (bounds.limits.max_records, 0);
+        let mut failures = Vec::new();
+        let mut unstarted = Vec::new();
+        let mut reads = Vec::new();
+        let mut wanted_records = bounds.limits.max_records;
+        let mut readable_bytes = 0;
         for &at in partitions {
             match find(shard, group_id, at) {
                 Err((code, why)) => failures.push((at, (code, why.to_owned()))),

@@ -19,7 +19,8 @@ pub(super) fn check_batches_exist(shard: &Shard, log: &Log) -> Result<(), OpenEr
             "`ottla restore` did not finish writing this directory: remove it and restore again",
         ));
     }
-    let (segments, start_of) = (log.segments(), |segment: u64| LogPosition(segment * log.segment_size()));
+    let segments = log.segments();
+    let start_of = |segment: u64| LogPosition(segment * log.segment_size());
     let is_needed =
         |numbers: &Range<u64>| shard.partitions().needs_log(start_of(numbers.start), start_of(numbers.end));
     let gaps = std::iter::once(0).chain(segments.iter().map(|segment| segment + 1)).zip(&segments);

@@ -62,7 +62,9 @@ impl Job {
         let all: Vec<RangedBatch<'_>> =
             all.flat_map(|(number, range)| range.batches.iter().map(move |batch| (number, batch))).collect();
         let mut output = TailOutput { ranges, runs, open: None };
-        let (reader, mut pace, urgency) = (self.reader.clone(), self.pace.clone(), self.pace.clone());
+        let reader = self.reader.clone();
+        let mut pace = self.pace.clone();
+        let urgency = self.pace.clone();
         read_and_write(
             &split(&all, self.buffer),
             || urgency.is_urgent(),
@@ -86,7 +88,7 @@ impl Job {
                 *open = ranges.get(*number).map(|range| begin(*number, range, runs)).transpose()?;
             }
             if let Some(open) = open {
-                self.write(batch, (window.get(index), &mut in_objects), open, runs)?;
+                self.write(batch, window.get(index), &mut in_objects, open, runs)?;
             }
         }
         Ok(())
@@ -95,7 +97,8 @@ impl Job {
     fn write(
         &mut self,
         batch: &StoredBatch,
-        (bytes, in_objects): (&[u8], &mut impl Iterator<Item = Bytes>),
+        bytes: &[u8],
+        in_objects: &mut impl Iterator<Item = Bytes>,
         open: &mut Open,
         output: &mut Output,
     ) -> Result<(), JobError> {
@@ -152,7 +155,8 @@ impl Window {
         let range =
             |near: &[Place]| Some(LogPosition(near.first()?.position)..LogPosition(near.last()?.end()));
         let ranges: Vec<_> = places.chunk_by(is_near).filter_map(range).collect();
-        let (mut remaining, mut paced) = (&places[..], Ok(()));
+        let mut remaining = &places[..];
+        let mut paced = Ok(());
         let scanned = reader.scan(&ranges, &mut |position, piece| {
             remaining = copy(remaining, position.0, piece, &mut self.memory);
             paced = pace.step(piece.len() as u64);

@@ -64,7 +64,9 @@ async fn put(
 
 /// What a read_committed reader gets from the first offset to the end, and the number of batches.
 async fn read(peer: &mut Peer, id: Uuid) -> (Vec<(i64, Pair)>, usize) {
-    let (mut at, mut all, mut count) = (0, Vec::new(), 0);
+    let mut at = 0;
+    let mut all = Vec::new();
+    let mut count = 0;
     loop {
         let mut request = fetch_request(id, 12, at);
         request.isolation_level = 1;
@@ -85,7 +87,8 @@ fn take(row: &PartitionData, at: &mut i64, all: &mut Vec<(i64, Pair)>) -> usize 
     let aborted = row.aborted_transactions.iter().flatten();
     let mut upcoming: Vec<_> = aborted.map(|one| (one.first_offset, one.producer_id)).collect();
     upcoming.sort_unstable();
-    let (mut upcoming, mut aborting) = (VecDeque::from(upcoming), BTreeSet::new());
+    let mut upcoming = VecDeque::from(upcoming);
+    let mut aborting = BTreeSet::new();
     let found = batches(row);
     for batch in &found {
         batch.check_crc().unwrap();
@@ -147,7 +150,8 @@ async fn b_64_t_212_compaction_keeps_markers_apart() {
     let mut me = owner(&mut peer, "t").await;
     let mut expected = BTreeMap::new();
     for number in 0..20 {
-        let (key, commit) = (format!("k{number}"), number % 2 == 0);
+        let key = format!("k{number}");
+        let commit = number % 2 == 0;
         assert_eq!(
             put(&mut peer, Some("t"), Some((me, 0)), &[pair(&key, Some("v"))]).await.0,
             ErrorCode::NONE
@@ -193,7 +197,8 @@ async fn b_66_t_212_a_transaction_over_several_passes_is_never_seen() {
 async fn b_67_t_54_t_212_a_producer_goes_on_after_its_records_are_gone() {
     for snapshot in [false, true] {
         let (node, mut peer, id) = begin(67, &[], &[]).await;
-        let (one, other) = ((70, 0), (71, 0));
+        let one = (70, 0);
+        let other = (71, 0);
         for sequence in 0..5 {
             assert_eq!(
                 put(&mut peer, None, Some((one, sequence)), &[pair("k", Some("one"))]).await.0,

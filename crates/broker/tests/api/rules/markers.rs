@@ -74,11 +74,13 @@ async fn t_122_only_version_2_says_the_transaction_version() {
 #[tokio::test]
 async fn b_13_t_123_t_124_several_markers_have_one_answer_with_all_results() {
     let server = broker(&[]).await;
-    let (mut peer, mut other) = (Peer::connect(&server).await, Peer::connect(&server).await);
+    let mut peer = Peer::connect(&server).await;
+    let mut other = Peer::connect(&server).await;
     create(&mut peer, &[]).await;
     assert_eq!(mark(&mut peer, Vec::new(), 1).await, [], "nothing asked, nothing answered");
     for round in 0..100 {
-        let (one, two) = ((1000 + round, 0), (5000 + round, 0));
+        let one = (1000 + round, 0);
+        let two = (5000 + round, 0);
         let markers = vec![
             marker(one, true, 0, &[("__consumer_offsets", &[7]), (TOPIC, &[0])]),
             marker(two, false, 0, &[(TOPIC, &[0, 1])]),

@@ -228,7 +228,8 @@ async fn t_05_t_64_each_version_of_produce_joins_or_verifies() {
 #[tokio::test]
 async fn b_15_t_68_a_batch_beside_an_abort_lies_before_the_marker_or_nowhere() {
     let server = broker(&[]).await;
-    let (mut peer, mut other) = (Peer::connect(&server).await, Peer::connect(&server).await);
+    let mut peer = Peer::connect(&server).await;
+    let mut other = Peer::connect(&server).await;
     let id = create(&mut peer, &[]).await;
     let me = owner(&mut peer, "t").await;
     let mut sequence = 0;

@@ -97,7 +97,8 @@ async fn t_205_t_206_whatever_the_reader_asks_for_it_can_tell_what_is_aborted() 
     let server = broker(&[]).await;
     let mut peer = Peer::connect(&server).await;
     let id = create(&mut peer, &[]).await;
-    let (mut one, mut two) = (owner(&mut peer, "one").await, owner(&mut peer, "two").await);
+    let mut one = owner(&mut peer, "one").await;
+    let mut two = owner(&mut peer, "two").await;
     let mut kept = Vec::new();
     for round in 0..6 {
         let mine = put(&mut peer, Some(("one", one, 0)), 2, Compression::None).await;
@@ -140,7 +141,8 @@ async fn t_205_t_206_whatever_the_reader_asks_for_it_can_tell_what_is_aborted() 
 #[tokio::test]
 async fn b_53_t_208_a_waiting_reader_learns_what_was_aborted_meanwhile() {
     let server = broker(&[]).await;
-    let (mut peer, mut reader) = (Peer::connect(&server).await, Peer::connect(&server).await);
+    let mut peer = Peer::connect(&server).await;
+    let mut reader = Peer::connect(&server).await;
     let id = create(&mut peer, &[]).await;
     let mut me = owner(&mut peer, "t").await;
     let mut from = 0;
@@ -192,7 +194,8 @@ async fn b_61_t_202_t_210_ends_by_isolation() {
     let mut peer = Peer::connect(&server).await;
     let id = create(&mut peer, &[]).await;
     put(&mut peer, None, 5, Compression::None).await;
-    let (one, two) = (owner(&mut peer, "one").await, owner(&mut peer, "two").await);
+    let one = owner(&mut peer, "one").await;
+    let two = owner(&mut peer, "two").await;
     put(&mut peer, Some(("one", one, 0)), 1, Compression::None).await;
     put(&mut peer, Some(("two", two, 0)), 3, Compression::None).await;
     end(&mut peer, "two", two, true, 5).await;

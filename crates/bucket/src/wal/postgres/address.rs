@@ -71,7 +71,9 @@ fn login(settings: &Settings, mode: SslMode) -> io::Result<Config> {
 }
 
 fn servers(settings: &Settings, config: &Config) -> io::Result<Vec<Server>> {
-    let (hosts, ips, ports) = (settings.list("host"), settings.list("hostaddr"), settings.list("port"));
+    let hosts = settings.list("host");
+    let ips = settings.list("hostaddr");
+    let ports = settings.list("port");
     let count = hosts.len().max(ips.len()).max(1);
     if [&hosts, &ips].iter().any(|list| !list.is_empty() && list.len() != count) {
         return Err(invalid("host and hostaddr must have the same number of items"));

@@ -98,7 +98,8 @@ fn ask_all(pool: &Arc<Pool>, id: u64, known_schema: Option<&str>) -> io::Result<
     let (sender, answers) = mpsc::channel();
     for index in 0..pool.address.servers.len() {
         let pool = Arc::clone(pool);
-        let (sender, schema) = (sender.clone(), known_schema.map(str::to_owned));
+        let sender = sender.clone();
+        let schema = known_schema.map(str::to_owned);
         let thread = std::thread::Builder::new().name("ottla-primary".to_owned());
         thread.spawn(move || drop(sender.send((index, ask_one(&pool, index, id, schema.as_deref())))))?;
     }

@@ -77,7 +77,7 @@ impl Printer<'_> {
             let size = header.fields.iter().map(|piece| piece.size as u64).sum();
             let mut tree = Tree::default();
             tree.row(0, [word, "", &text], FileRange { at: *at, size }, file);
-            tree.pieces(1, &header.fields, (*at, &header.bytes), &self.names);
+            tree.pieces(1, &header.fields, *at, &header.bytes, &self.names);
             return Ok(self.out.text(&tree.text())?);
         }
         Ok(self.out.line(format!("{}  {word} {text}", header.location))?)
@@ -160,7 +160,7 @@ impl Printer<'_> {
         let title = [entry_word(entry), kind(&entry.fields), ""];
         tree.row(0, title, FileRange { at, size: size + 4 }, &entry.location.file);
         tree.row(1, ["length", "u32", &size.to_string()], FileRange { at, size: 4 }, "bytes that follow");
-        tree.pieces(1, &entry.fields, (at + 4, &entry.bytes), &self.names);
+        tree.pieces(1, &entry.fields, at + 4, &entry.bytes, &self.names);
         Ok(self.out.text(&tree.text())?)
     }
 

@@ -45,7 +45,8 @@ impl Tree {
         &mut self,
         depth: usize,
         pieces: &[FieldSpan],
-        (base, bytes): (u64, &Bytes),
+        base: u64,
+        bytes: &Bytes,
         names: &TopicNames,
     ) {
         for piece in pieces {

@@ -130,7 +130,9 @@ impl Life {
 
     pub(crate) fn play(self, fault: Option<Fault>) -> Verdict {
         let mut client = Client::new(self);
-        let (mut refused, mut delivered, mut records) = (None, None, 0);
+        let mut refused = None;
+        let mut delivered = None;
+        let mut records = 0;
         for number in 0..STEPS {
             let late = fault.is_some_and(|fault| fault.of == number && !fault.twice);
             if let Some(said) = client.act(number, late) {

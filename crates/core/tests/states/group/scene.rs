@@ -207,7 +207,8 @@ impl Scene {
     fn sync(&mut self, member: Member, generation: i32) -> &'static str {
         let assignments = vec![("a".to_owned(), Bytes::from_static(b"all"))];
         let member = member.at(generation);
-        let (protocol_type, protocol) = (None, None);
+        let protocol_type = None;
+        let protocol = None;
         match self.send(SyncGroup { member, protocol_type, protocol, assignments }) {
             None => "waits",
             Some(Answer::SyncGroup(Ok(_))) => "synced",

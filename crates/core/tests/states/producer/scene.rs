@@ -82,12 +82,13 @@ impl Step {
 
 impl Kind {
     /// A batch of a pair: its first sequence number and its count.
-    pub(crate) fn batch(self, pair: Pair, (first, count): (i32, i32)) -> Input {
+    pub(crate) fn batch(self, pair: Pair, first: i32, count: i32) -> Input {
         let version = if self == Kind::Old { Version::Old } else { Version::New };
         let mut input = events::send(pair, version, 0, first);
         let Input::Partitions(PartitionCommand::Produce(ask, _)) = &mut input else { return input };
         let summary = &mut ask.batches[0].summary;
-        (summary.record_count, summary.last_offset_delta) = (count, count - 1);
+        summary.record_count = count;
+        summary.last_offset_delta = count - 1;
         summary.transactional = self != Kind::Plain;
         input
     }
@@ -160,7 +161,7 @@ pub(crate) fn reach(step: Step, epoch: i16, first: i32) -> Scene {
             ask(Ask::Add(Place::In), pair, &mut world);
         }
         let kind = if kind == Kind::New { Kind::Old } else { kind };
-        let answer = world.ask(kind.batch(pair, (sequence_after(first, n * COUNT), COUNT)));
+        let answer = world.ask(kind.batch(pair, sequence_after(first, n * COUNT), COUNT));
         assert!(matches!(&answer, Answer::Produce(results) if results[0].is_ok()), "{answer:?}");
     }
     match step {

@@ -70,7 +70,8 @@ fn an_acl_that_cannot_be_copied_needs_force_only_if_it_denies_something() {
     relay.edit(|_: &DescribeAclsRequest, response| {
         const DENY: i8 = 2;
         for acl in response.resources.iter_mut().flat_map(|resource| &mut resource.acls) {
-            (acl.permission_type, acl.operation) = (DENY, i8::MAX);
+            acl.permission_type = DENY;
+            acl.operation = i8::MAX;
         }
     });
     step.refuses("--finish", r#"the copy lacks an ACL of "User:kept" on "t" (its resource type or"#);

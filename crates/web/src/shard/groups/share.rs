@@ -53,7 +53,8 @@ pub(crate) struct InFlightRow {
 }
 
 pub(super) fn detail(shard: &Shard, user: &User, group: &ShareGroup, now: Millis) -> GroupDetail {
-    let (listing, epochs) = (group.listing(), group.epochs());
+    let listing = group.listing();
+    let epochs = group.epochs();
     let config = shard.catalog().group_config(listing.group_id).share();
     let members = group.members().map(|member| MemberRow {
         member_id: member.member_id.clone(),

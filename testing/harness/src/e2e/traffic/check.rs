@@ -94,8 +94,14 @@ impl Claim<'_> {
             let value =
                 json::decode_request(TableSet::built_in(), frame, options).map_err(|e| e.to_string())?;
             let id = value["correlationId"].as_i64().and_then(|id| i32::try_from(id).ok());
-            let head = (id.ok_or("no correlation id")?, value["clientId"].as_str());
-            json::encode_request(info, version, &value["body"], head).map_err(|e| e.to_string())
+            json::encode_request(
+                info,
+                version,
+                &value["body"],
+                id.ok_or("no correlation id")?,
+                value["clientId"].as_str(),
+            )
+            .map_err(|e| e.to_string())
         } else {
             let value = json::decode_response(info, version, frame, options).map_err(|e| e.to_string())?;
             let id = value["correlationId"].as_i64().and_then(|id| i32::try_from(id).ok());
