@@ -91,7 +91,8 @@ pub fn install_package(package: &str) -> Result<(), String> {
 
 /// Builds `release/ottla-sim` and `release/examples/count` with one command, so that they share their libraries.
 pub fn build_simulator_and_counter() -> Result<(), String> {
-    let line = "cargo build --release --quiet -p ottla-sim -p ottla-broker --bin ottla-sim --example count";
+    // With several units per crate, unrelated edits would move functions between them and change the counts.
+    let line = "env CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 cargo build --release --quiet -p ottla-sim -p ottla-broker --bin ottla-sim --example count";
     run(&root(), &line.split(' ').collect::<Vec<_>>())
 }
 
