@@ -148,13 +148,6 @@ impl Broker {
         }
     }
 
-    /// The binary, if the side is a build of Ottla.
-    pub(crate) fn ottla(&self) -> Option<&Path> {
-        let Process::Node(node) = &self.process else { return None };
-        let Program::Ottla(binary) = &node.program else { return None };
-        Some(binary)
-    }
-
     /// Ends it with `kill -9` and starts it on the same data. Returns its address and the time of the exec.
     pub(crate) fn restart(&mut self) -> Result<(SocketAddr, Instant), String> {
         let Process::Node(node) = &mut self.process else {

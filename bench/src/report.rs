@@ -1,6 +1,6 @@
 //! The report of a scenario as Markdown, written from its results.
 
-use crate::figures::{COLUMNS, Figure, MEGABYTES, P99, START, TRANSACTIONS};
+use crate::figures::{COLUMNS, MEGABYTES, P99, START, TRANSACTIONS};
 use crate::goal::{Bound, Goal};
 use crate::results::{Results, Series, Spread};
 use crate::scenario::{Case, Scenario};

@@ -13,7 +13,7 @@ pub(super) fn security() -> Scenario {
         ("produce 16 KiB batches", Work::Produce(Load::DEFAULT)),
         ("produce 1 MiB batches", Work::Produce(Load::LARGE)),
         ("produce 1 KiB requests, 64 in flight", Work::Produce(Load { in_flight: 64, ..Load::SINGLE })),
-        ("fetch 256 MiB from the page cache", Work::Fetch { mebibytes: 256, is_cold: false, consumers: 1 }),
+        ("fetch 256 MiB from the page cache", Work::Fetch { mebibytes: 256, consumers: 1 }),
     ] {
         // Encryption and decryption are slow in Java until each is compiled.
         cases.push(Case::warm_up(work, &[KafkaTls], 8000));

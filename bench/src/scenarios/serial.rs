@@ -12,7 +12,7 @@ pub(super) fn share() -> Scenario {
         ("small produce", Work::Sustained(Load { in_flight: 5, ..Load::SINGLE }.times(50))),
         ("large produce", Work::Sustained(Load::LARGE.times(3))),
         ("transactions", Work::Transactions(transactions)),
-        ("fetch", Work::Fetch { mebibytes: 32, is_cold: false, consumers: 16 }),
+        ("fetch", Work::Fetch { mebibytes: 32, consumers: 16 }),
     ];
     let goals =
         loads.map(|(name, _)| SERIAL_SHARES.map(|share| Goal::new(share, name, OttlaMetrics).at_most(0.1)));

@@ -6,7 +6,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 #[path = "../src/host/lock.rs"]
-mod lock;
+mod machine_lock;
 
 /// What the lock gets in place of the primitives of the standard library.
 mod sync {
@@ -45,7 +45,7 @@ mod sync {
     }
 }
 
-use lock::{FollowUp, Machine, MachineLock, Run};
+use machine_lock::{FollowUp, Machine, MachineLock, Run};
 use std::time::Duration;
 use sync::{Arc, AtomicUsize, Condvar, Mutex, Ordering};
 

@@ -173,7 +173,7 @@ impl DelegationTokens {
     }
 
     /// Removes tokens that are over if it is time. `wall` is the wall time at `now`.
-    pub(crate) fn tick(&mut self, (now, wall): (Millis, Millis), settings: &Settings, out: &mut Effects) {
+    pub(crate) fn tick(&mut self, now: Millis, wall: Millis, settings: &Settings, out: &mut Effects) {
         match self.next_sweep {
             Some(at) if at > now => return,
             Some(_) => {

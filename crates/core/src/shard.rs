@@ -347,7 +347,7 @@ impl Shard {
             },
         });
         let count = |topic| self.offsets.group_count_of(topic) + self.groups.share_group_count_of(topic);
-        self.partitions.tick((now, wall), &self.catalog, partitions::Readers { count, imported }, out);
+        self.partitions.tick(now, wall, &self.catalog, partitions::Readers { count, imported }, out);
         self.groups.tick(now, wall, &self.catalog, out);
         self.offsets.tick(now, wall, (&self.catalog, &self.groups), out);
         self.expire_hidden_topic(now, out);

@@ -229,7 +229,7 @@ impl Model for Protocol {
             (Action::Claim, Role::Follower { follower, is_claiming: is_claiming @ false })
                 if world.claims < self.claims =>
             {
-                world.claims = world.claims + 1;
+                world.claims += 1;
                 *is_claiming = true;
                 follower.claim(world.claims);
             }

@@ -1,8 +1,9 @@
 //! The limit of an acknowledgement: a bare INSERT that waits for the standby.
 
-use super::{LIMIT, RECORD_BYTES};
+use super::LIMIT;
 use crate::figures::Sample;
 use crate::system;
+use crate::work::JavaLoad;
 use ottla_harness::launch::postgres::Server;
 use ottla_harness::{files, process};
 
@@ -12,7 +13,7 @@ pub(super) fn measure(primary: &Server, millis: u64) -> Result<Sample, String> {
     let logs = files::fresh_folder("bench/insert")?;
     let script = logs.with_extension("sql");
     // PostgreSQL does not compress a row of this size.
-    let value = "v".repeat(RECORD_BYTES as usize);
+    let value = "v".repeat(JavaLoad::RECORD_BYTES as usize);
     files::write(&script, format!("INSERT INTO bare (value) VALUES ('{value}') ON CONFLICT DO NOTHING"))?;
     let seconds = millis.div_ceil(1000);
     let mut pgbench = primary.client("pgbench")?;

@@ -50,8 +50,12 @@ pub(crate) fn authorize(
 ) -> Verdict<DescribeConfigsResponse> {
     let mut denied = Vec::new();
     request.resources.retain(|resource| {
-        let named = (resource.resource_type, &*resource.resource_name);
-        let code = config_rows::denied(rights, Operation::DescribeConfigs, named);
+        let code = config_rows::denied(
+            rights,
+            Operation::DescribeConfigs,
+            resource.resource_type,
+            &resource.resource_name,
+        );
         denied.extend(code.map(|code| DescribeConfigsResult {
             error_code: code.0,
             error_message: denied_text(),

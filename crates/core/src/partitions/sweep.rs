@@ -125,7 +125,8 @@ impl Partitions {
     /// `wall` is the wall time at `now`: old records and idle producers are judged by it.
     pub(crate) fn tick(
         &mut self,
-        (now, wall): (Millis, Millis),
+        now: Millis,
+        wall: Millis,
         catalog: &Catalog,
         Readers { count, imported }: Readers<
             impl Fn(TopicId) -> usize,

@@ -141,7 +141,8 @@ impl Play<'_> {
             let from = world.log.len();
             let known = knowledge(&world, pair.0);
             let end = world.shard.partitions().get(at(0)).unwrap().next_offset();
-            let ask = self.kind.batch(pair, self.batch);
+            let (first, count) = self.batch;
+            let ask = self.kind.batch(pair, first, count);
             let result = produced(world.ask(ask.clone()));
             self.check(result.clone());
             let now = knowledge(&world, pair.0);

@@ -120,13 +120,7 @@ fn a_rule_that_expires_only_large_objects_is_found() {
     for (least_bytes, command) in [(100_000, ADD_USER), (30 << 20, PROBE)] {
         let world = World::with_store(move |request, store| {
             let response = store.answer(&request);
-            match store
-                .objects
-                .lock()
-                .unwrap()
-                .get(&request.key)
-                .is_some_and(|object| object.len() > least_bytes)
-            {
+            match store.objects().get(&request.key).is_some_and(|object| object.len() > least_bytes) {
                 true => response.with("x-amz-expiration", "expiry-date=\"Fri, 01 Jan 2100 00:00:00 GMT\""),
                 false => response,
             }
