@@ -10,6 +10,7 @@ pub(crate) mod fixture;
 mod folder_import;
 mod interfaces;
 pub(crate) mod program;
+mod public_types;
 pub(crate) mod script;
 pub(crate) mod session;
 mod stored_data;
