@@ -32,14 +32,8 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
         Ok(logging) => logging,
         Err(error) => return refused(error),
     };
-    if cfg!(unoptimized) {
-        tracing::info!(
-            target: LOG_TARGET,
-            "this build is not optimized and is only meant for trying Ottla; for production or benchmarks, run \
-             `cargo install --locked --path crates/ottla`"
-        );
-    }
     log_configuration(&config, &unknown);
+    resources::log_unoptimized_build();
     resources::log_memory(&config);
     if let Some(warning) = merge::ignored_listen(args, &config) {
         tracing::warn!(target: LOG_TARGET, "{warning}");

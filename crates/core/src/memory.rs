@@ -21,6 +21,10 @@ use std::fmt::{self, Display};
 pub(crate) const NO_MEMORY: &str = "the stored state has used up its share of ottla.memory.limit.bytes; \
     delete topics or groups, or raise the limit";
 
+/// The sentence of each refusal of a group request for lack of memory.
+pub(crate) const NO_MEMORY_FOR_GROUPS: &str = "the stored state has used its share of ottla.memory.limit.bytes, or group members have reached \
+     ottla.group.bytes if that is set; delete topics or groups, or raise the limit";
+
 /// A command would take more memory than there is room for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NoMemory;

@@ -1,4 +1,5 @@
-//! The log of a shard: appends, group commit, recovery, snapshots, runs, reads. It executes the plans of ottla-disk-format.
+//! The log of a shard: appends, group commit, recovery, snapshots, runs, reads. It executes the plans of
+//! ottla-disk-format.
 //! It must not know what a record means, who waits for it, or what Kafka is.
 //!
 //! ```text

@@ -10,7 +10,8 @@
 //!                            └ everything before is durable
 //! ```
 //! One group is in flight: one write, one sync. Recovery needs that: a group says up to where the log was durable when
-//! it was written, and a later group that calls a damaged place durable proves damage (see [`ottla_disk_format::recover`]).
+//! it was written, and a later group that calls a damaged place durable proves damage
+//! (see [`ottla_disk_format::recover`]).
 //!
 //! Space is reserved before a group is accepted: [`GroupStore::maintain`] prepares the next segment, with space
 //! allocated for all of it, while the log is in the current one. So a full medium is noticed before a record is

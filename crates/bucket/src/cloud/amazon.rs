@@ -193,7 +193,10 @@ mod tests {
     #[test]
     fn an_unknown_checksum_is_named_with_the_known_ones() {
         let error = with(CHECKSUM, "crc32", "https://store.example").unwrap_err().to_string();
-        assert_eq!(error, "'crc32' is not a value of AWS_CHECKSUM_ALGORITHM: crc64nvme, sha256 or none");
+        assert_eq!(
+            error,
+            "'crc32' is not a valid value for AWS_CHECKSUM_ALGORITHM: crc64nvme, sha256 or none"
+        );
     }
 
     #[test]

@@ -231,7 +231,11 @@ fn a_refusal_is_not_repeated_and_has_the_advice_of_its_store() {
         (GOOGLE, vec![ok(), error(403, "AccessDenied")], "grant storage.objects.list"),
         (AZURE, vec![error(403, "AuthenticationFailed")], "AZURE_STORAGE_ACCOUNT_KEY"),
         (AZURE, vec![error(404, "ContainerNotFound")], "container does not exist"),
-        (AZURE, vec![ok(), error(403, "AuthorizationPermissionMismatch")], "listing: grant the role"),
+        (
+            AZURE,
+            vec![ok(), error(403, "AuthorizationPermissionMismatch")],
+            "listing: grant the Storage Blob Data Contributor role",
+        ),
     ] {
         let message = Script::of(responses).probe_error(url);
         assert!(message.contains(advice) && !message.contains("EndOfScript"), "{message}");

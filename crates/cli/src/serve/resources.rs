@@ -38,3 +38,14 @@ pub(crate) fn log_memory(config: &Config) {
         );
     }
 }
+
+/// The quickest build is many times slower than a release, which a user must not mistake for the speed of Ottla.
+pub(crate) fn log_unoptimized_build() {
+    if cfg!(unoptimized) {
+        tracing::info!(
+            target: LOG_TARGET,
+            "this build is not optimized and is only meant for trying Ottla; for production or benchmarks, run \
+             `cargo install --locked --path crates/ottla`"
+        );
+    }
+}

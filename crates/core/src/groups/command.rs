@@ -5,7 +5,7 @@ pub(super) mod streams;
 
 use super::membership::MembershipError;
 use crate::effect::Ticket;
-use crate::groups::sizes::NO_MEMORY;
+use crate::memory::NO_MEMORY_FOR_GROUPS;
 use crate::refusal::{Facts, Rejection, words};
 use bytes::Bytes;
 use consumer::{ConsumerHeartbeat, ConsumerHeartbeatReply};
@@ -286,7 +286,7 @@ pub enum DeleteGroupError {
 }
 
 words! { JoinError:
-    JoinError::NoMemory => NO_MEMORY,
+    JoinError::NoMemory => NO_MEMORY_FOR_GROUPS,
     JoinError::InvalidGroupId => "the group id is empty",
     JoinError::InvalidSessionTimeout => "the session timeout (in milliseconds) is outside the range that the \
         broker allows",
@@ -302,7 +302,7 @@ words! { JoinError:
 }
 
 words! { SyncError:
-    SyncError::NoMemory => NO_MEMORY,
+    SyncError::NoMemory => NO_MEMORY_FOR_GROUPS,
     SyncError::InvalidGroupId => "the group id is empty",
     SyncError::UnknownMember => "the member is not in the group",
     SyncError::FencedInstance => "another member has taken over the static id",

@@ -2,7 +2,7 @@
 
 use super::member_epoch;
 use super::reconcile::assignment_epoch;
-use crate::groups::sizes::NO_MEMORY;
+use crate::memory::NO_MEMORY_FOR_GROUPS;
 use crate::refusal::{Facts, Rejection, words};
 use ottla_types::record::MemberAssignment;
 use std::fmt::{self, Display};
@@ -38,7 +38,7 @@ words! { MembershipError:
          use an assignor with user data"
     },
     MembershipError::GroupFull => "the group has reached the broker's group.<type>.max.size",
-    MembershipError::NoMemory => NO_MEMORY,
+    MembershipError::NoMemory => NO_MEMORY_FOR_GROUPS,
     MembershipError::UnknownMember => "the member is not in the group",
     MembershipError::FencedEpoch => "the member must release its partitions and rejoin",
     MembershipError::FencedInstance => "another member has taken over the instance id",

@@ -14,10 +14,6 @@ use crate::refusal::{Facts, Rejection};
 use ottla_types::record::{GroupRecord, LogRecord};
 use std::collections::BTreeMap;
 
-/// The sentence of each refusal of a group request for lack of memory.
-pub(super) const NO_MEMORY: &str = "the stored state has used its share of ottla.memory.limit.bytes, or group members have reached \
-     ottla.group.bytes if that is set; delete topics or groups, or raise the limit";
-
 /// What the removal of a member or of a topic counts as a change, in bytes.
 const REMOVAL_BYTES: usize = 1024;
 

@@ -112,7 +112,7 @@ fn a_21_s_21_an_inline_key_is_stored_encrypted_and_never_shown() {
     drop(broker);
     let texts = [key, new.key.lines().nth(2).unwrap()];
     assert_eq!(texts.map(|text| is_stored(&folder.path().join("data"), text.as_bytes())), [true, false]);
-    assert!(start("other").unwrap_err().to_string().contains("another password.encoder.secret"));
+    assert!(start("other").unwrap_err().to_string().contains("a different password.encoder.secret"));
     assert!(is_signed_by(&start("secret").unwrap(), &authority));
 }
 

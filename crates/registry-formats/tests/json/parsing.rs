@@ -192,7 +192,7 @@ fn a_malformed_keyword_is_refused_in_a_new_schema_and_ignored_in_an_accepted_one
             "at #/properties/a: \"required\" must be an array",
         ),
         (json!({"properties": {"a": "string"}}), "at #/properties/a: a subschema must be"),
-        (json!({"minLength": -1}), "\"minLength\" must be an integer"),
+        (json!({"minLength": -1}), "\"minLength\" must be a non-negative integer"),
         (json!({"multipleOf": 0}), "\"multipleOf\" must be a number above 0"),
         (json!({"maximum": "5"}), "\"maximum\" must be a number"),
         (json!({"oneOf": []}), "\"oneOf\" must be an array of at least one"),

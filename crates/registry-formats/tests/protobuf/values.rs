@@ -103,7 +103,7 @@ fn of_two_fields_with_one_number_the_first_counts() {
 fn validation_names_the_field() {
     for (text, payload, expected) in [
         (ORDER, &b"\0\x3a\0\x3a\x03\x0a\x01\xff"[..], "field lines[1].sku: the string is not UTF-8"),
-        (ORDER, b"\0\x4a\x02\x12\0", "field address.zip: the wire type is LEN, and int32 needs VARINT"),
+        (ORDER, b"\0\x4a\x02\x12\0", "field address.zip: the wire type is LEN, but int32 needs VARINT"),
         (ORDER, b"\0\x4a\x02\x18\0", "field address: shop.common.Address has no field with the number 3"),
         (ORDER, b"\0\x32\x01\x80", "field deltas: the data ends in the middle of a value"),
         (ORDER, b"\0\x52\x05a", "field token: the data ends in the middle of a value"),

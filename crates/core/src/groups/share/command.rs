@@ -3,7 +3,7 @@
 use crate::effect::Ticket;
 use crate::groups::command::consumer::MemberStatus;
 use crate::groups::membership::MembershipError;
-use crate::groups::sizes::NO_MEMORY;
+use crate::memory::NO_MEMORY_FOR_GROUPS;
 use crate::refusal::{Rejection, words};
 use ottla_types::record::DeliveryRange;
 use ottla_types::{Millis, Offset, TopicId, TopicPartition};
@@ -226,5 +226,5 @@ words! { ShareOffsetsError:
     ShareOffsetsError::InvalidGroupId => "the group id is empty",
     ShareOffsetsError::UnknownGroup => "there is no share group with this id",
     ShareOffsetsError::NotEmpty => "the group still has members; they must leave first",
-    ShareOffsetsError::NoMemory => NO_MEMORY,
+    ShareOffsetsError::NoMemory => NO_MEMORY_FOR_GROUPS,
 }

@@ -80,7 +80,7 @@ async fn a_wrong_field_is_named() {
         let answer =
             api.send("POST /subjects/s/versions", &with(record("R", &[]), json!({field: value}))).await;
         assert_eq!(code(&answer), 42201);
-        assert!(answer.text.contains(&format!("field {field}")), "{}", answer.text);
+        assert!(answer.text.contains(&format!("{field} field")), "{}", answer.text);
     }
     for reference in [json!(null), json!(1), json!({"name": "n", "subject": "s"})] {
         let body = with(record("R", &[]), json!({"references": [reference]}));
