@@ -30,9 +30,23 @@ pub struct DiskMedium {
     large_direct: bool,
     /// Whether files are opened for reading only.
     read_only: bool,
-    lock: Arc<File>,
+    lock: Arc<HeldLock>,
     /// The folder of a broker. While it is open, no other folder gets its inode.
     handle: Option<File>,
+}
+
+/// A locked file, which is unlocked when this is dropped.
+///
+/// Closing the file is not enough. While another thread of an embedding program starts a process, the child has a copy
+/// of every descriptor until its exec, and the lock would last as long as that copy.
+#[derive(Debug)]
+struct HeldLock(File);
+
+impl Drop for HeldLock {
+    fn drop(&mut self) {
+        // If this fails, closing the file still releases the lock.
+        let _ = self.0.unlock();
+    }
 }
 
 impl DiskMedium {
@@ -58,7 +72,7 @@ impl DiskMedium {
             buffered,
             large_direct: false,
             read_only: false,
-            lock: Arc::new(lock),
+            lock: Arc::new(HeldLock(lock)),
             handle: File::open(folder).ok(),
         })
     }
@@ -81,7 +95,7 @@ impl DiskMedium {
             buffered,
             large_direct: false,
             read_only: true,
-            lock: Arc::new(lock),
+            lock: Arc::new(HeldLock(lock)),
             handle: None,
         })
     }
@@ -92,7 +106,7 @@ impl DiskMedium {
     /// It is not a data folder.
     pub fn open_for_backup(folder: &Path) -> Result<DiskMedium, OpenError> {
         let path = folder.join(IDENTITY);
-        let lock = File::open(&path).and_then(|file| file.lock_shared().map(|()| Arc::new(file)));
+        let lock = File::open(&path).and_then(|file| file.lock_shared().map(|()| Arc::new(HeldLock(file))));
         let lock = lock.map_err(OpenError::medium(&path.display().to_string(), "opening"))?;
         // Direct reads leave no page in the cache that the broker is about to overwrite.
         Ok(DiskMedium {
@@ -251,7 +265,7 @@ impl Medium for DiskMedium {
             Ok(file) if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) => None,
             Err(error) if is_shortage(&error) => None,
             // Other errors must not fill the disk. A backup that misses a file fails its verification.
-            locked => Some(Box::new(locked)),
+            locked => Some(Box::new(locked.map(HeldLock))),
         }
     }
 
@@ -302,7 +316,7 @@ struct DiskFile {
     direct: Option<File>,
     /// Only large writes bypass the page cache.
     large_only: bool,
-    _lock: Arc<File>,
+    _lock: Arc<HeldLock>,
 }
 
 impl DiskFile {
@@ -511,6 +525,16 @@ mod tests {
         medium.sync_names().unwrap();
         assert!(medium.list().unwrap().contains(&"segment-1".to_owned()));
         assert!(medium.free_space().unwrap() > 0);
+    }
+
+    #[test]
+    fn a_descriptor_that_a_child_process_has_inherited_does_not_keep_the_lock() {
+        let folder = tempfile::tempdir().unwrap();
+        let medium = DiskMedium::open(folder.path()).unwrap();
+        let _inherited = medium.lock.0.try_clone().unwrap();
+        assert!(matches!(DiskMedium::open(folder.path()), Err(OpenError::Locked { .. })));
+        drop(medium);
+        DiskMedium::open(folder.path()).unwrap();
     }
 
     #[test]
