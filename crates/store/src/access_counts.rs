@@ -10,17 +10,21 @@ use std::sync::atomic::{AtomicU32, Ordering};
 const CHUNK: u64 = 64 << 10;
 /// The number of slots: enough for the chunks of 4 GiB.
 const SLOTS: usize = 1 << 16;
+/// The slots are created this many at a time. One by one, they dominate the start of a log in an unoptimized build.
+const ROW_SLOTS: usize = 1 << 10;
 /// The bits of a slot that hold the count; the others hold a tag of the chunk.
 const COUNT: u32 = 3;
 
 /// A hash table without chains: a chunk replaces another one with the same slot.
 pub(crate) struct AccessCounts {
-    slots: Box<[AtomicU32]>,
+    slots: Box<[[AtomicU32; ROW_SLOTS]]>,
 }
 
 impl AccessCounts {
     pub(crate) fn new() -> AccessCounts {
-        AccessCounts { slots: (0..SLOTS).map(|_| AtomicU32::new(0)).collect() }
+        AccessCounts {
+            slots: (0..SLOTS / ROW_SLOTS).map(|_| [const { AtomicU32::new(0) }; ROW_SLOTS]).collect(),
+        }
     }
 
     /// Counts a read of a range of the file `key`. Returns how often its middle was read before, at most 3.
@@ -46,7 +50,7 @@ impl AccessCounts {
     /// The slot of a chunk, and the tag of the chunk there.
     fn slot(&self, key: u64, chunk: u64) -> (Option<&AtomicU32>, u32) {
         let mixed = SplitMix64::mix(key.rotate_left(40) ^ chunk);
-        (self.slots.get(mixed as usize % SLOTS), (mixed >> 32) as u32 & !COUNT)
+        (self.slots.as_flattened().get(mixed as usize % SLOTS), (mixed >> 32) as u32 & !COUNT)
     }
 }
 

@@ -19,6 +19,11 @@ const SECTOR: usize = 512;
 /// Bytes that are freed together.
 const BLOCK: usize = 4096;
 
+/// Pads with zeros to at least `len` bytes. `Vec::resize` would write them one by one in an unoptimized build.
+fn grow(bytes: &mut Vec<u8>, len: usize) {
+    bytes.extend_from_slice(&vec![0; len.saturating_sub(bytes.len())]);
+}
+
 /// A fault at a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
@@ -223,9 +228,7 @@ fn pick(chance: &mut SplitMix64, count: usize) -> usize {
 impl Content {
     fn write(&mut self, bytes: &[u8], offset: usize) {
         let end = offset + bytes.len();
-        if self.written.len() < end {
-            self.written.resize(end, 0);
-        }
+        grow(&mut self.written, end);
         self.written[offset..end].copy_from_slice(bytes);
         for block in offset / BLOCK..end.div_ceil(BLOCK) {
             self.holes.remove(&block);
@@ -261,9 +264,7 @@ impl Content {
 
     fn keep(&mut self, sector: usize, state: &[u8]) {
         let offset = sector * SECTOR;
-        if self.synced.len() < offset + state.len() {
-            self.synced.resize(offset + state.len(), 0);
-        }
+        grow(&mut self.synced, offset + state.len());
         self.synced[offset..offset + state.len()].copy_from_slice(state);
     }
 
