@@ -92,7 +92,9 @@ pub fn install_package(package: &str) -> Result<(), String> {
 /// Builds `release/ottla-sim` and `release/examples/count` with one command, so that they share their libraries.
 pub fn build_simulator_and_counter() -> Result<(), String> {
     // With several units per crate, unrelated edits would move functions between them and change the counts.
-    let line = "env CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 cargo build --release --quiet -p ottla-sim -p ottla-broker --bin ottla-sim --example count";
+    let line = "cargo build --release --quiet -p ottla-sim -p ottla-broker --bin ottla-sim --example count \
+                --config profile.release.package.ottla-broker.codegen-units=1 \
+                --config profile.release.package.ottla-core.codegen-units=1";
     run(&root(), &line.split(' ').collect::<Vec<_>>())
 }
 
