@@ -12,6 +12,7 @@ mod pending;
 mod rule_numbers;
 mod rust_text;
 mod source;
+mod test_files;
 mod text;
 mod type_names;
 mod width;
@@ -95,6 +96,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     findings.extend(tables.check(&root)?);
     let (mut code, sizes) = budgets::check(&sources);
     findings.append(&mut code);
+    findings.append(&mut test_files::check(&sources));
     findings.append(&mut text::check(&root, &files)?);
     findings.append(&mut named::check(&root, &files)?);
     findings.append(&mut links::check(&root, &files)?);
