@@ -28,7 +28,7 @@ mod work;
 /// What to measure.
 #[derive(clap::Args)]
 pub struct Options {
-    /// The scenarios [default: all, which takes about two hours]
+    /// The scenarios [default: all, which takes well over an hour]
     names: Vec<String>,
     /// Print the scenarios, or the cases and sides of the named ones.
     #[arg(long)]

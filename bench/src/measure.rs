@@ -94,8 +94,8 @@ pub(crate) fn run(
         }
         Work::Readback => with_topic(broker, pace, fetch::readback),
         Work::Java(load) => with_topic(broker, pace, |trial| clients::java(trial, load)),
-        Work::Librdkafka { record_bytes } => {
-            with_topic(broker, pace, |trial| clients::librdkafka(trial, record_bytes))
+        Work::Librdkafka { record_bytes, partitions } => {
+            with_topic(broker, pace, |trial| clients::librdkafka(trial, record_bytes, partitions))
         }
         Work::Copy(copier) => copy::measure(broker, pace, copier),
         Work::Transactions(transactions) => {

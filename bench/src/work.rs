@@ -40,6 +40,7 @@ pub(crate) enum Work {
     /// Produce with idempotent librdkafka, as fast as responses allow.
     Librdkafka {
         record_bytes: u32,
+        partitions: u32,
     },
     /// Copy a topic of Apache Kafka.
     Copy(Copier),

@@ -10,7 +10,7 @@ use ottla_harness::process;
 use std::process::Command;
 use std::time::Duration;
 
-const PARTITIONS: u32 = 6;
+const JAVA_PARTITIONS: u32 = 6;
 /// The longest time by which a load may exceed its length.
 const LIMIT: Duration = Duration::from_secs(120);
 /// A new JVM runs the load for this long first, so that its compiler has done most of its work.
@@ -23,7 +23,7 @@ pub(super) fn start_java() -> Result<Worker, String> {
 }
 
 pub(super) fn java(trial: Trial<'_>, load: JavaLoad) -> Result<Sample, String> {
-    trial.create_topic(PARTITIONS, "")?;
+    trial.create_topic(JAVA_PARTITIONS, "")?;
     let mut worker = start_java()?;
     run_java(&mut worker, trial, load, JVM_WARM_UP_MILLIS)?;
     run_java(&mut worker, trial, load, trial.pace.millis)
@@ -40,8 +40,8 @@ fn run_java(worker: &mut Worker, trial: Trial<'_>, load: JavaLoad, millis: u64) 
     Ok(sample)
 }
 
-pub(super) fn librdkafka(trial: Trial<'_>, record_bytes: u32) -> Result<Sample, String> {
-    trial.create_topic(PARTITIONS, "")?;
+pub(super) fn librdkafka(trial: Trial<'_>, record_bytes: u32, partitions: u32) -> Result<Sample, String> {
+    trial.create_topic(partitions, "")?;
     let before = trial.broker_cpu()?;
     let mut sample =
         run_librdkafka(&trial.broker.address, trial.topic, record_bytes, trial.pace.millis, true)?;

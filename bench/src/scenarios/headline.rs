@@ -15,20 +15,21 @@ pub(super) fn headline() -> Scenario {
     });
     let stream = Work::Java(JavaLoad::STREAM);
     let one_at_a_time = Work::Java(JavaLoad { settings: "linger.ms=0", ..JavaLoad::ACKNOWLEDGE });
-    let librdkafka = |record_bytes| Work::Librdkafka { record_bytes };
+    let librdkafka = |record_bytes, partitions| Work::Librdkafka { record_bytes, partitions };
     let mut cases = vec![
         Case::warm_up(transactions, &[KafkaCache], 60_000),
         Case::warm_up(stream, &[KafkaCache], 15_000),
         Case::warm_up(one_at_a_time, &[KafkaCache], 15_000),
-        Case::warm_up(librdkafka(100), &[KafkaCache], 10_000),
+        Case::warm_up(librdkafka(100, 6), &[KafkaCache], 10_000),
     ];
     let mut goals = Vec::new();
     for (name, work, figures) in [
         ("Java: transactions of 16 producers", transactions, &[TRANSACTIONS][..]),
         ("Java: one record at a time", one_at_a_time, &[P50, P99]),
         ("Java: records of 1 KiB", stream, &[MEGABYTES]),
-        ("librdkafka: records of 1 KiB", librdkafka(1024), &[MEGABYTES]),
-        ("librdkafka: records of 100 bytes", librdkafka(100), &[MEGABYTES]),
+        ("librdkafka: records of 1 KiB", librdkafka(1024, 6), &[MEGABYTES]),
+        ("librdkafka: records of 100 bytes", librdkafka(100, 6), &[MEGABYTES]),
+        ("librdkafka: records of 100 bytes, one partition", librdkafka(100, 1), &[MEGABYTES]),
     ] {
         goals.extend(figures.iter().map(|figure| Goal::new(*figure, name, OttlaDisk).by(KafkaCache)));
         cases.push(Case::new(name, work, &[KafkaCache, OttlaDisk]));
@@ -36,9 +37,11 @@ pub(super) fn headline() -> Scenario {
     Scenario {
         name: "headline",
         title: "Stock clients for a minute, with both brokers at their defaults",
-        method: "Producers are idempotent and write to six partitions. A transaction has ten records of 100 bytes and \
+        method: "Producers are idempotent and write to six partitions, unless a case says otherwise. \
+                 A transaction has ten records of 100 bytes and \
                  one offset. Transactions and single records have `linger.ms=0`; all other client settings are \
-                 defaults. Apache Kafka first runs each load as a warm-up, and Ottla starts anew for each measurement.",
+                 defaults. Apache Kafka is warmed up with the same clients, and Ottla starts anew for each \
+                 measurement.",
         millis: 60_000,
         rounds: 1,
         cases,
