@@ -44,7 +44,13 @@ impl Target {
         let known_id = self.read(|shard| shard.cluster_id().unwrap_or_default().to_owned()).await?;
         let is_empty = self.read(is_empty).await?;
         let refusal = match known {
-            Some(state) if known_id == cluster_id => return Ok(state),
+            Some(state) if known_id == cluster_id => {
+                // An older version may have begun the import. The level of a finished one is the operator's choice.
+                if state.stage == ImportStage::Copying {
+                    self.append(Vec::from_iter(self.required_level(is_cluster).await?)).await?;
+                }
+                return Ok(state);
+            }
             // A crash may have separated the first records of an import.
             Some(state) if is_empty && state.stage == ImportStage::Copying => None,
             Some(_) => {
@@ -59,12 +65,16 @@ impl Target {
         let caught_up = self.wall().await?;
         let state = ImportUpdated { stage: ImportStage::Copying, topics, caught_up, late_topics: Vec::new() };
         let mut records = vec![state.clone().into()];
-        if is_cluster && self.read(|shard| shard.nodes().level()).await? < CONTRACTS_LEVEL {
-            records.push(LevelRaised { level: CONTRACTS_LEVEL }.into());
-        }
+        records.extend(self.required_level(is_cluster).await?);
         records.push(ClusterCreated { cluster_id: cluster_id.to_owned() }.into());
         self.append(records).await?;
         Ok(state)
+    }
+
+    /// The record that raises a cluster to the level of what an import writes, unless it has that level.
+    async fn required_level(&self, is_cluster: bool) -> Result<Option<LogRecord>, ImportFailure> {
+        let is_too_low = is_cluster && self.read(|shard| shard.nodes().level()).await? < CONTRACTS_LEVEL;
+        Ok(is_too_low.then(|| LevelRaised { level: CONTRACTS_LEVEL }.into()))
     }
 
     pub(crate) async fn wall(&self) -> Result<Millis, ImportFailure> {
@@ -173,4 +183,28 @@ fn is_empty(shard: &Shard) -> bool {
         && shard.acls().all().next().is_none()
         && shard.quotas().all().next().is_none()
         && shard.registry().counts().bytes == 0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ottla_core::nodes::HISTORY_LEVEL;
+    use ottla_node::Storage;
+
+    /// The level of a cluster after this version has opened an import that a version with level 5 left at `stage`.
+    async fn level_after_resuming(stage: ImportStage) -> i16 {
+        let target = Target::open(&Config { storage: Storage::Memory, ..Config::default() }).unwrap();
+        let copying = target.begin("source", None, false).await.unwrap();
+        let records =
+            vec![LevelRaised { level: HISTORY_LEVEL }.into(), ImportUpdated { stage, ..copying }.into()];
+        target.append(records).await.unwrap();
+        assert_eq!(target.begin("source", None, true).await.unwrap().stage, stage);
+        target.read(|shard| shard.nodes().level()).await.unwrap()
+    }
+
+    #[tokio::test]
+    async fn resuming_the_import_of_an_older_version_raises_the_level_unless_it_is_finished() {
+        assert_eq!(level_after_resuming(ImportStage::Copying).await, CONTRACTS_LEVEL);
+        assert_eq!(level_after_resuming(ImportStage::Finished).await, HISTORY_LEVEL);
+    }
 }
