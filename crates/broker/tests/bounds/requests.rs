@@ -170,18 +170,25 @@ impl<'a> Recipe<'a> {
         let shape = self.array.filter(|(path, _)| *path == place.path).map(|(_, shape)| shape);
         let leads_to_shape =
             self.array.is_some_and(|(path, _)| path.starts_with(&format!("{}.", place.path)));
-        let (count, step) = match (shape, self.value(field, place.path)) {
-            (Some(Shape::Repeated(count)), _) => (count, 0),
-            (Some(Shape::Distinct(count) | Shape::UnderLongNames(count)), _) => (count, 1),
-            (None, _) if leads_to_shape => (1, 0),
+        let is_in_array = place.is_in_array || shape.is_some();
+        let count = match (shape, self.value(field, place.path)) {
+            (Some(Shape::Repeated(count) | Shape::Distinct(count) | Shape::UnderLongNames(count)), _) => {
+                count
+            }
+            (None, _) if leads_to_shape => 1,
             (Some(Shape::Null), _) | (None, Value::Null) => return w.null(is_compact),
-            (None, Value::Empty) => (0, 0),
-            (None, _) => (1, 0),
+            (None, Value::Empty) => 0,
+            (None, _) => 1,
         };
         w.count(is_compact, count, AT).unwrap();
-        let is_in_array = place.is_in_array || shape.is_some();
-        for position in 0..count {
-            self.put(w, field, element, Place { number: position * step, is_in_array, ..place });
+        if let Some(Shape::Repeated(_)) = shape {
+            // Encoding a million elements one by one would take longer than the broker needs to answer.
+            let mut first = Writer::new();
+            self.put(&mut first, field, element, Place { number: 0, is_in_array, ..place });
+            return w.raw(&first.into_bytes().repeat(count));
+        }
+        for number in 0..count {
+            self.put(w, field, element, Place { number, is_in_array, ..place });
         }
     }
 
