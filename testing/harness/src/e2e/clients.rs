@@ -125,7 +125,9 @@ impl Client {
         }
         let stamp = out.join("installed");
         let wanted = self.fingerprint(&folder)?;
-        if fs::read_to_string(&stamp).map_or(true, |done| done != wanted) {
+        // npm installs beside the sources, which may have been cleaned while the stamp stayed in `target`.
+        let lacks_modules = folder.join("package.json").exists() && !folder.join("node_modules").exists();
+        if lacks_modules || fs::read_to_string(&stamp).map_or(true, |done| done != wanted) {
             eprintln!("e2e: installing {}", self.title);
             for words in &self.install {
                 process::run(&folder, &self.words(words))?;
