@@ -17,7 +17,8 @@ pub fn scram_login(mechanism: Mechanism) -> (Credential, Vec<u8>) {
     let password = Secret::new("secret");
     let credential = Credential::from_password(mechanism, &password, vec![b's'; SALT_LENGTH], 4096);
     let (mut client, first) = ClientExchange::begin(mechanism, "alice", password, "client", false);
-    let (parsed, decoy) = (ClientFirst::parse(&first).unwrap(), Decoy { secret: b"", iterations: 4096 });
+    let parsed = ClientFirst::parse(&first).unwrap();
+    let decoy = Decoy { secret: b"", iterations: 4096 };
     let (_, challenge) =
         ServerExchange::begin(parsed, mechanism, Some(credential.clone()), SERVER_NONCE, decoy);
     (credential, [first, client.answer(&challenge).unwrap()].join(&b'\n'))

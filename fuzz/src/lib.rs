@@ -57,7 +57,8 @@ pub fn recode(table: &MessageTable, version: i16, body: &Bytes) -> Option<Typed>
     if matches!(table.kind, MessageKind::CoordinatorKey | MessageKind::CoordinatorValue) {
         return None;
     }
-    let (mut r, mut w) = (Reader::new(body.clone()), Writer::new());
+    let mut r = Reader::new(body.clone());
+    let mut w = Writer::new();
     let outcome = dispatch::recode(table.name, version, &mut r, &mut w);
     Some(outcome.map(|_| (r.remaining(), w.into_bytes())))
 }

@@ -38,7 +38,8 @@ pub(crate) fn registry(words: &[&str]) -> Result<(), String> {
 /// Creates a topic, fills it with keyed records, compacts it, or deletes it.
 pub(crate) fn topic(words: &[&str]) -> Result<(), String> {
     let settings = Settings::parse(words)?;
-    let (broker, name) = (settings.text("broker")?, settings.text_or("topic", "load").into());
+    let broker = settings.text("broker")?;
+    let name = settings.text_or("topic", "load").into();
     match settings.text("do")? {
         "fill" => compaction::fill(broker, &name),
         "compact" => compaction::compact(broker, &name),

@@ -98,7 +98,8 @@ pub(crate) fn run(port: &str, path: &str) -> Result<(), String> {
         }
     });
     for stream in listener.incoming() {
-        let (stream, log) = (stream.map_err(told)?, Arc::clone(&log));
+        let stream = stream.map_err(told)?;
+        let log = Arc::clone(&log);
         thread::spawn(move || serve(stream, &log));
     }
     Ok(())

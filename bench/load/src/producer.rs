@@ -72,7 +72,8 @@ impl Producer {
             let answer = connection.call(&ask, 4)?;
             Ok((answer.error_code, answer))
         })?;
-        (self.id, self.epoch) = (answer.producer_id, answer.producer_epoch);
+        self.id = answer.producer_id;
+        self.epoch = answer.producer_epoch;
         Ok(())
     }
 
@@ -203,7 +204,9 @@ impl Producer {
             Ok((answer.error_code, answer))
         })?;
         if self.protocol >= 2 && !self.connection.is_null() {
-            (self.id, self.epoch, self.sequence) = (answer.producer_id, answer.producer_epoch, 0);
+            self.id = answer.producer_id;
+            self.epoch = answer.producer_epoch;
+            self.sequence = 0;
         }
         Ok(())
     }

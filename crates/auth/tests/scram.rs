@@ -68,7 +68,8 @@ fn s_134_a_login_as_a_token_does_not_show_whether_the_user_or_the_token_exists()
         let answer = ServerExchange::begin(first, Mechanism::Sha256, None, NONCE, DECOY).1;
         String::from_utf8(answer).unwrap().split(',').map(str::to_owned).collect::<Vec<_>>()
     };
-    let (user, token) = (answer(b"n,,n=u,r=x"), answer(b"n,,n=u,r=x,tokenauth=true"));
+    let user = answer(b"n,,n=u,r=x");
+    let token = answer(b"n,,n=u,r=x,tokenauth=true");
     assert_ne!(user[1], token[1], "the salts differ for a user that exists");
     assert_eq!(token[2], "i=4096", "all tokens have these iterations");
 }

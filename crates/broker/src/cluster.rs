@@ -64,7 +64,8 @@ impl Membership {
     /// # Errors
     /// The host is gone, or the listeners are not legal.
     pub async fn join(
-        (host, reader): (&Host, &LogReader),
+        host: &Host,
+        reader: &LogReader,
         options: NodeOptions,
         socket: impl Into<PeerListener>,
     ) -> io::Result<Membership> {

@@ -270,7 +270,8 @@ impl Meters {
 
     fn bucket(&mut self, bucket: Bucket, limit: f64, windows: Windows, now: f64) -> &mut TokenBucket {
         self.sweep(now);
-        let (name_bytes, full) = (bucket.name_bytes(), || TokenBucket::full(limit, windows, now));
+        let name_bytes = bucket.name_bytes();
+        let full = || TokenBucket::full(limit, windows, now);
         touch(self.buckets.entry(bucket), name_bytes, &mut self.new_bytes, now, full)
     }
 
@@ -329,7 +330,8 @@ impl Mutations<'_> {
     /// Counts partitions, and returns whether they may be created or deleted. Without strictness they may.
     pub(crate) fn admit(&self, partitions: i64) -> bool {
         let Some((limit, bucket)) = &self.limit else { return true };
-        let (windows, now) = (self.quotas.controller_windows, self.quotas.now());
+        let windows = self.quotas.controller_windows;
+        let now = self.quotas.now();
         let mut meters = self.quotas.meters();
         let tokens = meters.bucket(bucket.clone(), *limit, windows, now);
         if self.is_strict {
@@ -342,7 +344,8 @@ impl Mutations<'_> {
     /// How long the client has to wait, in milliseconds.
     pub(crate) fn throttle_millis(&self) -> i32 {
         let Some((limit, bucket)) = &self.limit else { return 0 };
-        let (windows, now) = (self.quotas.controller_windows, self.quotas.now());
+        let windows = self.quotas.controller_windows;
+        let now = self.quotas.now();
         let mut meters = self.quotas.meters();
         let wait = meters.bucket(bucket.clone(), *limit, windows, now).throttle(*limit, windows, now);
         millis(self.quotas.impose(QuotaKind::ControllerMutations, wait))

@@ -127,7 +127,8 @@ fn options(log: Options) -> HostOptions {
 }
 
 fn create(host: &Host, name: &str) -> impl Future<Output = Result<CreateTopicsReply, HostError>> + use<> {
-    let (host, name) = (host.clone(), name.to_owned());
+    let host = host.clone();
+    let name = name.to_owned();
     let mut id = [0; 16];
     id[..name.len()].copy_from_slice(name.as_bytes());
     async move {
@@ -416,11 +417,13 @@ async fn a_stalled_disk_stops_neither_fetches_nor_metadata() {
         host.produce(produce_of(10)).await.unwrap().unwrap();
 
         medium.shut(true);
-        let (submitter, produce) = (host.clone(), produce_of(1_000_000));
+        let submitter = host.clone();
+        let produce = produce_of(1_000_000);
         // On a thread of its own, so that the test fails instead of hanging if a command blocks.
         let submitted = tokio::task::spawn_blocking(move || {
             let submit = |_| {
-                let (host, produce) = (submitter.clone(), produce.clone());
+                let host = submitter.clone();
+                let produce = produce.clone();
                 let mut outcome = Box::pin(async move { host.produce(produce).await });
                 assert!(
                     outcome

@@ -87,13 +87,16 @@ impl Bucket for CloudBucket {
     }
 
     fn create(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
-        let (path, bytes) = (self.path(key), bytes.clone());
+        let path = self.path(key);
+        let bytes = bytes.clone();
         self.executor
             .upload(bytes.len(), |store| async move { conflict_as_exists(create(store, path, bytes).await) })
     }
 
     fn create_hedged(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
-        let (path, bytes, hedging) = (self.path(key), bytes.clone(), Arc::clone(&self.hedging));
+        let path = self.path(key);
+        let bytes = bytes.clone();
+        let hedging = Arc::clone(&self.hedging);
         self.executor.run(|store| async move {
             conflict_as_exists(hedging.run(|| create(Arc::clone(&store), path.clone(), bytes.clone())).await)
         })
@@ -104,7 +107,8 @@ impl Bucket for CloudBucket {
     }
 
     fn get(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>> {
-        let (path, options) = (self.path(key), GetOptions::new().with_range(range));
+        let path = self.path(key);
+        let options = GetOptions::new().with_range(range);
         self.executor.run(|store| async move {
             match with_timeout(0, store.get_opts(&path, options)).await {
                 Ok(found) => with_timeout(found.range.end - found.range.start, found.bytes()).await.map(Some),
@@ -132,7 +136,8 @@ impl Bucket for CloudBucket {
     }
 
     fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
-        let (store, folder) = (&self.executor.connection.store, self.path(folder));
+        let store = &self.executor.connection.store;
+        let folder = self.path(folder);
         let mut listing = match after {
             "" => store.list(Some(&folder)),
             after => store.list_with_offset(Some(&folder), &self.path(after)),

@@ -17,7 +17,8 @@ pub(crate) struct Hedging(Mutex<VecDeque<Duration>>);
 impl Hedging {
     /// Fails when all requests that were sent have failed.
     pub(crate) async fn run<T, E>(&self, request: impl Fn() -> Request<T, E>) -> Result<T, E> {
-        let (begun, delay) = (Instant::now(), self.delay());
+        let begun = Instant::now();
+        let delay = self.delay();
         let mut requests = FuturesUnordered::from_iter([request()]);
         let mut duplicates = std::iter::repeat_with(request).take(MAX_DUPLICATES);
         loop {

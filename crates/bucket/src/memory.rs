@@ -155,7 +155,8 @@ impl MemoryBucket {
             let (key, bytes) = store.late.swap_remove(index);
             store.create(key, bytes);
         }
-        let (response, is_lost) = (effect(&mut store), store.has_fault() || !self.is_connected());
+        let response = effect(&mut store);
+        let is_lost = store.has_fault() || !self.is_connected();
         drop(store);
         (self.delay)(key);
         if is_lost { Err(io::ErrorKind::TimedOut.into()) } else { Ok(response) }

@@ -39,7 +39,8 @@ impl Speed {
 fn write(client: &Client, size: usize) -> io::Result<(Vec<Duration>, Duration)> {
     let folder = scratch::new_folder();
     let keys: Vec<String> = (0..OBJECTS).map(|number| format!("{folder}{number}")).collect();
-    let (body, first) = (Bytes::from(vec![1; size]), client.clock.now());
+    let body = Bytes::from(vec![1; size]);
+    let first = client.clock.now();
     let durations = client.in_parallel(&keys, |key| match client.clock.now() {
         begun if begun - first >= TIME_LIMIT => Ok(None),
         begun => client.retry(|bucket| bucket.create(key, &body)).map(|_| Some(client.clock.now() - begun)),

@@ -71,7 +71,9 @@ mod tests {
 
     /// The batches of a history, which of them must be delivered, and the aborted transactions.
     fn play(steps: &[Step]) -> (Vec<BatchFacts>, Vec<bool>, Vec<(i64, i64)>) {
-        let (mut batches, mut seen, mut aborted) = (Vec::new(), Vec::new(), Vec::new());
+        let mut batches = Vec::new();
+        let mut seen = Vec::new();
+        let mut aborted = Vec::new();
         let mut open: [Vec<usize>; 4] = Default::default();
         for (offset, step) in steps.iter().enumerate() {
             let last_offset = offset as i64;

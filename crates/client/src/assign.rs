@@ -68,8 +68,10 @@ pub(crate) fn assign(
 /// The owner of a partition when `takers` members share `count` partitions in consecutive ranges. If they do not divide
 /// evenly, the first members get one more.
 fn range_place(partition: i32, count: i32, takers: usize) -> usize {
-    let (partition, count) = (partition as usize, count as usize);
-    let (each, more) = (count / takers, count % takers);
+    let partition = partition as usize;
+    let count = count as usize;
+    let each = count / takers;
+    let more = count % takers;
     let in_longer = more * (each + 1);
     if partition < in_longer { partition / (each + 1) } else { more + (partition - in_longer) / each.max(1) }
 }

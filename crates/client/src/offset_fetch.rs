@@ -43,7 +43,8 @@ impl Client {
         for some in groups.chunks(GROUPS_AT_ONCE) {
             let mut calls = JoinSet::new();
             for groups in some.chunks(if takes_many { GROUPS_AT_ONCE } else { 1 }) {
-                let (client, groups) = (self.clone(), groups.to_vec());
+                let client = self.clone();
+                let groups = groups.to_vec();
                 calls.spawn(
                     async move { client.fetch_offsets(coordinator, &groups, None, require_stable).await },
                 );
@@ -153,7 +154,8 @@ fn offsets_of(found: &OffsetFetchResponseGroup) -> Result<Vec<CommittedOffset>, 
                 || format!("group {group:?}, partition {} of topic {:?}", row.partition_index, topic.name);
             check(row.error_code, "OffsetFetch", about)?;
             if row.committed_offset >= 0 {
-                let (topic, partition) = (topic.name.to_string(), row.partition_index);
+                let topic = topic.name.to_string();
+                let partition = row.partition_index;
                 let offset = GroupOffset { topic, partition, offset: row.committed_offset };
                 committed.push(CommittedOffset {
                     offset,

@@ -92,8 +92,8 @@ fn batch(index: usize, sequence: &mut i32) -> ProduceBatch {
         transactional: false,
         control: false,
     };
-    let (topic, partition) =
-        (TopicRef::Id(topic_id(index / PARTITIONS_PER_TOPIC)), (index % PARTITIONS_PER_TOPIC) as i32);
+    let topic = TopicRef::Id(topic_id(index / PARTITIONS_PER_TOPIC));
+    let partition = (index % PARTITIONS_PER_TOPIC) as i32;
     ProduceBatch {
         topic,
         partition,
@@ -108,11 +108,15 @@ fn batch(index: usize, sequence: &mut i32) -> ProduceBatch {
 
 /// Nanoseconds for each batch on the leader and on a replica.
 fn measure(partitions: usize) -> [u128; 2] {
-    let (mut leader, mut replica, mut log) = (Node::new(), Node::new(), Vec::new());
+    let mut leader = Node::new();
+    let mut replica = Node::new();
+    let mut log = Vec::new();
     (0..partitions / PARTITIONS_PER_TOPIC).for_each(|number| leader.step(create(number), &mut log));
     log.drain(..).for_each(|record| replica.apply(&record));
-    let (mut sequences, mut random, mut times, mut batches) =
-        (vec![0; partitions], 1_u64, [Duration::ZERO; 2], 0);
+    let mut sequences = vec![0; partitions];
+    let mut random = 1_u64;
+    let mut times = [Duration::ZERO; 2];
+    let mut batches = 0;
     let mut request = || {
         random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         let indexes =

@@ -302,13 +302,15 @@ mod tests {
         }
 
         fn renew(&mut self, caller: &str, period: i64) -> RenewTokenReply {
-            let (id, caller) = ("t".to_owned(), caller.to_owned());
+            let id = "t".to_owned();
+            let caller = caller.to_owned();
             let command = RenewToken { id, caller, period: Millis(period) };
             self.send(|ticket| DelegationTokenCommand::RenewToken(command, ticket))
         }
 
         fn expire(&mut self, caller: &str, period: i64) -> ExpireTokenReply {
-            let (id, caller) = ("t".to_owned(), caller.to_owned());
+            let id = "t".to_owned();
+            let caller = caller.to_owned();
             let command = ExpireToken { id, caller, period: Millis(period) };
             self.send(|ticket| DelegationTokenCommand::ExpireToken(command, ticket))
         }

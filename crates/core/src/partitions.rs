@@ -380,7 +380,8 @@ impl Partitions {
     /// As a snapshot row it comes before the batches.
     fn apply_adopted(&mut self, BatchesAdopted { partition, end, segment_bytes }: &BatchesAdopted) {
         let Some(partition) = self.table.get_mut(*partition) else { return };
-        let (old_end, new_end) = (partition.index.adopted_end, partition.next_offset().min(*end));
+        let old_end = partition.index.adopted_end;
+        let new_end = partition.next_offset().min(*end);
         self.live.segment_bytes = *segment_bytes;
         for batch in partition.index.tail().from(old_end).take_while(|batch| batch.last_offset < new_end) {
             self.live.remove(&batch, old_end);

@@ -168,7 +168,7 @@ impl Shard {
             }
             Input::Groups(command) => self.groups.step(now, self.wall(now), command, &self.catalog, out),
             Input::ShareGroups(command) => {
-                self.groups.step_share((now, self.wall(now)), command, &self.catalog, out)
+                self.groups.step_share(now, self.wall(now), command, &self.catalog, out)
             }
             Input::Offsets(command) => {
                 let wall = self.wall(now);
@@ -349,7 +349,7 @@ impl Shard {
         let count = |topic| self.offsets.group_count_of(topic) + self.groups.share_group_count_of(topic);
         self.partitions.tick(now, wall, &self.catalog, partitions::Readers { count, imported }, out);
         self.groups.tick(now, wall, &self.catalog, out);
-        self.offsets.tick(now, wall, (&self.catalog, &self.groups), out);
+        self.offsets.tick(now, wall, &self.catalog, &self.groups, out);
         self.expire_hidden_topic(now, out);
         self.delegation_tokens.tick(now, wall, self.catalog.settings(), out);
     }

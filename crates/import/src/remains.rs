@@ -170,7 +170,9 @@ impl Salvage<'_> {
             self.target.append(vec![LogStartMoved { partition: at, log_start: start }.into()]).await?;
         }
         let is_compacted = old.catalog().topic(at.topic).is_some_and(|topic| topic.settings.compact);
-        let (mut missing, mut covered, mut end) = (Vec::new(), start, start);
+        let mut missing = Vec::new();
+        let mut covered = start;
+        let mut end = start;
         for part in parts::chain(parts, start) {
             // Compaction may have removed a whole part.
             missing.extend(

@@ -122,7 +122,7 @@ impl CaptureReader {
                     let mut frames = 0;
                     {
                         let mut learn = learning(topics, &mut frames, out);
-                        flows.segment(&segment, packet.time, settings, (summary, &mut learn));
+                        flows.segment(&segment, packet.time, settings, summary, &mut learn);
                     }
                     summary.frames += frames;
                 }

@@ -243,7 +243,8 @@ impl Conversation {
 
     /// Reads a frame at the start of the buffer; returns whether there was one.
     fn frame(&mut self, direction: Direction, time: Time, out: Sink<'_>) -> bool {
-        let (limit, tokens) = (self.limit, self.tokens);
+        let limit = self.limit;
+        let tokens = self.tokens;
         let side = self.side(direction);
         let Some(size) = boundary::size(&side.buffer) else { return false };
         let Some(size) = size else {
@@ -311,7 +312,8 @@ impl Conversation {
     }
 
     fn search(&mut self, direction: Direction, time: Time, out: Sink<'_>) -> bool {
-        let (limit, pending) = (self.limit, std::mem::take(&mut self.pending));
+        let limit = self.limit;
+        let pending = std::mem::take(&mut self.pending);
         let find = |id: i32| {
             pending
                 .iter()

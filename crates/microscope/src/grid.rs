@@ -23,9 +23,11 @@ pub fn cells(explained: &Explanation, source: u16) -> Vec<Cell> {
     let mut cells: Vec<Cell> = bytes.iter().map(|byte| Cell { byte: *byte, ..root }).collect();
     // Children come after their parents and overwrite them.
     for (id, node) in explained.nodes().iter().enumerate().filter(|(_, node)| node.source == source) {
-        let (from, size) = (node.at as usize, node.size as usize);
+        let from = node.at as usize;
+        let size = node.size as usize;
         for cell in cells.iter_mut().skip(from).take(size) {
-            (cell.region, cell.node) = (node.region, id);
+            cell.region = node.region;
+            cell.node = id;
         }
     }
     cells

@@ -81,7 +81,8 @@ impl Page {
     /// The page of an API at that version; `None` if the version has neither request nor response.
     pub fn new(schemas: &Schemas, api: &'static ApiInfo, version: i16) -> Option<Page> {
         let side = |direction| Side::new(schemas, api, direction, version);
-        let (request, response) = (side(Direction::Request), side(Direction::Response));
+        let request = side(Direction::Request);
+        let response = side(Direction::Response);
         if request.is_none() && response.is_none() {
             return None;
         }

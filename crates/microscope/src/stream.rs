@@ -166,7 +166,8 @@ mod tests {
 
     #[test]
     fn responses_find_their_requests_by_correlation_id() {
-        let (fetch, metadata) = (ApiKey::FETCH, ApiKey::METADATA);
+        let fetch = ApiKey::FETCH;
+        let metadata = ApiKey::METADATA;
         let stream = [
             with_id(fetch, Direction::Request, 12, 7),
             with_id(metadata, Direction::Request, 9, 8),

@@ -81,7 +81,8 @@ fn neighbouring_versions_differ_only_in_what_is_named() {
 #[test]
 fn a_stream_of_every_frame_is_recognised() {
     let schemas = Schemas::built_in();
-    let (mut stream, mut expected) = (Vec::new(), Vec::new());
+    let mut stream = Vec::new();
+    let mut expected = Vec::new();
     for (id, (api, version)) in (1_000_000_000..).zip(all()) {
         let page = Page::new(&schemas, api, version).unwrap();
         for side in page.sides() {

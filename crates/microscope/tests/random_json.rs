@@ -82,7 +82,8 @@ struct Maker<'a> {
 
 impl Maker<'_> {
     fn structure(&mut self, table: &StructTable) -> Pair {
-        let (mut given, mut expected) = (Map::new(), Map::new());
+        let mut given = Map::new();
+        let mut expected = Map::new();
         for field in table.fields {
             let name = lower(field.name);
             let default = default_of(field, self.version);
@@ -195,7 +196,8 @@ fn check(message: &'static MessageTable, version: i16, entropy: &[u8]) -> Result
     let fail = |why: String| TestCaseError::fail(format!("{} {version}: {why}\n{given}", message.name));
     let bytes = json::encode(message, version, &given).map_err(|why| fail(why.to_string()))?;
     if !matches!(message.kind, MessageKind::CoordinatorKey | MessageKind::CoordinatorValue) {
-        let (mut reader, mut writer) = (Reader::new(bytes.clone()), Writer::new());
+        let mut reader = Reader::new(bytes.clone());
+        let mut writer = Writer::new();
         recode(message.name, version, &mut reader, &mut writer).map_err(fail)?;
         prop_assert_eq!(reader.remaining(), 0, "{}", given);
         prop_assert_eq!(&writer.into_bytes(), &bytes, "{}", given);

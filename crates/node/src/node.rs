@@ -346,7 +346,7 @@ async fn join(config: &Config, log: &OpenLog, sockets: &Sockets, key: ClusterKey
     let settings = config.settings().map_err(io::Error::other)?;
     let zone = settings.rack().map(str::to_owned);
     let options = NodeOptions { key, zone, listeners, internal: internal.clone(), settings };
-    let membership = Membership::join((&log.host, &log.reader), options, register(socket)?).await;
+    let membership = Membership::join(&log.host, &log.reader, options, register(socket)?).await;
     closers.shutdown().await;
     membership
 }

@@ -88,7 +88,8 @@ fn measure<const STEPS: usize>(
 /// The median between the bounds of its 99 % confidence interval, by ranks: it assumes no distribution.
 fn median(mut values: Vec<f64>) -> [f64; 3] {
     values.sort_by(f64::total_cmp);
-    let (middle, margin) = (values.len() / 2, (2.576 * (values.len() as f64).sqrt() / 2.0).ceil() as usize);
+    let middle = values.len() / 2;
+    let margin = (2.576 * (values.len() as f64).sqrt() / 2.0).ceil() as usize;
     [middle - margin, middle, middle + margin].map(|rank| values[rank])
 }
 

@@ -244,7 +244,8 @@ async fn two_members_share_a_topic_and_one_takes_over() {
     let state = Arc::new(Mutex::new([(); 2].map(|()| MemberProgress::default())));
     let first = tokio::spawn(share(client.clone(), options.clone(), state.clone(), 0));
     let second = tokio::spawn(share(client.clone(), options, state.clone(), 1));
-    let (mut first, second) = (first.await.unwrap(), second.await.unwrap());
+    let mut first = first.await.unwrap();
+    let second = second.await.unwrap();
     let mut seen: Vec<String> = state.lock().unwrap().iter().flat_map(|seen| seen.values.clone()).collect();
     seen.sort();
     seen.dedup();

@@ -57,7 +57,8 @@ async fn transactions_survive_a_kill_and_time_out_when_the_clock_advances() {
         broker.create_topic("t", 2).unwrap();
         assert_eq!(broker.create_topic("t", 2).unwrap_err().to_string(), "topic 't' already exists");
         begin(&broker, "first").await.commit().await.unwrap();
-        let (_abandoned, mut last) = (begin(&broker, "abandoned").await, begin(&broker, "last").await);
+        let _abandoned = begin(&broker, "abandoned").await;
+        let mut last = begin(&broker, "last").await;
         broker.kill();
         assert!(broker.records("t").unwrap_err().to_string().contains("restart()"));
         broker.restart().unwrap();

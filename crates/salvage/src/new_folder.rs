@@ -206,7 +206,8 @@ fn record(
         transactional: header.is_transactional(),
         control: header.is_control(),
     };
-    let (base_offset, leader_epoch) = (Offset(header.base_offset), header.partition_leader_epoch);
+    let base_offset = Offset(header.base_offset);
+    let leader_epoch = header.partition_leader_epoch;
     BatchAppended { partition, base_offset, leader_epoch, at, summary, payload }
 }
 

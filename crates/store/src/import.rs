@@ -241,10 +241,12 @@ fn joint_reader(source: &StoppedLog, runs: &BTreeSet<u64>, epoch: &Epoch, blobs:
     runs.skip_to(epoch.run_base());
     let remote = source.slots.clone().map(Remote::Log);
     LogReader::new(Arc::new(LogCore::new(
-        (Options { threads: false, ..Options::disk() }, Callbacks::none()),
-        (identity, Arc::new(LogStats::new())),
-        Storage { groups: Arc::clone(&source.groups), blobs, runs, read_ahead, remote },
-        (GroupChain { epoch: 0, sequence: 0, checksum: 0, had_entries: false }, source.chain.end()),
+        Options { threads: false, ..Options::disk() },
+        Callbacks::none(),
+        Arc::new(LogStats::new()),
+        Storage { identity, groups: Arc::clone(&source.groups), blobs, runs, read_ahead, remote },
+        GroupChain { epoch: 0, sequence: 0, checksum: 0, had_entries: false },
+        source.chain.end(),
         State::with_snapshots(Vec::new(), Vec::new()),
     )))
 }

@@ -43,8 +43,9 @@ use state::PendingFree;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-/// The stores of a log.
+/// The stores of a log, and the identity that their contents carry.
 pub(crate) struct Storage {
+    pub(crate) identity: Identity,
     pub(crate) groups: Arc<dyn GroupStore>,
     pub(crate) blobs: Arc<dyn BlobStore>,
     pub(crate) runs: Arc<RunFiles>,
@@ -91,10 +92,12 @@ pub(crate) struct LogCore {
 impl LogCore {
     /// The core of a log that is durable up to `end`.
     pub(crate) fn new(
-        (options, callbacks): (Options, Callbacks),
-        (identity, stats): (Identity, Arc<LogStats>),
+        options: Options,
+        callbacks: Callbacks,
+        stats: Arc<LogStats>,
         storage: Storage,
-        (chain, end): (GroupChain, u64),
+        chain: GroupChain,
+        end: u64,
         state: State,
     ) -> LogCore {
         // Also the limit of the reads' huge pages: slow consumers hold buffers for long, and the memory for responses
@@ -102,7 +105,7 @@ impl LogCore {
         let for_reads = options.spare_buffers / 8 * 3;
         LogCore {
             callbacks,
-            identity,
+            identity: storage.identity,
             store: storage.groups,
             blobs: storage.blobs,
             runs: storage.runs,

@@ -368,14 +368,7 @@ fn begin(
         None => (Arc::new(FileBlobs::new(medium)), None),
     };
     let storage = storage(identity, listing, groups, blobs, remote);
-    let log = start(
-        (options, callbacks),
-        identity,
-        stats,
-        storage,
-        &scan.chain,
-        snapshot_state(listing, &skipped),
-    )?;
+    let log = start(options, callbacks, stats, storage, &scan.chain, snapshot_state(listing, &skipped))?;
     Ok(OpenLog { log, recovery })
 }
 
@@ -391,7 +384,7 @@ fn storage(
     if let Some(remote) = &remote {
         runs.skip_to(remote.epoch().run_base());
     }
-    Storage { groups, blobs, runs: Arc::new(runs), read_ahead, remote }
+    Storage { identity, groups, blobs, runs: Arc::new(runs), read_ahead, remote }
 }
 
 fn snapshot_state(listing: &Listing, skipped: &[DamagedSnapshot]) -> State {
@@ -406,8 +399,8 @@ fn snapshot_state(listing: &Listing, skipped: &[DamagedSnapshot]) -> State {
 
 /// Writes the opening group (C-12) and starts the log.
 fn start(
-    settings: (Options, Callbacks),
-    identity: Identity,
+    options: Options,
+    callbacks: Callbacks,
     stats: Arc<LogStats>,
     storage: Storage,
     recovered: &Chain,
@@ -421,7 +414,7 @@ fn start(
         checksum: last.map_or(0, |last| last.checksum),
         had_entries: true,
     };
-    let core = LogCore::new(settings, (identity, stats), storage, (chain, end), state);
+    let core = LogCore::new(options, callbacks, stats, storage, chain, end, state);
     let slot = core.store.slot(end, GROUP_HEADER);
     let group = OpenGroup::begin(slot, core.pool.take(BLOCK as usize));
     let end = core.store_opening_group(group).map_err(|failure: LogFailure| OpenError::Medium {

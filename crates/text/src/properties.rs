@@ -34,7 +34,9 @@ pub fn parse_properties(source: &str, text: &str) -> Result<BTreeMap<String, Str
 
 /// The entries with their continuation lines joined, each with the number of its first line.
 fn logical_lines(text: &str) -> Vec<(usize, String)> {
-    let (mut entries, mut entry, mut first) = (Vec::new(), String::new(), 0);
+    let mut entries = Vec::new();
+    let mut entry = String::new();
+    let mut first = 0;
     // The empty line at the end completes an entry whose last line ends with a backslash.
     for (index, line) in text.replace("\r\n", "\n").split(['\n', '\r']).chain([""]).enumerate() {
         let line = line.trim_start_matches(BLANKS);
@@ -70,7 +72,8 @@ fn split_entry(line: &str) -> (&str, &str) {
 
 fn unescape(text: &str) -> Option<String> {
     // A `\u` escape is a UTF-16 code unit, so two of them may form one character.
-    let (mut units, mut characters) = (Vec::new(), text.chars());
+    let mut units = Vec::new();
+    let mut characters = text.chars();
     while let Some(character) = characters.next() {
         let character = match character {
             '\\' => match characters.next()? {

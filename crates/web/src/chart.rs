@@ -120,7 +120,8 @@ impl Chart {
 
     /// The path of a line, and the path of the area below it. Unknown values leave a gap.
     pub(crate) fn paths(&self, line: &Line) -> (String, String) {
-        let (mut stroke, mut area) = (String::new(), String::new());
+        let mut stroke = String::new();
+        let mut area = String::new();
         for run in line.points.split(|(_, value)| value.is_none()) {
             let Some((first_ms, _)) = run.first() else { continue };
             let y = |value: Option<f64>| HEIGHT * (1.0 - value.unwrap_or(0.0) / self.top);
@@ -139,7 +140,8 @@ impl Chart {
         let Some(Line { points, .. }) = self.lines.first() else { return Vec::new() };
         let step = points.len().div_ceil(MAX_TOOLTIPS).max(1);
         let column = |index: usize| {
-            let (left, right) = (self.x(points[index - step].0), self.x(points[index].0));
+            let left = self.x(points[index - step].0);
+            let right = self.x(points[index].0);
             let value = |line: &Line| {
                 format!("\n{}: {}", line.name, self.label(line.points.get(index).and_then(|point| point.1)))
             };

@@ -95,7 +95,8 @@ struct State {
 impl History {
     /// Adds a sample. The first one only notes the counters.
     pub(crate) async fn sample(&self, broker: &Context) -> Result<(), HostError> {
-        let (topics, groups) = (topics::names(broker).await?, lag::of_all_groups(broker).await?);
+        let topics = topics::names(broker).await?;
+        let groups = lag::of_all_groups(broker).await?;
         let mut state = self.lock();
         let elapsed = state.sampled.replace(Instant::now()).map(|previous| previous.elapsed());
         let seconds = elapsed.unwrap_or(INTERVAL).as_secs_f64().max(0.001);
@@ -213,7 +214,8 @@ pub(crate) fn quantile_ms(view: &HistogramView, quantile: f64) -> Option<f64> {
         if rank <= count {
             return Some(lower + (upper - lower) * rank / count);
         }
-        (rank, lower) = (rank - count, upper);
+        rank -= count;
+        lower = upper;
     }
     Some(lower)
 }

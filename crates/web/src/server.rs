@@ -54,7 +54,8 @@ impl Web {
     pub fn start(console: Option<TcpListener>, metrics: Option<TcpListener>, app: App) -> io::Result<Web> {
         let app = Arc::new(app.with_metrics_address(metrics.is_some()));
         let tls = app.authenticator.tls.clone();
-        let (mut tasks, draining) = (JoinSet::new(), Draining::default());
+        let mut tasks = JoinSet::new();
+        let draining = Draining::default();
         if let Some(listener) = metrics {
             let address = listener.local_addr()?;
             let app = Arc::clone(&app);
@@ -143,10 +144,11 @@ pub(crate) async fn accept_all(
         match accepted {
             Ok((stream, address)) => {
                 let router = router.get_or_insert_with(&routes).clone();
-                let (tls, slots, draining) = (tls.clone(), slots.clone(), draining.clone());
+                let tls = tls.clone();
+                let slots = slots.clone();
+                let draining = draining.clone();
                 connections.spawn(async move {
-                    if let Err(error) =
-                        serve((stream, address), tls.as_deref(), router, slots, draining).await
+                    if let Err(error) = serve(stream, address, tls.as_deref(), router, slots, draining).await
                     {
                         tracing::debug!(%error, "an HTTP connection ended");
                     }
@@ -163,7 +165,8 @@ pub(crate) async fn accept_all(
 }
 
 async fn serve(
-    (stream, address): (TcpStream, SocketAddr),
+    stream: TcpStream,
+    address: SocketAddr,
     tls: Option<&ConsoleTls>,
     router: Router,
     slots: Slots,
@@ -179,7 +182,8 @@ async fn serve(
     };
     let router = TowerToHyperService::new(router);
     let requested = Notify::new();
-    let (requested, draining) = (&requested, &draining);
+    let requested = &requested;
+    let draining = &draining;
     let service = service_fn(move |mut request: Request<Incoming>| {
         requested.notify_one();
         request.extensions_mut().insert(peer.clone());

@@ -99,7 +99,8 @@ impl Batch {
             return Err(BatchError::Count(header.record_count));
         }
         if header.last_offset_delta != header.record_count - 1 {
-            let (count, delta) = (header.record_count, header.last_offset_delta);
+            let count = header.record_count;
+            let delta = header.last_offset_delta;
             return Err(BatchError::LastOffsetDelta { count, delta });
         }
         if header.is_control() {

@@ -313,7 +313,8 @@ fn compress_snappy_stream(from: &mut impl Read, into: &mut impl Write) -> io::Re
     into.write_all(&1_u32.to_be_bytes())?;
     into.write_all(&1_u32.to_be_bytes())?;
     let mut encoder = snap::raw::Encoder::new();
-    let (mut block, mut copied) = (Vec::with_capacity(XERIAL_BLOCK), 0);
+    let mut block = Vec::with_capacity(XERIAL_BLOCK);
+    let mut copied = 0;
     loop {
         block.clear();
         from.by_ref().take(XERIAL_BLOCK as u64).read_to_end(&mut block)?;

@@ -286,7 +286,8 @@ impl<'a> Input<'a> {
         at: &At,
     ) -> DecodeResult<bool> {
         let Some(count) = self.count_or_null(flex, T::SIZE, at)? else { return Ok(false) };
-        let (from, size) = (self.left, count * T::SIZE);
+        let from = self.left;
+        let size = count * T::SIZE;
         self.take(size, at)?;
         place.set(self.frame, from, size);
         Ok(true)
@@ -451,7 +452,8 @@ impl<'a> Input<'a> {
     fn begin_tag(&mut self, tags: &mut TagInput<'a>, at: &At) -> DecodeResult<u32> {
         let (tag, size) = self.tag_and_size(tags.tag, at)?;
         let (field, after) = self.left.split_at_checked(size).unwrap_or_default();
-        (tags.tag, tags.after) = (Some(tag), after);
+        tags.tag = Some(tag);
+        tags.after = after;
         self.left = field;
         Ok(tag)
     }
@@ -473,7 +475,8 @@ impl<'a> Input<'a> {
     /// The end of a tagged field: all of it must have been read.
     pub(crate) fn end_tag(&mut self, tags: &mut TagInput<'a>, at: &At) -> DecodeResult<()> {
         if !self.left.is_empty() {
-            let (tag, left) = (tags.tag.unwrap_or_default(), self.left.len() as u64);
+            let tag = tags.tag.unwrap_or_default();
+            let left = self.left.len() as u64;
             return Err(self.error(at, DecodeProblem::TagSize { tag, left }));
         }
         self.left = tags.after;

@@ -106,7 +106,8 @@ impl<T: Number> Numbers<T> {
         match (&mut self.bytes, from.first_chunk()) {
             // One copy of fixed size. The bytes after the array are never read.
             (Repr::Short(length, place), Some(bytes)) if size <= MAX_INLINE => {
-                (*length, *place) = (size as u8, *bytes);
+                *length = size as u8;
+                *place = *bytes;
             }
             _ => {
                 let bytes = from.get(..size).unwrap_or_default();
@@ -261,7 +262,8 @@ mod tests {
     fn short_arrays_are_held_in_place_and_long_ones_shared() {
         assert_eq!(size_of::<Numbers<i32>>(), size_of::<Bytes>());
         let frame = Bytes::from_iter(0..100_u8);
-        let (mut short, mut long) = (Numbers::<i32>::default(), Numbers::<i16>::default());
+        let mut short = Numbers::<i32>::default();
+        let mut long = Numbers::<i16>::default();
         short.set(&frame, &frame[10..], 20);
         assert_eq!((short.len(), short.get(0)), (5, Some(0x0a0b_0c0d)));
         assert_ne!(short.as_wire().as_ptr(), frame[10..].as_ptr());

@@ -64,7 +64,8 @@ impl Reader {
     ) -> DecodeResult<T> {
         let mut input = Input::new(&self.frame, self.position..self.end, self.base, self.memory_limit);
         let value = read(&mut input)?;
-        (self.position, self.memory_limit) = (input.position(), input.memory_limit());
+        self.position = input.position();
+        self.memory_limit = input.memory_limit();
         Ok(value)
     }
 
@@ -158,7 +159,8 @@ impl Reader {
     pub fn next_tag(&mut self, tags: &mut TagReader, at: &At) -> DecodeResult<Option<u32>> {
         let Some(count) = tags.count.checked_sub(1) else { return Ok(None) };
         let (tag, size) = self.read(|input| input.tag_and_size(tags.tag, at))?;
-        (tags.count, tags.tag) = (count, Some(tag));
+        tags.count = count;
+        tags.tag = Some(tag);
         self.end = self.position + size;
         Ok(Some(tag))
     }
@@ -166,7 +168,8 @@ impl Reader {
     /// The end of a tagged field: all of it must have been read.
     pub fn end_tag(&mut self, tags: &mut TagReader, at: &At) -> DecodeResult<()> {
         if self.position != self.end {
-            let (tag, left) = (tags.tag.unwrap_or_default(), self.remaining() as u64);
+            let tag = tags.tag.unwrap_or_default();
+            let left = self.remaining() as u64;
             return Err(DecodeError::new(at, self.offset(), DecodeProblem::TagSize { tag, left }));
         }
         self.end = tags.outer;

@@ -36,7 +36,7 @@ pub fn smallest_frame_of(info: &ApiInfo, direction: Direction, version: i16) -> 
     }
     let mut w = Writer::with_capacity(128);
     w.i32(0);
-    put_header(&mut w, info.key, direction, (version, header));
+    put_header(&mut w, info.key, direction, version, header);
     put_struct(&mut w, table, table.root, version);
     let size = i32::try_from(w.len() - 4).ok()?;
     let mut frame = w.into_bytes().to_vec();
@@ -44,7 +44,7 @@ pub fn smallest_frame_of(info: &ApiInfo, direction: Direction, version: i16) -> 
     Some(frame.into())
 }
 
-fn put_header(w: &mut Writer, key: ApiKey, direction: Direction, (version, header): (i16, i16)) {
+fn put_header(w: &mut Writer, key: ApiKey, direction: Direction, version: i16, header: i16) {
     const CORRELATION_ID: i32 = 0;
     let tagged = match direction {
         Direction::Request => {
@@ -71,15 +71,14 @@ fn put_struct(w: &mut Writer, message: &MessageTable, table: &StructTable, versi
         if matches!(field.ty, Type::Struct(_)) && field.nullable.contains(version) {
             w.marker(true);
         }
-        put_value(w, (message, field), &field.ty, version);
+        put_value(w, message, field, &field.ty, version);
     }
     if message.flexible.contains(version) {
         w.uvarint(0);
     }
 }
 
-fn put_value(w: &mut Writer, at: (&MessageTable, &FieldTable), ty: &Type, version: i16) {
-    let (message, field) = at;
+fn put_value(w: &mut Writer, message: &MessageTable, field: &FieldTable, ty: &Type, version: i16) {
     let flexible = field.has_compact_length(message, version);
     match ty {
         Type::Bool | Type::Int8 => w.i8(0),
@@ -96,7 +95,7 @@ fn put_value(w: &mut Writer, at: (&MessageTable, &FieldTable), ty: &Type, versio
         Type::Struct(inner) => put_struct(w, message, inner, version),
         Type::Array(element) => {
             put_length(w, flexible, 1);
-            put_value(w, at, element, version);
+            put_value(w, message, field, element, version);
         }
     }
 }

@@ -188,7 +188,8 @@ mod tests {
     fn short_strings_are_held_in_place_and_long_ones_shared() {
         assert_eq!(size_of::<Text>(), size_of::<Bytes>());
         let frame = Bytes::from_static(b"orders-by-region and-by-quarter");
-        let (mut short, mut long) = (Text::default(), Text::default());
+        let mut short = Text::default();
+        let mut long = Text::default();
         short.set(&frame, &frame[..20]).unwrap();
         assert_eq!(short, "orders-by-region and");
         assert_ne!(short.as_ptr(), frame.as_ptr());

@@ -75,7 +75,9 @@ impl<'a> Findings<'a> {
     /// Adds one. `ops`, `values` and `places` are those the text speaks of.
     fn add(&mut self, text: String, ops: &[OpId], values: &[Value], places: &[(Key, i64)]) {
         if self.found.len() < KEPT {
-            let (ops, values, places) = (ops.to_vec(), values.to_vec(), places.to_vec());
+            let ops = ops.to_vec();
+            let values = values.to_vec();
+            let places = places.to_vec();
             self.found.push(Finding { class: self.class, text, ops, values, places });
         }
     }

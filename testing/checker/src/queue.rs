@@ -77,7 +77,8 @@ impl QueueHistory {
                 .any(|other| other.requested > at || (is_timely(one, at) && other.count > one.count))
         });
         let counts: BTreeSet<i16> = deliveries.iter().map(|one| one.count).collect();
-        let (is_committed, is_dead) = (self.committed.contains(record), self.dead_letters.contains(record));
+        let is_committed = self.committed.contains(record);
+        let is_dead = self.dead_letters.contains(record);
         let classes = [
             ("accepted-twice", accepted > 1),
             ("delivered-after-completion", is_repeated),

@@ -99,12 +99,12 @@ pub fn judge(evidence: &Evidence) -> Vec<Violation> {
         let last = counted(store, windowed, &evidence.records(store), &mut found);
         each_once(store, &all, last.numbers, &mut found);
         let log = latest(windowed, &evidence.records(&format!("shop-{store}-changelog")));
-        same("changelog-differs", store, (&last.values, &log), &mut found);
+        same("changelog-differs", store, &last.values, &log, &mut found);
         for (class, contents) in
             [("store-differs", &evidence.stored), ("restored-differs", &evidence.restored)]
         {
             let contents = contents_of(store, windowed, contents);
-            same(class, store, (&last.values, &contents), &mut found);
+            same(class, store, &last.values, &contents, &mut found);
         }
     }
     ends(evidence, &mut found);
@@ -137,7 +137,8 @@ struct OutputSummary {
 
 /// Follows each aggregate through an output topic: its count grows by one, its sum by the order's amount.
 fn counted(topic: &str, windowed: bool, output: &Records, found: &mut Vec<Violation>) -> OutputSummary {
-    let (mut last, mut numbers) = (BTreeMap::<Key, (i32, Update)>::new(), Vec::new());
+    let mut last = BTreeMap::<Key, (i32, Update)>::new();
+    let mut numbers = Vec::new();
     for (partition, offset, value) in output {
         let place = format!("{topic}: {value:?} at {partition}/{offset}");
         let Some(update) = Update::parse(value) else {
@@ -177,10 +178,11 @@ fn contents_of(store: &str, windowed: bool, contents: &[String]) -> Values {
     values
 }
 
-fn same(class: &'static str, store: &str, (output, other): (&Values, &Values), found: &mut Vec<Violation>) {
+fn same(class: &'static str, store: &str, output: &Values, other: &Values, found: &mut Vec<Violation>) {
     let keys: BTreeSet<&Key> = output.keys().chain(other.keys()).collect();
     for key in keys {
-        let (mine, theirs) = (output.get(key), other.get(key));
+        let mine = output.get(key);
+        let theirs = other.get(key);
         if mine != theirs {
             let what = format!("{store}: the last output of {key:?} is {mine:?}, there it is {theirs:?}");
             found.push(violation(class, what));
@@ -247,14 +249,16 @@ mod tests {
             let update = |n: u64| {
                 let window = if windowed { n / WINDOW } else { 0 };
                 let (count, sum) = sums.entry((n % CUSTOMERS, window)).or_default();
-                (*count, *sum) = (*count + 1, *sum + n * 31 % 1000 + n * 17 % 1000);
+                *count += 1;
+                *sum = *sum + n * 31 % 1000 + n * 17 % 1000;
                 format!("c{} {n} {count} {sum}", n % CUSTOMERS)
             };
             (0..120).map(update).collect::<Vec<_>>()
         };
         let input: Vec<String> = (0..120).map(|n| format!("v{n}")).collect();
         let paid: Vec<String> = (0..120).map(|n| format!("{n} 1")).collect();
-        let (totals, windows) = (updates(false), updates(true));
+        let totals = updates(false);
+        let windows = updates(true);
         let last = |store: &str, updates: &[String], windowed| {
             let of: BTreeMap<Key, &String> =
                 updates.iter().map(|u| (Update::parse(u).unwrap().key(windowed), u)).collect();

@@ -57,7 +57,8 @@ fn act(history: &mut History, op: OpId, word: &str) {
             rest.split_once('@').map_or((rest, None), |(value, place)| (value, Some(number(place))));
         if let Some((name, from)) = value.split_once('<') {
             let (input, offset) = from.split_once(':').unwrap();
-            let (value, from) = (history.value(name), (history.key(input), number(offset)));
+            let value = history.value(name);
+            let from = (history.key(input), number(offset));
             history.write_from(op, key, value, from);
         } else {
             let value = history.value(value);
@@ -69,7 +70,8 @@ fn act(history: &mut History, op: OpId, word: &str) {
         }
     } else if let Some((key, rest)) = word.split_once(':') {
         let (value, offset) = rest.split_once('@').unwrap();
-        let (key, value) = (history.key(key), history.value(value));
+        let key = history.key(key);
+        let value = history.value(value);
         history.read(op, key, number(offset), value);
     } else if let Some((group, rest)) = word.split_once('/') {
         let group = history.group(group);
@@ -310,8 +312,10 @@ fn offset_back() {
 fn a_paused_reader_may_report_the_offset_from_when_it_began() {
     for (begin, expected) in [(5, vec![]), (25, vec![Class::OffsetBack])] {
         let mut history = History::default();
-        let (writer, reader) = (history.process("p"), history.process("c"));
-        let (group, key) = (history.group("g"), history.key("x"));
+        let writer = history.process("p");
+        let reader = history.process("c");
+        let group = history.group("g");
+        let key = history.key("x");
         let commit = history.begin(writer, Kind::Send, 10);
         history.push(commit, Action::Offset { group, key, offset: 2 });
         history.end(commit, Outcome::Ok, 20);

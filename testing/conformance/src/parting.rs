@@ -80,7 +80,8 @@ mod tests {
     use serde_json::json;
 
     fn exchange(api: &str, answer: Value) -> Exchange {
-        let (at, api) = ("random-1-1:1".to_owned(), api.to_owned());
+        let at = "random-1-1:1".to_owned();
+        let api = api.to_owned();
         Exchange { at, api, version: 5, asked: 0, answer, again: Vec::new() }
     }
 
@@ -134,7 +135,8 @@ mod tests {
             exchange("Fetch", json!({ "responses": [{ "partitions": [{ "_records": [batch] }] }] }))
         };
         for control in [true, false] {
-            let (mut kafka, ottla) = ([fetched(control, "logAppendTime")], [fetched(control, "createTime")]);
+            let mut kafka = [fetched(control, "logAppendTime")];
+            let ottla = [fetched(control, "createTime")];
             adjust(&mut kafka, &ottla);
             assert_eq!(kafka == ottla, control);
         }

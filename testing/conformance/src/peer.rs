@@ -126,7 +126,7 @@ impl Peer {
     /// The broker does not answer.
     pub fn served(&mut self) -> Result<BTreeMap<i16, Versions>, String> {
         let api = ottla_wire::ApiKey::API_VERSIONS.info().ok_or("no ApiVersions")?;
-        self.send("served", (api, 0), &[])?;
+        self.send("served", api, 0, &[])?;
         let Outcome::Answer(answer) = self.receive("served")? else {
             return Err(format!("{} does not say what it serves", self.address));
         };
@@ -156,7 +156,8 @@ impl Peer {
     pub fn send(
         &mut self,
         name: &str,
-        (api, version): (&'static ApiInfo, i16),
+        api: &'static ApiInfo,
+        version: i16,
         body: &[u8],
     ) -> Result<(), String> {
         if self.coordinator.is_some() && LAGGING_APIS.contains(&api.name) {
@@ -182,7 +183,7 @@ impl Peer {
     fn wait_for_replica(&mut self) -> Result<(), String> {
         let api = ottla_wire::ApiKey::LIST_CONFIG_RESOURCES.info().ok_or("no ListConfigResources")?;
         // Version 0 has no fields, only the number of its tagged fields.
-        self.send("read index", (api, 0), &[0])?;
+        self.send("read index", api, 0, &[0])?;
         match self.receive("read index")? {
             Outcome::Answer(_) => Ok(()),
             other => Err(format!("the replica does not catch up: {other:?}")),

@@ -152,7 +152,8 @@ impl<'a> Player<'a> {
             -1 => script.name.clone(),
             version => format!("{}-v{version}", script.name),
         };
-        let (rules, time) = (self.rules, self.time);
+        let rules = self.rules;
+        let time = self.time;
         let mut scope = Scope { prefix: prefix.clone(), values: Default::default(), time };
         scope.values.insert("time".to_owned(), time.into());
         scope.values.insert("now".to_owned(), clock().into());
@@ -263,7 +264,7 @@ impl Round<'_, '_> {
         let info = TableSet::built_in().api_named(api).ok_or("no such API")?;
         let table = info.request.ok_or("no such request")?;
         let body = codec::encode(table, version, json).map_err(|e| e.to_string())?;
-        self.player.peer.send(connection, (info, version), &body)?;
+        self.player.peer.send(connection, info, version, &body)?;
         match self.player.peer.receive(connection)? {
             Outcome::Answer(answer) => Ok(answer),
             other => Err(format!("{api} v{version} was not answered: {other:?}")),
@@ -283,7 +284,7 @@ impl Round<'_, '_> {
         match &ask.how {
             How::Call | How::Raw(_) => self.exchange(connection, &sent, &encode(&filled)?, &ask.after),
             How::Send => {
-                self.player.peer.send(connection, (ask.api, version), &encode(&filled)?)?;
+                self.player.peer.send(connection, ask.api, version, &encode(&filled)?)?;
                 self.sent.push((connection.to_owned(), sent));
                 Ok(())
             }
@@ -329,7 +330,7 @@ impl Round<'_, '_> {
         let started = Instant::now();
         let mut again = Vec::new();
         loop {
-            self.player.peer.send(connection, (sent.api, sent.version), body)?;
+            self.player.peer.send(connection, sent.api, sent.version, body)?;
             if silent(sent, body) {
                 self.player.peer.no_answer(connection);
                 self.record(sent, after, json!("none"), again);
@@ -346,7 +347,7 @@ impl Round<'_, '_> {
                     continue;
                 }
             }
-            return self.finish(connection, sent, (outcome, again), after);
+            return self.finish(connection, sent, outcome, again, after);
         }
     }
 
@@ -355,14 +356,15 @@ impl Round<'_, '_> {
         let at = at.ok_or_else(|| format!("nothing was sent on {connection}"))?;
         let (_, sent) = self.sent.remove(at);
         let outcome = self.player.peer.receive(connection)?;
-        self.finish(connection, &sent, (outcome, Vec::new()), after)
+        self.finish(connection, &sent, outcome, Vec::new(), after)
     }
 
     fn finish(
         &mut self,
         connection: &str,
         sent: &PendingRequest,
-        (outcome, again): (Outcome, Vec<i16>),
+        outcome: Outcome,
+        again: Vec<i16>,
         after: &After,
     ) -> Result<(), String> {
         let answer = match outcome {

@@ -99,7 +99,8 @@ impl Story {
     }
 
     fn add(&mut self, chance: &mut Chance, p: u64, out: &mut String) {
-        let (version, partition) = (chance.within(0, 3), chance.below(PARTITIONS));
+        let version = chance.within(0, 3);
+        let partition = chance.below(PARTITIONS);
         self.added[p as usize][partition as usize] = true;
         line!(
             out,
@@ -109,7 +110,8 @@ impl Story {
     }
 
     fn produce(&mut self, chance: &mut Chance, p: u64, out: &mut String) {
-        let (partition, count) = (chance.below(PARTITIONS), chance.within(1, 3));
+        let partition = chance.below(PARTITIONS);
+        let count = chance.within(1, 3);
         let version = if chance.one_in(2) { chance.within(12, 13) } else { chance.within(3, 11) };
         let added = &mut self.added[p as usize][partition as usize];
         *added |= version >= 12;
@@ -125,7 +127,8 @@ impl Story {
                 *next - count
             }
         };
-        let (count, transactional) = (count.max(1), *added || !chance.one_in(12));
+        let count = count.max(1);
+        let transactional = *added || !chance.one_in(12);
         line!(
             out,
             r#"Produce {version} {{"transactionalId":"~x{p}","acks":-1,"timeoutMs":5000,"topicData":[{{"name":"~t","topicId":"$t","partitionData":[{{"index":{partition},"records":{{"$batch":{{"pid":"$p{p}","epoch":{},"seq":{sequence},"count":{count},"txn":{transactional},"time":{}}}}}}}]}}]}}"#,
@@ -136,7 +139,8 @@ impl Story {
 
     fn stage(&mut self, chance: &mut Chance, p: u64, out: &mut String) {
         self.commits += 1;
-        let (version, partition) = (chance.within(0, 6), chance.below(PARTITIONS));
+        let version = chance.within(0, 6);
+        let partition = chance.below(PARTITIONS);
         let member = match self.member && chance.one_in(2) {
             true if version >= 3 => r#""generationIdOrMemberEpoch":"$gen","memberId":"$m","#,
             _ => "",
@@ -167,7 +171,8 @@ impl Story {
 
     fn commit(&mut self, chance: &mut Chance, out: &mut String) {
         self.commits += 1;
-        let (version, partition) = (chance.within(2, 10), chance.below(PARTITIONS));
+        let version = chance.within(2, 10);
+        let partition = chance.below(PARTITIONS);
         let who = match self.member {
             true => r#""generationIdOrMemberEpoch":"$gen","memberId":"$m""#,
             false => r#""generationIdOrMemberEpoch":-1,"memberId":"""#,
@@ -216,7 +221,8 @@ impl Story {
     fn static_group(&mut self, chance: &mut Chance, p: u64, out: &mut String) {
         if self.static_ids == 0 || chance.one_in(5) {
             self.static_ids += 1;
-            let (version, id) = (chance.within(5, 9), self.static_ids);
+            let version = chance.within(5, 9);
+            let id = self.static_ids;
             line!(
                 out,
                 r#"JoinGroup {version} {{"groupId":"~s","sessionTimeoutMs":60000,"rebalanceTimeoutMs":3000,"memberId":"","groupInstanceId":"one","protocolType":"consumer","protocols":[{{"name":"range","metadata":"AAEC"}}]}} => s{id}=memberId sg?=generationId"#
@@ -229,7 +235,8 @@ impl Story {
         }
         let id = if chance.one_in(4) { chance.within(1, self.static_ids) } else { self.static_ids };
         self.commits += 1;
-        let (partition, offset) = (chance.below(PARTITIONS), self.commits);
+        let partition = chance.below(PARTITIONS);
+        let offset = self.commits;
         let member =
             format!(r#""generationIdOrMemberEpoch":"$sg","memberId":"$s{id}","groupInstanceId":"one""#);
         let topics = format!(
@@ -248,7 +255,8 @@ impl Story {
                 line!(out, r#"OffsetCommit {version} {{"groupId":"~s",{member},{topics}}}"#);
             }
             2 => {
-                let (version, epoch) = (chance.within(3, 6), epoch(chance, p));
+                let version = chance.within(3, 6);
+                let epoch = epoch(chance, p);
                 line!(
                     out,
                     r#"TxnOffsetCommit {version} {{"transactionalId":"~x{p}","groupId":"~s","producerId":"$p{p}","producerEpoch":{epoch},{member},{topics}}}"#
@@ -321,7 +329,9 @@ fn configure(chance: &mut Chance, out: &mut String) {
 }
 
 fn plain(chance: &mut Chance, out: &mut String) {
-    let (version, partition, count) = (chance.within(3, 13), chance.below(PARTITIONS), chance.within(1, 3));
+    let version = chance.within(3, 13);
+    let partition = chance.below(PARTITIONS);
+    let count = chance.within(1, 3);
     line!(
         out,
         r#"Produce {version} {{"acks":-1,"timeoutMs":5000,"topicData":[{{"name":"~t","topicId":"$t","partitionData":[{{"index":{partition},"records":{{"$batch":{{"count":{count},"time":{}}}}}}}]}}]}}"#,
@@ -345,12 +355,16 @@ fn read(version: u64, partition: u64, offset: u64, isolation: u64, out: &mut Str
 }
 
 fn fetch(chance: &mut Chance, out: &mut String) {
-    let (version, partition, offset) = (chance.within(4, 18), chance.below(PARTITIONS), chance.below(12));
+    let version = chance.within(4, 18);
+    let partition = chance.below(PARTITIONS);
+    let offset = chance.below(12);
     read(version, partition, offset, chance.below(2), out);
 }
 
 fn list(chance: &mut Chance, out: &mut String) {
-    let (version, partition, isolation) = (chance.within(7, 11), chance.below(PARTITIONS), chance.below(2));
+    let version = chance.within(7, 11);
+    let partition = chance.below(PARTITIONS);
+    let isolation = chance.below(2);
     let time = match chance.below(4) {
         0 => "-1".to_owned(),
         1 => "-2".to_owned(),
@@ -364,7 +378,9 @@ fn list(chance: &mut Chance, out: &mut String) {
 }
 
 fn delete(chance: &mut Chance, out: &mut String) {
-    let (version, partition, offset) = (chance.within(0, 2), chance.below(PARTITIONS), chance.below(6));
+    let version = chance.within(0, 2);
+    let partition = chance.below(PARTITIONS);
+    let offset = chance.below(6);
     line!(
         out,
         r#"DeleteRecords {version} {{"timeoutMs":5000,"topics":[{{"name":"~t","partitions":[{{"partitionIndex":{partition},"offset":{offset}}}]}}]}}"#

@@ -329,7 +329,8 @@ fn number<T: std::str::FromStr>(word: &str) -> Result<T, String> {
 /// `[v>=3]`, `[v<=3]` or `[v=3]`.
 fn condition(word: &str) -> Result<Condition, String> {
     let inner = word.trim_start_matches("[v").trim_end_matches(']');
-    let (min, max) = (i16::MIN, i16::MAX);
+    let min = i16::MIN;
+    let max = i16::MAX;
     if let Some(least) = inner.strip_prefix(">=") {
         Ok(Condition { min: number(least)?, max })
     } else if let Some(most) = inner.strip_prefix("<=") {

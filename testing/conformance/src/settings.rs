@@ -57,9 +57,11 @@ impl Answers {
 
     fn alter(&mut self, probe: &mut Probe, cases: &[Case]) -> io::Result<()> {
         self.observe(probe, cases, "defaults")?;
-        let (mut of_broker, mut of_all) = (Vec::new(), Vec::new());
+        let mut of_broker = Vec::new();
+        let mut of_all = Vec::new();
         for case in cases.iter().filter(|case| !case.is_own) {
-            let (key, changed) = (case.key.as_str(), case.changed.as_deref());
+            let key = case.key.as_str();
+            let changed = case.changed.as_deref();
             let of_listener = format!("listener.name.plaintext.{key}");
             let mut validate = |api, resource, key, value: Option<&str>| {
                 value.map(|value| probe.validate(api, resource, (key, value))).transpose()
@@ -84,14 +86,14 @@ impl Answers {
         self.observe(probe, cases, "replaced")?;
         probe.alter(Api::Incremental, (TOPIC, "replaced"), &TOPIC_VALUES)?;
         probe.alter(Api::Incremental, (GROUP, "group"), &GROUP_VALUES)?;
-        self.describe(probe, ((TOPIC, "replaced"), "own topic: "), "incremental")?;
-        self.describe(probe, ((GROUP, "group"), "group: "), "incremental")
+        self.describe(probe, (TOPIC, "replaced"), "own topic: ", "incremental")?;
+        self.describe(probe, (GROUP, "group"), "group: ", "incremental")
     }
 
     fn observe(&mut self, probe: &mut Probe, cases: &[Case], step: &'static str) -> io::Result<()> {
         self.0.insert(("a client".to_owned(), step), probe.produce_and_consume(step)?);
-        self.describe(probe, ((TOPIC, step), "topic: "), step)?;
-        self.describe(probe, (BROKER, ""), step)?;
+        self.describe(probe, (TOPIC, step), "topic: ", step)?;
+        self.describe(probe, BROKER, "", step)?;
         let is_compared = |subject: &str| {
             subject.contains(' ')
                 || subject == "log.message.format.version"
@@ -104,7 +106,8 @@ impl Answers {
     fn describe(
         &mut self,
         probe: &mut Probe,
-        (resource, prefix): (Resource<'_>, &str),
+        resource: Resource<'_>,
+        prefix: &str,
         step: &'static str,
     ) -> io::Result<()> {
         for row in probe.describe(resource)? {
@@ -147,7 +150,8 @@ impl Answers {
     pub fn differences(&self, kafka: &Answers) -> Vec<String> {
         let places: std::collections::BTreeSet<_> = self.0.keys().chain(kafka.0.keys()).collect();
         let difference = |(subject, step): &(String, &'static str)| {
-            let (theirs, ours) = (kafka.answer(subject, step), self.answer(subject, step));
+            let theirs = kafka.answer(subject, step);
+            let ours = self.answer(subject, step);
             (theirs != ours).then(|| format!("{subject}\t{step}\t{theirs}\t{ours}"))
         };
         places.into_iter().filter_map(difference).collect()

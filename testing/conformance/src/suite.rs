@@ -70,7 +70,8 @@ pub fn secured(address: std::net::SocketAddr) -> Secured {
 
 /// The versions of an API that are served and have a schema, of what a broker says that it serves.
 pub fn served(told: &BTreeMap<i16, Versions>, api: &ApiInfo) -> Versions {
-    let (theirs, known) = (told.get(&api.key.0).copied().unwrap_or(Versions::NONE), api.stable_versions());
+    let theirs = told.get(&api.key.0).copied().unwrap_or(Versions::NONE);
+    let known = api.stable_versions();
     Versions::new(theirs.min.max(known.min), theirs.max.min(known.max))
 }
 

@@ -55,7 +55,8 @@ fn compare(mode: Mode, select: impl FnOnce(&mut Suite)) -> Suite {
     let mut suite = Suite::read(&root().join(folder), &served).unwrap();
     select(&mut suite);
     let mut player = Player::new(peer(), Manners::default(), &suite.rules, &served);
-    let (mut findings, mut pairs) = (Vec::new(), 0);
+    let mut findings = Vec::new();
+    let mut pairs = 0;
     for (file, scripts) in &suite.files {
         let ours = scripts.iter().flat_map(|script| player.play(script).unwrap()).collect::<Vec<_>>();
         let mut kafkas = suite.kept(file).unwrap();

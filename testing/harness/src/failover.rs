@@ -117,7 +117,8 @@ fn observe(nodes: &mut [Node], fault: Fault, clients: &[&Client], folder: &Path)
     }
     let mut running = Vec::new();
     for client in clients {
-        let (mut command, progress) = (client.command()?, Progress::default());
+        let mut command = client.command()?;
+        let progress = Progress::default();
         command.args([&bootstrap(nodes), &client.name]);
         running.push((client, Running::start(command, folder, &client.name, progress.listener())?, progress));
     }

@@ -27,7 +27,8 @@ pub(crate) fn connect(
 
 /// Checks that the bucket alone gives a folder on which a broker starts, with every segment and run that it needs.
 pub(crate) fn check_restore(bucket: &MemoryBucket, plan: &Plan) -> Result<(), OpenError> {
-    let (client, folder) = (bucket.connect(|_| {}).client(), Arc::new(MemoryMedium::new()));
+    let client = bucket.connect(|_| {}).client();
+    let folder = Arc::new(MemoryMedium::new());
     let mut shard = Shard::new(plan.host().settings);
     let restore = Restore::replay(&client, folder.clone(), &|_| {}, &mut |item| replay(&mut shard, &item))?;
     let runs = shard.partitions().runs().map(|(run, _)| run).collect();

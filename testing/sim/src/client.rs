@@ -266,7 +266,8 @@ impl Client {
     fn haunt<R: DebugRequest>(&mut self, request: &R, version: i16) {
         count(&self.world.figures.ghosts);
         let frame = self.frame(request, version);
-        let (world, mut random) = (Arc::clone(&self.world), self.random.fork());
+        let world = Arc::clone(&self.world);
+        let mut random = self.random.fork();
         let name = self.name.clone();
         tokio::spawn(async move {
             rest(&mut random, LATEST).await;

@@ -42,7 +42,8 @@ struct Cluster {
 }
 
 pub(crate) fn run(seed: u64) -> Report {
-    let (mut random, bucket) = (Random::new(seed), MemoryBucket::new(seed));
+    let mut random = Random::new(seed);
+    let bucket = MemoryBucket::new(seed);
     bucket.set_faults(random.pick(&[0, 10, 50]));
     let schedule = Schedule::new(bucket.clone(), random.within(3..6), random);
     let window = history_of(seed).unwrap_or_default();
@@ -175,14 +176,13 @@ impl Cluster {
     }
 
     fn restore(&self) -> Result<DrivenNode, OpenError> {
-        let (client, folder) = (self.bucket.client(), Arc::new(MemoryMedium::new()));
+        let client = self.bucket.client();
+        let folder = Arc::new(MemoryMedium::new());
         let mut shard = Shard::new(Settings::default());
         let restore =
             Restore::replay(&client, folder.clone(), &|_| {}, &mut |item| replay(&mut shard, &item))?;
-        let (runs, objects) = (
-            shard.partitions().runs().map(|(run, _)| run).collect(),
-            restore.data_objects(&Vec::from_iter(shard.partitions().objects()))?,
-        );
+        let runs = shard.partitions().runs().map(|(run, _)| run).collect();
+        let objects = restore.data_objects(&Vec::from_iter(shard.partitions().objects()))?;
         restore.copy(&|from, to| shard.partitions().needs_log(from, to), Some(&runs))?;
         import_data_objects(folder.clone(), objects)?;
         Ok(DrivenNode::Leader(Box::new(drive(folder, self.options(), self.now())?)))

@@ -62,7 +62,8 @@ impl Heartbeater {
         if code != 0 {
             return self.reset();
         }
-        let (group, member) = (self.group.clone(), self.id.clone());
+        let group = self.group.clone();
+        let member = self.id.clone();
         hold(&world.heartbeats).push(Heartbeat {
             group,
             member,
@@ -70,7 +71,8 @@ impl Heartbeater {
             epochs: (self.epoch, epoch),
             owned: self.owned.clone(),
         });
-        (self.epoch, self.unanswered) = (epoch, 0);
+        self.epoch = epoch;
+        self.unanswered = 0;
         if let Some(assigned) = assigned {
             self.assigned = assigned;
         }

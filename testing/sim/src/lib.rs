@@ -110,7 +110,8 @@ pub fn run(seed: u64) -> Report {
     let mut first = run_once(seed, false);
     let second = run_once(seed, false);
     if first.hash != second.hash {
-        let (one, other) = (first.hash, second.hash);
+        let one = first.hash;
+        let other = second.hash;
         first.findings.insert(0, format!("two runs differ: {one:016x} and {other:016x}"));
     }
     first
@@ -277,7 +278,8 @@ fn report(world: &World) -> Report {
     let mut findings = world.findings();
     let history = world.history();
     findings.extend(ottla_checker::check(&history).iter().map(ToString::to_string));
-    let (heartbeats, queue) = (hold(&world.heartbeats), hold(&world.queue));
+    let heartbeats = hold(&world.heartbeats);
+    let queue = hold(&world.queue);
     let violations = [ottla_checker::ownership::judge(&heartbeats), ottla_checker::queue::judge(&queue)];
     findings.extend(violations.iter().flatten().map(ToString::to_string));
     let mut trace = hold(&world.trace);

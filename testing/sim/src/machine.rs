@@ -267,7 +267,9 @@ impl Machine {
             }
         }
         self.dumps.clear();
-        (self.watching, self.end_at_snapshot, self.taking) = (false, None, false);
+        self.watching = false;
+        self.end_at_snapshot = None;
+        self.taking = false;
     }
 
     /// One life of the broker, to its end.
@@ -303,7 +305,8 @@ impl Machine {
 
     /// Counts the bytes that went into runs. A job must not fail on a disk without faults.
     fn count_rewriting(&self, driven: &DrivenHost) {
-        let (metrics, figures) = (driven.host().metrics(), &self.world.figures);
+        let metrics = driven.host().metrics();
+        let figures = &self.world.figures;
         figures.rewritten.fetch_add(metrics.rewritten.get(), Relaxed);
         figures.waited.fetch_add(metrics.waited.get(), Relaxed);
         let faults = self.world.plan.faults;

@@ -43,7 +43,8 @@ fn main() -> ExitCode {
     let begun = Instant::now();
     let limit = options.minutes.map(|minutes| Duration::from_secs_f64(minutes * 60.0));
     let mut totals: Vec<(&str, u64)> = Vec::new();
-    let (mut done, mut failed) = (0_u64, 0_u64);
+    let mut done = 0_u64;
+    let mut failed = 0_u64;
     for seed in options.from..options.from.saturating_add(options.seeds) {
         if limit.is_some_and(|limit| begun.elapsed() >= limit) {
             break;

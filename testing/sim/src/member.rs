@@ -77,7 +77,8 @@ impl Member {
             let before = member.owned.clone();
             member.beat(client).await;
             member.revoke();
-            (self.committer.member, self.committer.generation) = (member.id.clone(), member.epoch);
+            self.committer.member = member.id.clone();
+            self.committer.generation = member.epoch;
             self.dealt = member.owned.keys().copied().collect();
             return before != member.owned || !std::mem::replace(&mut self.joined, true);
         }
@@ -256,7 +257,8 @@ pub(crate) async fn committed(client: &mut Client, group: &str, place: Place) ->
         request.groups =
             vec![OffsetFetchRequestGroup { group_id, topics: Some(topics), ..Default::default() }];
     } else {
-        (request.group_id, request.topics) = (group.into(), Some(old));
+        request.group_id = group.into();
+        request.topics = Some(old);
     }
     let until = Instant::now() + Duration::from_secs(12);
     let settled = client.settle(&request, version, Care::Late, until).await.map_err(drop)?;

@@ -32,7 +32,8 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
     // No machine of a single broker takes orders here.
     let world = Arc::new(World::new(Plan::of(seed), text, unbounded_channel().0));
     let Some((network, plan)) = world.network.clone().zip(world.plan.cluster) else { return report(&world) };
-    let (bucket, time) = (MemoryBucket::new(seed), Arc::new(clock::BucketTime::start()));
+    let bucket = MemoryBucket::new(seed);
+    let time = Arc::new(clock::BucketTime::start());
     let database = (seed >= WAL_SEEDS).then(|| MemoryDatabase::new(seed));
     let mut nodes = JoinSet::new();
     let start = |number| {
@@ -76,8 +77,8 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
     probes.check(None, "the last fault").await;
 
     if let Some((database, old_copy)) = database.as_ref().zip(old_copy) {
-        copies::check(&world, (&bucket, &time), &old_copy, random.next()).await;
-        copies::check(&world, (&bucket, &time), &database.copy(), random.next()).await;
+        copies::check(&world, &bucket, &time, &old_copy, random.next()).await;
+        copies::check(&world, &bucket, &time, &database.copy(), random.next()).await;
     }
     // Requests in flight arrive.
     sleep(ms(2 * LATEST)).await;

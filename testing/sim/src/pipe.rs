@@ -191,7 +191,8 @@ impl AsyncRead for Reader {
         loop {
             let next = {
                 let mut shared = lock(&self.pipe);
-                let (held, ended) = (shared.held, shared.ended);
+                let held = shared.held;
+                let ended = shared.ended;
                 match shared.queue.front_mut().filter(|_| !held) {
                     Some((at, bytes)) if *at <= Instant::now() => {
                         let len = bytes.len().min(buf.remaining());

@@ -20,7 +20,8 @@ pub(crate) async fn run(world: Arc<World>, number: u64, mut random: Random) {
         let process = world.history().process(&format!("n{number}.{turn}"));
         let op = world.history().begin(process, Kind::Send, world.stamp());
         let place = Place { topic: LOG, partition: random.within(0..world.plan.partitions as u64) as i32 };
-        let (key, values) = (world.key(place), world.fresh_values(1));
+        let key = world.key(place);
+        let values = world.fresh_values(1);
         values.iter().for_each(|fresh| world.history().write(op, key, fresh.value));
         let batch =
             records::batch(Sender { id: -1, epoch: -1, transactional: false }, -1, &values, &mut random);

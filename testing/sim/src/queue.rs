@@ -99,7 +99,8 @@ pub(crate) async fn drain(world: &Arc<World>, random: &mut Random) {
     let mut consumer = ShareConsumer::new(Client::new(world, "queue-drain".to_owned(), random.fork()));
     let committed = read_all(&mut consumer.client, world.places()).await;
     consumer.fetch().await;
-    let (begun, mut last_news) = (world.now(), world.now());
+    let begun = world.now();
+    let mut last_news = world.now();
     while world.now() < (last_news + QUIET).min(begun + 100 * QUIET) {
         rest(random, 200).await;
         for (place, offsets) in consumer.fetch().await {
@@ -110,9 +111,11 @@ pub(crate) async fn drain(world: &Arc<World>, random: &mut Random) {
     let places = (0..world.plan.partitions).map(|partition| Place { topic: DEAD_LETTERS, partition });
     let dead_letters = read_all(&mut consumer.client, places.collect()).await;
     let mut history = hold(&world.queue);
-    (history.committed, history.dead_letters) = (committed, dead_letters);
+    history.committed = committed;
+    history.dead_letters = dead_letters;
     // The history counts microseconds, and the broker rounds to milliseconds.
-    (history.delivery_limit, history.lock_duration) = (world.plan.delivery_limit, 1000 * (LOCK_DURATION - 2));
+    history.delivery_limit = world.plan.delivery_limit;
+    history.lock_duration = 1000 * (LOCK_DURATION - 2);
 }
 
 /// The keys of all committed records.
@@ -170,7 +173,8 @@ impl ShareConsumer {
             return Vec::new();
         }
         let world = Arc::clone(&self.client.world);
-        let (request, requested) = (self.fetch_request(), world.stamp());
+        let request = self.fetch_request();
+        let requested = world.stamp();
         let response = self.client.ask(&request, 2, Care::Late, PATIENCE).await;
         let Some(response) = response.ok().filter(|response| response.error_code == 0) else {
             self.end_session();

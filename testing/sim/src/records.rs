@@ -92,7 +92,8 @@ pub(crate) fn take(
     let aborted = data.aborted_transactions.iter().flatten();
     let mut aborted: Vec<(i64, i64)> = aborted.map(|one| (one.first_offset, one.producer_id)).collect();
     aborted.sort_unstable();
-    let (mut upcoming, mut aborting) = (VecDeque::from(aborted), BTreeSet::new());
+    let mut upcoming = VecDeque::from(aborted);
+    let mut aborting = BTreeSet::new();
     for batch in split(&records.to_bytes()) {
         let batch = batch.map_err(|error| error.to_string())?;
         batch.check_crc().map_err(|error| error.to_string())?;

@@ -49,7 +49,8 @@ impl<N> Schedule<N> {
 
     /// Every step and request so far, and their hash.
     pub(crate) fn take_trace(&self) -> (Vec<String>, u64) {
-        let (lines, mut hasher) = (std::mem::take(&mut *hold(&self.lines)), DefaultHasher::new());
+        let lines = std::mem::take(&mut *hold(&self.lines));
+        let mut hasher = DefaultHasher::new();
         lines.hash(&mut hasher);
         (lines, hasher.finish())
     }
@@ -97,7 +98,8 @@ fn take_turn<W: Scheduled>(world: &Arc<W>, number: usize, actions: Range<u64>) {
     let schedule = world.schedule();
     let Ok(mut node) = schedule.nodes[number].try_lock() else { return };
     for _ in 0..schedule.random(1..14) {
-        let (action, step) = (schedule.random(actions.clone()), schedule.steps.fetch_add(1, Relaxed) + 1);
+        let action = schedule.random(actions.clone());
+        let step = schedule.steps.fetch_add(1, Relaxed) + 1;
         let line = format!("{:?}: step {step}, node {number}, action {action}", schedule.bucket.now());
         hold(&schedule.lines).push(line);
         *node = world.step(node.take(), action, step);

@@ -83,7 +83,8 @@ impl Sender {
         let Ok(settled) = self.client.settle(&request, version, Care::Strict, until).await else {
             return false;
         };
-        (self.producer, self.epoch) = (settled.answer.producer_id, settled.answer.producer_epoch);
+        self.producer = settled.answer.producer_id;
+        self.epoch = settled.answer.producer_epoch;
         self.sequences.clear();
         settled.answer.error_code == 0
     }

@@ -39,7 +39,8 @@ struct Node {
 }
 
 pub(crate) fn run(seed: u64) -> Report {
-    let (mut random, bucket) = (Random::new(seed), MemoryBucket::new(seed));
+    let mut random = Random::new(seed);
+    let bucket = MemoryBucket::new(seed);
     bucket.set_faults(random.pick(&[0, 20, 100]));
     let schedule = Schedule::new(bucket.clone(), 3, random);
     let cluster = Arc::new(Cluster { bucket, schedule, history: Mutex::default() });
@@ -97,7 +98,8 @@ impl Cluster {
     }
 
     fn start(self: &Arc<Self>) -> Option<Node> {
-        let (connection, mut state) = (self.connect(), Vec::new());
+        let connection = self.connect();
+        let mut state = Vec::new();
         let location = Location::Bucket(BucketOptions::new(connection.client(), self.random(0..u64::MAX)));
         let options =
             Options { segment_size: 64 << 10, threads: false, log_id: Some(1), ..Options::memory() };

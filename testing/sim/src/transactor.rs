@@ -48,7 +48,8 @@ pub(crate) struct Habit {
 
 impl Habit {
     pub(crate) fn new(id: String, random: &mut Random) -> Habit {
-        let (second, timeout) = (random.per_mille(600), random.pick(&[1500, 4000, 30_000]));
+        let second = random.per_mille(600);
+        let timeout = random.pick(&[1500, 4000, 30_000]);
         Habit { id, second, timeout, instance: None }
     }
 

@@ -108,7 +108,8 @@ impl Producer {
         if answer.error_code != 0 {
             return Err(self.trouble(ErrorCode(answer.error_code), settled.doubt, "InitProducerId"));
         }
-        (self.producer, self.epoch) = (answer.producer_id, answer.producer_epoch);
+        self.producer = answer.producer_id;
+        self.epoch = answer.producer_epoch;
         self.forget();
         self.sequences.clear();
         self.purges.iter_mut().for_each(|purges| *purges = Purges::default());
@@ -306,7 +307,8 @@ impl Producer {
         }
         count(if commit { &self.client.world.figures.commits } else { &self.client.world.figures.aborts });
         if self.second {
-            (self.producer, self.epoch) = (answer.producer_id, answer.producer_epoch);
+            self.producer = answer.producer_id;
+            self.epoch = answer.producer_epoch;
             self.sequences.clear();
         }
         self.forget();

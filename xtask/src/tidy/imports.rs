@@ -32,7 +32,8 @@ fn second_block(tree: &syn::File) -> Option<usize> {
         if !matches!(import.vis, syn::Visibility::Inherited) {
             continue;
         }
-        let (from, to) = (import.span().start().line, import.span().end().line);
+        let from = import.span().start().line;
+        let to = import.span().end().line;
         if end.is_some_and(|end| from > end + 1) {
             return Some(from);
         }

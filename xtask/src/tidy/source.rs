@@ -33,7 +33,9 @@ impl Source {
 /// The folder that stands for a file in a list of pending folders: `crates/NAME`, another top folder, or `.`.
 pub(super) fn unit(file: &str) -> String {
     let mut parts = file.split('/');
-    let (first, second, third) = (parts.next(), parts.next(), parts.next());
+    let first = parts.next();
+    let second = parts.next();
+    let third = parts.next();
     match (first, second, third) {
         (Some("crates"), Some(name), Some(_)) => format!("crates/{name}"),
         (Some(folder), Some(_), _) => folder.to_owned(),

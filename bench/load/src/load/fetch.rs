@@ -62,7 +62,8 @@ pub(crate) fn run(settings: &Settings) -> Result<(), String> {
     // With `shared=1` every connection reads all partitions.
     let groups = if settings.number("shared", 0)? > 0 { 1 } else { count.max(1) };
     let process = settings.number("pid", 0)?;
-    let (started, mark) = (Instant::now(), Mark::now(process));
+    let started = Instant::now();
+    let mark = Mark::now(process);
     let (done, mark) = thread::scope(|scope| {
         let readers: Vec<_> = (0..count.max(1))
             .map(|number| {
@@ -182,7 +183,8 @@ impl Plan {
 
 /// Reads the head of every batch, as a consumer does, and advances the position. Returns bytes and records.
 fn take(answer: &FetchResponse, places: &mut [(i32, i64)]) -> Result<(u64, u64), String> {
-    let (mut bytes, mut count) = (0, 0);
+    let mut bytes = 0;
+    let mut count = 0;
     if answer.error_code != 0 {
         return Err(format!("Fetch answered error {}", answer.error_code));
     }

@@ -54,7 +54,7 @@ impl Tally {
 
 impl Tally {
     /// Counts what is not answered, and what was due and never sent, as having taken until now.
-    fn give_up(&mut self, links: &[Link], pace: &Pace, (started, number): (Instant, u64), window: &Window) {
+    fn give_up(&mut self, links: &[Link], pace: &Pace, started: Instant, number: u64, window: &Window) {
         let now = Instant::now();
         let unsent =
             (number..).map_while(|number| pace.due(started, number)).take_while(|due| *due < window.end);
@@ -97,7 +97,8 @@ pub(crate) fn run(settings: &Settings) -> Result<(), String> {
 
 /// Connects, each link with a producer id of its own and the partitions that only it writes to.
 fn open(settings: &Settings, shape: &BatchShape) -> Result<Vec<Link>, String> {
-    let (broker, topic) = (settings.text("broker")?, settings.text_or("topic", "load"));
+    let broker = settings.text("broker")?;
+    let topic = settings.text_or("topic", "load");
     let count: usize = settings.number("connections", 1)?;
     let each: usize = settings.number("each", 1)?;
     let acks = settings.number("acks", -1)?;
@@ -131,7 +132,8 @@ fn drive(
 ) -> Result<(Tally, String, f64), String> {
     let mut tally = Tally { times: Histogram::new(), answered: 0, late: 0 };
     let started = Instant::now();
-    let (mut mark, mut figures) = (None, None);
+    let mut mark = None;
+    let mut figures = None;
     let mut number: u64 = 0;
     loop {
         let now = Instant::now();
@@ -151,7 +153,7 @@ fn drive(
             break;
         }
         if pace.interval.is_some() && now >= window.end + OVERLOADED {
-            tally.give_up(links, pace, (started, number), &window);
+            tally.give_up(links, pace, started, number, &window);
             break;
         }
         if now >= window.end + PATIENCE {

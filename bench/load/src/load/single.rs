@@ -19,7 +19,8 @@ const MOST_WAIT: i32 = 5_000;
 
 /// Runs the cell and prints its figures. The window begins when the fetch waits at the broker.
 pub(crate) fn run(settings: &Settings) -> Result<(), String> {
-    let (broker, topic) = (settings.text("broker")?, settings.text_or("topic", "load"));
+    let broker = settings.text("broker")?;
+    let topic = settings.text_or("topic", "load");
     let shape = BatchShape { record: settings.number("record", 1024)?, records: 1 };
     let mut producer = Connection::open(broker)?;
     let mut template = Template::new(topic, 1, &shape, -1);
@@ -30,7 +31,8 @@ pub(crate) fn run(settings: &Settings) -> Result<(), String> {
     let begin = Instant::now() + settings.millis("warm", 300)?;
     let end = begin + settings.millis("millis", 1000)?;
     let process = settings.number("pid", 0)?;
-    let (mut times, mut mark) = (Histogram::new(), None);
+    let mut times = Histogram::new();
+    let mut mark = None;
     for sequence in 0.. {
         if Instant::now() >= end {
             break;
@@ -54,7 +56,8 @@ pub(crate) fn run(settings: &Settings) -> Result<(), String> {
             times.record(took);
         }
     }
-    let (count, seconds) = (times.count(), (end - begin).as_secs_f64());
+    let count = times.count();
+    let seconds = (end - begin).as_secs_f64();
     println!(
         "seconds={seconds:.6} requests={count} records={count} bytes={} late=0 samples={count} {} {}",
         count * template.batches() as u64,

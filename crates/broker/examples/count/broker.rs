@@ -48,7 +48,8 @@ pub(crate) fn run(name: &str, times: usize, most: usize) -> Result<(), String> {
             snapshots: Snapshots::every(1 << 40),
         };
         let driven = host::drive(Arc::new(MemoryMedium::new()), options, NOW).map_err(|e| e.to_string())?;
-        let (host, reader) = (driven.host().clone(), driven.reader());
+        let host = driven.host().clone();
+        let reader = driven.reader();
         let client = async move {
             let advertised = AdvertisedAddress { host: "broker".to_owned(), port: 9092 };
             let options = ContextOptions {

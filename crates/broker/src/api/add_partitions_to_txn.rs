@@ -144,7 +144,7 @@ async fn one(
     };
     let refusals: Vec<ErrorCode> = asked.iter().zip(&found).map(refusal).collect();
     let codes = if refusals.iter().all(|code| *code == ErrorCode::OPERATION_NOT_ATTEMPTED) {
-        add(ctx, transaction, (&asked, found.into_iter().flatten().collect()), version).await?
+        add(ctx, transaction, &asked, found.into_iter().flatten().collect(), version).await?
     } else {
         for ((topic, partition), code) in asked.iter().zip(&refusals) {
             let why = match *code {
@@ -162,7 +162,8 @@ async fn one(
 async fn add(
     ctx: &Context,
     transaction: &AddPartitionsToTxnTransaction,
-    (asked, partitions): (&[(Text, i32)], Vec<TopicPartition>),
+    asked: &[(Text, i32)],
+    partitions: Vec<TopicPartition>,
     version: i16,
 ) -> Result<Vec<ErrorCode>, super::AnswerError> {
     let check = if transaction.verify_only { TransactionCheck::Verify } else { TransactionCheck::Add };

@@ -44,7 +44,8 @@ pub(crate) async fn answer(
     request: DeleteRecordsRequest,
     _version: i16,
 ) -> Result<DeleteRecordsResponse, super::AnswerError> {
-    let (mut names, mut offsets) = (Vec::<(Text, i32)>::new(), Vec::new());
+    let mut names = Vec::<(Text, i32)>::new();
+    let mut offsets = Vec::new();
     for topic in &request.topics {
         for partition in &topic.partitions {
             names.push((topic.name.clone(), partition.partition_index));

@@ -89,7 +89,7 @@ pub(crate) async fn answer(
     let rights = ctx.rights(session);
     let is_visible =
         |name: &str| !request.topics.is_empty() || rights.probes(Operation::Describe, Resource::Topic(name));
-    let page = page(topics.into_iter().filter(|(name, _)| is_visible(name)), (&first, skip), limit);
+    let page = page(topics.into_iter().filter(|(name, _)| is_visible(name)), &first, skip, limit);
     let next_cursor = page.next.map(|(name, partition_index)| Cursor {
         topic_name: name.into(),
         partition_index,
@@ -103,7 +103,8 @@ pub(crate) async fn answer(
 /// A page of these topics, which are in the order of their names. It skips the first partitions of the topic `first`.
 fn page(
     topics: impl Iterator<Item = (String, Option<TopicLayout>)>,
-    (first, skip): (&str, i32),
+    first: &str,
+    skip: i32,
     mut left: i32,
 ) -> Page {
     let mut entries = Vec::new();

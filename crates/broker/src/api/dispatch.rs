@@ -298,7 +298,8 @@ impl Dispatch {
             let reason = log_line(session, key, version, why);
             let response = illegal_sasl_state::response(
                 why,
-                (key, version),
+                key,
+                version,
                 correlation_id,
                 body.with_memory_limit(memory),
             );

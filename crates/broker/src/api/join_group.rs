@@ -36,7 +36,8 @@ pub(crate) async fn answer(
     request: JoinGroupRequest,
     version: i16,
 ) -> Result<JoinGroupResponse, AnswerError> {
-    let (group_id, member_id) = (request.group_id.clone(), request.member_id.clone());
+    let group_id = request.group_id.clone();
+    let member_id = request.member_id.clone();
     let who = request.group_instance_id.as_ref().unwrap_or(&session.client_id);
     let proposed_id = new_member_id(who, &ctx.randomness)?;
     let client_id = String::from(&session.client_id);

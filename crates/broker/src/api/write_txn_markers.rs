@@ -63,12 +63,14 @@ pub(crate) async fn answer(
     let places = found.iter().zip(&without_producer);
     let mut codes = places.zip(&asked).map(|((found, without_producer), (topic, partition))| {
         if *without_producer {
-            let (code, why) = (ErrorCode::INVALID_REQUEST, "a marker needs a producer id and an epoch");
+            let code = ErrorCode::INVALID_REQUEST;
+            let why = "a marker needs a producer id and an epoch";
             ctx.refused(Partition(topic, Uuid::ZERO, *partition), code, &Reason(None, why));
             return code;
         }
         let unknown = || {
-            let (error, facts) = (MarkerError::UnknownPartition, Facts::None);
+            let error = MarkerError::UnknownPartition;
+            let facts = Facts::None;
             Err(Rejection { error, rule: Some("T-123"), facts })
         };
         let result = if found.is_some() { written.next().unwrap_or_else(unknown) } else { unknown() };

@@ -48,7 +48,8 @@ pub(super) async fn serve(
     let workers = host.workers().ok_or(io::ErrorKind::Unsupported)?;
     let mut running: Option<oneshot::Sender<JobOutcome>> = None;
     loop {
-        let (report, mut response): (JobReport, _) = (request.decode_private()?, JobResponse::default());
+        let report: JobReport = request.decode_private()?;
+        let mut response = JobResponse::default();
         if !report.is_running {
             // The replica is idle before the leader learns of the outcome, so that it can get the next job.
             let next = workers.next_job();

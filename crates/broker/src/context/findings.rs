@@ -59,7 +59,8 @@ impl Context {
         if let Role::Replica(route) = &self.role
             && settings.doctor.take_report_turn(settings.now())
         {
-            let (host, route) = (self.host.clone(), Arc::clone(route));
+            let host = self.host.clone();
+            let route = Arc::clone(route);
             // After a failure, the next occurrence or the next reader of this node's findings sends them.
             tokio::spawn(async move { ask_leader(&host, &route, None).await });
         }
@@ -68,7 +69,8 @@ impl Context {
 
 async fn diagnose(host: &Host, request: DiagnosisRequest) -> io::Result<Diagnosis> {
     let now = host.peek(|shard, now, _| shard.wall(now)).await.map_err(io::Error::other)?;
-    let (doctor, access) = (&host.settings().doctor, host.settings().access());
+    let doctor = &host.settings().doctor;
+    let access = host.settings().access();
     Ok(Diagnosis {
         findings: doctor.findings(now, access, request.findings),
         transactions: request.transactional_id.map(|id| doctor.story(access, &id)).unwrap_or_default(),

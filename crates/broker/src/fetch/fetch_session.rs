@@ -100,7 +100,8 @@ impl FetchSessions {
     /// The session is unknown, or expects another request.
     pub(crate) fn begin(&self, request: FetchRequest, version: i16) -> Result<FetchTargets, SessionError> {
         let by_id = version >= 13;
-        let (id, epoch) = (request.session_id, request.session_epoch);
+        let id = request.session_id;
+        let epoch = request.session_epoch;
         if version < 7 || epoch == FINAL_EPOCH || epoch == INITIAL_EPOCH {
             let (reads, _) = partitions(request, by_id);
             let mut table = self.lock();

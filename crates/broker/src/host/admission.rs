@@ -157,7 +157,9 @@ impl Machine {
         self.submit(
             now,
             produce.into_input(ticket),
-            (ticket.id(), Pending::Produce(ticket, caller, mute, unproven), traced),
+            ticket.id(),
+            Pending::Produce(ticket, caller, mute, unproven),
+            traced,
         );
     }
 

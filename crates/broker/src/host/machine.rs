@@ -238,7 +238,7 @@ impl Machine {
             Message::Submit(submission, traced) => {
                 let id = self.ticket();
                 let (input, caller) = submission.begin(id);
-                self.submit(now, input, (id, Pending::Command(caller), traced));
+                self.submit(now, input, id, Pending::Command(caller), traced);
             }
             Message::Produce(submission) => self.produce(now, submission),
             Message::Read(scope, look, traced) => self.read(now, scope, look, traced),
@@ -293,7 +293,9 @@ impl Machine {
         &mut self,
         now: Millis,
         input: Input,
-        (id, pending, traced): (TicketId, Pending, TraceNotes),
+        id: TicketId,
+        pending: Pending,
+        traced: TraceNotes,
     ) {
         self.tickets.insert(id, (pending, traced));
         self.step(now, input);

@@ -122,7 +122,8 @@ impl Replica {
 
     /// Applies the records of a slot, which ends at `end`. Returns false if the replica has ended.
     pub(super) fn apply(&self, items: &[ReplayItem], end: LogPosition) -> bool {
-        let (mut guard, now) = (self.state(), self.clock.now());
+        let mut guard = self.state();
+        let now = self.clock.now();
         let Some(state) = guard.as_mut() else { return false };
         for item in items {
             replay(&mut state.shard, item);
@@ -149,7 +150,8 @@ impl Replica {
     }
 
     fn run_reads(&self, state: &mut State) {
-        let (applied, now) = (self.applied(), self.clock.now());
+        let applied = self.applied();
+        let now = self.clock.now();
         for (_, look) in state.indexed.extract_if(.., |(index, _)| *index <= applied) {
             look(&state.shard, now)();
         }

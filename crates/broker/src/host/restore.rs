@@ -20,13 +20,13 @@ pub fn import_data_objects(folder: Arc<dyn Medium>, objects: Arc<DataObjects>) -
         doing: "copying",
         source: io::Error::other(error),
     };
-    let (mut shard, options) =
-        (Shard::new(Settings::default()), Options { threads: false, ..Options::disk() });
+    let mut shard = Shard::new(Settings::default());
+    let options = Options { threads: false, ..Options::disk() };
     let mut log = Log::open(folder, options, Callbacks::none(), &mut |item| replay(&mut shard, &item))?.log;
     let mut plan = TailPlan::new(log.durable(), usize::MAX);
     while !shard.plan_tail(&mut plan, usize::MAX) {}
-    let (reader, buffer) =
-        (log.reader().with_data_objects(objects), shard.catalog().settings().rewrite_buffer);
+    let reader = log.reader().with_data_objects(objects);
+    let buffer = shard.catalog().settings().rewrite_buffer;
     let parts = write_runs(reader, &plan.ranges, buffer).map_err(|error| failed(error.to_string()))?;
     let mut effects = Effects::default();
     shard.step(Millis(0), Input::Partitions(PartitionCommand::InstallParts(parts)), &mut effects);

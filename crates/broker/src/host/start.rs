@@ -101,7 +101,8 @@ pub(super) fn launch(
     let lock = Arc::new(MachineLock::new(RUNS_IN_A_ROW));
     let wakeup = Wakeup::Lock(Arc::clone(&lock));
     let Ready { machine, host, failure, recovered } = prepare(shard, open, options, &|| clock.now(), wakeup)?;
-    let (reader, description) = (machine.log.reader(), machine.log.describe());
+    let reader = machine.log.reader();
+    let description = machine.log.describe();
     lock.install(Box::new(ClockedMachine { machine, clock, meter: TurnMeter::new() }));
     let thread =
         std::thread::Builder::new().name("ottla-shard".to_owned()).spawn(move || lock.run_timers())?;

@@ -31,10 +31,11 @@ impl Machine {
         self.shard.withdraw();
         self.settings.ran_at(self.shard.wall(now));
         self.history.begin_turn(now, &self.shard, &mut self.housekeeping);
-        (self.last_turn, self.waits_for_log) = (now, false);
+        self.last_turn = now;
+        self.waits_for_log = false;
         for _ in 0..BATCH {
-            let (message, resumed) =
-                (self.inbox.next(), self.deferred.pop_if(|bytes| self.log.is_ready(bytes)));
+            let message = self.inbox.next();
+            let resumed = self.deferred.pop_if(|bytes| self.log.is_ready(bytes));
             if message.is_none() && resumed.is_none() {
                 break;
             }

@@ -56,7 +56,8 @@ impl UnprovenDuplicates {
     /// Adds the presumed duplicates of a reply.
     pub(super) fn note(&self, reply: &ProduceReply) {
         for batch in reply.iter().flatten().filter_map(|result| result.presumed_duplicate.as_deref()) {
-            let (mut places, place) = (self.places(), SequencePlace::of(batch));
+            let mut places = self.places();
+            let place = SequencePlace::of(batch);
             if !places.contains(&place) {
                 if places.len() == MOST {
                     places.remove(0);

@@ -141,7 +141,8 @@ impl RequestBudget {
         if !self.has_waiting() && charge.pay(&self.common, bytes, reserve) {
             return;
         }
-        let (_waiting, (paid, payment)) = (RequestWait::new(&self.common), oneshot::channel());
+        let _waiting = RequestWait::new(&self.common);
+        let (paid, payment) = oneshot::channel();
         self.common.queue().push(Waiter { bytes, reserve, paid });
         self.common.serve_queue();
         // The queue drops a sender only after its receiver.
@@ -261,8 +262,9 @@ mod tests {
         let _turn = budget.turn.acquire().await;
         let [mut holder, mut first, mut second, mut third] = [(); 4].map(|()| RequestCharge::default());
         budget.admit(&mut holder, 95).await;
-        let (blocked, later, small) =
-            (budget.pay(&mut first, 11), budget.pay(&mut second, 11), budget.pay(&mut third, 5));
+        let blocked = budget.pay(&mut first, 11);
+        let later = budget.pay(&mut second, 11);
+        let small = budget.pay(&mut third, 5);
         tokio::pin!(blocked, later, small);
         assert!(waits(&mut blocked).await && waits(&mut later).await && waits(&mut small).await);
         drop(holder);

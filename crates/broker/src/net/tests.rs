@@ -69,7 +69,8 @@ impl RequestHandler for Script {
         memory: usize,
         _: Option<&Recording>,
     ) -> Result<ReplyFuture, BeginError> {
-        let (kind, number) = (frame[0], frame[1]);
+        let kind = frame[0];
+        let number = frame[1];
         if kind == COSTLY && memory < 1 << 30 {
             return Err(BeginError::NeedsMemory);
         }
@@ -451,7 +452,8 @@ async fn stopping_waits_no_longer_than_the_grace_period() {
 /// The client's end of a connection over a pipe with a small buffer, and the sender that stops the connection. For
 /// virtual time.
 fn piped() -> (DuplexStream, watch::Sender<bool>) {
-    let (events, released) = (mpsc::unbounded_channel().0, watch::channel(0).1);
+    let events = mpsc::unbounded_channel().0;
+    let released = watch::channel(0).1;
     let script = Script { events, released, most: usize::MAX, held: None };
     let limits = Arc::new(Limits::default());
     let (peer, broker) = duplex(64);

@@ -120,7 +120,9 @@ mod tests {
     #[test]
     fn turns_that_the_sample_has_made_long_do_not_inflate_the_estimate() {
         let mut meter = TurnMeter::new();
-        let (mut samples, mut estimate, mut truth) = (0, 0_u64, 0);
+        let mut samples = 0;
+        let mut estimate = 0_u64;
+        let mut truth = 0;
         for _ in 0..1_000_000 {
             let mut cost = 1;
             if meter.is_sample_due() {

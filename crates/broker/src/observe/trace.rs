@@ -193,7 +193,7 @@ impl Trace {
             return None;
         }
         // Boxed, so that connections move only a pointer, also without a recording.
-        Some(Box::new(Recording::begin(self.clone(), filter, arrival, (head, frame))))
+        Some(Box::new(Recording::begin(self.clone(), filter, arrival, head, frame)))
     }
 
     /// The ids whose topic names are not in the cache.

@@ -138,7 +138,8 @@ mod tests {
     #[test]
     fn a_replacement_moves_only_partitions_of_its_predecessor_between_the_other_nodes() {
         let original = spread(3, &[], 7, 1200);
-        let (before, after) = (spread(3, &[1], 7, 1200), spread(4, &[1], 7, 1200));
+        let before = spread(3, &[1], 7, 1200);
+        let after = spread(4, &[1], 7, 1200);
         for ((original, before), after) in original.into_iter().zip(before).zip(after) {
             assert!(before == after || after == 4 || original == 1);
         }

@@ -79,7 +79,8 @@ pub(crate) fn poll<T>(future: &mut (impl Future<Output = T> + Unpin)) -> Option<
 impl World {
     pub(crate) fn new(configs: &[(&str, &str)]) -> World {
         let more = configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-        let (medium, now) = (FaultMedium::new(1), Millis(1_700_000_000_000));
+        let medium = FaultMedium::new(1);
+        let now = Millis(1_700_000_000_000);
         let driven = host::drive(Arc::new(medium.clone()), options(&more), now).unwrap();
         let mut world = World { medium, driven, now, more, expected: BTreeMap::new(), frozen: Vec::new() };
         world.run(3);
@@ -197,7 +198,8 @@ impl World {
     }
 
     pub(crate) fn init(&mut self) -> Owner {
-        let (transactional_id, timeout) = (Some("id".to_owned()), Millis(600_000));
+        let transactional_id = Some("id".to_owned());
+        let timeout = Millis(600_000);
         self.submit(InitProducerId { transactional_id, timeout, given: None }).unwrap()
     }
 
@@ -240,7 +242,8 @@ impl World {
     pub(crate) fn batches(&self, partition: TopicPartition) -> Vec<Bytes> {
         let state = self.driven.shard().partitions().get(partition).unwrap();
         let plan = state.read(state.log_start(), u64::MAX, true, Isolation::Uncommitted).unwrap();
-        let (reader, mut all) = (self.driven.reader(), Vec::new());
+        let reader = self.driven.reader();
+        let mut all = Vec::new();
         for source in plan.sources {
             match source {
                 Source::Batch(batch) => {

@@ -143,7 +143,8 @@ impl World {
     ) -> Result<i64, NoRoom> {
         let mut batch = batch(topic, Some(producer), first);
         batch.summary.transactional = false;
-        let (check, batches) = (TransactionCheck::Add, vec![batch]);
+        let check = TransactionCheck::Add;
+        let batches = vec![batch];
         let outcome = self
             .host
             .produce(Produce { is_internal: false, transactional_id: None, check, batches })
@@ -178,7 +179,9 @@ impl World {
             metadata: "a note that takes some room".repeat(20),
         };
         let topics = vec![TopicOffsets { topic: TopicRef::Id(at(topic).topic), offsets: vec![offset] }];
-        let (instance_id, member_id, generation) = (None, String::new(), -1);
+        let instance_id = None;
+        let member_id = String::new();
+        let generation = -1;
         let member = MemberRef { group_id: "group".to_owned(), generation, member_id, instance_id };
         assert_eq!(
             self.host.submit(CommitOffsets { member, topics, knows_member_epochs: true }).await?,

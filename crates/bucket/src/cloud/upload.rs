@@ -40,7 +40,8 @@ fn may_be_complete(error: &Error) -> bool {
 
 impl Upload for CloudUpload {
     fn put_part(&self, number: usize, bytes: &Bytes) -> io::Result<()> {
-        let ((path, id), bytes) = (self.target.clone(), bytes.clone());
+        let (path, id) = self.target.clone();
+        let bytes = bytes.clone();
         let part = self.executor.upload(bytes.len(), |store| async move {
             with_timeout(bytes.len() as u64, store.put_part(&path, &id, number, bytes.into())).await
         })?;

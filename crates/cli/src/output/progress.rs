@@ -28,7 +28,8 @@ impl Progress {
         }
         let bar = total.map_or_else(ProgressBar::no_length, ProgressBar::new);
         let bar = bar.with_style(style(total.is_some())).with_prefix(escape_line(label).into_owned());
-        let ((stop, stopped), counter) = (mpsc::channel(), Arc::clone(&done));
+        let (stop, stopped) = mpsc::channel();
+        let counter = Arc::clone(&done);
         let thread = thread::Builder::new().spawn(move || draw(&bar, &counter, &stopped));
         Progress { done, painter: thread.ok().map(|thread| (stop, thread)) }
     }

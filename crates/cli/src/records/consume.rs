@@ -229,7 +229,7 @@ impl Consume {
                 let mut start = from.offset;
                 let end = until.clamped();
                 if let Some(count) = self.last {
-                    start = scanner.find_last((name, from.partition), start..end, count, selector).await?;
+                    start = scanner.find_last(name, from.partition, start..end, count, selector).await?;
                 }
                 reader.add(name, from.partition, start, self.until.map(|_| end));
                 if until.offset >= until.end {

@@ -89,7 +89,8 @@ impl<V: Default> RadixTree<V> {
                 self.nodes.push(Node::new(key));
                 return end;
             };
-            let (compared, child_key) = (self.nodes[at].key.len(), &self.nodes[child].key);
+            let compared = self.nodes[at].key.len();
+            let child_key = &self.nodes[child].key;
             let pairs = child_key[compared..].iter().zip(&key[compared..]);
             let common = compared + pairs.take_while(|(a, b)| a == b).count();
             if let Some(&differing) = child_key.get(common) {
@@ -123,7 +124,8 @@ mod tests {
         fn the_tree_answers_like_a_map_and_frees_its_nodes(
             changes in vec((vec(0u8..3, 0..6), any::<bool>()), 0..60),
         ) {
-            let (mut tree, mut map) = (RadixTree::<u32>::default(), BTreeMap::<&[u8], u32>::new());
+            let mut tree = RadixTree::<u32>::default();
+            let mut map = BTreeMap::<&[u8], u32>::new();
             for (key, keep) in &changes {
                 tree.update(key, |count| {
                     *count += 1;

@@ -25,7 +25,8 @@ impl Catalog {
     /// The record that stores these values. None if they are stored already.
     pub fn protections_record(&self, mut protections: Protections) -> Option<LogRecord> {
         // A log whose broker has never left the defaults needs no record.
-        let (kept, defaults) = (self.kept_protections(), Settings::default());
+        let kept = self.kept_protections();
+        let defaults = Settings::default();
         protections.retain(|name, value| kept.contains_key(name) || *value != defaults.protection(name));
         let mut configs = self.broker_configs.clone();
         let before = std::mem::replace(&mut configs.protections, protections);

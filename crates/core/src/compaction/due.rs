@@ -49,8 +49,10 @@ pub fn cleanable(
 ) -> Option<Cleanable> {
     let active_for = limits.segment_ms.min(limits.max_lag);
     let mut found: Option<Cleanable> = None;
-    let (mut before, mut dirty_bytes) = (0, 0);
-    let (mut overdue, mut expired) = (false, false);
+    let mut before = 0;
+    let mut dirty_bytes = 0;
+    let mut overdue = false;
+    let mut expired = false;
     for stretch in stretches {
         let age = now.since(stretch.newest);
         let is_active = age < active_for && bytes.saturating_sub(before) <= limits.segment_bytes;

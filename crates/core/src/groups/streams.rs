@@ -129,8 +129,9 @@ impl StreamsGroup {
     }
 
     pub(super) fn apply(&mut self, record: &StreamsGroupUpdated) {
-        (self.epochs, self.is_ready, self.endpoints_epoch) =
-            (record.epochs, record.is_ready, record.endpoints_epoch);
+        self.epochs = record.epochs;
+        self.is_ready = record.is_ready;
+        self.endpoints_epoch = record.endpoints_epoch;
         for member_id in &record.removed {
             if let Some(member) = self.members.remove(member_id) {
                 self.index.remove(&member);
@@ -144,7 +145,8 @@ impl StreamsGroup {
                 self.timers.stop_rebalance(&metadata.member_id);
             }
             self.index.remove(member);
-            (member.metadata, member.assignment) = (metadata.clone(), assignment.clone());
+            member.metadata = metadata.clone();
+            member.assignment = assignment.clone();
             self.index.add(member);
             self.timers.arm_later(&metadata.member_id);
         }

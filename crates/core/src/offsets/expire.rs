@@ -12,8 +12,14 @@ const EXPIRE_AT_ONCE: usize = 2048;
 
 impl Offsets {
     /// Looks for old offsets if it is time. `wall` is the wall time at `now`: offsets are judged by it.
-    pub(crate) fn tick(&mut self, now: Millis, wall: Millis, others: (&Catalog, &Groups), out: &mut Effects) {
-        let (catalog, groups) = others;
+    pub(crate) fn tick(
+        &mut self,
+        now: Millis,
+        wall: Millis,
+        catalog: &Catalog,
+        groups: &Groups,
+        out: &mut Effects,
+    ) {
         let interval = catalog.settings().offsets_retention_check_interval;
         match self.next_expiry {
             Some(at) if at > now => return,

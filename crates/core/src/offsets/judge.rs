@@ -155,7 +155,7 @@ fn admit_stage(
         producer_epoch: ask.producer_epoch,
         check: if ask.verify_only { TransactionCheck::Verify } else { TransactionCheck::Add },
     };
-    let admitted = others.transactions.admit(now, &claim, (&[], &[home]), out);
+    let admitted = others.transactions.admit(now, &claim, &[], &[home], out);
     admitted.map_err(|refusal| refusal.map(OffsetError::Transaction))?;
     admit_member(now, &ask.member, CommitKind::Transactional, &ask.topics, others)
 }

@@ -86,7 +86,8 @@ impl Index {
     /// The parts and batches in order, from the one that holds `from`, or else follows it. `to` is the end of a part's
     /// [`Source`].
     pub(super) fn sources(&self, from: Offset, to: Offset) -> impl Iterator<Item = Source> {
-        let (mut parts, mut batches) = (self.parts_from(from), self.tail.from(from).peekable());
+        let mut parts = self.parts_from(from);
+        let mut batches = self.tail.from(from).peekable();
         std::iter::from_fn(move || {
             let part = parts.first();
             match batches.next_if(|batch| part.is_none_or(|part| batch.base_offset < part.base_offset)) {

@@ -163,7 +163,8 @@ mod tests {
     #[test]
     fn an_adopted_batch_keeps_its_segment_but_is_not_in_the_tail() {
         let mut live = LiveBytes { segment_bytes: 1 << 20, ..LiveBytes::default() };
-        let (large, small) = (batch(3 << 20, 500_000), batch(7 << 19, 30_000));
+        let large = batch(3 << 20, 500_000);
+        let small = batch(7 << 19, 30_000);
         [large, small].iter().for_each(|batch| live.add(batch, Offset(1)));
         assert_eq!((live.oldest(), live.tail_entries, live.sparse_segments(4).count()), (None, 0, 0));
         live.remove(&large, Offset(1));

@@ -85,7 +85,7 @@ impl Partitions {
         };
         for group in asked.chunks_mut(group_size) {
             let data: Vec<_> = group.iter().map(|(at, _)| *at).collect();
-            if let Err(error) = others.transactions.admit(now, &claim, (&data, &[]), admission.out) {
+            if let Err(error) = others.transactions.admit(now, &claim, &data, &[], admission.out) {
                 let refused = error.map(ProduceError::from);
                 group.iter_mut().for_each(|(_, entry)| entry.place = Err(refused));
             }

@@ -316,7 +316,8 @@ mod tests {
         let mut next = || numbers.next().unwrap_or_default();
         let mut offset = Offset(0);
         let one = |_| {
-            let (base_offset, time) = (offset, Millis(next() % 1000 - 1));
+            let base_offset = offset;
+            let time = Millis(next() % 1000 - 1);
             let is_marker = next() % 4 == 0;
             let last_offset = if is_marker { base_offset } else { base_offset.plus(next() % 5) };
             offset = last_offset.plus(1);
@@ -385,7 +386,8 @@ mod tests {
     #[test]
     fn an_entry_keeps_the_time_of_its_append_only_where_it_has_no_other() {
         let mut batch = batches(1)[0];
-        (batch.max_timestamp, batch.appended) = (Millis(-7), Millis(5));
+        batch.max_timestamp = Millis(-7);
+        batch.appended = Millis(5);
         let kept = |batch: &StoredBatch| {
             tail(&[*batch]).iter().next().map(|one| (one.max_timestamp.0, one.appended.0))
         };

@@ -21,11 +21,11 @@ impl Transactions {
     ) -> AddPartitionsToTxnReply {
         match command.claim.check {
             TransactionCheck::Add => {
-                let added = self.admit(now, &command.claim, (&command.partitions, &[]), out);
+                let added = self.admit(now, &command.claim, &command.partitions, &[], out);
                 vec![added; command.partitions.len()]
             }
             TransactionCheck::Verify => {
-                let verify = |at: &TopicPartition| self.admit(now, &command.claim, (&[*at], &[]), out);
+                let verify = |at: &TopicPartition| self.admit(now, &command.claim, &[*at], &[], out);
                 command.partitions.iter().map(verify).collect()
             }
         }
@@ -40,7 +40,7 @@ impl Transactions {
         out: &mut Effects,
     ) -> AddOffsetsToTxnReply {
         let partition = offsets_partition(&command.group_id, offsets_partitions);
-        self.admit(now, &command.claim, (&[], &[partition]), out)
+        self.admit(now, &command.claim, &[], &[partition], out)
     }
 
     /// Lets a producer work in its transaction with these data partitions and partitions of the offsets topic; appends
@@ -49,7 +49,8 @@ impl Transactions {
         &self,
         now: Millis,
         claim: &TransactionClaim,
-        (data, offsets): (&[TopicPartition], &[i32]),
+        data: &[TopicPartition],
+        offsets: &[i32],
         out: &mut Effects,
     ) -> Result<(), Rejection<TransactionError>> {
         let refused = |error, facts| Rejection::by(claim.rule(), error, facts);

@@ -19,7 +19,7 @@ impl Transactions {
     ) -> InitProducerIdReply {
         match &command.transactional_id {
             None => Ok((self.ids.take(out), ProducerEpoch(0))),
-            Some(transactional_id) => self.init(now, transactional_id, command, (markers, out)),
+            Some(transactional_id) => self.init(now, transactional_id, command, markers, out),
         }
     }
 
@@ -29,9 +29,11 @@ impl Transactions {
         now: Millis,
         transactional_id: &str,
         command: &InitProducerId,
-        (markers, out): (MarkerContext<'_>, &mut Effects),
+        markers: MarkerContext<'_>,
+        out: &mut Effects,
     ) -> InitProducerIdReply {
-        let (timeout, given) = (command.timeout, command.given);
+        let timeout = command.timeout;
+        let given = command.given;
         if transactional_id.is_empty() {
             return Err(Rejection::by("T-23", InitError::NoId, Facts::None));
         }

@@ -53,7 +53,8 @@ impl ProducerIds {
     /// A record of the last step was refused, perhaps that of the block at hand: its ids must not be handed out.
     pub(super) fn refused(&mut self) {
         if self.end > self.reserved.0 {
-            (self.next, self.end) = (0, 0);
+            self.next = 0;
+            self.end = 0;
         }
     }
 

@@ -172,8 +172,10 @@ impl Transaction {
     fn check_owner<E>(
         &self,
         rule: &'static str,
-        (producer_id, epoch): (ProducerId, ProducerEpoch),
-        (other_producer, other_epoch): (E, E),
+        producer_id: ProducerId,
+        epoch: ProducerEpoch,
+        other_producer: E,
+        other_epoch: E,
     ) -> Result<(), Rejection<E>> {
         if producer_id != self.state.producer_id {
             let facts = Facts::Producers { given: producer_id, current: self.state.producer_id };
@@ -209,8 +211,13 @@ impl Transaction {
         offsets: &[i32],
         now: Millis,
     ) -> Result<Option<LogRecord>, Rejection<TransactionError>> {
-        let errors = (TransactionError::UnknownProducer, TransactionError::Fenced);
-        self.check_owner(claim.rule(), (claim.producer_id, claim.producer_epoch), errors)?;
+        self.check_owner(
+            claim.rule(),
+            claim.producer_id,
+            claim.producer_epoch,
+            TransactionError::UnknownProducer,
+            TransactionError::Fenced,
+        )?;
         let new_data: BTreeSet<_> = data.iter().filter(|at| !self.partitions.contains(at)).copied().collect();
         let new_offsets: BTreeSet<_> =
             offsets.iter().filter(|at| !self.offset_partitions.contains(at)).copied().collect();
@@ -260,8 +267,13 @@ impl Transaction {
         end: &EndTxn,
         context: EndContext<impl FnOnce() -> ProducerId>,
     ) -> Result<Option<EndDecision>, Rejection<EndError>> {
-        let errors = (EndError::UnknownProducer, EndError::Fenced);
-        self.check_owner("T-101", (end.producer_id, end.producer_epoch), errors)?;
+        self.check_owner(
+            "T-101",
+            end.producer_id,
+            end.producer_epoch,
+            EndError::UnknownProducer,
+            EndError::Fenced,
+        )?;
         match (self.state.status, end.commit) {
             (TransactionStatus::Ongoing, commit) => {
                 let state = self.completed(commit, context.now);
@@ -284,8 +296,13 @@ impl Transaction {
         if self.is_last(end.producer_id, end.producer_epoch) {
             return self.judge_end_again(end);
         }
-        let errors = (EndError::UnknownProducer, EndError::Fenced);
-        self.check_owner("T-102", (end.producer_id, end.producer_epoch), errors)?;
+        self.check_owner(
+            "T-102",
+            end.producer_id,
+            end.producer_epoch,
+            EndError::UnknownProducer,
+            EndError::Fenced,
+        )?;
         match (self.state.status, end.commit) {
             (TransactionStatus::Ongoing, commit) => Ok(Some(self.end_with_bump(commit, context))),
             (
@@ -359,7 +376,8 @@ impl Transaction {
         coordinator_epoch: i32,
     ) -> EndDecision {
         let owner = (self.state.producer_id, self.state.epoch);
-        let (producer_id, at) = (self.state.producer_id, state.updated);
+        let producer_id = self.state.producer_id;
+        let at = state.updated;
         let marker = Marker { commit, producer_id, producer_epoch, coordinator_epoch, at };
         EndDecision { owner, state, marker, partitions: self.partitions.clone() }
     }

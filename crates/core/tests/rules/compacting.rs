@@ -95,7 +95,8 @@ fn deed() -> impl Strategy<Value = Deed> {
 
 impl Log {
     fn push(&mut self, producer: i64, transactional: bool, control: Option<Control>, records: Vec<Rec>) {
-        let (base, last) = (self.next, self.next + records.len() as i64 - 1);
+        let base = self.next;
+        let last = self.next + records.len() as i64 - 1;
         let epoch = self.producers.get(&producer).map_or(-1, |known| known.0);
         let facts = BatchFactsEq { base, last, producer, epoch, transactional, control, horizon: None };
         self.batches.push(Bat { facts, records });
@@ -127,7 +128,8 @@ impl Log {
         let marker = Rec { offset: self.next, key: None, value: None };
         self.began.insert(self.next, first);
         if !commit {
-            let (producer_id, first_offset) = (ProducerId(producer), Offset(first));
+            let producer_id = ProducerId(producer);
+            let first_offset = Offset(first);
             let marker_offset = Offset(self.next);
             self.aborted.push(AbortedTransaction { producer_id, first_offset, marker_offset });
             self.all_aborted.push(AbortedTransaction { producer_id, first_offset, marker_offset });
@@ -243,7 +245,8 @@ fn last(records: &[Rec]) -> BTreeMap<u8, Rec> {
 }
 
 fn check(before: &Log, after: &mut Log, to: i64) {
-    let (was, is) = (before.committed(0), after.committed(0));
+    let was = before.committed(0);
+    let is = after.committed(0);
     assert_eq!(table(&was), table(&is), "the table changed");
     assert!(is.iter().all(|record| was.contains(record)), "a record came from nowhere");
     assert_eq!(before.committed(to + 1), after.committed(to + 1), "the pass went too far");

@@ -37,7 +37,8 @@ impl Field for ObjectAddress {
     }
 
     fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (object, offset): (u64, u32) = (input.field("object")?, input.field("offset")?);
+        let object: u64 = input.field("object")?;
+        let offset: u32 = input.field("offset")?;
         ObjectAddress::new(object, offset.into()).ok_or(DecodeError::Address { object, offset })
     }
 }

@@ -74,7 +74,8 @@ impl PendingRequest {
     /// None if no rule needs the request, or it cannot be decoded.
     pub(super) fn read(frame: &Bytes, topics: &mut Topics) -> Option<PendingRequest> {
         let (header, body) = frame::read_request_header(frame).ok()?;
-        let (key, version) = (header.api_key, header.api_version);
+        let key = header.api_key;
+        let version = header.api_version;
         let body = Body::read(key, version, &mut body.with_memory_limit(MAX_DECODED_BYTES), topics)?;
         let client_id = header.client_id.as_deref().and_then(name).unwrap_or_default();
         Some(PendingRequest { correlation_id: header.correlation_id, key, version, client_id, body })

@@ -38,7 +38,8 @@ pub(super) fn collect(runs: &Runs, snapshot: &Shard) -> Result<PartsByPartition,
 /// be compacted.
 pub(super) fn chain(mut parts: Vec<RunPart>, mut next: Offset) -> Vec<RunPart> {
     parts.sort_by_key(|part| Reverse(part.base_offset));
-    let (mut chain, mut begun) = (Vec::new(), Vec::new());
+    let mut chain = Vec::new();
+    let mut begun = Vec::new();
     loop {
         begun.extend(std::iter::from_fn(|| parts.pop_if(|part| part.base_offset <= next)));
         begun.retain(|part| part.last_offset >= next);

@@ -57,7 +57,8 @@ impl Flows {
         segment: &Segment<'_>,
         time: Time,
         settings: &Settings,
-        (summary, out): (&mut Summary, Sink<'_>),
+        summary: &mut Summary,
+        out: Sink<'_>,
     ) {
         let ports = [segment.from.port(), segment.to.port()];
         if settings.port.is_some_and(|port| !ports.contains(&port)) {

@@ -202,7 +202,8 @@ mod tests {
     }
 
     fn pushed(base: u32, pieces: &[(u32, &[u8])]) -> (Out, Stream) {
-        let (mut stream, mut out) = (Stream::default(), Out::default());
+        let mut stream = Stream::default();
+        let mut out = Out::default();
         stream.start(base);
         for (at, data) in pieces {
             stream.push(base.wrapping_add(*at), data, &mut |chunk| out.take(chunk));
@@ -240,7 +241,8 @@ mod tests {
 
     #[test]
     fn what_is_held_is_bounded() {
-        let (mut stream, mut out) = (Stream::default(), Out::default());
+        let mut stream = Stream::default();
+        let mut out = Out::default();
         stream.start(0);
         let data = [1; 1 << 16];
         for number in 0..1_000_u32 {

@@ -55,9 +55,9 @@ impl PcapngWriter {
     pub fn open(&mut self, connection: &Connection, time: Time) -> Vec<u8> {
         let mut out = Vec::new();
         self.connections.insert(connection.number, [FIRST_SEQUENCE; 2]);
-        self.packet(&mut out, (connection, time), Direction::Request, Flag::Syn, &[]);
-        self.packet(&mut out, (connection, time), Direction::Response, Flag::Syn, &[]);
-        self.packet(&mut out, (connection, time), Direction::Request, Flag::Data, &[]);
+        self.packet(&mut out, connection, time, Direction::Request, Flag::Syn, &[]);
+        self.packet(&mut out, connection, time, Direction::Response, Flag::Syn, &[]);
+        self.packet(&mut out, connection, time, Direction::Request, Flag::Data, &[]);
         out
     }
 
@@ -75,7 +75,7 @@ impl PcapngWriter {
             self.open(connection, time)
         };
         for payload in bytes.chunks(PAYLOAD) {
-            self.packet(&mut out, (connection, time), direction, Flag::Data, payload);
+            self.packet(&mut out, connection, time, direction, Flag::Data, payload);
         }
         out
     }
@@ -84,9 +84,9 @@ impl PcapngWriter {
     pub fn close(&mut self, connection: &Connection, time: Time) -> Vec<u8> {
         let mut out = Vec::new();
         if self.connections.contains_key(&connection.number) {
-            self.packet(&mut out, (connection, time), Direction::Request, Flag::Fin, &[]);
-            self.packet(&mut out, (connection, time), Direction::Response, Flag::Fin, &[]);
-            self.packet(&mut out, (connection, time), Direction::Request, Flag::Data, &[]);
+            self.packet(&mut out, connection, time, Direction::Request, Flag::Fin, &[]);
+            self.packet(&mut out, connection, time, Direction::Response, Flag::Fin, &[]);
+            self.packet(&mut out, connection, time, Direction::Request, Flag::Data, &[]);
             self.connections.remove(&connection.number);
         }
         out
@@ -95,7 +95,8 @@ impl PcapngWriter {
     fn packet(
         &mut self,
         out: &mut Vec<u8>,
-        (connection, time): (&Connection, Time),
+        connection: &Connection,
+        time: Time,
         direction: Direction,
         flag: Flag,
         payload: &[u8],
@@ -106,8 +107,10 @@ impl PcapngWriter {
             true => (connection.client, connection.server),
             false => (connection.server, connection.client),
         };
-        let (mine, theirs) = (usize::from(!is_request), usize::from(is_request));
-        let (seq, ack) = (sequences[mine], sequences[theirs]);
+        let mine = usize::from(!is_request);
+        let theirs = usize::from(is_request);
+        let seq = sequences[mine];
+        let ack = sequences[theirs];
         let takes = payload.len() as u32 + u32::from(flag != Flag::Data);
         sequences[mine] = seq.wrapping_add(takes);
         let macs = if is_request { (CLIENT_MAC, SERVER_MAC) } else { (SERVER_MAC, CLIENT_MAC) };

@@ -36,7 +36,8 @@ fn request_size(data: &[u8], limit: usize) -> Option<usize> {
         return None;
     }
     let [k0, k1, v0, v1, _, _, _, _, l0, l1] = *data.get(SIZE..)?.first_chunk::<10>()?;
-    let (key, version) = (ApiKey(i16::from_be_bytes([k0, k1])), i16::from_be_bytes([v0, v1]));
+    let key = ApiKey(i16::from_be_bytes([k0, k1]));
+    let version = i16::from_be_bytes([v0, v1]);
     let versions = key.info()?.request_versions;
     let future = if key == ApiKey::API_VERSIONS { MAX_NEWER_VERSIONS } else { 0 };
     if versions.is_empty() || version < versions.min || version > versions.max + future {

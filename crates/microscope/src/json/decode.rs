@@ -106,7 +106,7 @@ impl Decoder {
                 };
                 if present { self.structure(r, table)? } else { Value::Null }
             }
-            Type::Array(element) => self.array(r, (field, *element), (compact, nullable))?,
+            Type::Array(element) => self.array(r, field, *element, compact, nullable)?,
             Type::String if nullable => {
                 r.text_or_null(compact, &at)?.map_or(Value::Null, |text| text.as_str().into())
             }
@@ -122,7 +122,7 @@ impl Decoder {
                 }
                 bytes.map_or(Value::Null, |bytes| STANDARD.encode(bytes).into())
             }
-            ty => self.value(r, (field, ty), compact)?,
+            ty => self.value(r, field, ty, compact)?,
         };
         object.insert(name, value);
         Ok(())
@@ -131,8 +131,10 @@ impl Decoder {
     fn array(
         &self,
         r: &mut Reader,
-        (field, ty): (&'static FieldTable, Type),
-        (compact, nullable): (bool, bool),
+        field: &'static FieldTable,
+        ty: Type,
+        compact: bool,
+        nullable: bool,
     ) -> DecodeResult {
         let at = At(self.table.name, field.name);
         // Every element takes a byte or more, so the count is at most the number of bytes that remain.
@@ -143,13 +145,13 @@ impl Decoder {
         for _ in 0..count {
             elements.push(match ty {
                 Type::Struct(table) => self.structure(r, table)?,
-                ty => self.value(r, (field, ty), compact)?,
+                ty => self.value(r, field, ty, compact)?,
             });
         }
         Ok(Value::Array(elements))
     }
 
-    fn value(&self, r: &mut Reader, (field, ty): (&'static FieldTable, Type), compact: bool) -> DecodeResult {
+    fn value(&self, r: &mut Reader, field: &'static FieldTable, ty: Type, compact: bool) -> DecodeResult {
         let at = At(self.table.name, field.name);
         Ok(match ty {
             Type::Bool => r.bool(&at)?.into(),

@@ -100,7 +100,8 @@ pub(crate) fn read(file: &[u8]) -> CaptureResult {
 
 /// The blocks of a little-endian pcapng file.
 pub(crate) fn blocks(file: &[u8]) -> Vec<Vec<u8>> {
-    let (mut blocks, mut at) = (Vec::new(), 0);
+    let mut blocks = Vec::new();
+    let mut at = 0;
     while at < file.len() {
         let length = u32::from_le_bytes(file[at + 4..at + 8].try_into().unwrap()) as usize;
         blocks.push(file[at..at + length].to_vec());

@@ -154,7 +154,7 @@ impl Cluster {
             },
             settings,
         };
-        let membership = Membership::join((&node.host, &reader), options, internal).await.unwrap();
+        let membership = Membership::join(&node.host, &reader, options, internal).await.unwrap();
         let options = ContextOptions::new(served.advertised().clone(), "bucket");
         let context = Context::new(node.host.clone(), reader, options).await.unwrap();
         node.server = Some(Server::bind_node(vec![(socket, served)], context, membership).unwrap());

@@ -116,7 +116,8 @@ pub(crate) async fn check(address: &str, seen: &AcknowledgedWrites, case: &str) 
     let set: BTreeSet<String> = plain.iter().cloned().collect();
     assert_eq!(set.len(), plain.len(), "{case}: something is there twice: {plain:?}");
     assert!(set.is_superset(&seen.plain), "{case}: {plain:?} of {seen:?}");
-    let (left, right) = (values(&client, "left").await.unwrap(), values(&client, "right").await.unwrap());
+    let left = values(&client, "left").await.unwrap();
+    let right = values(&client, "right").await.unwrap();
     assert_eq!(left, right, "{case}: torn");
     for number in 0..TRANSACTIONS {
         let text = number.to_string();

@@ -151,7 +151,8 @@ impl FolderBuilder {
     fn topic(&mut self, id: TopicId, name: &str, partitions: i32) {
         // The records are old, and retention must not delete them.
         let configs = vec![("retention.ms".to_owned(), "-1".to_owned())];
-        let (name, at) = (name.to_owned(), Millis(self.time));
+        let name = name.to_owned();
+        let at = Millis(self.time);
         self.append(LogRecord::Catalog(CatalogRecord::TopicCreated(TopicCreated {
             id,
             name,
@@ -214,13 +215,15 @@ impl FolderBuilder {
     /// Writes everything in the log into a run.
     fn rewrite(&mut self) {
         self.flush();
-        let (runs, reader) = (self.log.runs(), self.log.reader());
+        let runs = self.log.runs();
+        let reader = self.log.reader();
         let mut run = runs.writer(runs.next_number()).unwrap();
         let mut installed = Vec::new();
         for (at, partition) in self.shard.partitions().iter() {
             let batches: Vec<StoredBatch> = partition.tail().collect();
             let (Some(first), Some(last)) = (batches.first(), batches.last()) else { continue };
-            let (from, to) = (first.base_offset, last.last_offset);
+            let from = first.base_offset;
+            let to = last.last_offset;
             run.begin_part(at, from).unwrap();
             for batch in &batches {
                 let bytes = match batch.place {

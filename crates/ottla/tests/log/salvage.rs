@@ -111,7 +111,8 @@ async fn a_whole_folder_is_copied_whole() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_salvaged_folder_is_copied_whole() {
-    let (folder, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let new = tempfile::tempdir().unwrap();
     make(folder.path(), ROUNDS);
     let to = new.path().join("new");
     let ended = ottla_log(&["salvage", "--to", to.to_str().unwrap()], folder.path());

@@ -207,7 +207,7 @@ impl Client {
         user: &str,
         password: &str,
     ) -> SaslAuthenticateResponse {
-        self.log_in_by(mechanism, (user, password), false)
+        self.log_in_by(mechanism, user, password, false)
     }
 
     /// Logs in with a delegation token and returns the last response.
@@ -217,13 +217,14 @@ impl Client {
         id: &str,
         password: &str,
     ) -> SaslAuthenticateResponse {
-        self.log_in_by(mechanism, (id, password), true)
+        self.log_in_by(mechanism, id, password, true)
     }
 
     fn log_in_by(
         &mut self,
         mechanism: Mechanism,
-        (user, password): (&str, &str),
+        user: &str,
+        password: &str,
         is_token: bool,
     ) -> SaslAuthenticateResponse {
         assert_eq!(self.handshake(mechanism.name()), 0);

@@ -315,8 +315,7 @@ impl LogFollower {
         let storage = storage(identity, &listing, groups, Arc::new(blobs), Some(Remote::Log(store)));
         let chain = scan.follower.chain();
         let skipped = &scan.snapshots.skipped;
-        let log =
-            start((options, callbacks), identity, stats, storage, chain, snapshot_state(&listing, skipped));
+        let log = start(options, callbacks, stats, storage, chain, snapshot_state(&listing, skipped));
         let log = log.map_err(|error| if epoch.is_deposed() { OpenError::Outdated } else { error })?;
         Ok(OpenLog { log, recovery: RecoveryReport::new(scan.snapshot, skipped, scan.records, chain) })
     }

@@ -39,13 +39,7 @@ impl ReplicaLog {
         let storage = storage(identity, &listing, groups, Arc::new(blobs), Some(Remote::Log(store)));
         let chain = GroupChain { epoch: next.claim.epoch, sequence: 0, checksum: 0, had_entries: false };
         let state = State::with_snapshots(Vec::new(), Vec::new());
-        let core = LogCore::new(
-            (options, Callbacks::none()),
-            (identity, stats),
-            storage,
-            (chain, next.position),
-            state,
-        );
+        let core = LogCore::new(options, Callbacks::none(), stats, storage, chain, next.position, state);
         core.begin_at(next.position);
         let core = Arc::new(core);
         for _ in (0..options.read_ahead_threads).filter(|_| options.threads) {

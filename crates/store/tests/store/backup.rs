@@ -27,7 +27,8 @@ fn trim(log: &mut Log, count: u64) {
 fn a_backup_is_a_prefix_of_a_log_that_moves_on_between_all_its_steps() {
     let folder = tempfile::tempdir().unwrap();
     let disk = Arc::new(DiskMedium::open(folder.path()).unwrap());
-    let (mut log, mut count) = (open_on(disk, quiet(), Callbacks::none()).unwrap().0.log, 0);
+    let mut log = open_on(disk, quiet(), Callbacks::none()).unwrap().0.log;
+    let mut count = 0;
     append(&mut log, &mut count);
     trim(&mut log, count);
     append(&mut log, &mut count);

@@ -57,7 +57,9 @@ fn readers_see_what_was_appended_or_that_it_is_gone() {
     let mut tail = Vec::new();
     std::thread::scope(|scope| {
         let readers = [1, 2].map(|seed| {
-            let (reader, known, stop) = (reader.clone(), &known, &stop);
+            let reader = reader.clone();
+            let known = &known;
+            let stop = &stop;
             scope.spawn(move || read_until_stopped(&reader, known, stop, seed))
         });
         let mut chance = Chance(7);
@@ -206,7 +208,8 @@ fn the_parts_may_move_between_threads() {
 #[test]
 fn the_writer_thread_does_not_wait_for_itself() {
     let handed_over = Arc::new(Mutex::new(None::<Log>));
-    let (received, (sender, returned)) = (Arc::clone(&handed_over), mpsc::channel());
+    let received = Arc::clone(&handed_over);
+    let (sender, returned) = mpsc::channel();
     let on_durable = Box::new(move |_| {
         let Some(mut log) = received.lock().unwrap().take() else { return };
         for number in 0..30 {
@@ -235,8 +238,10 @@ fn append_alone(log: &mut Log, writers: &mpsc::Receiver<std::thread::ThreadId>, 
 fn a_solitary_caller_writes_itself_and_is_watched_while_it_does() {
     let (wrote, writers) = mpsc::channel();
     let (stalled, stalls) = mpsc::channel();
-    let (is_slow, stalls) = (Arc::new(AtomicBool::new(false)), Mutex::new(stalls));
-    let (caller, slows_down) = (std::thread::current().id(), Arc::clone(&is_slow));
+    let is_slow = Arc::new(AtomicBool::new(false));
+    let stalls = Mutex::new(stalls);
+    let caller = std::thread::current().id();
+    let slows_down = Arc::clone(&is_slow);
     let on_durable = Box::new(move |_| {
         let writer = std::thread::current().id();
         if writer == caller && slows_down.swap(false, Ordering::SeqCst) {
@@ -246,7 +251,8 @@ fn a_solitary_caller_writes_itself_and_is_watched_while_it_does() {
         }
         let _ = wrote.send(writer);
     });
-    let (medium, options) = (Arc::new(MemoryMedium::new()), Options { threads: true, ..Options::memory() });
+    let medium = Arc::new(MemoryMedium::new());
+    let options = Options { threads: true, ..Options::memory() };
     let mut log =
         open_on(medium.clone(), options, Callbacks { on_durable, ..Callbacks::none() }).unwrap().0.log;
     log.caller_writer().unwrap().on_stall(move || stalled.send(()).unwrap_or(()));

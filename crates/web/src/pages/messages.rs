@@ -79,7 +79,8 @@ struct RunningSearch {
 
 pub(crate) async fn as_html(request: PageRequest) -> Result<Response, HttpError> {
     let search = RunningSearch::start(request).await?;
-    let (request, topic) = (&search.request, search.request.path_param("topic"));
+    let request = &search.request;
+    let topic = search.request.path_param("topic");
     let page = MessagesPage { layout: request.layout(format!("Topic {topic}"), "Topics"), request, topic };
     let mut head = page.render().map_err(unreadable)?;
     let tail = head.split_off(head.find(RESULTS).unwrap_or(head.len()));
@@ -113,7 +114,8 @@ impl RunningSearch {
 
     /// Searches for about this long, or to the end.
     async fn advance(&mut self, time: Duration) -> Result<Results, HttpError> {
-        let (pause, mut records) = (Instant::now() + time, Vec::new());
+        let pause = Instant::now() + time;
+        let mut records = Vec::new();
         let is_last = loop {
             match self.search.step().await? {
                 Step::Match(row) => records.push(*row),

@@ -40,7 +40,8 @@ struct TopicEntry {
 }
 
 pub(crate) async fn topics(request: PageRequest) -> Result<TopicsPage, HttpError> {
-    let (filter, sort) = (request.text("q"), request.text("sort"));
+    let filter = request.text("q");
+    let sort = request.text("sort");
     let entry = |topic: TopicRow| TopicEntry {
         records_per_second: request.app.history.latest(Subject::Topic(&topic.name), Measure::RecordsIn),
         topic,

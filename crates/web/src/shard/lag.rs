@@ -70,7 +70,8 @@ pub(crate) async fn of_all_groups(broker: &Context) -> Result<Vec<GroupLag>, Hos
         });
         groups.collect::<Vec<_>>()
     });
-    let (mut remaining, mut all) = (listed.await?.into_iter(), Vec::new());
+    let mut remaining = listed.await?.into_iter();
+    let mut all = Vec::new();
     while remaining.len() > 0 {
         let mut groups: Vec<_> = remaining.by_ref().take(GROUPS_PER_READ).collect();
         let read = host.peek(move |shard, _, _| {
@@ -124,7 +125,8 @@ pub(super) fn by_topic(lags: &[PartitionLag<'_>]) -> Vec<TopicLag> {
 }
 
 fn topics_of<'a>(shard: &'a Shard, group_id: &str) -> BTreeMap<&'a str, &'a Topic> {
-    let (groups, catalog) = (shard.groups(), shard.catalog());
+    let groups = shard.groups();
+    let catalog = shard.catalog();
     let mut ids: Vec<_> = shard.offsets().fetch_all(group_id, false).map(|(at, _)| at.topic).collect();
     let id_of = |name: &str| Some(catalog.topic_named(name)?.id);
     if let Some(group) = groups.share(group_id) {

@@ -115,7 +115,8 @@ pub(crate) async fn search_ranges(
     from_ms: Option<i64>,
 ) -> Result<Option<Vec<SearchRange>>, HostError> {
     let range = move |(partition, log): (i32, &Partition)| {
-        let (start, end) = (log.log_start(), log.high_watermark());
+        let start = log.log_start();
+        let end = log.high_watermark();
         let at_time = |time| log.find_time(Millis(time), start, Isolation::Uncommitted);
         let first = from_ms.map_or(start, |time| at_time(time).map_or(end, |source| source.base_offset()));
         SearchRange {
@@ -138,7 +139,8 @@ pub(crate) async fn read_last(
     partition: i32,
     offsets: Range<i64>,
 ) -> Result<(i64, Vec<RecordRange>), ReadError> {
-    let (name, Range { start, end }) = (topic.to_owned(), offsets);
+    let name = topic.to_owned();
+    let Range { start, end } = offsets;
     let window = broker.host().read(move |shard, _| {
         let log = shard.partitions().get(shard.catalog().partition_named(&name, partition)?)?;
         let fits = |from: i64| log.bytes_holding(&(Offset(from)..Offset(end)), WINDOW_BYTES) < WINDOW_BYTES;
@@ -152,7 +154,8 @@ pub(crate) async fn read_last(
         }
     });
     let from = window.await?.ok_or(ReadError::NoPartition)?;
-    let (mut next, mut pieces) = (from, Vec::new());
+    let mut next = from;
+    let mut pieces = Vec::new();
     while next < end {
         let query = RecordQuery {
             topic: topic.to_owned(),
@@ -173,7 +176,8 @@ pub(crate) async fn read_last(
 fn plan(shard: &Shard, query: &RecordQuery) -> Option<(RecordRange, ReadPlan)> {
     let at = shard.catalog().partition_named(&query.topic, query.partition)?;
     let partition = shard.partitions().get(at)?;
-    let (start, high_watermark) = (partition.log_start(), partition.high_watermark());
+    let start = partition.log_start();
+    let high_watermark = partition.high_watermark();
     let last = high_watermark.0 - i64::try_from(query.count).unwrap_or(i64::MAX);
     let offset = Offset(query.offset.unwrap_or(last)).min(high_watermark).max(start);
     let mut plan = partition.read(offset, query.max_bytes, true, Isolation::Uncommitted).ok()?;

@@ -147,7 +147,8 @@ impl BatchBuilder {
 
 /// Appends a record with unchanged deltas.
 pub(super) fn put_record(out: &mut Vec<u8>, record: &Record<'_>) {
-    let (timestamp_delta, offset_delta) = (record.timestamp_delta, i64::from(record.offset_delta));
+    let timestamp_delta = record.timestamp_delta;
+    let offset_delta = i64::from(record.offset_delta);
     let key_value = nullable_size(record.key) + nullable_size(record.value);
     let body = key_value + headers_size(record.headers.clone());
     let size = 1 + varint::size(timestamp_delta) + varint::size(offset_delta) + body;

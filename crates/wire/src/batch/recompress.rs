@@ -19,13 +19,13 @@ impl Batch {
         cap: usize,
         max: usize,
     ) -> Result<Bytes, BatchError> {
-        let first = self.recompress_within(target, level, (cap, max), false);
+        let first = self.recompress_within(target, level, cap, max, false);
         match &first {
             // The zstd window may be larger than the decoder's first limit, as in [`Batch::walk`].
             Err(BatchError::Codec(CodecError::Malformed { .. }))
                 if self.header().compression() == Ok(Compression::Zstd) =>
             {
-                self.recompress_within(target, level, (cap, max), true)
+                self.recompress_within(target, level, cap, max, true)
             }
             _ => first,
         }
@@ -35,7 +35,8 @@ impl Batch {
         &self,
         target: Compression,
         level: Level,
-        (cap, max): (usize, usize),
+        cap: usize,
+        max: usize,
         large_window: bool,
     ) -> Result<Bytes, BatchError> {
         let source = self.header().compression()?;

@@ -94,7 +94,8 @@ impl Batch {
     ) -> Result<Selection, BatchError> {
         let set = self.records(cap)?;
         let mut is_kept = Vec::new();
-        let (mut kept, mut tombstones) = (0, 0);
+        let mut kept = 0;
+        let mut tombstones = 0;
         for record in set.iter() {
             let record = record?;
             let keep = keep(&record);

@@ -91,7 +91,8 @@ impl Batch {
         for record in self.records(cap)?.iter() {
             let record = record?;
             let has_key = record.key.is_some();
-            let (timestamp_delta, offset_delta) = (record.timestamp_delta, record.offset_delta);
+            let timestamp_delta = record.timestamp_delta;
+            let offset_delta = record.offset_delta;
             if !visit(RecordSummary { timestamp_delta, offset_delta, has_key }) {
                 return Ok(());
             }
@@ -188,7 +189,8 @@ impl<R: Read> Stream<R> {
 
     /// A number of at most ten bytes, read as [`RecordCursor`] reads it.
     fn number(&mut self) -> Step<i64> {
-        let (mut bytes, mut count) = ([0; 10], 0);
+        let mut bytes = [0; 10];
+        let mut count = 0;
         for place in &mut bytes {
             let Some(byte) = self.byte()? else { return Ok(None) };
             *place = byte;
@@ -376,8 +378,8 @@ mod tests {
             }
         }
         for (bytes, count) in cases {
-            let (plain, compressed) =
-                (batch(Compression::None, &bytes, count), batch(Compression::Lz4, &bytes, count));
+            let plain = batch(Compression::None, &bytes, count);
+            let compressed = batch(Compression::Lz4, &bytes, count);
             assert_eq!(seen(&compressed).is_ok(), iterated(&plain).is_ok(), "{:?}", iterated(&plain));
         }
     }

@@ -41,7 +41,8 @@ impl SourceCursor {
     }
 
     pub(super) fn take(&mut self, length: usize) -> ReadResult<&[u8]> {
-        let (from, left) = (self.at, self.left());
+        let from = self.at;
+        let left = self.left();
         if length > left {
             return Err(Problem::Short { needed: length as u64, left: left as u64 });
         }

@@ -46,7 +46,7 @@ impl Walk<'_> {
         }
         for field in table.plain(place.version) {
             let flexible = field.has_compact_length(place.table, place.version);
-            self.field(cur, place, (field, flexible, false))?;
+            self.field(cur, place, field, flexible, false)?;
         }
         if place.flexible() {
             self.tagged(cur, "number of tagged fields in this struct", Some((place, table)))?;
@@ -58,31 +58,34 @@ impl Walk<'_> {
         &mut self,
         cur: &mut SourceCursor,
         place: MessageVersion,
-        (field, flexible, tagged): (&'static FieldTable, bool, bool),
+        field: &'static FieldTable,
+        flexible: bool,
+        tagged: bool,
     ) -> Step {
         let nullable = field.nullable.contains(place.version);
-        let what = (field.name, Kind::Field(field.ty), field.about);
+        let kind = Kind::Field(field.ty);
         match field.ty {
             Type::Struct(table) => {
                 let id = self.open(cur, field.name, Kind::Field(field.ty));
                 self.edit(id, |node| node.about = field.about);
-                self.optional_struct(cur, place, (id, table), nullable.then_some(tagged))?;
+                self.optional_struct(cur, place, id, table, nullable.then_some(tagged))?;
                 self.close(id, cur);
                 Ok(())
             }
-            Type::Array(element) => self.array(cur, place, (field, element), (flexible, nullable)),
+            Type::Array(element) => self.array(cur, place, field, element, flexible, nullable),
             Type::String => {
                 let prefix = if flexible { Prefix::Compact } else { Prefix::Int16 };
-                let found = self.leaf(cur, what, |cur| text(cur, prefix, nullable))?;
+                let found =
+                    self.leaf(cur, field.name, kind, field.about, |cur| text(cur, prefix, nullable))?;
                 self.keep_context(field, found.map(|length| cur.last_bytes(length)));
                 Ok(())
             }
             Type::Bytes | Type::Records => {
                 let prefix = if flexible { Prefix::Compact } else { Prefix::Int32 };
-                self.blob(cur, field, (prefix, nullable))
+                self.blob(cur, field, prefix, nullable)
             }
             Type::Uuid => {
-                let id = self.leaf(cur, what, |cur| {
+                let id = self.leaf(cur, field.name, kind, field.about, |cur| {
                     let bytes = cur.take(16)?;
                     Ok((crate::Uuid(bytes.try_into().unwrap_or_default()), Value::Uuid, None))
                 })?;
@@ -91,7 +94,7 @@ impl Walk<'_> {
                 }
                 Ok(())
             }
-            ty => self.leaf(cur, what, |cur| scalar(cur, ty, field.name)),
+            ty => self.leaf(cur, field.name, kind, field.about, |cur| scalar(cur, ty, field.name)),
         }
     }
 
@@ -109,15 +112,17 @@ impl Walk<'_> {
         &mut self,
         cur: &mut SourceCursor,
         place: MessageVersion,
-        (id, table): (usize, &'static StructTable),
+        id: usize,
+        table: &'static StructTable,
         nullable: Option<bool>,
     ) -> Step {
         let present = match nullable {
             None => true,
             Some(tagged) => {
                 let word = Kind::Word(if tagged { "uvarint" } else { "int8" });
-                let what = ("present", word, "1 if the struct is there, else null");
-                self.leaf(cur, what, |cur| marker(cur, tagged))?
+                self.leaf(cur, "present", word, "1 if the struct is there, else null", |cur| {
+                    marker(cur, tagged)
+                })?
             }
         };
         self.edit(id, |node| node.value = if present { Value::Struct } else { Value::Null(Prefix::Marker) });
@@ -128,15 +133,17 @@ impl Walk<'_> {
         &mut self,
         cur: &mut SourceCursor,
         place: MessageVersion,
-        (field, element): (&'static FieldTable, &'static Type),
-        (flexible, nullable): (bool, bool),
+        field: &'static FieldTable,
+        element: &'static Type,
+        flexible: bool,
+        nullable: bool,
     ) -> Step {
         let prefix = if flexible { Prefix::Compact } else { Prefix::Int32 };
         let id = self.open(cur, field.name, Kind::Field(field.ty));
         self.edit(id, |node| node.about = field.about);
         let word = Kind::Word(if flexible { "uvarint" } else { "int32" });
         let about = if self.sample { "one sample element follows" } else { "number of elements" };
-        let count = self.leaf(cur, ("length", word, about), |cur| {
+        let count = self.leaf(cur, "length", word, about, |cur| {
             let (count, written, note) = length(cur, prefix, nullable)?;
             let left = cur.left() as u64;
             if count.is_some_and(|count| u64::from(count) > left) {
@@ -146,7 +153,7 @@ impl Walk<'_> {
         })?;
         self.edit(id, |node| node.value = count.map_or(Value::Null(prefix), Value::Elements));
         for index in 0..count.unwrap_or(0) {
-            self.element(cur, place, (field, *element), (index, flexible))?;
+            self.element(cur, place, field, *element, index, flexible)?;
         }
         self.close(id, cur);
         Ok(())
@@ -156,8 +163,10 @@ impl Walk<'_> {
         &mut self,
         cur: &mut SourceCursor,
         place: MessageVersion,
-        (field, ty): (&'static FieldTable, Type),
-        (index, flexible): (u32, bool),
+        field: &'static FieldTable,
+        ty: Type,
+        index: u32,
+        flexible: bool,
     ) -> Step {
         let id = self.out.nodes.len();
         match ty {
@@ -172,14 +181,14 @@ impl Walk<'_> {
             }
             Type::String => {
                 let prefix = if flexible { Prefix::Compact } else { Prefix::Int16 };
-                let name = self.leaf(cur, ("string", Kind::Field(ty), ""), |cur| text(cur, prefix, false))?;
+                let name = self.leaf(cur, "string", Kind::Field(ty), "", |cur| text(cur, prefix, false))?;
                 self.keep_context(field, name.map(|length| cur.last_bytes(length)));
             }
             Type::Bytes | Type::Records => {
                 let prefix = if flexible { Prefix::Compact } else { Prefix::Int32 };
-                self.leaf(cur, ("bytes", Kind::Field(ty), ""), |cur| bytes(cur, prefix, false))?;
+                self.leaf(cur, "bytes", Kind::Field(ty), "", |cur| bytes(cur, prefix, false))?;
             }
-            ty => self.leaf(cur, (word(ty), Kind::Field(ty), ""), |cur| scalar(cur, ty, field.name))?,
+            ty => self.leaf(cur, word(ty), Kind::Field(ty), "", |cur| scalar(cur, ty, field.name))?,
         }
         self.edit(id, |node| node.index = Some(index));
         Ok(())
@@ -189,16 +198,21 @@ impl Walk<'_> {
         &mut self,
         cur: &mut SourceCursor,
         field: &'static FieldTable,
-        (prefix, nullable): (Prefix, bool),
+        prefix: Prefix,
+        nullable: bool,
     ) -> Step {
         let id = self.out.nodes.len();
-        let what = (field.name, Kind::Field(field.ty), field.about);
-        let Some(length) = self.leaf(cur, what, |cur| bytes(cur, prefix, nullable))? else { return Ok(()) };
+        let Some(length) = self
+            .leaf(cur, field.name, Kind::Field(field.ty), field.about, |cur| bytes(cur, prefix, nullable))?
+        else {
+            return Ok(());
+        };
         if length == 0 || id >= self.out.nodes.len() {
             return Ok(());
         }
         let mut inner = cur.clone();
-        (inner.at, inner.end) = (cur.at - length, cur.at);
+        inner.at = cur.at - length;
+        inner.end = cur.at;
         self.depth += 1;
         match field.ty {
             Type::Records if self.options.records => self.records(&mut inner, id),
@@ -220,8 +234,7 @@ impl Walk<'_> {
     ) -> Step {
         let region = std::mem::replace(&mut self.region, Region::Tagged);
         let id = self.out.nodes.len();
-        let what = ("tagged_fields", Kind::Word("uvarint"), about);
-        let count = self.leaf(cur, what, unsigned)?;
+        let count = self.leaf(cur, "tagged_fields", Kind::Word("uvarint"), about, unsigned)?;
         if count > 0 {
             let from = cur.at;
             self.depth += 1;
@@ -254,8 +267,7 @@ impl Walk<'_> {
             match known {
                 Some((place, field)) => {
                     let id = self.out.nodes.len();
-                    let _ =
-                        self.read_all(&mut value, |walk, cur| walk.field(cur, place, (field, true, true)));
+                    let _ = self.read_all(&mut value, |walk, cur| walk.field(cur, place, field, true, true));
                     if self.out.nodes.get(id).is_some_and(|node| node.size == size) {
                         self.edit(id, |node| node.note = node.note.or(note));
                     }
@@ -264,10 +276,9 @@ impl Walk<'_> {
                     if let Some(problem) = tag_of_other_version(of, tag) {
                         self.fault(&value, "tag", problem);
                     }
-                    let what = ("unknown tag", Kind::Word("bytes"), "");
                     let length = size;
                     let note = Some(note.unwrap_or(Note::UnknownTag));
-                    let _ = self.leaf(&mut value, what, |cur| {
+                    let _ = self.leaf(&mut value, "unknown tag", Kind::Word("bytes"), "", |cur| {
                         cur.take(length as usize)?;
                         Ok(((), Value::Bytes { length, prefix: Prefix::Rest }, note))
                     });
@@ -279,8 +290,8 @@ impl Walk<'_> {
 
     fn tag_head(&mut self, cur: &mut SourceCursor, before: Option<u32>) -> Step<(u32, u32, Option<Note>)> {
         let from = cur.clone();
-        let tag = self.leaf(cur, ("tag", Kind::Word("uvarint"), "which tagged field follows"), unsigned)?;
-        let size = self.leaf(cur, ("size", Kind::Word("uvarint"), "number of bytes it takes"), unsigned)?;
+        let tag = self.leaf(cur, "tag", Kind::Word("uvarint"), "which tagged field follows", unsigned)?;
+        let size = self.leaf(cur, "size", Kind::Word("uvarint"), "number of bytes it takes", unsigned)?;
         let before = before.filter(|before| *before >= tag);
         if let Some(before) = before {
             self.fault(&from, "tag", Problem::TagOrder { tag, before });

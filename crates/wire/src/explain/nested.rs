@@ -40,7 +40,8 @@ impl<'o> Walk<'o> {
             return;
         }
         let Some(table) = self.set.message(name) else { return };
-        let (nodes, faults) = (self.out.nodes.len(), self.out.faults.len());
+        let nodes = self.out.nodes.len();
+        let faults = self.out.faults.len();
         self.with_children(id, |walk| walk.versioned(cur, table));
         if self.out.faults.len() > faults {
             // Other protocols have other content in this field, and the message does not say which. So the field stays
@@ -61,7 +62,7 @@ impl<'o> Walk<'o> {
         });
         let _ = self.read_all(cur, |walk, cur| {
             let version =
-                walk.number(cur, ("version", "int16", "version of what follows"), SourceCursor::i16)?;
+                walk.number(cur, "version", "int16", "version of what follows", SourceCursor::i16)?;
             // Later versions only add at the end.
             let version = (version as i16).min(table.versions.max);
             walk.edit(id, |node| node.kind = Kind::Version(version));
@@ -84,9 +85,10 @@ impl<'o> Walk<'o> {
         let id = self.out.nodes.len().saturating_sub(1);
         self.with_children(id, |walk| {
             let _ = walk.read_all(&mut inner, |walk, cur| {
-                walk.number(cur, ("version", "int16", "version of the key"), SourceCursor::i16)?;
-                let what = ("type", Kind::Word("int16"), "what the control record says");
-                walk.leaf(cur, what, |cur| cur.i16().map(|kind| ((), Value::Control(kind), None)))
+                walk.number(cur, "version", "int16", "version of the key", SourceCursor::i16)?;
+                walk.leaf(cur, "type", Kind::Word("int16"), "what the control record says", |cur| {
+                    cur.i16().map(|kind| ((), Value::Control(kind), None))
+                })
             });
         });
         ValueFormat::Control(kind)
@@ -116,7 +118,7 @@ impl<'o> Walk<'o> {
         self.with_children(id, |walk| {
             let key = walk.open(&inner, table.name, Kind::Blank);
             let _ = walk.read_all(&mut inner, |walk, cur| {
-                walk.number(cur, ("type", "int16", "which kind of record it is"), SourceCursor::i16)?;
+                walk.number(cur, "type", "int16", "which kind of record it is", SourceCursor::i16)?;
                 walk.body(cur, table, table.versions.max)
             });
             walk.close(key, &inner);
@@ -141,9 +143,9 @@ impl<'o> Walk<'o> {
     fn control_value(&mut self, cur: &mut SourceCursor, kind: i16) -> Step {
         let name = match kind {
             0 | 1 => {
-                self.number(cur, ("version", "int16", "version of the value"), SourceCursor::i16)?;
+                self.number(cur, "version", "int16", "version of the value", SourceCursor::i16)?;
                 let about = "epoch of the coordinator that ended the transaction";
-                self.number(cur, ("coordinator_epoch", "int32", about), SourceCursor::i32)?;
+                self.number(cur, "coordinator_epoch", "int32", about, SourceCursor::i32)?;
                 // A later version may have more fields.
                 self.undecoded(cur);
                 return Ok(());
@@ -168,7 +170,8 @@ impl<'o> Walk<'o> {
     fn content(&mut self, cur: &SourceCursor, length: Option<usize>) -> Option<SourceCursor> {
         let length = length.filter(|length| *length > 0 && self.options.nested && !self.out.cut)?;
         let mut inner = cur.clone();
-        (inner.at, inner.end) = (cur.at - length, cur.at);
+        inner.at = cur.at - length;
+        inner.end = cur.at;
         self.region = Region::Record;
         Some(inner)
     }

@@ -381,7 +381,8 @@ impl Explanation {
 
     /// The bytes of a node.
     pub fn bytes(&self, node: &Node) -> &[u8] {
-        let (from, size) = (node.at as usize, node.size as usize);
+        let from = node.at as usize;
+        let size = node.size as usize;
         self.source(node.source).get(from..from + size).unwrap_or_default()
     }
 

@@ -24,13 +24,14 @@ struct BatchContext {
 impl Walk<'_> {
     /// A records field: batches, or the entries of an old message set, to its end.
     pub(super) fn records(&mut self, cur: &mut SourceCursor, id: usize) {
-        let (region, message) = (self.region, self.message);
+        let region = self.region;
+        let message = self.message;
         let may_be_cut = message.ends_with("FetchResponse");
         self.region = Region::RecordBatch;
         let mut index = 0;
         while cur.left() > 0 {
             self.message = "RecordBatch";
-            if self.batch_or_entry(cur, (index, may_be_cut)).is_err() {
+            if self.batch_or_entry(cur, index, may_be_cut).is_err() {
                 break;
             }
             index += 1;
@@ -42,13 +43,14 @@ impl Walk<'_> {
                 self.edit(first, |node| node.note = Some(Note::Cut));
             }
         }
-        (self.region, self.message) = (region, message);
+        self.region = region;
+        self.message = message;
         let end = self.out.nodes.len() as u32;
         self.edit(id, |node| node.end = end);
     }
 
     /// One batch or entry. Fails if the start of the next one is unknown.
-    fn batch_or_entry(&mut self, cur: &mut SourceCursor, (index, may_be_cut): (u32, bool)) -> Step {
+    fn batch_or_entry(&mut self, cur: &mut SourceCursor, index: u32, may_be_cut: bool) -> Step {
         let left = cur.left() as u64;
         let Some(magic) = cur.rest().get(MAGIC_AT).map(|magic| *magic as i8) else {
             if !may_be_cut {
@@ -87,32 +89,36 @@ impl Walk<'_> {
         let whole = cur.clone();
         self.number(
             cur,
-            ("base_offset", "int64", "offset of the first record, written by the broker"),
+            "base_offset",
+            "int64",
+            "offset of the first record, written by the broker",
             SourceCursor::i64,
         )?;
         self.number(
             cur,
-            ("batch_length", "int32", "number of bytes that follow in this batch"),
+            "batch_length",
+            "int32",
+            "number of bytes that follow in this batch",
             SourceCursor::i32,
         )?;
         let about = "epoch of the leader that appended it, written by the broker";
-        self.number(cur, ("partition_leader_epoch", "int32", about), SourceCursor::i32)?;
-        self.number(cur, ("magic", "int8", "format of the batch"), SourceCursor::i8)?;
+        self.number(cur, "partition_leader_epoch", "int32", about, SourceCursor::i32)?;
+        self.number(cur, "magic", "int8", "format of the batch", SourceCursor::i8)?;
         let stated = whole.rest().get(CRC_FROM..).map(crc32c::crc32c).unwrap_or_default();
         self.crc(cur, "CRC-32C of everything from the attributes on", stated)?;
         let about = "codec, timestamp type, transactional, control, delete horizon";
-        let attributes = self.leaf(cur, ("attributes", Kind::Word("int16"), about), |cur| {
+        let attributes = self.leaf(cur, "attributes", Kind::Word("int16"), about, |cur| {
             cur.i16().map(|bits| (bits, Value::Attributes(bits), None))
         })?;
         let about = "offset of the last record less the base offset";
-        self.number(cur, ("last_offset_delta", "int32", about), SourceCursor::i32)?;
+        self.number(cur, "last_offset_delta", "int32", about, SourceCursor::i32)?;
         self.timestamp(cur, "base_timestamp", "what the timestamps of the records count from")?;
         self.timestamp(cur, "max_timestamp", "the largest timestamp, or the time of the append")?;
-        self.number(cur, ("producer_id", "int64", "the producer, -1 for none"), SourceCursor::i64)?;
-        self.number(cur, ("producer_epoch", "int16", "its epoch, -1 for none"), SourceCursor::i16)?;
+        self.number(cur, "producer_id", "int64", "the producer, -1 for none", SourceCursor::i64)?;
+        self.number(cur, "producer_epoch", "int16", "its epoch, -1 for none", SourceCursor::i16)?;
         let about = "sequence number of the first record, -1 for none";
-        self.number(cur, ("base_sequence", "int32", about), SourceCursor::i32)?;
-        let count = self.number(cur, ("record_count", "int32", "number of records"), SourceCursor::i32)?;
+        self.number(cur, "base_sequence", "int32", about, SourceCursor::i32)?;
+        let count = self.number(cur, "record_count", "int32", "number of records", SourceCursor::i32)?;
         self.batch_records(cur, &BatchContext { attributes, count })
     }
 
@@ -154,9 +160,9 @@ impl Walk<'_> {
         };
         let plain = plain.map_err(|why| self.fault(cur, "records", Problem::Codec(why)))?;
         self.decompressed_bytes += plain.len();
-        let (source, to) = (self.out.sources.len() as u16, plain.len() as u32);
-        let what = ("records", Kind::Word("compressed"), "the records, compressed as one");
-        self.leaf(cur, what, |cur| {
+        let source = self.out.sources.len() as u16;
+        let to = plain.len() as u32;
+        self.leaf(cur, "records", Kind::Word("compressed"), "the records, compressed as one", |cur| {
             cur.take(packed)?;
             Ok(((), Value::Compressed { from: packed as u32, to }, None))
         })?;
@@ -189,18 +195,28 @@ impl Walk<'_> {
     }
 
     fn record(&mut self, cur: &mut SourceCursor, control: bool) -> Step {
-        let what = ("length", Kind::Word("varint"), "number of bytes that follow in this record");
-        let length = self.leaf(cur, what, varint)?;
+        let length = self.leaf(
+            cur,
+            "length",
+            Kind::Word("varint"),
+            "number of bytes that follow in this record",
+            varint,
+        )?;
         let split = usize::try_from(length).map_err(|_| Problem::Negative(length)).and_then(|n| cur.split(n));
         let mut inner = split.map_err(|problem| self.fault(cur, "length", problem))?;
         let _ = self.read_all(&mut inner, |walk, cur| {
-            walk.number(cur, ("attributes", "int8", "not used"), SourceCursor::i8)?;
-            let what = ("timestamp_delta", Kind::Word("varlong"), "milliseconds from the base timestamp");
-            walk.leaf(cur, what, |cur| {
-                let (value, note) = cur.varlong()?;
-                Ok(((), Value::Int(value), note))
-            })?;
-            walk.leaf(cur, ("offset_delta", Kind::Word("varint"), "offset less the base offset"), varint)?;
+            walk.number(cur, "attributes", "int8", "not used", SourceCursor::i8)?;
+            walk.leaf(
+                cur,
+                "timestamp_delta",
+                Kind::Word("varlong"),
+                "milliseconds from the base timestamp",
+                |cur| {
+                    let (value, note) = cur.varlong()?;
+                    Ok(((), Value::Int(value), note))
+                },
+            )?;
+            walk.leaf(cur, "offset_delta", Kind::Word("varint"), "offset less the base offset", varint)?;
             walk.key_and_value(cur, control)?;
             walk.headers(cur)
         });
@@ -208,19 +224,19 @@ impl Walk<'_> {
     }
 
     fn key_and_value(&mut self, cur: &mut SourceCursor, control: bool) -> Step {
-        let length = self.leaf(cur, ("key", Kind::Word("bytes"), "null for none"), |cur| {
+        let length = self
+            .leaf(cur, "key", Kind::Word("bytes"), "null for none", |cur| bytes(cur, Prefix::Varint, true))?;
+        let form = self.open_key(cur, length, control);
+        let length = self.leaf(cur, "value", Kind::Word("bytes"), "null for a tombstone", |cur| {
             bytes(cur, Prefix::Varint, true)
         })?;
-        let form = self.open_key(cur, length, control);
-        let what = ("value", Kind::Word("bytes"), "null for a tombstone");
-        let length = self.leaf(cur, what, |cur| bytes(cur, Prefix::Varint, true))?;
         self.open_value(cur, length, form);
         Ok(())
     }
 
     fn headers(&mut self, cur: &mut SourceCursor) -> Step {
         let id = self.open(cur, "headers", Kind::Word("[]Header"));
-        let count = self.leaf(cur, ("length", Kind::Word("varint"), "number of headers"), varint)?;
+        let count = self.leaf(cur, "length", Kind::Word("varint"), "number of headers", varint)?;
         let Ok(count) = u32::try_from(count) else {
             return Err(self.fault(cur, "headers", Problem::Negative(count)));
         };
@@ -238,8 +254,8 @@ impl Walk<'_> {
             node.index = Some(index);
             node.value = Value::Struct;
         });
-        self.leaf(cur, ("key", Kind::Word("string"), ""), |cur| bytes(cur, Prefix::Varint, false))?;
-        self.leaf(cur, ("value", Kind::Word("bytes"), ""), |cur| bytes(cur, Prefix::Varint, true))?;
+        self.leaf(cur, "key", Kind::Word("string"), "", |cur| bytes(cur, Prefix::Varint, false))?;
+        self.leaf(cur, "value", Kind::Word("bytes"), "", |cur| bytes(cur, Prefix::Varint, true))?;
         self.close(id, cur);
         Ok(())
     }
@@ -247,10 +263,12 @@ impl Walk<'_> {
     pub(super) fn number<T: Into<i64>>(
         &mut self,
         cur: &mut SourceCursor,
-        (name, word, about): (&'static str, &'static str, &'static str),
+        name: &'static str,
+        word: &'static str,
+        about: &'static str,
         read: impl FnOnce(&mut SourceCursor) -> Result<T, Problem>,
     ) -> Step<i64> {
-        self.leaf(cur, (name, Kind::Word(word), about), int(read))
+        self.leaf(cur, name, Kind::Word(word), about, int(read))
     }
 
     pub(super) fn timestamp(
@@ -259,7 +277,7 @@ impl Walk<'_> {
         name: &'static str,
         about: &'static str,
     ) -> Step {
-        self.leaf(cur, (name, Kind::Word("int64"), about), |cur| {
+        self.leaf(cur, name, Kind::Word("int64"), about, |cur| {
             cur.i64().map(|value| ((), Value::Timestamp(value), None))
         })
     }
@@ -267,7 +285,7 @@ impl Walk<'_> {
     /// A checksum. A mismatch is a fault, after which the walk continues.
     pub(super) fn crc(&mut self, cur: &mut SourceCursor, about: &'static str, found: u32) -> Step {
         let before = cur.clone();
-        let stated = self.leaf(cur, ("crc", Kind::Word("uint32"), about), |cur| {
+        let stated = self.leaf(cur, "crc", Kind::Word("uint32"), about, |cur| {
             let stated = cur.u32()?;
             Ok((stated, Value::Crc(stated), (stated != found).then_some(Note::Crc)))
         })?;

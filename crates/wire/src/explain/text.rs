@@ -246,8 +246,11 @@ pub fn format_timestamp(millis: i64) -> String {
         return millis.to_string();
     }
     let (year, month, day) = date(millis / DAY);
-    let (rest, ms) = (millis % DAY / 1000, millis % 1000);
-    let (hour, minute, second) = (rest / 3600, rest / 60 % 60, rest % 60);
+    let rest = millis % DAY / 1000;
+    let ms = millis % 1000;
+    let hour = rest / 3600;
+    let minute = rest / 60 % 60;
+    let second = rest % 60;
     format!("{millis} ({year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z)")
 }
 

@@ -166,7 +166,9 @@ impl<'o> Walk<'o> {
     pub(super) fn leaf<T>(
         &mut self,
         cur: &mut SourceCursor,
-        (name, kind, about): (&'static str, Kind, &'static str),
+        name: &'static str,
+        kind: Kind,
+        about: &'static str,
         read: impl FnOnce(&mut SourceCursor) -> Result<(T, Value, Option<Note>), Problem>,
     ) -> Step<T> {
         let from = cur.at;
@@ -203,7 +205,9 @@ impl<'o> Walk<'o> {
         cur: &mut SourceCursor,
         read: impl FnOnce(&mut Walk<'o>, &mut SourceCursor) -> Step,
     ) -> Step {
-        let (depth, region, message) = (self.depth, self.region, self.message);
+        let depth = self.depth;
+        let region = self.region;
+        let message = self.message;
         let open_nodes = self.open_nodes.len();
         let mut step = read(self, cur);
         // After a fault the enclosing nodes are still open.
@@ -211,7 +215,9 @@ impl<'o> Walk<'o> {
             let id = self.open_nodes.swap_remove(id);
             self.end(id, cur);
         }
-        (self.depth, self.region, self.message) = (depth, region, message);
+        self.depth = depth;
+        self.region = region;
+        self.message = message;
         let left = cur.left();
         if step.is_ok() && left > 0 {
             step = Err(self.fault(cur, "end", Problem::TrailingBytes(left as u64)));
@@ -224,9 +230,9 @@ impl<'o> Walk<'o> {
     pub(super) fn undecoded(&mut self, cur: &mut SourceCursor) {
         let left = cur.left();
         if left > 0 {
-            let what = ("undecoded", Kind::Blank, "");
             let value = Value::Bytes { length: left as u32, prefix: Prefix::Rest };
-            let _ = self.leaf(cur, what, |cur| cur.take(left).map(|_| ((), value, None)));
+            let _ =
+                self.leaf(cur, "undecoded", Kind::Blank, "", |cur| cur.take(left).map(|_| ((), value, None)));
         }
     }
 
@@ -239,10 +245,11 @@ impl<'o> Walk<'o> {
             let id = walk.open(cur, "Frame", Kind::Blank);
             walk.edit(id, |node| node.about = "length-delimited framing");
             let about = "number of bytes that follow, patched after encoding";
-            let size = walk.leaf(cur, ("size", Kind::Word("int32"), about), int(SourceCursor::i32))?;
+            let size = walk.leaf(cur, "size", Kind::Word("int32"), about, int(SourceCursor::i32))?;
             walk.close(id, cur);
             if usize::try_from(size) != Ok(cur.left()) {
-                let (stated, found) = (size as i32, cur.left() as u64);
+                let stated = size as i32;
+                let found = cur.left() as u64;
                 cur.at -= 4;
                 walk.fault(cur, "size", Problem::Size { stated, found });
                 cur.at += 4;
@@ -253,7 +260,8 @@ impl<'o> Walk<'o> {
     }
 
     fn request(&mut self, cur: &mut SourceCursor) -> Step {
-        (self.region, self.message) = (Region::Header, "RequestHeader");
+        self.region = Region::Header;
+        self.message = "RequestHeader";
         let id = self.open(cur, "RequestHeader", Kind::Blank);
         self.edit(id, |node| node.about = "common request header");
         let (info, version) = self.request_header(cur, id)?;
@@ -271,16 +279,15 @@ impl<'o> Walk<'o> {
 
     fn request_header(&mut self, cur: &mut SourceCursor, id: usize) -> Step<(&'static ApiInfo, i16)> {
         let about = "numeric id of the API being invoked";
-        let key = self.leaf(cur, ("request_api_key", Kind::Word("int16"), about), |cur| {
+        let key = self.leaf(cur, "request_api_key", Kind::Word("int16"), about, |cur| {
             cur.i16().map(|key| (ApiKey(key), Value::Api(key), None))
         })?;
         let about = "version of the API being invoked";
         let version =
-            self.leaf(cur, ("request_api_version", Kind::Word("int16"), about), int(SourceCursor::i16))?
-                as i16;
+            self.leaf(cur, "request_api_version", Kind::Word("int16"), about, int(SourceCursor::i16))? as i16;
         let about = "echoed back by the broker in the response";
         let correlation_id =
-            self.leaf(cur, ("correlation_id", Kind::Word("int32"), about), int(SourceCursor::i32))? as i32;
+            self.leaf(cur, "correlation_id", Kind::Word("int32"), about, int(SourceCursor::i32))? as i32;
         let mut head = FrameHeader { key, version, correlation_id, client_id: None };
         self.out.head = Some(head.clone());
         let Some(info) = self.set.api(key) else {
@@ -290,8 +297,9 @@ impl<'o> Walk<'o> {
         self.edit(id, |node| node.kind = Kind::Version(header));
         if header >= 1 {
             let about = "always a non-flexible int16-prefixed string";
-            let what = ("client_id", Kind::Word("nullable_string"), about);
-            let length = self.leaf(cur, what, |cur| text(cur, Prefix::Int16, true))?;
+            let length = self.leaf(cur, "client_id", Kind::Word("nullable_string"), about, |cur| {
+                text(cur, Prefix::Int16, true)
+            })?;
             head.client_id =
                 length.map(|length| String::from_utf8_lossy(cur.last_bytes(length)).into_owned());
             self.out.head = Some(head);
@@ -303,14 +311,15 @@ impl<'o> Walk<'o> {
     }
 
     fn response(&mut self, cur: &mut SourceCursor, key: ApiKey, version: i16) -> Step {
-        (self.region, self.message) = (Region::Header, "ResponseHeader");
+        self.region = Region::Header;
+        self.message = "ResponseHeader";
         let info = self.set.api(key);
         let header = info.map_or(0, |info| info.response_header_version(version));
         let id = self.open(cur, "ResponseHeader", Kind::Version(header));
         self.edit(id, |node| node.about = "common response header");
         let about = "matches the correlation_id of the request";
         let correlation_id =
-            self.leaf(cur, ("correlation_id", Kind::Word("int32"), about), int(SourceCursor::i32))? as i32;
+            self.leaf(cur, "correlation_id", Kind::Word("int32"), about, int(SourceCursor::i32))? as i32;
         self.out.head = Some(FrameHeader { key, version, correlation_id, client_id: None });
         if header >= 1 {
             self.tagged(cur, "number of tagged fields in the header", None)?;

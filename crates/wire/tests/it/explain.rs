@@ -9,7 +9,8 @@ use ottla_wire::tables::{Direction, TableSet};
 use ottla_wire::{ApiKey, batch, codec};
 
 fn explain(case: &Case, frame: &Bytes) -> Explanation {
-    let (set, options) = (TableSet::built_in(), Options::default());
+    let set = TableSet::built_in();
+    let options = Options::default();
     match case.direction {
         Direction::Request => explain::request(set, frame, &options),
         Direction::Response => explain::response(set, case.info.key, case.version, frame, &options),
@@ -141,7 +142,7 @@ fn a_fault_names_byte_field_expected_and_found() {
 }
 
 /// A Produce request with one record to that topic.
-fn one_record(topic: &str, (key, value): (&[u8], &[u8])) -> Bytes {
+fn one_record(topic: &str, key: &[u8], value: &[u8]) -> Bytes {
     use ottla_wire::messages::ProduceRequest;
     use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
     let mut builder = batch::BatchBuilder::new(codec::Compression::None);
@@ -173,7 +174,7 @@ fn records_of_internal_topics_are_named_and_opened() {
         ("__share_group_state", b"\0\0\x02g", b"", &["ShareSnapshotKey"]),
     ];
     for (topic, key, value, texts) in cases {
-        let frame = one_record(topic, (key, value));
+        let frame = one_record(topic, key, value);
         let explained = explain::request(TableSet::built_in(), &frame, &Options::default());
         let tree = explained.tree();
         check_cover(&explained);
@@ -184,7 +185,7 @@ fn records_of_internal_topics_are_named_and_opened() {
         assert_eq!(explained.faults().is_empty(), whole, "{tree}");
         // The same bytes in a topic of a user are not explained.
         let plain =
-            explain::request(TableSet::built_in(), &one_record("mine", (key, value)), &Options::default());
+            explain::request(TableSet::built_in(), &one_record("mine", key, value), &Options::default());
         assert!(!plain.tree().contains("Key  "), "{}", plain.tree());
     }
 }

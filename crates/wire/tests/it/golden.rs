@@ -35,7 +35,9 @@ fn golden_table() -> String {
     let mut table = String::from("api_key\tname\tkind\tversion\tsize\tframe_hex\n");
     for case in cases() {
         let frame = frame(&case);
-        let (key, name, version) = (case.info.key.0, case.table.name, case.version);
+        let key = case.info.key.0;
+        let name = case.table.name;
+        let version = case.version;
         let _ = writeln!(
             table,
             "{key}\t{name}\t{}\t{version}\t{}\t{}",
@@ -92,7 +94,9 @@ fn the_seed_sizes() {
 fn the_independent_encoder_agrees() {
     let ours: BTreeMap<(i16, &str, i16), String> =
         cases().map(|case| ((case.info.key.0, direction(&case), case.version), hex(&frame(&case)))).collect();
-    let (mut agree, mut gone, mut differ) = (0, 0, Vec::new());
+    let mut agree = 0;
+    let mut gone = 0;
+    let mut differ = Vec::new();
     for row in ORACLE.lines().skip(1) {
         let columns: Vec<&str> = row.split('\t').collect();
         let key = (columns[0].parse().unwrap(), columns[2], columns[3].parse().unwrap());

@@ -64,7 +64,8 @@ impl Maker<'_> {
     }
 
     fn structure(&mut self, table: &StructTable) -> Made {
-        let (mut out, mut text) = (BytesMut::new(), format!("{} {{ ", table.name));
+        let mut out = BytesMut::new();
+        let mut text = format!("{} {{ ", table.name);
         let mut tagged: Vec<(u32, BytesMut)> = Vec::new();
         for field in table.fields {
             let default = default_text(field);
@@ -289,7 +290,8 @@ fn the_samples_come_back() {
     for row in SAMPLES.lines().skip(1) {
         let columns: Vec<&str> = row.split('\t').collect();
         let bytes = unhex(columns[3]);
-        let (mut reader, mut writer) = (Reader::new(bytes.clone()), Writer::new());
+        let mut reader = Reader::new(bytes.clone());
+        let mut writer = Writer::new();
         recode(columns[0], columns[2].parse().unwrap(), &mut reader, &mut writer).unwrap();
         assert_eq!(writer.into_bytes(), bytes, "{row}");
     }

@@ -84,7 +84,8 @@ proptest! {
         let less = selection.build(horizon).unwrap();
         prop_assert_eq!(seen(&less), left.clone());
         let less = Batch::only(&less).unwrap();
-        let (was, is) = (batch.header(), less.header());
+        let was = batch.header();
+        let is = less.header();
         prop_assert_eq!((is.base_offset, is.last_offset_delta), (was.base_offset, was.last_offset_delta));
         prop_assert_eq!((is.producer_id, is.producer_epoch, is.base_sequence), (9, 3, 70));
         prop_assert_eq!(is.partition_leader_epoch, 0);

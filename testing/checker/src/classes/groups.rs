@@ -91,7 +91,8 @@ fn reads<'a>(view: &View<'a>) -> impl Iterator<Item = OffsetRead> + use<'a> {
 }
 
 fn told(findings: &Findings<'_>, read: &OffsetRead) -> String {
-    let (group, key) = (findings.history.group_name(read.group), findings.key(read.key));
+    let group = findings.history.group_name(read.group);
+    let key = findings.key(read.key);
     format!(
         "{} read {} as the committed offset of {group} in {key}",
         findings.op(read.op),

@@ -58,7 +58,8 @@ fn backward(view: &View<'_>, class: Class, of_class: fn(&Step) -> bool) -> Vec<F
 }
 
 fn told(findings: &Findings<'_>, step: &Step) -> String {
-    let (from, to) = (step.from, step.to);
+    let from = step.from;
+    let to = step.to;
     let key = findings.key(step.key);
     format!(
         "{} read {key} offset {}, then {} offset {}",

@@ -49,14 +49,16 @@ pub(super) fn unwritten(view: &View<'_>) -> Vec<Finding> {
     let mut findings = Findings::new(Class::Unwritten, view);
     for read in &view.all_reads {
         let place = format!("{} offset {}", findings.key(read.key), read.offset);
-        let (reader, value) = (findings.op(read.op), findings.value(read.value));
+        let reader = findings.op(read.op);
+        let value = findings.value(read.value);
         match view.writer(read.value) {
             None => {
                 let text = format!("{reader} read {value} at {place}; no operation wrote it");
                 findings.add(text, &[read.op], &[read.value], &[(read.key, read.offset)]);
             }
             Some((writer, write)) if write.key != read.key => {
-                let (whom, other) = (findings.op(writer), findings.key(write.key));
+                let whom = findings.op(writer);
+                let other = findings.key(write.key);
                 let text = format!("{reader} read {value} at {place}; {whom} wrote it to {other}");
                 findings.add(text, &[read.op, writer], &[read.value], &[(read.key, read.offset)]);
             }

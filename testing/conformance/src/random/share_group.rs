@@ -44,7 +44,8 @@ fn fetch(chance: &mut Chance, n: usize, epoch: i32) -> String {
 
 /// An acknowledgement of offsets that the member may or may not hold.
 fn acknowledgement(chance: &mut Chance, n: usize, epoch: i32) -> String {
-    let (first, more) = (chance.below(3), chance.below(4) / 3);
+    let first = chance.below(3);
+    let more = chance.below(4) / 3;
     let types: Vec<String> = (0..=more).map(|_| chance.below(5).to_string()).collect();
     format!(
         r#"!sg-ack m{n} {epoch} "$f{n}+{first}" "$f{n}+{}" [{}] ,"isRenewAck":true"#,

@@ -12,7 +12,8 @@ pub fn streams_group_history(seed: u64, number: u64, steps: usize) -> String {
     let mut chance = Chance::new(seed, number);
     let mut lines = vec![format!("== random-streams-{seed}-{number}\nuse st-world")];
     let mut ids: [Option<String>; 2] = [None, None];
-    let (mut is_away, mut next) = (false, None);
+    let mut is_away = false;
+    let mut next = None;
     for step in 0..steps {
         let forced = next.take();
         let n = forced.unwrap_or_else(|| chance.below(2) as usize);
@@ -27,7 +28,8 @@ pub fn streams_group_history(seed: u64, number: u64, steps: usize) -> String {
             0..3 => "restart".to_owned(),
             3..12 => format!("!sg-set streams.num.standby.replicas {}", chance.below(3)),
             12..18 if n == STATIC_MEMBER => {
-                (ids[n], is_away) = (None, true);
+                ids[n] = None;
+                is_away = true;
                 format!("!st {id} -2 {instance}")
             }
             12..24 if !is_away => {

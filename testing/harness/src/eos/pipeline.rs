@@ -264,7 +264,8 @@ impl<'a> Pipeline<'a> {
             self.watch()?;
             let now = self.scene.ledger.moved();
             if now > last {
-                (last, moved_at) = (now, Instant::now());
+                last = now;
+                moved_at = Instant::now();
             }
             if moved_at.elapsed() > STUCK {
                 return Err(format!(

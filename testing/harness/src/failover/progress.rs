@@ -64,7 +64,8 @@ fn by_partition(word: &str) -> Vec<String> {
 }
 
 fn longest_pause(times: &[Instant], watch: &Range<Instant>) -> Duration {
-    let (mut longest, mut previous) = (Duration::ZERO, watch.start);
+    let mut longest = Duration::ZERO;
+    let mut previous = watch.start;
     for time in times.iter().filter(|time| watch.contains(*time)) {
         longest = longest.max(*time - previous);
         previous = *time;

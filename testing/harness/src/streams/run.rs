@@ -132,7 +132,8 @@ impl<'a> Run<'a> {
             self.watch()?;
             let now = self.scene.ledger.sum(Kind::Updates);
             if now > last {
-                (last, moved_at) = (now, Instant::now());
+                last = now;
+                moved_at = Instant::now();
             }
             if moved_at.elapsed() > STUCK {
                 return Err(format!("nothing was processed for {} s", STUCK.as_secs()));

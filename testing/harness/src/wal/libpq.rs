@@ -35,7 +35,8 @@ pub(super) fn compare(deployment: &mut Deployment) -> Result<(), String> {
 
 /// Configures the primary, writes the files, and returns the values of the table's placeholders.
 fn prepare(deployment: &mut Deployment) -> Result<[(&'static str, String); 9], String> {
-    let (folder, pair) = (&deployment.folder, &mut deployment.pair);
+    let folder = &deployment.folder;
+    let pair = &mut deployment.pair;
     let authority = Authority::create(&folder.join("authority"))?;
     let client = authority.issue("client.pem", "certified")?;
     make_private(client.as_ref())?;
@@ -51,7 +52,8 @@ fn prepare(deployment: &mut Deployment) -> Result<[(&'static str, String); 9], S
     pair.start_standby()?;
 
     let port = pair.primary.port.number;
-    let (services, passwords) = (folder.join("pg_service.conf"), folder.join("pgpass"));
+    let services = folder.join("pg_service.conf");
+    let passwords = folder.join("pgpass");
     let server = format!("host=127.0.0.1\nport={port}\nuser=ottla");
     files::write(
         &services,

@@ -50,7 +50,8 @@ impl History {
     /// Checks the plan of a read that began when clients had seen the partition up to `end`.
     pub(super) fn check_plan(&mut self, partition: usize, end: Offset, plan: &ReadPlan) {
         if plan.high_watermark < end || plan.log_start > self.deleted[partition] {
-            let (start, high) = (plan.log_start.0, plan.high_watermark.0);
+            let start = plan.log_start.0;
+            let high = plan.high_watermark.0;
             self.findings
                 .push(format!("stale-read: partition {partition} has {start} to {high}, not {}", end.0));
         }

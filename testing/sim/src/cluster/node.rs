@@ -172,8 +172,8 @@ impl Node {
     }
 
     fn delete_records(&mut self, cluster: &Cluster) {
-        let (partition, mut history) =
-            (cluster.random(0..PARTITIONS as u64) as usize, hold(&cluster.history));
+        let partition = cluster.random(0..PARTITIONS as u64) as usize;
+        let mut history = hold(&cluster.history);
         history.deleted[partition] = history.end(partition);
         let at = TopicPartition { topic: TOPIC, partition: partition as i32 };
         self.submit(DeleteRecords { partitions: vec![(at, history.deleted[partition])] });
@@ -331,8 +331,8 @@ fn turn(cluster: &Cluster, leader: &mut DrivenHost, sampler: &mut Sampler) -> bo
 /// The batches of one request, each with a record that no other has.
 fn batches(cluster: &Cluster) -> Vec<ProduceBatch> {
     let batch = |partition| {
-        let (mut builder, mut value) =
-            (BatchBuilder::new(Compression::None), cluster.random(0..u64::MAX).to_be_bytes().to_vec());
+        let mut builder = BatchBuilder::new(Compression::None);
+        let mut value = cluster.random(0..u64::MAX).to_be_bytes().to_vec();
         value.resize(cluster.random(8..3000) as usize, 0);
         builder.push(&NewRecord { timestamp: -1, value: Some(&value), ..NewRecord::default() });
         let payload = builder.build().unwrap_or_default();
@@ -349,7 +349,8 @@ fn batches(cluster: &Cluster) -> Vec<ProduceBatch> {
             transactional: false,
             control: false,
         };
-        let (topic, earliest) = (TopicRef::Id(TOPIC), Millis::NONE);
+        let topic = TopicRef::Id(TOPIC);
+        let earliest = Millis::NONE;
         ProduceBatch {
             topic,
             partition,

@@ -14,7 +14,8 @@ use tokio::time::{sleep, timeout};
 /// The history of the clients, which is read afterwards, shows whether the node has damaged anything.
 pub(super) async fn check(
     world: &World,
-    (bucket, time): (&MemoryBucket, &Arc<BucketTime>),
+    bucket: &MemoryBucket,
+    time: &Arc<BucketTime>,
     copy: &MemoryDatabase,
     nonce: u64,
 ) {

@@ -147,7 +147,8 @@ impl Node {
 
     /// Joins the cluster, and then lets clients reach the node.
     fn join(&mut self, host: Host, reader: LogReader) -> impl Future<Output = Option<()>> + use<> {
-        let (network, number) = (Arc::clone(&self.network), self.number);
+        let network = Arc::clone(&self.network);
+        let number = self.number;
         let (dialer, peers) = network.attach(number);
         let settings = self.world.plan.host().settings;
         let randomness = Randomness::seeded(self.random.next());
@@ -168,7 +169,7 @@ impl Node {
                 internal: AdvertisedAddress { port: 9093, ..advertised.clone() },
                 settings,
             };
-            let membership = Membership::join((&host, &reader), options, PeerListener::InMemory(peers)).await;
+            let membership = Membership::join(&host, &reader, options, PeerListener::InMemory(peers)).await;
             let options = ContextOptions { randomness, ..ContextOptions::new(advertised, "bucket") };
             let context = Context::new(host, reader, options).await.ok()?;
             network.open(number, StreamServer::of_node(context, membership.ok()?));

@@ -43,7 +43,8 @@ impl Probes {
     pub(super) async fn check(&mut self, faulty: Option<usize>, event: &str) {
         let deadline = tokio::time::Instant::now() + BOUND;
         for probe in self.0.iter_mut().filter(|probe| Some(probe.node) != faulty) {
-            let (world, node) = (Arc::clone(&probe.client.world), probe.node);
+            let world = Arc::clone(&probe.client.world);
+            let node = probe.node;
             let remaining = deadline.saturating_duration_since(tokio::time::Instant::now());
             if timeout(remaining, probe.until_served()).await.is_err() {
                 probe.client.hang_up();
@@ -86,7 +87,8 @@ impl Probe {
         let mut producer = Producer::new(client, name, world.plan.librdkafka.is_none(), 10_000);
         producer.start(false).await.ok()?;
         let op = world.history().begin(process, Kind::Txn, world.stamp());
-        let (key, values) = (world.key(PLACE), world.fresh_values(1));
+        let key = world.key(PLACE);
+        let values = world.fresh_values(1);
         values.iter().for_each(|fresh| world.history().write(op, key, fresh.value));
         let sent = producer.send(&Batches::from([(PLACE, values)])).await;
         let offset = sent.iter().flatten().map(|(_, offset)| *offset).next();

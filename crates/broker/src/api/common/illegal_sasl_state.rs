@@ -12,7 +12,8 @@ use ottla_wire::{ApiKey, ErrorCode, Message, Reader, frame};
 /// The frame that answers a request which the login does not admit; none if it gets no response.
 pub(crate) fn response(
     why: Inadmissible,
-    (key, version): (ApiKey, i16),
+    key: ApiKey,
+    version: i16,
     correlation_id: i32,
     mut body: Reader,
 ) -> Option<Vec<Bytes>> {

@@ -24,7 +24,8 @@ impl Dispatch {
         begun: ReplyFuture,
         request: Option<RepeatableRequest>,
     ) -> Reply {
-        let (work, budget) = (&self.context.work, &self.context.response_budget);
+        let work = &self.context.work;
+        let budget = &self.context.response_budget;
         let (reply, answer_charge) = work.run(begun, AnswerCharge::default()).await;
         let Some(size) = uncharged_bytes(&reply) else { return reply };
         if let Some(charge) = budget.try_charge(size) {

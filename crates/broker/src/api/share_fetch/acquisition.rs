@@ -93,8 +93,9 @@ impl Acquisition<'_> {
             self.fail(at, topic_denied());
         }
         let host = &self.ctx.host;
-        let (group_id, partitions, bounds) =
-            (self.key.group_id.clone(), self.partitions.clone(), self.bounds);
+        let group_id = self.key.group_id.clone();
+        let partitions = self.partitions.clone();
+        let bounds = self.bounds;
         let may_wait = Instant::now() < deadline;
         let look = host.peek(move |shard, now, watchers| {
             let plan = FetchPlan::new(shard, now, &group_id, &partitions, bounds);
@@ -136,7 +137,8 @@ impl Acquisition<'_> {
         let bounds = ReadBounds { max_bytes: self.bounds.max_bytes, min_bytes: 0, isolation: plan.isolation };
         let reader = RecordReader { backlog: Some(self.backlog), ..self.ctx.record_reader() };
         let (results, charge) = reader.read(&reads, bounds, Instant::now()).await?;
-        let (mut partitions, mut contents) = (Vec::new(), Vec::new());
+        let mut partitions = Vec::new();
+        let mut contents = Vec::new();
         for ((at, read), result) in plan.reads.into_iter().zip(results) {
             match result.and_then(|records| Ok((records.batches()?, records))) {
                 Ok((batches, records)) => {

@@ -113,7 +113,8 @@ impl RecordReader<'_> {
             min_bytes: 0,
             ..bounds
         };
-        let (reads, shared) = (Arc::clone(reads), Arc::clone(backlog));
+        let reads = Arc::clone(reads);
+        let shared = Arc::clone(backlog);
         let replan = move |shard: &Shard| {
             let mut planner = Planner::new(0, bounds);
             let mut backlog = shared.lock();

@@ -115,7 +115,9 @@ impl State {
         let latency = (requests > 0.0).then(|| produced.nanos.wrapping_sub(before.nanos) as f64 / requests);
         let bytes_per_second = produced.bytes.saturating_sub(before.bytes) as f64 / elapsed.as_secs_f64();
         if elapsed >= UNDISTURBED {
-            (self.usual, self.recent, self.bytes_per_second) = (latency, latency, bytes_per_second);
+            self.usual = latency;
+            self.recent = latency;
+            self.bytes_per_second = bytes_per_second;
             let is_busy = requests >= MIN_REQUEST_RATE * elapsed.as_secs_f64();
             self.limit = is_busy.then(|| self.lowest_limit());
             return;
@@ -143,7 +145,8 @@ impl State {
             self.limit = self.limit.map(|limit| (growth * limit).max(lowest));
             usual = if recent < usual { blend(usual, recent, FALLING_USUAL_WEIGHT) } else { usual };
         }
-        (self.usual, self.recent) = (Some(usual), Some(recent));
+        self.usual = Some(usual);
+        self.recent = Some(recent);
     }
 
     fn lowest_limit(&self) -> f64 {

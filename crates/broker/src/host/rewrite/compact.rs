@@ -180,7 +180,7 @@ impl Cleaner<'_> {
         let written = job.read_parts(parts, |batch, part| {
             let facts = facts(batch)?;
             let is_collected = facts.last_offset <= collected;
-            output.set_clean(&mut open, &mut install, (is_collected, Millis::NONE))?;
+            output.set_clean(&mut open, &mut install, is_collected, Millis::NONE)?;
             let kept = match is_collected {
                 true => self.kept(&mut pass, batch, &facts)?,
                 // There was no memory for its keys: the batch waits for the next pass.

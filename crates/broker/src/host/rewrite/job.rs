@@ -170,11 +170,13 @@ impl Output {
         &mut self,
         part: &mut OpenPart,
         install: &mut Install,
-        known: (bool, Millis),
+        clean: bool,
+        horizon: Millis,
     ) -> Result<(), JobError> {
-        if (part.clean, part.horizon) != known {
+        if part.clean != clean || part.horizon != horizon {
             self.end(part, install)?;
-            (part.clean, part.horizon) = known;
+            part.clean = clean;
+            part.horizon = horizon;
         }
         Ok(())
     }

@@ -28,7 +28,7 @@ impl Job {
         let mut install = range.install();
         let mut open = output.begin(range.class, PartCutter::new(range.cut.bytes, range.cut.span))?;
         for (index, part) in (first_part..).zip(&range.parts) {
-            output.set_clean(&mut open, &mut install, (part.clean, part.horizon))?;
+            output.set_clean(&mut open, &mut install, part.clean, part.horizon)?;
             while let Some(batch) = scan.next_batch(index).transpose() {
                 let batch = match batch {
                     Ok(batch) => batch,

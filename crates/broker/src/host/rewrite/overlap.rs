@@ -10,7 +10,8 @@ pub(super) fn read_and_write<P: Sync, B: Default + Send>(
     mut read: impl FnMut(&P, &mut B) -> Result<(), JobError> + Send,
     mut write: impl FnMut(&P, &B) -> Result<(), JobError>,
 ) -> Result<(), JobError> {
-    let (mut current, mut next) = (B::default(), B::default());
+    let mut current = B::default();
+    let mut next = B::default();
     pieces.first().map_or(Ok(()), |first| read(first, &mut current))?;
     for (index, piece) in pieces.iter().enumerate() {
         match pieces.get(index + 1) {
@@ -49,7 +50,8 @@ mod tests {
 
     /// Copies the pieces 0 to 4. Bit `n` of `pattern` says whether write `n` overlaps. Returns what was written.
     fn copy(pattern: u8, bad_read: u8, bad_write: u8) -> (Vec<u8>, Result<(), JobError>) {
-        let (mut written, pattern) = (Vec::new(), Cell::new(pattern));
+        let mut written = Vec::new();
+        let pattern = Cell::new(pattern);
         let read = |piece: &u8, buffer: &mut u8| {
             *buffer = *piece;
             if *piece == bad_read { Err(JobError::Stopped) } else { Ok(()) }

@@ -177,7 +177,8 @@ impl SharedJob {
 /// At most `count` shares of about the same size, and of at least `min_bytes` except for the last one.
 fn split_tail(ranges: Vec<TailRange>, count: usize, min_bytes: u64) -> Vec<Task> {
     let share_bytes = ranges.iter().map(TailRange::bytes).sum::<u64>().div_ceil(count as u64).max(min_bytes);
-    let (mut shares, mut bytes) = (Vec::<Vec<TailRange>>::new(), 0);
+    let mut shares = Vec::<Vec<TailRange>>::new();
+    let mut bytes = 0;
     for range in ranges {
         let size = range.bytes();
         match shares.last_mut().filter(|_| bytes < share_bytes) {

@@ -117,7 +117,8 @@ impl Instances {
             self.by_expiry.remove(&(known.expires, id));
             let is_current = known.subscription_id == subscription.id && known.connection.strong_count() > 0;
             if now < known.expires && (is_current || known.is_terminated()) {
-                (instance.state, instance.must_resubscribe) = (known.state, known.must_resubscribe);
+                instance.state = known.state;
+                instance.must_resubscribe = known.must_resubscribe;
             }
         }
         self.evict(now);

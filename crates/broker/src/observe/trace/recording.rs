@@ -153,7 +153,8 @@ impl Recording {
         trace: Trace,
         filter: Arc<TraceFilter>,
         arrival: Arrival,
-        (head, frame): (RequestHead, &Bytes),
+        head: RequestHead,
+        frame: &Bytes,
     ) -> Recording {
         let body =
             head.body.map(|at| frame.slice(at..)).filter(|_| !secrets::may_have_any(head.api, head.version));

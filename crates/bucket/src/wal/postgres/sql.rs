@@ -117,7 +117,8 @@ impl Namespace {
     }
 
     pub(super) fn create(&self, server: ServerId, owner: &str) -> String {
-        let (owner, guard) = (hex(owner), self.guard(server, Barrier::With));
+        let owner = hex(owner);
+        let guard = self.guard(server, Barrier::With);
         format!(
             "{BEGIN};
             CREATE TABLE IF NOT EXISTS {self} (key text COLLATE \"C\" PRIMARY KEY, value bytea NOT NULL);

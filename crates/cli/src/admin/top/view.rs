@@ -62,7 +62,8 @@ impl View {
                 return ControlFlow::Break(());
             }
             KeyCode::Char(digit @ '1'..='4') => {
-                (self.zoom, self.scroll_rows) = (Some(digit as usize - '1' as usize), 0)
+                self.zoom = Some(digit as usize - '1' as usize);
+                self.scroll_rows = 0;
             }
             KeyCode::Char('0') | KeyCode::Esc => (self.zoom, self.scroll_rows) = (None, 0),
             KeyCode::Char('p' | ' ') => self.is_paused = !self.is_paused,

@@ -55,7 +55,8 @@ impl RangeReader {
     /// records and compaction leave gaps in the offsets, so this reads backwards in growing windows.
     pub(super) async fn find_last(
         &mut self,
-        (topic, partition): (&str, i32),
+        topic: &str,
+        partition: i32,
         mut range: Range<i64>,
         count: u32,
         selector: &mut Selector<'_>,

@@ -1,5 +1,5 @@
 //! The requests of a cluster with the default configuration, under a steady load of many producers that is spread
-//! evenly over the nodes. docs/guide/cluster.md compares this with measurements.
+//! evenly over the nodes.
 
 use super::Requests;
 use ottla_disk_format::slots::Timing;

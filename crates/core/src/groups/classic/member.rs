@@ -72,7 +72,8 @@ impl Member {
 
     /// The tickets of its requests that wait for a reply.
     pub(super) fn tickets(&self) -> impl Iterator<Item = TicketId> + use<> {
-        let (joining, syncing) = (self.joining.map(Ticket::id), self.syncing.map(Ticket::id));
+        let joining = self.joining.map(Ticket::id);
+        let syncing = self.syncing.map(Ticket::id);
         joining.into_iter().chain(syncing)
     }
 

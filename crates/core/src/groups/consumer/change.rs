@@ -163,7 +163,8 @@ impl<'a> Change<'a> {
     fn compute_target(&mut self) {
         let mut members: Vec<&ConsumerMember> = self.members().collect();
         members.sort_by_key(|member| (member.instance_id.is_none(), &member.instance_id, &member.member_id));
-        let (mut spec, mut numbers) = (GroupSpec::default(), BTreeMap::new());
+        let mut spec = GroupSpec::default();
+        let mut numbers = BTreeMap::new();
         for member in &members {
             let subscription = *numbers.entry((&member.topics, &member.regex)).or_insert_with(|| {
                 let names = self.subscriptions.topics_of(member).into_iter().flatten();

@@ -169,7 +169,8 @@ impl ConsumerGroup {
     {
         let member = self.member(&sender.member_id, sender.instance_id.as_deref())?;
         let classic = member.metadata.classic.as_ref().ok_or(MemberError::Unknown)?;
-        let (given, current) = (sender.generation, member.assignment.epoch);
+        let given = sender.generation;
+        let current = member.assignment.epoch;
         if given != current {
             return Err(Rejection::by("G-72", illegal_generation, Facts::Generation { given, current }));
         }

@@ -40,7 +40,8 @@ impl Groups {
 
     pub(crate) fn step_share(
         &mut self,
-        (now, wall): (Millis, Millis),
+        now: Millis,
+        wall: Millis,
         command: ShareCommand,
         catalog: &Catalog,
         out: &mut Effects,

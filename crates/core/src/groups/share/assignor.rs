@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 pub(super) fn assign<T: Ord + Copy>(partitions: &[T], previous: &[&[T]]) -> Vec<Vec<T>> {
     let members_each = previous.len().div_ceil(partitions.len());
     let places = members_each * partitions.len();
-    let (quota, mut extras) = (places / previous.len(), places % previous.len());
+    let quota = places / previous.len();
+    let mut extras = places % previous.len();
     let mut vacancies = vec![members_each; partitions.len()];
     let mut targets: Vec<BTreeSet<usize>> = Vec::new();
     for had in previous {

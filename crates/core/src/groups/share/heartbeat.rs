@@ -161,7 +161,8 @@ impl ShareGroup {
         member.assigned =
             target.filter(|at| catalog.topic(at.topic).is_some_and(is_subscribed)).copied().collect();
         if member.epoch != record.epochs.assignment_epoch {
-            (member.previous_epoch, member.epoch) = (member.epoch, record.epochs.assignment_epoch);
+            member.previous_epoch = member.epoch;
+            member.epoch = record.epochs.assignment_epoch;
         }
     }
 }

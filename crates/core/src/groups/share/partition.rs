@@ -95,12 +95,14 @@ impl SharePartition {
         let within = log.start..log.end.min(self.window_end(log.start, window));
         let mut available = self.available(within).map(|(offsets, _)| offsets).peekable();
         let first = available.peek()?.start;
-        let (mut end, mut count) = (first, 0);
+        let mut end = first;
+        let mut count = 0;
         while count < max_records
             && let Some(offsets) = available.next()
         {
             let taken = length(&offsets).min(max_records - count);
-            (end, count) = (offsets.start.plus(taken), count + taken);
+            end = offsets.start.plus(taken);
+            count += taken;
         }
         (count > 0).then_some((first..end, count))
     }

@@ -25,7 +25,8 @@ enum Affinity {
 pub(super) fn assign(subtopologies: &[(i32, usize)], members: &[MemberSpec]) -> Vec<Vec<Task>> {
     let mut placement = Placement::new(members);
     let other_processes = placement.processes.len().saturating_sub(1);
-    let (mut active, mut standby) = (BTreeMap::new(), BTreeMap::new());
+    let mut active = BTreeMap::new();
+    let mut standby = BTreeMap::new();
     for (subtopology, &(count, standbys)) in (0..).zip(subtopologies) {
         for task in (0..count).map(|partition| Task { is_standby: false, subtopology, partition }) {
             active.insert(task, 1);

@@ -22,7 +22,8 @@ impl StreamThread {
     pub(super) fn updated(mut self, request: &StreamsRequest) -> StreamThread {
         let old = self.metadata;
         if old.member_id != request.member_id {
-            (self.assignment.epoch, self.assignment.previous_epoch) = (0, 0);
+            self.assignment.epoch = 0;
+            self.assignment.previous_epoch = 0;
         }
         let metadata = StreamsMember {
             member_id: request.member_id.clone(),
@@ -44,7 +45,8 @@ impl StreamThread {
 
     /// Whether the change from `old` increases the group epoch (G-153).
     pub(super) fn needs_assignment(&self, old: &StreamThread) -> bool {
-        let (new, old) = (&self.metadata, &old.metadata);
+        let new = &self.metadata;
+        let old = &old.metadata;
         if new.instance_id.is_none() {
             return new != old;
         }

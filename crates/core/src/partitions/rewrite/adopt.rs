@@ -39,7 +39,8 @@ impl AdoptionLimits {
     /// Whether a reader of the range would read long pieces of the log: its batches are large, or they are an eighth
     /// of that and follow each other. The second kind may use only half of the memory.
     fn finds_long_pieces(self, range: &TailRange) -> bool {
-        let (bytes, batches) = (range.bytes(), range.batches.len() as u64);
+        let bytes = range.bytes();
+        let batches = range.batches.len() as u64;
         let ends =
             range.batches.iter().filter_map(|batch| Some((position(batch)?.0, u64::from(size(batch)))));
         let gaps = ends
@@ -113,7 +114,8 @@ impl Partitions {
         let mut ranges = Vec::new();
         let mut allowance = i64::from(self.live.segment_bytes) * SEGMENTS_PER_PLAN as i64;
         for topic in catalog.stored_topics().filter(|topic| topic.settings.compact || !sparse.is_empty()) {
-            let (class, cut) = (RetentionClass::of(&topic.settings), PartLimits::of(&topic.settings));
+            let class = RetentionClass::of(&topic.settings);
+            let cut = PartLimits::of(&topic.settings);
             for partition in
                 (0..topic.partitions).map(|partition| TopicPartition { topic: topic.id, partition })
             {

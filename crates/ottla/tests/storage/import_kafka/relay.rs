@@ -38,7 +38,8 @@ impl Relay {
     }
 
     pub(super) fn forward_to(&self, broker: String) {
-        let (listener, rules) = (self.listener.try_clone().unwrap(), Arc::clone(&self.rules));
+        let listener = self.listener.try_clone().unwrap();
+        let rules = Arc::clone(&self.rules);
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 let Ok(broker) = TcpStream::connect(&broker) else { continue };

@@ -123,12 +123,11 @@ impl World {
         let read_ahead = Arc::new(ReadAhead::new(1 << 20));
         let runs = RunFiles::new(blobs.clone(), identity, Arc::clone(&read_ahead), &BTreeSet::new());
         let groups = Arc::clone(&store) as Arc<dyn GroupStore>;
-        let storage = Storage { groups, blobs, runs: Arc::new(runs), read_ahead, remote: None };
+        let storage = Storage { identity, groups, blobs, runs: Arc::new(runs), read_ahead, remote: None };
         let chain = GroupChain { epoch: 1, sequence: 0, checksum: 0, had_entries: false };
         let options = Options { threads: false, recent: 1 << 20, ..Options::memory() };
         let stats = Arc::new(LogStats::new());
-        let core =
-            LogCore::new((options, callbacks), (identity, stats), storage, (chain, 0), State::default());
+        let core = LogCore::new(options, callbacks, stats, storage, chain, 0, State::default());
         core.begin_at(0);
         World { core: Arc::new(core), store, reported }
     }

@@ -7,7 +7,8 @@ use ottla_core::groups::streams::{StreamThread, StreamsGroup, TopologyResolution
 use ottla_types::record::Task;
 
 pub(super) fn detail(group: &StreamsGroup, user: &User, catalog: &Catalog) -> GroupDetail {
-    let (listing, epochs) = (group.listing(), group.epochs());
+    let listing = group.listing();
+    let epochs = group.epochs();
     let members: Vec<_> = group.members().map(|thread| member(thread, group, catalog)).collect();
     let obstacle = TopologyResolution::new(group.topology(), catalog).obstacle.map(|(_, why)| {
         if sees_topology(user, group) {

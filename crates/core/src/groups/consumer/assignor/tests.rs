@@ -24,7 +24,8 @@ fn assign(assignor: &str, sizes: &[i32], masks: &[u16], previous: &[Vec<TopicPar
             .zip(sizes.iter().copied())
             .filter(move |(id, _)| subscribes(mask, *id))
     };
-    let (mut spec, mut numbers) = (GroupSpec::default(), BTreeMap::new());
+    let mut spec = GroupSpec::default();
+    let mut numbers = BTreeMap::new();
     for (index, mask) in masks.iter().enumerate() {
         let subscription = *numbers.entry(mask).or_insert_with(|| spec.add_subscription(topics(*mask)));
         spec.members
@@ -65,7 +66,8 @@ fn check_stickiness(sizes: &[i32], members: usize, previous: &[Vec<TopicPartitio
         .map(|(old, new)| old.iter().filter(|at| new.contains(at)).count())
         .sum();
     let total = targets.concat().len();
-    let (quota, extras) = (total / members, total % members);
+    let quota = total / members;
+    let extras = total % members;
     let loads = previous.iter().take(members).map(Vec::len);
     let over_quota = loads.clone().filter(|load| *load > quota).count();
     assert_eq!(kept, loads.map(|load| load.min(quota)).sum::<usize>() + over_quota.min(extras));

@@ -89,8 +89,8 @@ impl<'a> Balancer<'a> {
     }
 
     fn update<T>(&mut self, member: usize, change: impl FnOnce(&mut Vec<TopicPartition>) -> T) {
-        let (loads, target) =
-            (&mut self.loads[self.spec.members[member].subscription], &mut self.targets[member]);
+        let loads = &mut self.loads[self.spec.members[member].subscription];
+        let target = &mut self.targets[member];
         loads.remove(&(target.len(), member));
         change(target);
         loads.insert((target.len(), member));
