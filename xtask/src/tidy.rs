@@ -3,6 +3,7 @@
 
 mod budgets;
 mod dependencies;
+mod doc_tests;
 mod imports;
 mod links;
 mod module_tables;
@@ -97,6 +98,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let (mut code, sizes) = budgets::check(&sources);
     findings.append(&mut code);
     findings.append(&mut test_files::check(&sources));
+    findings.append(&mut doc_tests::check(&packages, &sources));
     findings.append(&mut text::check(&root, &files)?);
     findings.append(&mut named::check(&root, &files)?);
     findings.append(&mut links::check(&root, &files)?);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 #[test]
+#[ignore = "slow: .ci/run slow-tests"]
 fn both_runs_of_a_seed_agree_and_no_promise_is_broken() {
     let mut compared = 0;
     for seed in 0..10 {
@@ -80,6 +81,7 @@ fn t_059_a_retry_is_no_false_duplicate_if_its_transaction_times_out_and_is_compa
 }
 
 #[test]
+#[ignore = "slow: .ci/run slow-tests"]
 fn acknowledged_schemas_keep_their_ids_through_crashes_and_takeovers() {
     let totals = totals(ottla_sim::REGISTRY_SEEDS, 4);
     assert!(totals["takeovers"] > 2, "only the first leader of each cluster has led");
@@ -89,6 +91,7 @@ fn acknowledged_schemas_keep_their_ids_through_crashes_and_takeovers() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run slow-tests"]
 fn a_restored_instant_has_the_state_and_the_batches_of_that_time() {
     let totals = totals(ottla_sim::HISTORY_SEEDS, 4);
     for name in

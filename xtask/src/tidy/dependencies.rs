@@ -17,6 +17,8 @@ pub(super) struct Package {
     pub(super) name: String,
     /// Its folder, relative to the root.
     pub(super) folder: String,
+    /// Whether it has a library with `doctest = false`.
+    pub(super) skips_doc_tests: bool,
     /// The packages it depends on outside tests and build scripts.
     dependencies: Vec<String>,
 }
@@ -24,7 +26,12 @@ pub(super) struct Package {
 #[cfg(test)]
 impl Package {
     pub(super) fn for_test(name: &str, folder: &str) -> Self {
-        Self { name: name.to_owned(), folder: folder.to_owned(), dependencies: Vec::new() }
+        Self {
+            name: name.to_owned(),
+            folder: folder.to_owned(),
+            skips_doc_tests: false,
+            dependencies: Vec::new(),
+        }
     }
 }
 
@@ -50,7 +57,9 @@ fn read_package(root: &Path, package: &Value) -> Package {
     // The code names a renamed dependency by its new name.
     let name = |one: &Value| one["rename"].as_str().map_or_else(|| text(&one["name"]), str::to_owned);
     let dependencies = dependencies.filter(|one| one["kind"].is_null()).map(name);
-    Package { name: text(&package["name"]), folder, dependencies: dependencies.collect() }
+    let mut targets = package["targets"].as_array().into_iter().flatten();
+    let skips_doc_tests = targets.any(|target| target["kind"][0] == "lib" && target["doctest"] == false);
+    Package { name: text(&package["name"]), folder, skips_doc_tests, dependencies: dependencies.collect() }
 }
 
 /// Checks the dependencies of each crate, and what pure crates declare.

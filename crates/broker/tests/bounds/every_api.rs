@@ -177,6 +177,7 @@ async fn play(world: &mut World, topic_ids: &[Uuid], row: (K, Option<i16>, Effec
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow: .ci/run slow-tests"]
 async fn no_request_multiplies_the_stored_state_or_reads_it_in_one_hold_of_the_lock() {
     let mut world = World::new().await;
     let topic_ids = state::fill(&mut world).await;

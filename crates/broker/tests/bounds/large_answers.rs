@@ -23,6 +23,7 @@ async fn call<R: Response>(
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow: .ci/run slow-tests"]
 async fn the_configurations_of_20_000_topics_take_little_memory() {
     const TOPICS: usize = 20_000;
     let mut world = World::new().await;
@@ -46,6 +47,7 @@ async fn the_configurations_of_20_000_topics_take_little_memory() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow: .ci/run slow-tests"]
 async fn each_stored_thing_is_shown_once() {
     let mut world = World::new().await;
     state::fill(&mut world).await;
