@@ -131,6 +131,7 @@ fn names(ended: &CommandResult, file: &str, from: u64, to: u64) -> bool {
 }
 
 #[test]
+#[ignore = "slow: .ci/run slow-tests"]
 fn a_flipped_byte_anywhere_is_named_by_file_and_offset() {
     let folder = tempfile::tempdir().unwrap();
     make(folder.path(), 5);

@@ -21,6 +21,7 @@ fn convert(source: &Storage) -> Storage {
 }
 
 #[test]
+#[ignore = "slow: .ci/run slow-tests"]
 fn every_stored_folder_becomes_a_cluster_and_goes_round_the_circle() {
     for fixture in fixture::names() {
         let bucket = convert(&Storage::of_fixture(Medium::Folder, &fixture));
@@ -31,6 +32,7 @@ fn every_stored_folder_becomes_a_cluster_and_goes_round_the_circle() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run slow-tests"]
 fn every_stored_bucket_becomes_a_cluster_again() {
     for fixture in fixture::names() {
         let folder = convert(&Storage::of_fixture(Medium::Bucket, &fixture));

@@ -92,11 +92,13 @@ fn a_deleted_topic_leaves_the_bucket() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run slow-tests"]
 fn a_deleted_topic_leaves_the_folder_and_its_archive() {
     erase_a_topic("--data data --archive --bucket s3://events/s").out("restore s3://events/s copy", "");
 }
 
 #[test]
+#[ignore = "slow: .ci/run slow-tests"]
 fn a_deleted_topic_leaves_every_place_after_its_history() {
     for place in ["--data data", "--bucket s3://events/s", "--data data --archive --bucket s3://events/s"] {
         erase_a_topic(&format!("{place} --set ottla.history.ms=1s"));
