@@ -36,16 +36,19 @@ async function consume() {
   const consumer = kafka.consumer({ groupId: `${task.client}-${process.pid}`, maxWaitTimeInMs: 100 });
   await consumer.connect();
   await consumer.subscribe({ topics, fromBeginning: true });
-  const records = [];
+  // kafkajs rejoins its group when a partition moves to another node, and then reads from the beginning, because
+  // nothing is committed. A record that is stored twice has two offsets, so it still appears twice.
+  const records = new Map();
   await new Promise((resolve, reject) => {
     const eachMessage = async (record) => {
-      if (records.push(record) === topics.length * task.records) resolve();
+      records.set(`${record.topic} ${record.partition} ${record.message.offset}`, record);
+      if (records.size === topics.length * task.records) resolve();
     };
     consumer.run({ eachMessage, autoCommit: false }).catch(reject);
   });
   await consumer.disconnect();
   const results = Object.fromEntries(topics.map((topic) => [topic, []]));
-  for (const { topic, message } of records) {
+  for (const { topic, message } of records.values()) {
     results[topic].push(await deserialize(topic, task.topics[topic], message));
   }
   return results;
