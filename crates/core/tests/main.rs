@@ -5,6 +5,7 @@ mod access;
 mod groups;
 mod maintenance;
 mod memory;
+mod nodes;
 mod pieces;
 mod registry;
 mod rules;
