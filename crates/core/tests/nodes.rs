@@ -1,4 +1,5 @@
 //! The nodes of a cluster, its level, and the object numbers that nodes reserve.
+#![expect(clippy::unwrap_used, reason = "a command that gets no reply fails its test")]
 
 use ottla_core::config::Settings;
 use ottla_core::nodes::{
