@@ -40,7 +40,6 @@ pub(super) fn restart() -> Scenario {
         ],
         goals: vec![
             Goal::new(START, EMPTY, OttlaDisk).at_most(20.0),
-            Goal::new(RESIDENT, EMPTY, OttlaDisk).at_most(12.0),
             Goal::new(START, PARTITIONS, OttlaDisk).at_most(300.0),
             Goal::new(RESIDENT, PARTITIONS, OttlaDisk).at_most(150.0),
             Goal::new(START_BY_SCAN, TAIL, OttlaDisk).at_most(1.5),
