@@ -11,8 +11,10 @@ use axum::Router;
 use axum::handler::Handler;
 use axum::http::Method;
 use axum::middleware::from_fn_with_state;
+use axum::response::Response;
 use axum::routing::{MethodRouter, get, post};
 use serde::Serialize;
+use std::pin::Pin;
 use std::sync::Arc;
 
 /// A row of the table of routes.
@@ -25,6 +27,10 @@ pub struct Route {
     /// What a user of a secured broker needs.
     pub right: Right,
 }
+
+/// The handler of a page. It is a trait object because axum's layers around each distinct type of handler are slow to
+/// compile.
+type PageHandler = Arc<dyn Fn(PageRequest) -> Pin<Box<dyn Future<Output = Response> + Send>> + Send + Sync>;
 
 /// Routes with their handlers.
 #[derive(Default)]
@@ -46,12 +52,20 @@ impl RouteTable {
         T: Template + Serialize + 'static,
         F: Future<Output = Result<T, HttpError>> + Send + 'static,
     {
-        self.get(path, right, move |request: PageRequest| async move {
-            make(request).await.map_or_else(|error| error.as_html(), |page| html(&page))
+        let as_html: PageHandler = Arc::new(move |request| {
+            let page = make(request);
+            Box::pin(async move { page.await.map_or_else(|error| error.as_html(), |page| html(&page)) })
         });
-        self.get(&format!("{JSON}{path}"), right, move |request: PageRequest| async move {
-            make(request).await.map_or_else(|error| error.as_json(), |page| json(&page))
+        let as_json: PageHandler = Arc::new(move |request| {
+            let page = make(request);
+            Box::pin(async move { page.await.map_or_else(|error| error.as_json(), |page| json(&page)) })
         });
+        self.get_page(path, right, as_html);
+        self.get_page(&format!("{JSON}{path}"), right, as_json);
+    }
+
+    fn get_page(&mut self, path: &str, right: Right, handler: PageHandler) {
+        self.get(path, right, move |request: PageRequest| handler(request));
     }
 
     pub(crate) fn routes(&self) -> impl Iterator<Item = &Route> {
