@@ -1,6 +1,7 @@
 //! The rules of style and structure, checked: `cargo xtask tidy`. Allowed dependencies, banned words and the lists of
 //! what is not mended yet stand in xtask/tidy.toml; those lists may only shrink.
 
+mod assertions;
 mod budgets;
 mod dependencies;
 mod doc_tests;
@@ -97,6 +98,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     findings.extend(tables.check(&root)?);
     let (mut code, sizes) = budgets::check(&sources);
     findings.append(&mut code);
+    findings.append(&mut assertions::check(&sources));
     findings.append(&mut test_files::check(&sources));
     findings.append(&mut doc_tests::check(&packages, &sources));
     findings.append(&mut text::check(&root, &files)?);

@@ -11,6 +11,7 @@ use crate::read::array;
 use crate::record::{DecodeError, Reader, read};
 use crate::snapshot::{CHUNK_HEADER, SNAPSHOT_HEADER};
 pub use crate::span::{FieldSpan, FieldValue};
+use ottla_types::debug_check_eq;
 
 /// The spans of an entry without its length, as [`crate::record::decode`] reads it, and the error if it cannot be read
 /// to its end.
@@ -114,7 +115,7 @@ const END: [Row; 5] = [
 
 /// The spans of an identity.
 pub fn identity(bytes: &[u8]) -> Vec<FieldSpan> {
-    debug_assert_eq!(IDENTITY.iter().map(|row| row.1).sum::<usize>(), IDENTITY_LEN);
+    debug_check_eq!(IDENTITY.iter().map(|row| row.1).sum::<usize>(), IDENTITY_LEN);
     header(bytes, &IDENTITY)
 }
 
@@ -125,7 +126,7 @@ pub fn segment_header(bytes: &[u8]) -> Vec<FieldSpan> {
 
 /// The spans of the header of a group.
 pub fn group_header(bytes: &[u8]) -> Vec<FieldSpan> {
-    debug_assert_eq!(GROUP.iter().map(|row| row.1).sum::<usize>(), GROUP_HEADER);
+    debug_check_eq!(GROUP.iter().map(|row| row.1).sum::<usize>(), GROUP_HEADER);
     header(bytes, &GROUP)
 }
 
@@ -133,14 +134,14 @@ pub fn group_header(bytes: &[u8]) -> Vec<FieldSpan> {
 pub fn snapshot_header(bytes: &[u8]) -> Vec<FieldSpan> {
     const CHECKSUM: Row = ("checksum", 4, As::Hex, "of the bytes before");
     let rows: Vec<Row> = SNAPSHOT.into_iter().chain([CHECKSUM]).collect();
-    debug_assert_eq!(rows.iter().map(|row| row.1).sum::<usize>(), SNAPSHOT_HEADER);
+    debug_check_eq!(rows.iter().map(|row| row.1).sum::<usize>(), SNAPSHOT_HEADER);
     header(bytes, &rows)
 }
 
 /// The spans of the header of a chunk, or of the end of a snapshot, in a snapshot of this format.
 pub fn chunk_header(format: u16, bytes: &[u8]) -> Vec<FieldSpan> {
     const POSITION: Row = ("position", 8, As::Number, "of the log when this was taken");
-    debug_assert_eq!(CHUNK.iter().chain([&POSITION]).map(|row| row.1).sum::<usize>(), CHUNK_HEADER);
+    debug_check_eq!(CHUNK.iter().chain([&POSITION]).map(|row| row.1).sum::<usize>(), CHUNK_HEADER);
     let mut rows: Vec<Row> = match bytes.get(4..8) {
         Some(b"OTEN") => END.to_vec(),
         _ => CHUNK.to_vec(),

@@ -13,6 +13,7 @@ use crate::checksum::PartialChecksum;
 use crate::geometry::align_up;
 use crate::identity::Identity;
 use crate::read::{put, u16_at, u32_at, u64_at};
+use ottla_types::debug_check_eq;
 
 const MAGIC: &[u8; 4] = b"OTGR";
 
@@ -96,7 +97,7 @@ pub fn seal_group(header: &GroupHeader, group: &mut [u8]) -> u32 {
 
 /// As [`seal_group`], without reading the entries again that `known` covers.
 pub fn seal_group_from(header: &GroupHeader, group: &mut [u8], known: PartialChecksum) -> u32 {
-    debug_assert_eq!(header.len(), group.len() as u64);
+    debug_check_eq!(header.len(), group.len() as u64);
     put(group, 4, MAGIC);
     put(group, 8, &GROUP_FORMAT.to_le_bytes());
     put(group, 10, &header.shard.to_le_bytes());

@@ -8,6 +8,7 @@
 
 use bytes::Bytes;
 use ottla_sync::{Mutex, MutexGuard};
+use ottla_types::debug_check;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -114,7 +115,7 @@ impl RangeCache {
     pub(crate) fn finish(&self, key: Key, bytes: Option<Bytes>) {
         let mut ranges = self.lock();
         let Some(entry) = ranges.entries.get_mut(&key) else { return };
-        debug_assert!(entry.bytes.is_none(), "{key:?} was downloaded twice");
+        debug_check!(entry.bytes.is_none(), "{key:?} was downloaded twice");
         let waiters = std::mem::take(&mut entry.waiters);
         let length = entry.end - key.1;
         entry.bytes = bytes.filter(|bytes| bytes.len() as u64 == length);
@@ -193,16 +194,13 @@ impl Ranges {
         while let Some(key) = evictable.keys.pop_if(|_| self.stats.held_bytes + needed > capacity) {
             evictable.bytes -= self.remove(key);
         }
-        debug_assert!(self.stats.held_bytes + needed <= capacity);
+        debug_check!(self.stats.held_bytes + needed <= capacity);
         true
     }
 
     /// Begins the download of an absent range. [`RangeCache::finish`] must follow.
     pub(crate) fn admit(&mut self, file: File, range: &Range<u64>, pins: &mut Pins) {
-        debug_assert!(
-            !range.is_empty() && self.is_absent(file, range),
-            "{range:?} of {file:?} is not absent"
-        );
+        debug_check!(!range.is_empty() && self.is_absent(file, range), "{range:?} of {file:?} is not absent");
         let pin = Arc::new(());
         pins.0.insert((file, range.start), Arc::clone(&pin));
         let entry = Entry {

@@ -4,6 +4,7 @@
 
 pub mod acl;
 mod batch;
+mod debug_check;
 mod ids;
 mod object;
 pub mod record;
@@ -12,6 +13,7 @@ mod split_mix;
 pub mod undelete;
 
 pub use batch::{BatchSummary, TimestampType};
+pub use debug_check::DEBUG_CHECKS;
 pub use ids::{
     LogPosition, Millis, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition, next_sequence,
     sequence_after,

@@ -15,6 +15,7 @@ use crate::error::HttpError;
 use crate::record::{DEFAULT_SHOWN, MAX_DECOMPRESSED, RecordRow, http_error, offset_of, unreadable};
 use crate::request::PageRequest;
 use crate::shard::records::{self, ReadError, RecordRange, SearchRange};
+use ottla_types::debug_check;
 use ottla_wire::batch::{Batch, BatchError, split};
 use read_ahead::ReadAhead;
 use std::collections::VecDeque;
@@ -128,7 +129,7 @@ impl Search {
         }
         let cursor = &mut self.cursors[index];
         let downloaded = offsets.start.max(cursor.downloaded_from)..offsets.end;
-        debug_assert!(!downloaded.is_empty(), "the search would not advance");
+        debug_check!(!downloaded.is_empty(), "the search would not advance");
         let window = records::read_last(&self.app.broker, &self.topic, partition, downloaded).await;
         let (from, pieces) = window.map_err(|error| http_error(error, &self.topic, partition))?;
         let mut scan = WindowScan {

@@ -198,12 +198,12 @@ fn build(root: &Path, copy: &Path) -> Result<PathBuf, String> {
     let target = root.join("target/planted/build");
     let status = Command::new("cargo")
         .args(["build", "--quiet", "--package", "ottla-sim"])
+        .args(["--config", "profile.dev.package.ottla-types.debug-assertions=false"])
         .current_dir(copy)
         .env("CARGO_TARGET_DIR", &target)
         .env("CARGO_INCREMENTAL", "0")
         .env("CARGO_PROFILE_DEV_OPT_LEVEL", "1")
         .env("CARGO_PROFILE_DEV_DEBUG", "0")
-        .env("CARGO_PROFILE_DEV_DEBUG_ASSERTIONS", "false")
         .env("CARGO_PROFILE_DEV_OVERFLOW_CHECKS", "false")
         .env("CARGO_PROFILE_DEV_LTO", "off")
         .env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "16")

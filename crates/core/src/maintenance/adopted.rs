@@ -5,6 +5,7 @@ use super::context::{Context, PlannedJob};
 use super::job::JobFailure;
 use super::limits::{Limits, RETRY_DELAY};
 use crate::partitions::{TailRange, size};
+use ottla_types::debug_check;
 use std::collections::BTreeSet;
 
 #[derive(Debug, Default)]
@@ -42,7 +43,7 @@ impl AdoptedLane {
         context: &mut Context<'_>,
         mut ranges: Vec<TailRange>,
     ) -> Option<PlannedJob> {
-        debug_assert!(!self.is_busy);
+        debug_check!(!self.is_busy);
         let first = u64::from(size(ranges.first()?.batches.first()?));
         let limit = context.limits.job_bytes.max(first).min(context.room_with_reserve());
         let mut bytes = 0;

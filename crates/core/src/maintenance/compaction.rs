@@ -18,7 +18,7 @@ use crate::compaction::{Cleanable, Compactable, PassState};
 use crate::partitions::Partition;
 use crate::shard::Shard;
 use ottla_types::record::RunPart;
-use ottla_types::{Millis, Offset, TopicPartition};
+use ottla_types::{Millis, Offset, TopicPartition, debug_check};
 use std::collections::{BTreeSet, VecDeque};
 
 /// The partitions, parts and batches that one poll examines in the search for partitions that are due.
@@ -188,7 +188,7 @@ impl CompactionLane {
             return None;
         }
         let range = compactable(context, pass.at, pass.due.dirty, parts)?;
-        debug_assert!(!pass.is_cleaning || range.first() >= pass.cursor, "a part spans the fence");
+        debug_check!(!pass.is_cleaning || range.first() >= pass.cursor, "a part spans the fence");
         let step = Box::new(CompactionStep {
             range,
             now: context.shard.wall(context.now),

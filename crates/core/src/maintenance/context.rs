@@ -8,7 +8,7 @@ use super::run_table::RunTable;
 use crate::catalog::Topic;
 use crate::partitions::{MergeRange, PartLimits, Partition, TailRange};
 use crate::shard::Shard;
-use ottla_types::{Millis, Offset, TopicPartition};
+use ottla_types::{Millis, Offset, TopicPartition, debug_check};
 use std::collections::BTreeSet;
 
 /// A job that a lane has decided on.
@@ -91,7 +91,7 @@ impl Context<'_> {
     /// The job that copies these batches into runs; none if there are none.
     pub(super) fn tail_job(&self, mut ranges: Vec<TailRange>) -> Option<PlannedJob> {
         for range in &mut ranges {
-            debug_assert!(!range.batches.is_empty());
+            debug_check!(!range.batches.is_empty());
             range.cut = self.capped(range.cut);
             if let Some(topic) = self.shard.catalog().stored_topic(range.partition.topic) {
                 range.class = self.classes.coarse(topic);

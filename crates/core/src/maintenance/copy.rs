@@ -11,8 +11,8 @@ use super::run_table::RunTable;
 use super::windows::Generation;
 use crate::partitions::{MergeRange, PartKey, Partition};
 use crate::shard::Shard;
-use ottla_types::Millis;
 use ottla_types::record::RunPart;
+use ottla_types::{Millis, debug_check};
 use std::collections::BTreeSet;
 
 /// A copy is given up after this many failures in a row, so that it does not hold up the copies behind it.
@@ -137,7 +137,7 @@ impl RunCopy {
     /// Takes the report of the last job, or none if it has failed.
     pub(super) fn finish_job(&mut self, now: Millis, report: Option<&JobReport>) {
         let Some(report) = report else { return self.fail(now) };
-        debug_assert!(
+        debug_check!(
             self.next_cursor.is_none() || self.next_cursor > self.cursor,
             "a slice made no progress"
         );

@@ -14,7 +14,7 @@ use super::job::{JobId, JobReport, PartPlace, Task};
 use crate::partitions::{MergeRange, Partition};
 use crate::shard::Shard;
 use ottla_types::record::RunPart;
-use ottla_types::{LogPosition, Millis, Offset, TopicId, TopicPartition};
+use ottla_types::{LogPosition, Millis, Offset, TopicId, TopicPartition, debug_check};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a pass copies in a bucket for the sake of expired records whose grace period has not ended, in bytes.
@@ -69,7 +69,7 @@ impl ErasureLane {
     }
 
     pub(super) fn begin(&mut self, goal: ErasureGoal, next_job: JobId) {
-        debug_assert!(matches!(self.stage, Stage::Idle) && self.copy.is_none());
+        debug_check!(matches!(self.stage, Stage::Idle) && self.copy.is_none());
         self.stage = Stage::Log(goal);
         self.first_job = next_job;
         self.has_failed = false;

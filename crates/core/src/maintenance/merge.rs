@@ -8,7 +8,7 @@ use super::limits::Limits;
 use super::windows::{Generation, Window, WindowRules};
 use crate::partitions::{MergeRange, PartKey};
 use crate::shard::Shard;
-use ottla_types::Millis;
+use ottla_types::{Millis, debug_check};
 use std::collections::VecDeque;
 
 /// The windows of one level that are merged at once. A long merge of one level thus never delays another level.
@@ -138,7 +138,7 @@ impl Merge {
 
     /// Inputs that were not copied move up a level as they are. A wider window may make merging them worthwhile.
     fn close(self, context: &mut Context<'_>) {
-        debug_assert!(self.job.is_none());
+        debug_check!(self.job.is_none());
         let next = Generation { level: self.level.saturating_add(1), ..self.copy.target };
         for run in self.copy.close(context.shard, context.runs) {
             context.runs.enqueue(context.shard, run, next);

@@ -12,7 +12,7 @@ use super::windows::Generation;
 use super::{flush, holes, merge};
 use crate::shard::Shard;
 use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord};
-use ottla_types::{LogPosition, Millis, Offset, TopicPartition};
+use ottla_types::{LogPosition, Millis, Offset, TopicPartition, debug_check};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -211,7 +211,7 @@ impl Planner {
         lane: Lane,
         PlannedJob { task, cost, runs }: PlannedJob,
     ) -> Job {
-        debug_assert!(cost.bytes <= self.limits.job_bytes || cost.parts <= 1, "a job exceeds its budget");
+        debug_check!(cost.bytes <= self.limits.job_bytes || cost.parts <= 1, "a job exceeds its budget");
         let id = self.next_job;
         self.next_job.0 += 1;
         self.runs.claim(&runs);
@@ -241,7 +241,7 @@ impl Planner {
         outcome: Result<JobReport, JobFailure>,
     ) -> Vec<Action> {
         let mut actions = Vec::new();
-        debug_assert!(self.running.contains_key(&id), "{id:?} is not running");
+        debug_check!(self.running.contains_key(&id), "{id:?} is not running");
         let Some(job) = self.running.remove(&id) else { return actions };
         self.next_poll = now;
         self.runs.release(&job.runs);

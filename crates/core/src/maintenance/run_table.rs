@@ -6,7 +6,7 @@ use super::windows::{Generation, Windows};
 use crate::partitions::{RetentionClass, RunUse};
 use crate::shard::Shard;
 use ottla_types::record::RunPart;
-use ottla_types::{Millis, TopicId};
+use ottla_types::{Millis, TopicId, debug_check};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -68,13 +68,13 @@ impl RunTable {
         let class = topic.map(|topic| classes.exact(topic));
         let state = RunState { size: None, class, generation, copies: 0, holes: Vec::new() };
         let earlier = self.states.insert(run, state);
-        debug_assert!(earlier.is_none(), "run {run} was written twice");
+        debug_check!(earlier.is_none(), "run {run} was written twice");
         self.unsurveyed.insert(run);
     }
 
     pub(super) fn set_size(&mut self, now: Millis, run: u64, size: RunSize, live: RunUse) {
         let Some(state) = self.states.get_mut(&run) else { return };
-        debug_assert!(live.parts <= size.parts, "run {run} has more live parts than it was written with");
+        debug_check!(live.parts <= size.parts, "run {run} has more live parts than it was written with");
         state.size = Some(size);
         self.unsurveyed.remove(&run);
         if live.parts < size.parts || live.parts == 0 {
@@ -96,7 +96,7 @@ impl RunTable {
     }
 
     pub(super) fn remove(&mut self, run: u64) {
-        debug_assert!(!self.claimed.contains(&run), "run {run} is removed while a job reads it");
+        debug_check!(!self.claimed.contains(&run), "run {run} is removed while a job reads it");
         if let Some(RunState { class: Some(class), generation, .. }) = self.states.remove(&run) {
             self.windows.remove(class, generation, run);
         }
@@ -123,7 +123,7 @@ impl RunTable {
     }
 
     pub(super) fn claim(&mut self, runs: &BTreeSet<u64>) {
-        debug_assert!(self.claimed.is_disjoint(runs), "two jobs read the same run");
+        debug_check!(self.claimed.is_disjoint(runs), "two jobs read the same run");
         self.claimed.extend(runs);
     }
 

@@ -10,7 +10,7 @@
 //! So a byte is merged at most twice, however much is stored.
 
 use crate::partitions::RetentionClass;
-use ottla_types::Millis;
+use ottla_types::{Millis, debug_check};
 use std::collections::BTreeMap;
 
 /// Generations of this level are merged only when the part index is short of memory.
@@ -111,7 +111,7 @@ impl Windows {
     pub(super) fn insert(&mut self, class: RetentionClass, generation: Generation, run: u64, bytes: u64) {
         let queue = self.queues.entry(key(class, generation.level)).or_default();
         let earlier = queue.generations.entry(generation).or_default().insert(run, bytes);
-        debug_assert!(earlier.is_none(), "run {run} is queued twice");
+        debug_check!(earlier.is_none(), "run {run} is queued twice");
         queue.runs += 1;
         queue.bytes += bytes;
     }

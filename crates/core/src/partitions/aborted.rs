@@ -4,8 +4,8 @@
 //! the leaves of a tree whose nodes know the bounds of both offsets, and a search skips the nodes that cannot match.
 //! A clone shares all nodes, and a change copies only the shared nodes on its path.
 
-use ottla_types::Offset;
 use ottla_types::record::AbortedTransaction;
+use ottla_types::{Offset, debug_check};
 use std::sync::Arc;
 
 /// The most transactions in a leaf, and the most children of a branch.
@@ -179,7 +179,7 @@ impl Node {
                 self.bounds = children.iter().map(|child| child.bounds).fold(Bounds::NONE, Bounds::union);
             }
         }
-        debug_assert!(self.width() <= WIDTH);
+        debug_check!(self.width() <= WIDTH);
     }
 
     /// Appends the content of the next sibling, if it fits.

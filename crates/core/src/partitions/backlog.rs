@@ -8,7 +8,7 @@ use super::batch_size::size;
 use super::view::share;
 use super::{Isolation, Partition, Partitions, Source};
 use ottla_types::record::{BatchPlace, RunPart};
-use ottla_types::{Millis, Offset, TopicPartition};
+use ottla_types::{Millis, Offset, TopicPartition, debug_check};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::ops::Range;
@@ -197,7 +197,7 @@ fn first_piece(partitions: &Partitions, position: usize, source: Source) -> Back
         Source::Part { part, to, .. } => {
             let from = source.base_offset();
             let to = to.min(end_of_slice(&part, from));
-            debug_assert!(from < to, "an empty piece would be repeated forever");
+            debug_check!(from < to, "an empty piece would be repeated forever");
             let source = Source::Part { part, from, to };
             BacklogPiece { position, source, bytes: share(&part, from, to), file, place }
         }

@@ -9,7 +9,7 @@
 use super::part_list::PartList;
 use super::tail::Tail;
 use ottla_types::record::{PartsInstalled, RunPart, StoredBatch};
-use ottla_types::{Millis, Offset};
+use ottla_types::{Millis, Offset, debug_check, debug_check_eq};
 use std::cmp::Reverse;
 use std::ops::Range;
 
@@ -133,7 +133,7 @@ impl Index {
         let parts = self.range(installed).filter(|_| in_order(installed))?;
         let expired = installed.parts.partition_point(|part| part.last_offset < log_start);
         let parts = self.replace_parts(parts, &installed.parts[expired..]);
-        debug_assert!(
+        debug_check!(
             parts.iter().all(|part| installed.from <= part.base_offset && part.last_offset <= installed.to)
         );
         let batches = self.tail.remove(installed.from, installed.to.plus(1));
@@ -162,13 +162,13 @@ impl Index {
     fn replace_parts(&mut self, range: Range<usize>, new: &[RunPart]) -> Vec<RunPart> {
         let old = self.parts.replace(range, new);
         self.bytes = self.bytes + bytes(new) - bytes(&old);
-        debug_assert!(self.parts().len() > 1 || self.bytes == bytes(self.parts()));
+        debug_check!(self.parts().len() > 1 || self.bytes == bytes(self.parts()));
         old
     }
 
     /// Everything.
     pub(super) fn release(&self) -> ReleasedData {
-        debug_assert_eq!(self.bytes, bytes(self.parts()));
+        debug_check_eq!(self.bytes, bytes(self.parts()));
         ReleasedData {
             parts: self.parts().to_vec(),
             batches: self.tail.iter().collect(),

@@ -1,6 +1,7 @@
 //! The parts of a partition as one slice that is cheap to shorten at its front, and that a snapshot can share.
 
 use ottla_types::record::RunPart;
+use ottla_types::{debug_check, debug_check_eq};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -29,8 +30,8 @@ impl PartList {
             slots.extend_from_slice(&self.as_slice()[range.end..]);
             *self = PartList { slots: (len > 0).then(|| Arc::new(slots)), start: 0 };
         }
-        debug_assert_eq!(self.as_slice().len(), len);
-        debug_assert!(self.capacity() <= len + len / 2);
+        debug_check_eq!(self.as_slice().len(), len);
+        debug_check!(self.capacity() <= len + len / 2);
         old
     }
 

@@ -18,7 +18,7 @@ use ottla_types::record::{
     AbortedTransaction, BatchAppended, BatchPlace, Marker, PartitionRestored, PartsInstalled, ProducerState,
     RunPart, StoredBatch,
 };
-use ottla_types::{BatchSummary, Millis, Offset, ProducerId};
+use ottla_types::{BatchSummary, Millis, Offset, ProducerId, debug_check};
 
 /// The memory of a part in the index from runs to their parts, in bytes.
 const REVERSE_INDEX_BYTES: usize = 32;
@@ -222,7 +222,7 @@ impl Partition {
 
     /// Everything below `end` is durable. True if that is news.
     pub(crate) fn advance(&mut self, end: Offset) -> bool {
-        debug_assert!(end <= self.next_offset, "only appended records become durable");
+        debug_check!(end <= self.next_offset, "only appended records become durable");
         if end <= self.high_watermark {
             return false;
         }

@@ -2,7 +2,7 @@
 
 use super::{Partition, Partitions};
 use ottla_types::record::RunPart;
-use ottla_types::{Millis, Offset, TopicId, TopicPartition};
+use ottla_types::{Millis, Offset, TopicId, TopicPartition, debug_check, debug_check_eq};
 use std::cmp::Reverse;
 use std::collections::binary_heap::PeekMut;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -68,12 +68,12 @@ impl Runs {
     }
 
     pub(super) fn remove(&mut self, part: &RunPart) {
-        debug_assert!(self.used.contains_key(&part.run), "a part of run {} is released twice", part.run);
+        debug_check!(self.used.contains_key(&part.run), "a part of run {} is released twice", part.run);
         let Some(run) = self.used.get_mut(&part.run) else { return };
         run.live.parts -= 1;
         run.live.bytes -= part.bytes;
         if run.live.parts == 0 {
-            debug_assert_eq!(run.live.bytes, 0, "run {} has bytes but no parts", part.run);
+            debug_check_eq!(run.live.bytes, 0, "run {} has bytes but no parts", part.run);
             self.used.remove(&part.run);
         }
     }

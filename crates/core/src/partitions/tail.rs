@@ -3,7 +3,7 @@
 
 use super::batch_size::{MARKER_BYTES, size};
 use ottla_types::record::{BatchPlace, Marker, StoredBatch};
-use ottla_types::{LogPosition, Millis, ObjectAddress, Offset};
+use ottla_types::{LogPosition, Millis, ObjectAddress, Offset, debug_check, debug_check_eq};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
@@ -91,7 +91,7 @@ impl Entry {
 
 impl Chunk {
     fn push(&mut self, batch: &StoredBatch) {
-        debug_assert!(self.entries.len() < CHUNK);
+        debug_check!(self.entries.len() < CHUNK);
         if let BatchPlace::Marker(marker) = batch.place {
             self.markers.push((batch.base_offset, marker));
         }
@@ -113,7 +113,7 @@ impl Chunk {
             .take(places.start)
             .chain(self.batches(places.end))
             .for_each(|batch| rest.push(&batch));
-        debug_assert_eq!(rest.bytes + self.entries[places].iter().map(Entry::bytes).sum::<u64>(), self.bytes);
+        debug_check_eq!(rest.bytes + self.entries[places].iter().map(Entry::bytes).sum::<u64>(), self.bytes);
         rest
     }
 
@@ -249,8 +249,8 @@ impl Tail {
         }
         self.entries -= removed.len();
         self.bytes -= removed.iter().map(|batch| u64::from(size(batch))).sum::<u64>();
-        debug_assert_eq!(self.sealed.is_none(), self.entries == self.open.entries.len());
-        debug_assert!(self.entries > 0 || self.bytes == 0);
+        debug_check_eq!(self.sealed.is_none(), self.entries == self.open.entries.len());
+        debug_check!(self.entries > 0 || self.bytes == 0);
         removed
     }
 
@@ -274,7 +274,7 @@ impl Tail {
 
     /// The open chunk has the number after the last sealed one.
     fn chunk(&self, number: usize) -> &Chunk {
-        debug_assert!(number <= self.sealed().len());
+        debug_check!(number <= self.sealed().len());
         self.sealed().get(number).map_or(&self.open, Arc::as_ref)
     }
 

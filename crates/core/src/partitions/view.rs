@@ -5,7 +5,7 @@ use super::batch_size::size;
 use super::index::Source;
 use crate::refusal::Refusal;
 use ottla_types::record::{AbortedTransaction, BatchPlace, RunPart, StoredBatch};
-use ottla_types::{Millis, Offset};
+use ottla_types::{Millis, Offset, debug_check};
 use std::fmt::{self, Display};
 use std::ops::Range;
 
@@ -181,7 +181,7 @@ impl Partition {
             }
         }
         let ReadCollector { sources, bytes, most, .. } = taken;
-        debug_assert!(most <= max_bytes || (first_whole && sources.len() == 1));
+        debug_check!(most <= max_bytes || (first_whole && sources.len() == 1));
         let aborted = match (isolation, sources.last()) {
             (Isolation::Committed, Some(last)) => self.aborted_between(from, last.last_offset()),
             _ => Vec::new(),

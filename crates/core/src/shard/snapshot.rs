@@ -22,7 +22,7 @@ use ottla_types::record::{
     AclRecord, CatalogRecord, GroupRecord, LogRecord, OffsetRecord, RegistryRecord, SnapshotReached,
     SnapshotUnit, TransactionRecord, UserRecord,
 };
-use ottla_types::{LogPosition, TopicId, TopicPartition};
+use ottla_types::{LogPosition, TopicId, TopicPartition, debug_check};
 
 /// A piece of a snapshot. Later changes of the state do not affect it, so any thread can turn it into rows.
 #[derive(Debug)]
@@ -169,7 +169,7 @@ impl Shard {
             }
             SnapshotUnit::Topic(id) => self.catalog.snapshot_topic(*id, rows),
             SnapshotUnit::Partition(at) => {
-                debug_assert!(piece.after.is_empty(), "the partitions follow each other");
+                debug_check!(piece.after.is_empty(), "the partitions follow each other");
                 let image = self.partitions.image_of(*at);
                 let items = image.as_ref().map_or(0, PartitionImage::weight);
                 piece.partitions.extend(image);

@@ -1,6 +1,7 @@
 //! The groups that were handed to the store and are not durable yet.
 
 use crate::group_store::SealedGroup;
+use ottla_types::debug_check;
 use std::collections::VecDeque;
 
 /// Groups in flight, in the order of the log. The store may finish them in any order; they leave in order.
@@ -21,7 +22,7 @@ struct GroupInFlight {
 impl InFlight {
     /// Adds a group after all others.
     pub(crate) fn begin(&mut self, sequence: u64, end: u64) {
-        debug_assert!(self.groups.back().is_none_or(|last| last.sequence < sequence && last.end < end));
+        debug_check!(self.groups.back().is_none_or(|last| last.sequence < sequence && last.end < end));
         self.groups.push_back(GroupInFlight { sequence, end, finished: None });
     }
 

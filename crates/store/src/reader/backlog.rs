@@ -4,6 +4,7 @@ use super::LogReader;
 use crate::prefetch::{Prefetch, Urgency, WantedRead, remote_range};
 use crate::range_cache::{File, ReadCacheStats};
 use bytes::Bytes;
+use ottla_types::debug_check;
 use ottla_types::record::StoredBatch;
 
 impl LogReader {
@@ -24,7 +25,7 @@ impl LogReader {
 
     /// Starts to download what a reader of a bucket will read in this order. Blocks only in a log without threads.
     pub fn prefetch(&self, wanted: &[WantedRead], urgency: Urgency) -> Prefetch {
-        debug_assert!(self.has_bucket() && urgency.now <= urgency.soon);
+        debug_check!(self.has_bucket() && urgency.now <= urgency.soon);
         Prefetch::start(&self.core, wanted, urgency)
     }
 

@@ -6,6 +6,7 @@ use crate::error::OpenError;
 use crate::medium::Medium;
 use bytes::Bytes;
 use ottla_bucket::Client;
+use ottla_types::debug_check_eq;
 use std::io;
 use std::ops::Range;
 use std::sync::{Arc, mpsc};
@@ -71,7 +72,7 @@ impl BlobCopy<'_> {
         piece: &Piece<'_>,
         bytes: &[u8],
     ) -> io::Result<Option<Box<dyn BlobWriter>>> {
-        debug_assert_eq!(file.is_none(), piece.range.start == 0);
+        debug_check_eq!(file.is_none(), piece.range.start == 0);
         if bytes.len() as u64 != piece.range.end - piece.range.start {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }

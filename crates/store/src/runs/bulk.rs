@@ -6,6 +6,7 @@ use crate::runs::open_run::OpenRun;
 use bytes::Bytes;
 use ottla_disk_format::BLOCK;
 use ottla_sync::Mutex;
+use ottla_types::debug_check_eq;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
@@ -137,7 +138,7 @@ impl BulkReader {
         let mut pieces = Vec::new();
         let mut rest = buffer.as_mut();
         for (run, range) in ranges {
-            debug_assert_eq!(*range, self.align(range.clone()));
+            debug_check_eq!(*range, self.align(range.clone()));
             let (target, after) = rest.split_at_mut(len(range));
             rest = after;
             for (piece, offset) in target.chunks_mut(request_bytes).zip(range.clone().step_by(request_bytes))

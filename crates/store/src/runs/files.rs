@@ -21,6 +21,7 @@ use ottla_disk_format::BLOCK;
 use ottla_disk_format::Identity;
 use ottla_disk_format::run::{RunFault, RunFooter, RunId};
 use ottla_sync::{Mutex, MutexGuard};
+use ottla_types::debug_check;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
@@ -324,6 +325,6 @@ impl RunTable {
             self.open_files.remove(&oldest);
             self.live.entry(oldest).and_modify(|state| state.open = None);
         }
-        debug_assert!(self.open_files.len() <= HANDLES);
+        debug_check!(self.open_files.len() <= HANDLES);
     }
 }

@@ -16,6 +16,7 @@ use crate::runs::part::PartView;
 use crate::runs::part_stream::{PartStream, directory_end};
 use crate::runs::read::PartBatch;
 use crate::runs::scan::PartScan;
+use ottla_types::debug_check;
 use ottla_types::record::RunPart;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -92,7 +93,7 @@ impl PartsScan {
     /// # Panics
     /// If there is no part `index`.
     pub fn next_batch(&mut self, index: usize) -> Result<Option<PartBatch>, RunError> {
-        debug_assert!(index >= self.index, "part {index} after part {}", self.index);
+        debug_check!(index >= self.index, "part {index} after part {}", self.index);
         if index != self.index {
             self.index = index;
             self.scan = None;

@@ -5,7 +5,7 @@ use crate::user::User;
 use ottla_core::Shard;
 use ottla_core::partitions::{Holder, Partition};
 use ottla_types::record::TransactionStatus;
-use ottla_types::{Millis, ProducerId};
+use ottla_types::{Millis, ProducerId, debug_check_eq};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -43,7 +43,7 @@ impl<'a> OpenTransactions<'a> {
     pub(super) fn new(shard: &'a Shard, now: Millis) -> OpenTransactions<'a> {
         let open = shard.transactions().open().map(|transaction| {
             let state = transaction.state();
-            debug_assert_eq!(state.status, TransactionStatus::Ongoing);
+            debug_check_eq!(state.status, TransactionStatus::Ongoing);
             (state.producer_id, (state.transactional_id.as_str(), state.started, state.timeout))
         });
         OpenTransactions { by_producer: open.collect(), now }

@@ -122,5 +122,5 @@ pub(crate) fn root(out: &mut String, message: &Message) {
         }
         _ => {}
     }
-    debug_assert!(message.valid != Versions::NONE && !kind(message.kind).is_empty());
+    assert!(message.valid != Versions::NONE && !kind(message.kind).is_empty());
 }

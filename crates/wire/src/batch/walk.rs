@@ -131,7 +131,7 @@ impl Batch {
             _ if stream.at > cap => Err(too_large()),
             0 => Ok(()),
             more => {
-                debug_assert!(!left, "nothing is as long as that");
+                assert!(!left, "nothing is as long as that");
                 Err(BatchError::TrailingBytes(more))
             }
         }

@@ -9,8 +9,8 @@ use crate::security::authorizer::Rights;
 use ottla_core::Rejection;
 use ottla_core::offsets::{NewOffset, OffsetError, TopicOffsets};
 use ottla_core::transactions::TransactionError;
-use ottla_types::Offset;
 use ottla_types::acl::Operation;
+use ottla_types::{Offset, debug_check_eq};
 use ottla_wire::messages::offset_commit_request::OffsetCommitRequestTopic;
 use ottla_wire::messages::offset_commit_response::{
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
@@ -113,7 +113,7 @@ pub(crate) fn response_topics<T: CommitTopic>(
     results: Vec<Vec<Result<(), Rejection<OffsetError>>>>,
     code: impl Fn(OffsetError) -> ErrorCode,
 ) -> Vec<T::Response> {
-    debug_assert_eq!(topics.len(), results.len());
+    debug_check_eq!(topics.len(), results.len());
     let responses = topics.iter().zip(results).map(|(topic, results)| {
         let mut results = results.into_iter();
         topic.response(|partition| match results.next() {

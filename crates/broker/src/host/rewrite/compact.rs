@@ -15,7 +15,7 @@ use ottla_core::compaction::{
 use ottla_core::maintenance::{Compaction, CompactionStep, PartPlace};
 use ottla_store::{PartCutter, RunError};
 use ottla_types::record::RunPart;
-use ottla_types::{Millis, Offset, ProducerEpoch, ProducerId};
+use ottla_types::{Millis, Offset, ProducerEpoch, ProducerId, debug_check};
 use ottla_wire::batch::{Batch, BatchError, BatchHeader, ControlRecord, Record};
 
 /// A batch may not hold more than this when decompressed, in bytes: none larger was ever taken.
@@ -131,7 +131,7 @@ impl Cleaner<'_> {
 
     /// Adds the keys of the dirty batches to the state, as far as they fit into its memory.
     fn collect_keys(&self, job: &mut Job, state: &mut PassState) -> Result<(), Fault> {
-        debug_assert!(!state.is_full && !state.has_cleaned);
+        debug_check!(!state.is_full && !state.has_cleaned);
         let Compactable { parts, dirty, .. } = self.range;
         let mut has_keys = !state.keys.is_empty();
         let mut pass = self.pass(&mut state.keys);

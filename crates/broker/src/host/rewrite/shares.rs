@@ -12,7 +12,7 @@ use super::workers::Workers;
 use ottla_core::maintenance::{Compaction, Task};
 use ottla_core::partitions::TailRange;
 use ottla_store::{ReserveLoan, Runs};
-use ottla_types::LogPosition;
+use ottla_types::{LogPosition, debug_check};
 use std::time::Duration;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
@@ -155,7 +155,7 @@ impl SharedJob {
         let mut all = JobResult::default();
         let mut failure = None;
         for share in self.shares.drain(..) {
-            debug_assert!(share.result.is_some());
+            debug_check!(share.result.is_some());
             match share.result.unwrap_or(Err(JobError::Stopped)) {
                 Ok(result) => all.add(result),
                 Err(error) => failure = failure.or(Some(error)),

@@ -102,7 +102,7 @@ impl Settings {
     }
 
     pub(super) fn get(&self, keyword: &str) -> Option<&str> {
-        debug_assert!(KEYWORDS.iter().any(|(known, ..)| *known == keyword), "{keyword}");
+        assert!(KEYWORDS.iter().any(|(known, ..)| *known == keyword), "{keyword}");
         self.values.get(keyword).map(String::as_str).filter(|value| !value.is_empty())
     }
 
