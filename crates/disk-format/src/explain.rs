@@ -10,8 +10,9 @@ use crate::identity::IDENTITY_LEN;
 use crate::read::array;
 use crate::record::{DecodeError, Reader, read};
 use crate::snapshot::{CHUNK_HEADER, SNAPSHOT_HEADER};
-pub use crate::span::{FieldSpan, FieldValue};
 use ottla_types::debug_check_eq;
+
+pub use crate::span::{FieldSpan, FieldValue};
 
 /// The spans of an entry without its length, as [`crate::record::decode`] reads it, and the error if it cannot be read
 /// to its end.

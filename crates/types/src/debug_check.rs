@@ -1,9 +1,9 @@
 //! Assertions that only development builds evaluate.
 //!
 //! They replace `debug_assert!`. Turning on `debug-assertions` for a crate also makes the standard library check the
-//! preconditions of its unsafe functions in all the generic code of that crate. In crates without unsafe code, this only
-//! slows down the build and the tests. So the default profile turns it on for this crate alone, and these macros follow
-//! this crate's setting wherever they are used.
+//! preconditions of its unsafe functions in all the generic code of that crate. Without unsafe code, this only slows
+//! down the build and the tests. So the default profile turns it on for this crate alone, and these macros follow this
+//! crate's setting wherever they are used.
 
 /// Whether [`debug_check!`](crate::debug_check) evaluates its condition.
 pub const DEBUG_CHECKS: bool = cfg!(debug_assertions);
