@@ -25,6 +25,7 @@ mod network;
 mod networked;
 mod order;
 mod owner;
+mod panics;
 mod past;
 mod pipe;
 mod place;
@@ -105,6 +106,13 @@ pub struct Report {
     pub lines: Vec<String>,
 }
 
+impl Report {
+    /// The report of a seed that has not run to its end.
+    fn of_failure(seed: u64, finding: &str) -> Report {
+        Report { seed, hash: 0, findings: vec![finding.to_owned()], figures: Vec::new(), lines: Vec::new() }
+    }
+}
+
 /// Runs a seed twice and judges it.
 pub fn run(seed: u64) -> Report {
     let mut first = run_once(seed, false);
@@ -118,10 +126,11 @@ pub fn run(seed: u64) -> Report {
 }
 
 /// Runs a seed once and judges it; `text` keeps what happened as lines.
-///
-/// # Panics
-/// The system gives no timer, which it always does.
 pub fn run_once(seed: u64, text: bool) -> Report {
+    panics::watch(seed, || simulate(seed, text))
+}
+
+fn simulate(seed: u64, text: bool) -> Report {
     if (CLUSTER_SEEDS..LIBRDKAFKA_SEEDS).contains(&seed)
         || (plan::history_of(seed).is_some() && seed % 4 == 3)
     {
@@ -134,13 +143,7 @@ pub fn run_once(seed: u64, text: bool) -> Report {
     match runtime {
         Ok(runtime) if Plan::of(seed).cluster.is_some() => runtime.block_on(networked::play(seed, text)),
         Ok(runtime) => runtime.block_on(play(seed, text)),
-        Err(error) => Report {
-            seed,
-            hash: 0,
-            findings: vec![format!("no runtime: {error}")],
-            figures: Vec::new(),
-            lines: Vec::new(),
-        },
+        Err(error) => Report::of_failure(seed, &format!("no runtime: {error}")),
     }
 }
 
@@ -227,11 +230,10 @@ async fn work(world: &Arc<World>, random: &mut Random) {
         clients.spawn(registrar::run(Arc::clone(world), number, random.fork()));
     }
     let all = async {
-        while let Some(done) = clients.join_next().await {
-            note_panic(world, done.err());
-        }
+        while clients.join_next().await.is_some() {}
         for zombie in world.zombies() {
-            note_panic(world, zombie.await.err());
+            // A panic is already a finding.
+            let _ = zombie.await;
         }
     };
     if timeout(LONGEST, all).await.is_err() {
@@ -239,14 +241,6 @@ async fn work(world: &Arc<World>, random: &mut Random) {
         clients.abort_all();
     }
     nemesis.abort();
-}
-
-fn note_panic(world: &World, error: Option<tokio::task::JoinError>) {
-    if let Some(error) = error
-        && error.is_panic()
-    {
-        world.find(format!("a client of the simulator panicked: {error}"));
-    }
 }
 
 async fn create_topics(world: &Arc<World>, random: &mut Random) {

@@ -99,7 +99,7 @@ fn show(report: &Report) {
         return;
     }
     println!(
-        "seed {} fails; again: cargo run --release -p ottla-sim -- --seed {} --text",
+        "seed {} fails; again: cargo run --profile checked -p ottla-sim -- --seed {} --text",
         report.seed, report.seed
     );
     for finding in report.findings.iter().take(10) {

@@ -1,6 +1,4 @@
-//! Thirty days of mixed traffic. The large cases take over an hour in an optimized build:
-//!
-//!     cargo test --release -p ottla-core --test core_tests maintenance:: -- --ignored --nocapture
+//! Thirty days of mixed traffic. The large cases need an optimized build: `.ci/nightly 'planner-*'` has a step for each.
 
 use crate::maintenance::host::{BUCKET, DAY, DISK, Host, MIB, MINUTE, at};
 use ottla_core::maintenance::{JobKind, MAX_JOB_PARTS, MAX_JOB_REQUESTS, Storage};
