@@ -12,6 +12,7 @@ mod consumer;
 mod epochs;
 mod fencing;
 mod group;
+mod invariants;
 pub mod member_epoch;
 mod member_timers;
 mod membership;

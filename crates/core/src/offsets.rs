@@ -6,6 +6,7 @@
 mod command;
 mod expire;
 mod group;
+mod invariants;
 mod judge;
 
 pub use command::{

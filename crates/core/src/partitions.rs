@@ -7,6 +7,7 @@ mod command;
 mod delete_records;
 mod image;
 mod index;
+mod invariants;
 mod live;
 mod lru;
 mod open;
@@ -344,6 +345,11 @@ impl Partitions {
         let gone = expired.producers.iter().filter_map(|id| partition.producer(*id));
         gone.for_each(|state| self.lru.drop(expired.partition, state));
         partition.apply_expired(&expired.producers);
+    }
+
+    /// At least the number of producers without transactions.
+    pub(crate) fn evictable_producers(&self) -> usize {
+        self.lru.len()
     }
 
     /// Whether there may be more than `most` producers without transactions. Never false if there are.

@@ -17,6 +17,11 @@ impl Reach {
         self.unit = reached.unit.clone();
     }
 
+    /// True unless a snapshot is being read back.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.unit == SnapshotUnit::All
+    }
+
     /// True if a record may create this unit. A unit that the snapshot has not reached comes with a later piece, which
     /// holds what the record did to it.
     pub(crate) fn covers(&self, unit: impl FnOnce() -> SnapshotUnit) -> bool {

@@ -2,6 +2,7 @@
 
 mod changes;
 mod hidden_topics;
+mod invariants;
 mod retention;
 mod snapshot;
 
@@ -26,7 +27,7 @@ use crate::transactions::{MarkerContext, Transactions};
 use crate::users::Users;
 use crate::{offsets, partitions, transactions};
 use ottla_types::record::LogRecord;
-use ottla_types::{Millis, NeededObjects};
+use ottla_types::{DEBUG_CHECKS, Millis, NeededObjects};
 
 /// All state of a broker. There is one shard; the headers on disk have its number.
 #[derive(Debug)]
@@ -52,6 +53,8 @@ pub struct Shard {
     memory_baseline: Baseline,
     /// The steps that were refused something for lack of memory. Volatile.
     memory_refusals: u64,
+    /// The steps since the invariants of the state were last checked. Volatile.
+    unchecked_steps: usize,
 }
 
 /// A change of the wall clock of at least this much counts as a correction, not as drift.
@@ -78,6 +81,7 @@ impl Shard {
             clock_stepped: None,
             memory_baseline: Baseline::default(),
             memory_refusals: 0,
+            unchecked_steps: 0,
         }
     }
 
@@ -113,11 +117,18 @@ impl Shard {
 
     /// Judges an input. Changes volatile facts only; what is to last is pushed to `out` as records.
     pub fn step(&mut self, now: Millis, input: Input, out: &mut Effects) {
+        if DEBUG_CHECKS {
+            self.check_state_if_due();
+        }
         let used = self.state_bytes().total();
         let limit = self.catalog.settings().memory.state;
         out.room = self.memory_baseline.room(limit, used, self.partitions.list_bytes);
+        let first_effect = out.count();
         self.route(now, input, out);
         self.memory_refusals += u64::from(out.room.has_refused);
+        if DEBUG_CHECKS {
+            self.check_decisions(out, first_effect);
+        }
     }
 
     /// The estimated memory of the stored state.

@@ -41,6 +41,11 @@ impl TopicIndex {
         }
     }
 
+    /// All pairs, in order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (TopicId, &str)> {
+        self.pairs.iter().map(|(topic, group_id)| (*topic, &**group_id))
+    }
+
     pub(crate) fn groups_of(&self, topic: TopicId) -> impl Iterator<Item = &str> {
         let following = self.pairs.range((topic, Arc::default())..);
         following.take_while(move |(other, _)| *other == topic).map(|(_, group_id)| &**group_id)

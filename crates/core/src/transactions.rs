@@ -5,6 +5,7 @@ mod command;
 mod end_txn;
 mod filter;
 mod init_producer_id;
+mod invariants;
 mod producer_ids;
 mod transaction;
 

@@ -26,6 +26,7 @@ pub(super) mod consumer_protocol;
 mod expire;
 mod heartbeat;
 mod index;
+mod invariants;
 mod join;
 mod leave;
 mod member;

@@ -16,6 +16,7 @@ mod assignor;
 mod change;
 mod classic_members;
 mod heartbeat;
+mod invariants;
 mod member;
 mod migration;
 mod subscriptions;
@@ -139,6 +140,10 @@ impl ConsumerGroup {
     pub(super) fn forget_checks(&mut self) {
         self.topics_checked = None;
         self.regex_versions.clear();
+    }
+
+    pub(super) fn epochs(&self) -> GroupEpochs {
+        self.epochs
     }
 
     pub(super) fn is_empty(&self) -> bool {

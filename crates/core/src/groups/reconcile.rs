@@ -14,6 +14,7 @@
 //! The state is not stored: it follows from the epoch and the lists of the member's assignment.
 
 use super::view::GroupState;
+use ottla_types::debug_check;
 use ottla_types::record::{GroupEpochs, MemberAssignment};
 
 /// A list of a [`MemberAssignment`] without its epochs.
@@ -52,6 +53,22 @@ pub(super) fn group_state<'a, T: Eq + 'a>(
     } else {
         GroupState::Reconciling
     }
+}
+
+/// Checks the invariants of one member. Its lists are searched by bisection, so they must be sorted.
+pub(super) fn check_member<T: Ord>(
+    member_id: &str,
+    current: &MemberAssignment<T>,
+    target: &[T],
+    epochs: GroupEpochs,
+) {
+    debug_check!(current.epoch <= epochs.assignment_epoch, "the epoch of {member_id} is ahead of the target");
+    let is_sorted = |list: &[(T, i32)]| list.is_sorted_by(|(one, _), (next, _)| one < next);
+    debug_check!(
+        is_sorted(&current.assigned) && is_sorted(&current.revoking),
+        "the assignment of {member_id} is not sorted"
+    );
+    debug_check!(target.is_sorted_by(|one, next| one < next), "the target of {member_id} is not sorted");
 }
 
 /// What the next assignment of a member depends on.

@@ -8,6 +8,7 @@ mod acquire;
 mod assignor;
 mod command;
 mod heartbeat;
+mod invariants;
 mod partition;
 
 pub use command::{

@@ -12,6 +12,7 @@
 mod assignor;
 mod heartbeat;
 mod index;
+mod invariants;
 mod member;
 mod response;
 mod tasks;

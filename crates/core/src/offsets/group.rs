@@ -2,7 +2,7 @@
 
 use super::OffsetLookup;
 use ottla_types::record::CommittedOffset;
-use ottla_types::{LogPosition, ProducerId, TopicId, TopicPartition};
+use ottla_types::{LogPosition, ProducerId, TopicId, TopicPartition, debug_check, debug_check_eq};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -145,5 +145,17 @@ impl GroupOffsets {
         }
         dropped.dedup();
         dropped
+    }
+
+    pub(super) fn check_state(&self, group_id: &str) {
+        debug_check!(!self.is_empty(), "{group_id} has an entry but no offsets");
+        let mut stagers = BTreeSet::new();
+        for (producer_id, offsets) in &self.staged {
+            debug_check!(!offsets.is_empty(), "{producer_id:?} has an entry in {group_id} but no offsets");
+            stagers.extend(offsets.keys().map(|at| (*at, *producer_id)));
+        }
+        debug_check!(self.stagers == stagers, "the index of unstable offsets is out of date: {group_id}");
+        let offsets = self.staged.values().chain([&self.committed]).flat_map(BTreeMap::values);
+        debug_check_eq!(self.offset_bytes, offsets.map(PositionedOffset::bytes).sum::<usize>());
     }
 }

@@ -63,6 +63,11 @@ impl OpenTransactions {
         self.settling.retain(|(_, marker)| *marker >= end);
     }
 
+    /// The first offset and the producer of each one that has not ended, by offset.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (Offset, ProducerId)> {
+        self.open.iter().copied()
+    }
+
     /// The first offset of the earliest one.
     pub(super) fn first(&self) -> Option<Offset> {
         self.earliest().map(Holder::first_offset)

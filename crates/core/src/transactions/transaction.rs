@@ -88,7 +88,7 @@ impl Transaction {
         &self.offset_partitions
     }
 
-    fn is_ongoing(&self) -> bool {
+    pub(super) fn is_ongoing(&self) -> bool {
         self.state.status == TransactionStatus::Ongoing
     }
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The index of a group's members. Remove a member before its protocols or its waiting JoinGroup change, and add it
 /// again afterwards.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct MemberIndex {
     /// Member ids by instance id.
     static_members: BTreeMap<String, String>,

@@ -9,7 +9,7 @@ type Owners = BTreeMap<Task, u32>;
 
 /// The index of a group's members. Remove a member before its metadata or assignment change, and add it again
 /// afterwards.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct MemberIndex {
     /// Member ids by instance id.
     static_members: BTreeMap<String, String>,
