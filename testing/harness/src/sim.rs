@@ -1,5 +1,7 @@
-//! `cargo xtask sim`: runs seeds of the simulator, release build, until one fails or the time is over.
+//! `cargo xtask sim`: runs seeds of the simulator, optimized and with assertions, until one fails or the time is over.
 
+use crate::planted::{self, Part};
+use crate::process;
 use clap::Args;
 use std::process::Command;
 
@@ -25,16 +27,34 @@ pub struct Options {
     /// With --planted: only these bugs.
     #[arg(requires = "planted")]
     bugs: Vec<String>,
+    /// With --planted: only this part of the bugs, such as 1/8.
+    #[arg(long, requires = "planted", conflicts_with = "bugs")]
+    part: Option<Part>,
+    /// With --planted: only verify that every bug still applies and compiles.
+    #[arg(long, requires = "planted", conflicts_with_all = ["bugs", "part", "build"])]
+    check: bool,
+    /// With --planted: only build the simulator with the bugs in it.
+    #[arg(long, requires = "planted", conflicts_with_all = ["bugs", "part"])]
+    build: bool,
 }
 
 /// Builds the simulator and lets it print rate, figures, and the first seed that fails with the command that repeats
 /// it.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
-    if options.planted {
-        return crate::planted::run(&options.bugs, options.minutes.unwrap_or(30.0));
+    if options.check {
+        return planted::check();
     }
-    crate::process::build_simulator_and_counter()?;
-    let mut command = Command::new(crate::process::built("release/ottla-sim"));
+    if options.build {
+        return planted::build();
+    }
+    if options.planted {
+        return planted::run(&options.bugs, options.part, options.minutes.unwrap_or(30.0));
+    }
+    process::run(
+        &process::root(),
+        &["cargo", "build", "--quiet", "--profile", "checked", "-p", "ottla-sim"],
+    )?;
+    let mut command = Command::new(process::built("checked/ottla-sim"));
     match options.seed {
         Some(seed) => command.arg("--seed").arg(seed.to_string()),
         None => {
