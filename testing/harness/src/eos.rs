@@ -68,8 +68,8 @@ pub struct Options {
     /// The binary of Ottla to run [default: a release build of this tree]
     #[arg(long)]
     binary: Option<PathBuf>,
-    /// Start the three nodes with this older binary, replace them one by one under load, and raise the level of the
-    /// cluster. Three kills follow, unless --kills says otherwise.
+    /// Start the three nodes with this older binary. Under load, upgrade them one by one, roll them back, upgrade them
+    /// again, and raise the level of the cluster. Three kills follow, unless --kills says otherwise.
     #[arg(long, value_name = "BINARY")]
     upgrade_from: Option<PathBuf>,
     /// Begin with one broker on a folder. Stop it under load, import the folder into the bucket, and start the three
@@ -77,7 +77,7 @@ pub struct Options {
     #[arg(long, conflicts_with = "upgrade_from")]
     from_folder: bool,
     /// Give the three nodes this store for the slots of their log.
-    #[arg(long, value_enum, requires = "nodes", conflicts_with_all = ["upgrade_from", "from_folder"])]
+    #[arg(long, value_enum, requires = "nodes", conflicts_with = "from_folder")]
     wal: Option<Wal>,
 }
 
@@ -226,7 +226,10 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
     let mut pipeline = Pipeline::start(options, &scene, broker, fastrand::Rng::with_seed(seed))?;
     let ran = pipeline
         .warm_up()
-        .and_then(|()| new_binary.map_or(Ok(()), |binary| pipeline.upgrade(&binary)))
+        .and_then(|()| match (&options.upgrade_from, &new_binary) {
+            (Some(old), Some(new)) => pipeline.upgrade(old, new),
+            _ => Ok(()),
+        })
         .and_then(|()| if options.from_folder { pipeline.import_folder() } else { Ok(()) })
         .and_then(|()| pipeline.run_with_kills(kills))
         .and_then(|()| pipeline.drain());

@@ -153,23 +153,35 @@ impl<'a> Pipeline<'a> {
         self.wait_for_every_client().map(drop)
     }
 
-    /// Replaces the nodes of a cluster as its guide says: the replicas, then the leader, then the level.
-    pub(crate) fn upgrade(&mut self, binary: &Path) -> Result<(), String> {
+    /// Upgrades a cluster as its guide says. The rollback in between is promised too, and it makes each version follow
+    /// a leader of the other, and take over from it.
+    pub(crate) fn upgrade(&mut self, old: &Path, new: &Path) -> Result<(), String> {
+        self.replace_nodes(new, "upgrade")?;
+        self.replace_nodes(old, "rollback")?;
+        self.replace_nodes(new, "second upgrade")?;
+        let event = self.broker.cluster()?.raise_level()?;
+        println!("eos: all nodes were upgraded, rolled back and upgraded again, followed by {event}");
+        self.recover_from(event)
+    }
+
+    /// Restarts the replicas one by one with another binary, and then the leader.
+    fn replace_nodes(&mut self, binary: &Path, purpose: &str) -> Result<(), String> {
+        self.wait_for_all_nodes()?;
         for index in self.broker.cluster()?.begin_upgrade(binary) {
-            while !self.broker.cluster()?.have_all_joined()? {
-                self.progress(1)?;
-            }
             self.progress(self.options.gap)?;
             let event = self.broker.cluster()?.stop(index);
-            self.recover_from(format!("{event} for its upgrade"))?;
+            self.recover_from(format!("{event} for its {purpose}"))?;
             self.broker.restart()?;
+            self.wait_for_all_nodes()?;
         }
+        Ok(())
+    }
+
+    fn wait_for_all_nodes(&mut self) -> Result<(), String> {
         while !self.broker.cluster()?.have_all_joined()? {
             self.progress(1)?;
         }
-        let event = self.broker.cluster()?.raise_level()?;
-        println!("eos: all nodes were upgraded, followed by {event}");
-        self.recover_from(event)
+        Ok(())
     }
 
     /// Turns the single broker into a cluster. No client may give up over that.
