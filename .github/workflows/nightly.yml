@@ -45,3 +45,8 @@ jobs:
         run: |
           read -ra steps <<<"$STEPS"
           sudo --preserve-env env "PATH=$PATH" .ci/nightly "${steps[@]}"
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: ledger-${{ strategy.job-index }}
+          path: docs/evidence/nightly.tsv
