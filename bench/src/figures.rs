@@ -165,6 +165,7 @@ pub(crate) const COLUMNS: &[Figure] = &[
     WRITTEN,
     DISK_BY_PRODUCED,
     DATABASE_SHARE,
+    Figure::new("PUTs/s", 0, Number("puts_per_second"), 1.0),
     TAKEOVER,
     MONTHLY_COST,
     DURATION,

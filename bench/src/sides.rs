@@ -28,6 +28,8 @@ pub(crate) enum Side {
     OttlaBucket,
     /// Three nodes of Ottla, PostgreSQL with a synchronous standby, and versitygw with 50 ms added to each request
     OttlaCluster,
+    /// Three nodes of Ottla in three zones, without a WAL, on versitygw with 50 ms added to each request
+    OttlaNoWal,
     /// Three nodes of Apache Kafka with three replicas: it acknowledges from their page caches
     KafkaCluster,
     /// Ottla, synced, whose metrics are read before and after each load

@@ -199,16 +199,23 @@ pub(crate) enum BacklogReader {
 pub(crate) enum ClusterWork {
     /// A statement of PostgreSQL, without Ottla.
     Insert,
-    Java(JavaLoad),
+    Java {
+        load: JavaLoad,
+        partitions: u32,
+    },
     /// Produce as fast as answers allow.
     Librdkafka {
-        is_idempotent: bool,
+        /// The producer's `NAME=VALUE`, separated by spaces.
+        settings: &'static str,
         partitions: u32,
     },
     Takeover,
     /// The requests to the bucket without a client.
     Idle,
 }
+
+/// The setting that makes librdkafka idempotent, as the Java client is by default.
+pub(crate) const IDEMPOTENCE: &str = "enable.idempotence=true";
 
 /// A load of e2e/bench/cluster/Load.java.
 #[derive(Clone, Copy)]

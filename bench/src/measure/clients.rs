@@ -3,7 +3,7 @@
 use super::Trial;
 use super::worker::Worker;
 use crate::figures::Sample;
-use crate::work::JavaLoad;
+use crate::work::{IDEMPOTENCE, JavaLoad};
 use crate::{programs, system};
 use ottla_harness::launch::kafka;
 use ottla_harness::process;
@@ -44,21 +44,21 @@ pub(super) fn librdkafka(trial: Trial<'_>, record_bytes: u32, partitions: u32) -
     trial.create_topic(partitions, "")?;
     let before = trial.broker_cpu()?;
     let mut sample =
-        run_librdkafka(&trial.broker.address, trial.topic, record_bytes, trial.pace.millis, true)?;
+        run_librdkafka(&trial.broker.address, trial.topic, record_bytes, trial.pace.millis, IDEMPOTENCE)?;
     sample.add("broker_cpu", trial.broker_cpu()? - before);
     Ok(sample)
 }
 
-/// Produces as fast as the responses allow.
+/// Produces as fast as the responses allow. `settings` has the producer's `NAME=VALUE`, separated by spaces.
 pub(super) fn run_librdkafka(
     bootstrap: &str,
     topic: &str,
     record_bytes: u32,
     millis: u64,
-    is_idempotent: bool,
+    settings: &str,
 ) -> Result<Sample, String> {
     let mut command = Command::new(programs::librdkafka("data/perf"));
     command.args([bootstrap, topic]);
-    command.args([record_bytes.to_string(), millis.to_string(), is_idempotent.to_string()]);
+    command.args([record_bytes.to_string(), millis.to_string()]).args(settings.split_whitespace());
     Sample::read(&process::output(&mut command, LIMIT + Duration::from_millis(millis))?)
 }

@@ -19,6 +19,8 @@ use std::time::{Duration, Instant};
 mod insert;
 
 const STORE_DELAY: Duration = Duration::from_millis(50);
+/// The zones of the nodes without a WAL, by which a producer selects its node.
+const ZONES: [&str; 3] = ["a", "b", "c"];
 /// The longest time of a command, and the longest time by which a load may exceed its length.
 const LIMIT: Duration = Duration::from_secs(120);
 
@@ -33,16 +35,22 @@ impl Clusters {
             self.0.take().filter(|running| running.side == side && !matches!(work, ClusterWork::Idle));
         let mut deployment = running.map_or_else(|| Deployment::start(side), Ok)?;
         deployment.topic_number += 1;
-        let partitions = if let ClusterWork::Librdkafka { partitions, .. } = work { partitions } else { 6 };
+        let partitions = match work {
+            ClusterWork::Java { partitions, .. } | ClusterWork::Librdkafka { partitions, .. } => partitions,
+            _ => 6,
+        };
         deployment.administer(&[
             "create",
             &format!("--partitions={partitions}"),
             "--replication-factor=3",
         ])?;
         let sample = match work {
-            ClusterWork::Insert => insert::measure(&deployment.ottla()?.pair.primary, millis),
-            ClusterWork::Java(load) => deployment.java(load, millis),
-            ClusterWork::Librdkafka { is_idempotent, .. } => deployment.librdkafka(is_idempotent, millis),
+            ClusterWork::Insert => insert::measure(
+                &deployment.ottla()?.pair.as_ref().ok_or("this side has no WAL")?.primary,
+                millis,
+            ),
+            ClusterWork::Java { load, .. } => deployment.java(load, millis),
+            ClusterWork::Librdkafka { settings, .. } => deployment.librdkafka(settings, millis),
             ClusterWork::Takeover => deployment.takeover(),
             ClusterWork::Idle => deployment.idle(20 * Duration::from_millis(millis)),
         }?;
@@ -56,7 +64,8 @@ impl Clusters {
 
 struct OttlaCluster {
     cluster: Cluster,
-    pair: Pair,
+    /// PostgreSQL, if the cluster has a WAL.
+    pair: Option<Pair>,
     relay: Arc<Relay>,
 }
 
@@ -86,7 +95,14 @@ impl Deployment {
             Servers::Kafka(nodes)
         } else {
             let mut cluster = Cluster::new(&Program::Ottla(ottla::binary()), &folder, &[])?;
-            let pair = cluster.start_postgres(&folder)?;
+            let pair = if side == Side::OttlaNoWal {
+                for (node, zone) in cluster.nodes.iter_mut().zip(ZONES) {
+                    node.flags.push(format!("--zone={zone}"));
+                }
+                None
+            } else {
+                Some(cluster.start_postgres(&folder)?)
+            };
             let relay = Relay::start(cluster.store_port(), STORE_DELAY).map_err(|error| error.to_string())?;
             for node in &mut cluster.nodes {
                 node.storage = Storage::Bucket(relay.port);
@@ -124,9 +140,18 @@ impl Deployment {
         process::output(&mut command, LIMIT).map(drop)
     }
 
-    fn prepare_java(&mut self, load: JavaLoad, millis: u64) -> Result<(), String> {
-        let line = load.request(&self.bootstrap(), &self.topic(), millis);
-        self.java.ask(&line, "ready", LIMIT).map(drop)
+    /// The setting that sends all requests of a producer to one replica. It is empty if the nodes have no zones.
+    fn replica_setting(&mut self) -> Result<String, String> {
+        if self.side != Side::OttlaNoWal {
+            return Ok(String::new());
+        }
+        let leader = cluster::leader(&self.ottla()?.cluster.nodes).ok_or("no node leads")?;
+        Ok(format!("client.id=bench,zone={}", ZONES[(leader + 1) % ZONES.len()]))
+    }
+
+    fn prepare_java(&mut self, load: JavaLoad, further_setting: &str, millis: u64) -> Result<(), String> {
+        let request = load.request(&self.bootstrap(), &self.topic(), millis);
+        self.java.ask(&format!("{} {further_setting}", request.trim_end()), "ready", LIMIT).map(drop)
     }
 
     fn finish_java(&mut self, millis: u64) -> Result<Sample, String> {
@@ -135,34 +160,51 @@ impl Deployment {
     }
 
     fn database_bytes(&mut self) -> Result<Option<u64>, String> {
-        self.ottla().ok().map(|ottla| ottla.pair.primary.log_position()).transpose()
+        let pair = self.ottla().ok().and_then(|ottla| ottla.pair.as_ref());
+        pair.map(|pair| pair.primary.log_position()).transpose()
     }
 
-    fn java(&mut self, load: JavaLoad, millis: u64) -> Result<Sample, String> {
-        self.prepare_java(load, millis)?;
-        let before = self.database_bytes()?;
-        self.java.send("go")?;
-        let mut sample = self.finish_java(millis)?;
-        if let Some((before, after)) = before.zip(self.database_bytes()?) {
+    /// Runs a producer, and adds to its sample what Ottla has written to PostgreSQL and to the bucket meanwhile.
+    fn count_writes(
+        &mut self,
+        produce: impl FnOnce(&mut Deployment) -> Result<Sample, String>,
+    ) -> Result<Sample, String> {
+        let database_before = self.database_bytes()?;
+        let puts_before = self.ottla().ok().map(|ottla| ottla.relay.puts());
+        let begun = Instant::now();
+        let mut sample = produce(self)?;
+        if let Some(before) = puts_before {
+            let puts = self.ottla()?.relay.puts() - before;
+            sample.add("puts_per_second", f64::from(puts) / begun.elapsed().as_secs_f64());
+        }
+        if let Some((before, after)) = database_before.zip(self.database_bytes()?) {
             sample.add("database_bytes", (after - before) as f64);
         }
         Ok(sample)
     }
 
-    fn librdkafka(&self, is_idempotent: bool, millis: u64) -> Result<Sample, String> {
-        clients::run_librdkafka(
-            &self.bootstrap(),
-            &self.topic(),
-            JavaLoad::RECORD_BYTES,
-            millis,
-            is_idempotent,
-        )
+    fn java(&mut self, load: JavaLoad, millis: u64) -> Result<Sample, String> {
+        let replica = self.replica_setting()?;
+        self.prepare_java(load, &replica, millis)?;
+        self.count_writes(|deployment| {
+            deployment.java.send("go")?;
+            deployment.finish_java(millis)
+        })
+    }
+
+    fn librdkafka(&mut self, settings: &str, millis: u64) -> Result<Sample, String> {
+        let settings = format!("{settings} {}", self.replica_setting()?);
+        let bootstrap = self.bootstrap();
+        let topic = self.topic();
+        self.count_writes(|_| {
+            clients::run_librdkafka(&bootstrap, &topic, JavaLoad::RECORD_BYTES, millis, &settings)
+        })
     }
 
     /// The Java client sends meanwhile, so its longest wait is that of the takeover.
     fn takeover(&mut self) -> Result<Sample, String> {
         const LOAD_MILLIS: u64 = 2000;
-        self.prepare_java(JavaLoad::ACKNOWLEDGE, LOAD_MILLIS)?;
+        self.prepare_java(JavaLoad::ACKNOWLEDGE, "", LOAD_MILLIS)?;
         let nodes = &self.ottla()?.cluster.nodes;
         let leader = cluster::leader(nodes).ok_or("no node leads")?;
         let survivor = nodes[(leader + 1) % nodes.len()].address();

@@ -20,8 +20,9 @@ pub(super) struct Relay {
     delay_micros: AtomicU64,
     gets: AtomicU32,
     response_bytes: AtomicU64,
-    /// With the listings and all other requests.
     puts: AtomicU32,
+    /// Listings and all other requests, which have the price of a PUT.
+    others: AtomicU32,
 }
 
 impl Relay {
@@ -48,10 +49,15 @@ impl Relay {
         (self.gets.load(SeqCst), self.response_bytes.load(SeqCst))
     }
 
+    /// The PUTs so far.
+    pub(super) fn puts(&self) -> u32 {
+        self.puts.load(SeqCst)
+    }
+
     /// The price of all requests so far.
     pub(super) fn dollars(&self) -> f64 {
         f64::from(self.gets.load(SeqCst)) * DOLLARS_PER_GET
-            + f64::from(self.puts.load(SeqCst)) * DOLLARS_PER_PUT
+            + f64::from(self.puts() + self.others.load(SeqCst)) * DOLLARS_PER_PUT
     }
 
     /// In HTTP/1.1, requests and answers alternate. So each begins where the direction changes.
@@ -63,7 +69,14 @@ impl Relay {
                     String::from_utf8_lossy(bytes.split(|byte| *byte == b'\n').next().unwrap_or(bytes));
                 let is_get =
                     (line.starts_with("GET ") || line.starts_with("HEAD ")) && !line.contains("list-type");
-                (if is_get { &self.gets } else { &self.puts }).fetch_add(1, SeqCst);
+                let counter = if is_get {
+                    &self.gets
+                } else if line.starts_with("PUT ") {
+                    &self.puts
+                } else {
+                    &self.others
+                };
+                counter.fetch_add(1, SeqCst);
                 sleep(Duration::from_micros(self.delay_micros.load(SeqCst) / 2));
             }
         };

@@ -1,10 +1,10 @@
-//! Three nodes with their log in PostgreSQL, next to three nodes of Apache Kafka.
+//! Three nodes on a bucket, with and without a WAL, next to three nodes of Apache Kafka.
 
 use crate::figures::{DATABASE_SHARE, LONGEST_WAIT, MEGABYTES, MONTHLY_COST, P50, P99, TAKEOVER};
 use crate::goal::Goal;
 use crate::scenario::{Case, Scenario, Schedule};
-use crate::sides::Side::{self, KafkaCluster, OttlaCluster};
-use crate::work::{ClusterWork, JavaLoad, Work};
+use crate::sides::Side::{self, KafkaCluster, OttlaCluster, OttlaNoWal};
+use crate::work::{ClusterWork, IDEMPOTENCE, JavaLoad, Work};
 
 const BOTH: [Side; 2] = [OttlaCluster, KafkaCluster];
 
@@ -25,18 +25,19 @@ pub(super) fn cluster() -> Scenario {
     let by_kafka = |figure, case| ottla(figure, case).by(KafkaCluster);
     Scenario {
         name: "cluster",
-        title: "Three nodes with PostgreSQL and a bucket, compared with three nodes of Apache Kafka",
+        title: "Three nodes on a bucket, with and without a WAL, and three nodes of Apache Kafka",
         method: "One cluster runs at a time, with all its servers and the client on one machine. Records have 1 KiB, \
                  and a topic has six partitions. Clients have their defaults unless a case names a setting. For \
                  acknowledgements and transactions, the Java client sends one record at a time, to the partitions in \
                  turn. By default it waits 5 ms before it sends, so the goals of an acknowledgement have \
                  `linger.ms=0`. pgbench sends the bare INSERT, of 1 KiB, to the same primary. The tuned producer is the \
                  Java client with batches of 1 MB, requests of 8 MB, a buffer of 128 MB and `linger.ms=50`. The bytes \
-                 through PostgreSQL are the growth of its own log. A takeover lasts from the kill of the leader until \
+                 through PostgreSQL are the growth of its own log. Without a WAL, a producer sends all its \
+                 requests to one replica. A takeover lasts from the kill of the leader until \
                  another node acknowledges a record; the longest wait is that of a Java producer meanwhile. A new \
                  cluster is idle for 20 times `--seconds`. A million GETs cost $0.40, and a million other requests $5.",
         millis: 3000,
-        cases: cases(),
+        cases: [with_wal(), producers_without_wal(), vec![idle()]].concat(),
         goals: vec![
             ottla(P50, NO_LINGER).by_case(INSERT, OttlaCluster).at_most(3.0),
             by_kafka(P50, NO_LINGER).at_most(0.6),
@@ -58,29 +59,52 @@ pub(super) fn cluster() -> Scenario {
     }
 }
 
-fn cases() -> Vec<Case> {
+fn java(load: JavaLoad, partitions: u32) -> Work {
+    Work::Cluster(ClusterWork::Java { load, partitions })
+}
+
+fn librdkafka(settings: &'static str, partitions: u32) -> Work {
+    Work::Cluster(ClusterWork::Librdkafka { settings, partitions })
+}
+
+fn with_wal() -> Vec<Case> {
     const TUNING: &str = "batch.size=1000000 max.request.size=8000000 buffer.memory=128000000 linger.ms=50";
-    let java = |load| Work::Cluster(ClusterWork::Java(load));
-    let librdkafka =
-        |is_idempotent, partitions| Work::Cluster(ClusterWork::Librdkafka { is_idempotent, partitions });
-    let on_ottla = |name, work| Case::new(name, Work::Cluster(work), &[OttlaCluster]);
-    let no_linger = java(JavaLoad { settings: "linger.ms=0", ..JavaLoad::ACKNOWLEDGE });
+    let no_linger = java(JavaLoad { settings: "linger.ms=0", ..JavaLoad::ACKNOWLEDGE }, 6);
     let tuned = JavaLoad { settings: TUNING, bytes_per_second: 100_000_000, ..JavaLoad::STREAM };
     vec![
         // Three brokers have more to compile than the client.
-        Case::warm_up(java(JavaLoad::STREAM), &[KafkaCluster], 10_000),
+        Case::warm_up(java(JavaLoad::STREAM, 6), &[KafkaCluster], 10_000),
         Case::warm_up(no_linger, &[KafkaCluster], 30_000),
         Case::warm_up(no_linger, &BOTH, 10_000),
-        on_ottla(INSERT, ClusterWork::Insert),
+        Case::new(INSERT, Work::Cluster(ClusterWork::Insert), &[OttlaCluster]),
         Case::new(NO_LINGER, no_linger, &BOTH),
-        Case::new(LINGER, java(JavaLoad::ACKNOWLEDGE), &BOTH),
-        Case::new(TRANSACTION, java(JavaLoad::TRANSACT), &BOTH),
-        on_ottla(KILL, ClusterWork::Takeover),
-        Case::new(JAVA, java(JavaLoad::STREAM), &BOTH),
-        Case::new(LIBRDKAFKA, librdkafka(false, 6), &BOTH),
-        Case::new(IDEMPOTENT, librdkafka(true, 6), &BOTH),
-        Case::new(IDEMPOTENT_WIDE, librdkafka(true, 15), &BOTH),
-        on_ottla(TUNED, ClusterWork::Java(tuned)),
-        Case { schedule: Schedule::FirstRound, ..on_ottla(IDLE, ClusterWork::Idle) },
+        Case::new(LINGER, java(JavaLoad::ACKNOWLEDGE, 6), &BOTH),
+        Case::new(TRANSACTION, java(JavaLoad::TRANSACT, 6), &BOTH),
+        // A cluster without a WAL has this case too.
+        Case::new(KILL, Work::Cluster(ClusterWork::Takeover), &[OttlaCluster, OttlaNoWal]),
+        Case::new(JAVA, java(JavaLoad::STREAM, 6), &BOTH),
+        Case::new(LIBRDKAFKA, librdkafka("", 6), &BOTH),
+        Case::new(IDEMPOTENT, librdkafka(IDEMPOTENCE, 6), &BOTH),
+        Case::new(IDEMPOTENT_WIDE, librdkafka(IDEMPOTENCE, 15), &BOTH),
+        Case::new(TUNED, java(tuned, 6), &[OttlaCluster]),
     ]
+}
+
+/// The table "Producers on a bucket" of docs/guide/performance.md.
+fn producers_without_wal() -> Vec<Case> {
+    let large_batches = JavaLoad { settings: "batch.size=1000000", ..JavaLoad::STREAM };
+    let cases = [
+        ("on a replica: Java, 1 partition", java(JavaLoad::STREAM, 1)),
+        ("on a replica: Java, 6 partitions", java(JavaLoad::STREAM, 6)),
+        ("on a replica: Java, batches of 1 MB, 1 partition", java(large_batches, 1)),
+        ("on a replica: idempotent librdkafka, 1 partition", librdkafka(IDEMPOTENCE, 1)),
+        ("on a replica: idempotent librdkafka, 6 partitions", librdkafka(IDEMPOTENCE, 6)),
+        ("on a replica: librdkafka, 1 partition", librdkafka("", 1)),
+    ];
+    cases.map(|(name, work)| Case::new(name, work, &[OttlaNoWal])).into()
+}
+
+fn idle() -> Case {
+    let case = Case::new(IDLE, Work::Cluster(ClusterWork::Idle), &[OttlaCluster, OttlaNoWal]);
+    Case { schedule: Schedule::FirstRound, ..case }
 }

@@ -1,11 +1,12 @@
 // Produces with librdkafka as fast as it goes: one run, one line of NAME=NUMBER words on stdout.
-//   perf HOST:PORT TOPIC RECORD_BYTES MILLISECONDS true|false
-// The last word is enable.idempotence; all other settings are defaults. The clock starts when a first record has been
+//   perf HOST:PORT TOPIC RECORD_BYTES MILLISECONDS [SETTING=VALUE...]
+// All other settings of the producer are defaults. The clock starts when a first record has been
 // acknowledged, and stops when the last one has.
 // The few functions of librdkafka's stable C interface that are used are declared here, so that only the library itself is needed.
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <time.h>
 
@@ -62,13 +63,17 @@ static int by_size(const void *a, const void *b) {
     return (one > other) - (one < other);
 }
 
-static rd_kafka_t *open_producer(const char *broker, const char *idempotence) {
-    char why[256];
+static rd_kafka_t *open_producer(const char *broker, char **settings) {
+    char why[256] = "a setting is not NAME=VALUE";
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     rd_kafka_conf_set_dr_msg_cb(conf, report);
     int bad = rd_kafka_conf_set(conf, "bootstrap.servers", broker, why, sizeof why)
-        || rd_kafka_conf_set(conf, "enable.idempotence", idempotence, why, sizeof why)
         || rd_kafka_conf_set(conf, "log_level", "2", why, sizeof why);
+    for (; !bad && *settings; settings++) {
+        char *equals = strchr(*settings, '=');
+        if (equals) *equals = 0;
+        bad = !equals || rd_kafka_conf_set(conf, *settings, equals + 1, why, sizeof why);
+    }
     rd_kafka_t *client = bad ? NULL : rd_kafka_new(PRODUCER, conf, why, sizeof why);
     if (!client) fprintf(stderr, "client: %s\n", why);
     return client;
@@ -82,8 +87,8 @@ static int await_reports(rd_kafka_t *client, long sent) {
     return delivered == sent;
 }
 
-static int produce(const char *broker, const char *topic, size_t size, double seconds, const char *idempotence) {
-    rd_kafka_t *client = open_producer(broker, idempotence);
+static int produce(const char *broker, const char *topic, size_t size, double seconds, char **settings) {
+    rd_kafka_t *client = open_producer(broker, settings);
     char *value = malloc(size);
     if (!client || !value) return 1;
     rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, NULL);
@@ -112,8 +117,8 @@ static int produce(const char *broker, const char *topic, size_t size, double se
 
 int main(int count, char **words) {
     int outcome = 1;
-    if (count == 6) outcome = produce(words[1], words[2], atol(words[3]), atol(words[4]) / 1e3, words[5]);
-    else fprintf(stderr, "usage: perf HOST:PORT TOPIC RECORD_BYTES MILLISECONDS true|false\n");
+    if (count >= 5) outcome = produce(words[1], words[2], atol(words[3]), atol(words[4]) / 1e3, words + 5);
+    else fprintf(stderr, "usage: perf HOST:PORT TOPIC RECORD_BYTES MILLISECONDS [SETTING=VALUE...]\n");
     fflush(stdout);
     // Everything is measured; shutting the client down takes seconds and tells nothing.
     _Exit(outcome);
