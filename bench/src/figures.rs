@@ -95,60 +95,22 @@ impl Figure {
 
 /// 10^6 bytes of batches a second.
 pub(crate) const MEGABYTES: Figure = Figure::new("MB/s", 1, Quotient("bytes", "seconds"), 1e-6);
-pub(crate) const RECORDS: Figure = Figure::new("records/s", 0, Quotient("records", "seconds"), 1.0);
 pub(crate) const REQUESTS: Figure = Figure::new("requests/s", 0, Quotient("requests", "seconds"), 1.0);
 pub(crate) const TRANSACTIONS: Figure =
     Figure::new("transactions/s", 0, Quotient("transactions", "seconds"), 1.0);
 pub(crate) const P50: Figure = Figure::new("p50, ms", 2, Number("p50"), 1e-3);
 pub(crate) const P99: Figure = Figure::new("p99, ms", 2, Number("p99"), 1e-3);
-/// Only loads at a fixed rate and transactions have its histogram.
+/// Only transactions have its histogram.
 pub(crate) const POOLED_P99: Figure =
     Figure::new("p99 of all rounds, ms", 2, Quantile("within_", 0.99), 1e-3);
 pub(crate) const CPU_PER_GB: Figure =
     Figure::new("broker CPU, s/GB", 2, Quotient("broker_cpu", "bytes"), 1e9);
-pub(crate) const CPU_PER_REQUEST: Figure =
-    Figure::new("broker CPU, us/request", 1, Quotient("broker_cpu", "requests"), 1e6);
-pub(crate) const WRITTEN: Figure =
-    Figure::new("bytes written / produced", 2, Quotient("written", "bytes"), 1.0);
-pub(crate) const DISK_BY_PRODUCED: Figure =
-    Figure::new("disk space / bytes produced", 2, Quotient("disk_bytes", "bytes"), 1.0);
-pub(crate) const DATABASE_SHARE: Figure =
-    Figure::new("bytes through PostgreSQL / produced", 3, Quotient("database_bytes", "bytes"), 1.0);
-pub(crate) const TAKEOVER: Figure = Figure::new("takeover, s", 2, Number("takeover"), 1.0);
-pub(crate) const LONGEST_WAIT: Figure = Figure::new("longest wait, s", 2, Number("longest"), 1e-6);
-pub(crate) const MONTHLY_COST: Figure =
-    Figure::new("requests to the bucket, $ a month", 2, Quotient("dollars", "seconds"), 30.0 * 86_400.0);
-pub(crate) const DURATION: Figure = Figure::new("time, s", 2, Number("duration"), 1.0);
-pub(crate) const GETS: Figure = Figure::new("GETs", 0, Number("gets"), 1.0);
-pub(crate) const GETS_PER_GB: Figure = Figure::new("GETs/GB", 0, Quotient("gets", "bytes"), 1e9);
-pub(crate) const DOWNLOADED: Figure =
-    Figure::new("bytes downloaded / delivered", 2, Quotient("downloaded", "bytes"), 1.0);
-pub(crate) const PRODUCER_SLOWDOWN: Figure =
-    Figure::new("producer's p99 / before", 2, Quotient("produce_p99", "produce_p99_before"), 1.0);
-pub(crate) const CONSUMER_SLOWDOWN: Figure =
-    Figure::new("tailing consumer's p99 / before", 2, Quotient("tail_p99", "tail_p99_before"), 1.0);
-pub(crate) const RESIDENT: Figure = Figure::new("resident memory, MiB", 1, Number("resident"), 1.0);
-pub(crate) const PEAK_MEMORY: Figure = Figure::new("peak memory, MiB", 1, Number("peak"), 1.0);
 pub(crate) const START: Figure = Figure::new("start, ms", 1, Number("start"), 1.0);
-pub(crate) const ADDED_START: Figure = Figure::new("added to the start, ms", 1, Number("added_start"), 1.0);
-pub(crate) const START_BY_SCAN: Figure =
-    Figure::new("start / raw scan", 2, Quotient("start", "scan_ms"), 1.0);
-pub(crate) const READ_BY_SCAN: Figure = Figure::new("rate / raw scan", 2, Number("by_scan"), 1.0);
-
-/// The shares of the broker's CPU time under its lock and on each single thread of a broker on a disk.
-pub(crate) const SERIAL_SHARES: [Figure; 6] = [
-    Figure::new("CPU share of the lock", 3, Quotient("serial_lock", "serial_whole"), 1.0),
-    Figure::new("CPU share of the log's writer", 3, Quotient("serial_log_writer", "serial_whole"), 1.0),
-    Figure::new("CPU share of log maintenance", 3, Quotient("serial_log_maintenance", "serial_whole"), 1.0),
-    Figure::new("CPU share of the timer thread", 3, Quotient("serial_timers", "serial_whole"), 1.0),
-    Figure::new("CPU share of rewriting", 3, Quotient("serial_rewriting", "serial_whole"), 1.0),
-    Figure::new("CPU share of snapshots", 3, Quotient("serial_snapshots", "serial_whole"), 1.0),
-];
 
 /// A report has the columns for which it has values.
 pub(crate) const COLUMNS: &[Figure] = &[
     MEGABYTES,
-    RECORDS,
+    Figure::new("records/s", 0, Quotient("records", "seconds"), 1.0),
     REQUESTS,
     TRANSACTIONS,
     P50,
@@ -158,35 +120,31 @@ pub(crate) const COLUMNS: &[Figure] = &[
     Figure::new("commit call, p50, ms", 2, Quantile("commit_within_", 0.5), 1e-3),
     Figure::new("commit call, p99, ms", 2, Quantile("commit_within_", 0.99), 1e-3),
     CPU_PER_GB,
-    CPU_PER_REQUEST,
+    Figure::new("broker CPU, us/request", 1, Quotient("broker_cpu", "requests"), 1e6),
     Figure::new("client CPU, s/GB", 2, Quotient("client_cpu", "bytes"), 1e9),
     Figure::new("broker CPU, us/transaction", 0, Quotient("broker_cpu", "transactions"), 1e6).pooled(),
     Figure::new("client CPU, us/transaction", 0, Quotient("client_cpu", "transactions"), 1e6).pooled(),
-    WRITTEN,
-    DISK_BY_PRODUCED,
-    DATABASE_SHARE,
+    Figure::new("bytes written / produced", 2, Quotient("written", "bytes"), 1.0),
+    Figure::new("bytes through PostgreSQL / produced", 3, Quotient("database_bytes", "bytes"), 1.0),
     Figure::new("PUTs/s", 0, Number("puts_per_second"), 1.0),
-    TAKEOVER,
-    MONTHLY_COST,
-    DURATION,
-    GETS,
-    GETS_PER_GB,
-    DOWNLOADED,
+    Figure::new("takeover, s", 2, Number("takeover"), 1.0),
+    Figure::new("longest wait, s", 2, Number("longest_wait"), 1e-6),
+    Figure::new("requests to the bucket, $ a month", 2, Quotient("dollars", "seconds"), 30.0 * 86_400.0),
+    Figure::new("time, s", 2, Number("duration"), 1.0),
+    Figure::new("GETs", 0, Number("gets"), 1.0),
+    Figure::new("GETs/GB", 0, Quotient("gets", "bytes"), 1e9),
+    Figure::new("bytes downloaded / delivered", 2, Quotient("downloaded", "bytes"), 1.0),
     Figure::new("CPU of all processes, s/GB", 2, Quotient("machine_cpu", "bytes"), 1e9),
     Figure::new("producer's p99, ms", 0, Number("produce_p99"), 1e-3),
-    PRODUCER_SLOWDOWN,
+    Figure::new("producer's p99 / before", 2, Quotient("produce_p99", "produce_p99_before"), 1.0),
     Figure::new("tailing consumer's p99, ms", 0, Number("tail_p99"), 1e-3),
-    CONSUMER_SLOWDOWN,
-    Figure::new("backlog read, MB/s", 0, Number("drained"), 1.0),
-    Figure::new("compaction and deletion, s", 1, Number("compaction"), 1.0),
-    Figure::new("disk at the end, MiB", 0, Number("disk"), 1.0),
+    Figure::new("tailing consumer's p99 / before", 2, Quotient("tail_p99", "tail_p99_before"), 1.0),
     START,
-    ADDED_START,
-    RESIDENT,
-    PEAK_MEMORY,
+    Figure::new("resident memory, MiB", 1, Number("resident"), 1.0),
+    Figure::new("peak memory, MiB", 1, Number("peak"), 1.0),
     Figure::new("program, MiB", 1, Number("program"), 1.0),
     Figure::new("raw scan, ms", 1, Number("scan_ms"), 1.0),
-    Figure::new("raw scan, MB/s", 0, Number("scan"), 1.0),
+    Figure::new("start / raw scan", 2, Quotient("start", "scan_ms"), 1.0),
 ];
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! `cargo xtask bench`: Ottla next to Apache Kafka and next to sinks that show the limit. Only ratios of one run can be
-//! compared. It must not know how a broker works inside.
+//! `cargo xtask bench`: Ottla next to Apache Kafka. Only ratios of one run can be compared.
+//! It must not know how a broker works inside.
 //!
 //! `scenarios` is the table of what is measured. The `runner` starts the `brokers` and calls `measure` for each case.
 //! The `results` of a scenario are one JSON file, from which the `report` is written.
@@ -13,7 +13,6 @@ use std::path::PathBuf;
 mod brokers;
 pub mod count;
 mod figures;
-mod goal;
 mod measure;
 mod programs;
 mod report;
@@ -28,7 +27,7 @@ mod work;
 /// What to measure.
 #[derive(clap::Args)]
 pub struct Options {
-    /// The scenarios [default: all, which takes well over an hour]
+    /// The scenarios [default: all]
     names: Vec<String>,
     /// Print the scenarios, or the cases and sides of the named ones.
     #[arg(long)]
@@ -40,7 +39,7 @@ pub struct Options {
     selection: Selection,
 }
 
-/// Measures the scenarios and prints their reports. Fails if a measurement has failed, but not if a goal is missed.
+/// Measures the scenarios and prints their reports. Fails if a measurement has failed.
 pub fn run(options: &Options) -> Result<(), String> {
     let scenarios = named(&options.names)?;
     if options.list {

@@ -9,7 +9,7 @@ use std::process::Command;
 /// The variable that names a build of `ottla-bench` to use as it is.
 const LOAD_BINARY: &str = "OTTLA_BENCH_BINARY";
 
-/// `ottla-bench` of bench/load: the raw client and the sinks.
+/// `ottla-bench` of bench/load: the client with raw frames.
 pub(crate) fn load() -> Command {
     let binary = std::env::var_os(LOAD_BINARY);
     Command::new(binary.map_or_else(|| process::built("release/ottla-bench"), PathBuf::from))

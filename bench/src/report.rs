@@ -1,19 +1,18 @@
 //! The report of a scenario as Markdown, written from its results.
 
-use crate::figures::{COLUMNS, MEGABYTES, P99, START, TRANSACTIONS};
-use crate::goal::{Bound, Goal};
+use crate::figures::{COLUMNS, MEGABYTES, P50, P99, START, TRANSACTIONS};
 use crate::results::{Results, Series, Spread};
 use crate::scenario::{Case, Scenario};
 use crate::sides::Side::{self, *};
 use std::collections::BTreeSet;
 
 /// The first side is compared with each of the others that a case has.
-const COMPARISONS: [(Side, &[Side]); 7] = [
-    (OttlaDisk, &[Sink, SinkTransactions, KafkaFlush, KafkaCache, KfakeSync]),
-    (OttlaOs, &[SinkDiscard, KafkaCache, Kfake]),
+const COMPARISONS: &[(Side, &[Side])] = &[
+    (OttlaDisk, &[KafkaCache]),
+    (OttlaOs, &[KafkaCache]),
     (OttlaMemory, &[Kfake]),
-    (OttlaTls, &[KafkaTls, OttlaOs]),
-    (OttlaSasl, &[OttlaOs]),
+    (OttlaBucket, &[OttlaDisk]),
+    (OttlaCluster, &[KafkaCluster]),
     (OtherDisk, &[OttlaDisk]),
     (OtherOs, &[OttlaOs]),
 ];
@@ -26,7 +25,7 @@ const READING: &str = "A value is the median over the rounds, with the smallest 
 pub(crate) fn list(scenarios: &[Scenario], with_cases: bool) -> String {
     let mut text = String::new();
     for scenario in scenarios {
-        text += &format!("{:<27}{}\n", scenario.name, scenario.title);
+        text += &format!("{:<20}{}\n", scenario.name, scenario.title);
         for case in measured(scenario).filter(|_| with_cases) {
             let sides: Vec<String> = case.sides.iter().map(Side::to_string).collect();
             text += &format!("    {:<56}{}\n", case.name, sides.join(","));
@@ -41,14 +40,12 @@ fn measured(scenario: &Scenario) -> impl Iterator<Item = &Case> {
 
 pub(crate) fn text(scenario: &Scenario, results: &Results) -> String {
     let sides: BTreeSet<Side> = results.measurements.iter().map(|one| one.side).collect();
-    let program = if sides.contains(&Apicurio) { "Apicurio" } else { "Apache Kafka" };
-    let java = results.java.iter().map(|java| format!(" {program} has 512 MiB of heap, on {java}."));
+    let java = results.java.iter().map(|java| format!(" Apache Kafka has 512 MiB of heap, on {java}."));
     let parts = [
         format!("## {}\n\n    {}", scenario.title, results.command),
         scenario.method.to_owned(),
         format!("Load and broker share {} cores.{} {READING}", results.cores, java.collect::<String>()),
         sides.iter().map(|side| format!("- `{side}`: {}.\n", side.description())).collect(),
-        goals(&scenario.goals, results),
         ratios(scenario, results),
         values(scenario, &sides, results),
         results.failures().map(|failure| format!("- **Failed**: {failure}\n")).collect(),
@@ -78,42 +75,13 @@ fn cell(spread: Option<Spread>, digits: usize) -> String {
     }
 }
 
-fn goals(goals: &[Goal], results: &Results) -> String {
-    let row = |goal: &Goal| {
-        let Series { case, side } = &goal.series;
-        let sides = match &goal.by {
-            None => side.to_string(),
-            Some(by) if by.case == *case => format!("{side} / {}", by.side),
-            Some(by) => format!("{side} / {}, {}", by.side, by.case),
-        };
-        let bound = match goal.bound {
-            None => String::new(),
-            Some(Bound::AtLeast(bound)) => format!("at least {bound}"),
-            Some(Bound::AtMost(bound)) => format!("at most {}", (bound * 1e3).round() / 1e3),
-        };
-        let other = cell(goal.for_other_build().and_then(|other| other.value(results)), 2);
-        let value = cell(goal.value(results), 2);
-        vec![
-            case.clone(),
-            goal.figure.title.to_owned(),
-            sides,
-            bound,
-            other,
-            value,
-            goal.verdict(results).to_owned(),
-        ]
-    };
-    let rows: Vec<_> = goals.iter().map(row).collect();
-    table(&["case", "figure", "of", "goal", "other build", "value", ""], &rows)
-}
-
 fn ratios(scenario: &Scenario, results: &Results) -> String {
     let mut rows = Vec::new();
     for Case { name, .. } in measured(scenario) {
-        for (side, others) in COMPARISONS {
+        for &(side, others) in COMPARISONS {
             for by in others {
                 let ratio = |figure| results.ratio(&Series::new(name, side), &Series::new(name, *by), figure);
-                let ratios = [ratio(MEGABYTES).or(ratio(TRANSACTIONS)), ratio(P99), ratio(START)];
+                let ratios = [ratio(MEGABYTES).or(ratio(TRANSACTIONS)), ratio(P50), ratio(P99), ratio(START)];
                 if ratios.iter().any(Option::is_some) {
                     let head = [name.clone(), format!("{side} / {by}")];
                     rows.push(head.into_iter().chain(ratios.map(|ratio| cell(ratio, 2))).collect());
@@ -121,7 +89,7 @@ fn ratios(scenario: &Scenario, results: &Results) -> String {
             }
         }
     }
-    table(&["case", "ratio", "rate", "p99", "start"], &rows)
+    table(&["case", "ratio", "rate", "p50", "p99", "start"], &rows)
 }
 
 fn values(scenario: &Scenario, sides: &BTreeSet<Side>, results: &Results) -> String {
@@ -158,42 +126,18 @@ mod tests {
     }
 
     #[test]
-    fn goals_use_the_figures_that_they_name() {
-        let results = Results::default()
-            .with("1 MiB batches, 1 producer", OttlaDisk, "requests=1000 bytes=1e9 seconds=1 broker_cpu=0.5")
-            .with("1 MiB batches, 1 producer", Sink, "requests=1000 bytes=1e9 seconds=1 broker_cpu=1")
-            .with(
-                "1 KiB requests, 64 in flight",
-                OttlaDisk,
-                "requests=1000 bytes=1e9 seconds=1 broker_cpu=0.02",
-            );
-        let expected = [
-            "| broker CPU, s/GB | ottla-disk / sink | at most 1.111 | 0.50 | met |",
-            "| broker CPU, us/request | ottla-disk | at most 10 | 20.00 | **missed** |",
-            "| ottla-disk / sink | at least 0.6 |  | not measured |",
-        ];
-        assert_reports("produce-batches", &results, &expected);
-        let results = Results::default()
-            .with("1 KiB to 10 partitions", OttlaOs, "requests=1000 seconds=1")
-            .with("1 KiB to 200 of 10,000 partitions", OttlaOs, "requests=900 seconds=1");
-        assert_reports("partitions-many", &results, &["| at least 0.95 | 0.90 | **missed** |"]);
-    }
-
-    #[test]
-    fn goals_and_ratios_compare_the_sides_that_they_name() {
+    fn ratios_compare_the_sides_that_they_name() {
         let mut results = Results::default();
-        for (side, bytes) in [(OttlaOs, 100), (OttlaSasl, 96), (OttlaTls, 50), (KafkaTls, 10)] {
-            let line = format!("requests=1 seconds=1 broker_cpu=1 bytes={bytes}");
-            results = results.with("produce 1 MiB batches", side, &line);
+        for (side, bytes) in [(OttlaDisk, 50), (OttlaOs, 200), (KafkaCache, 100)] {
+            let line = format!("requests=1 seconds=1 bytes={bytes}");
+            results = results.with("1 MiB batches, 1 producer", side, &line);
         }
         let expected = [
-            "at least 1.3 | 5.00 | met",
-            "at most 2.2 | 2.00 | met",
-            "at least 0.97 | 0.96 | **missed**",
-            "| produce 1 MiB batches | ottla-tls / ottla-os | 0.50 |",
-            "- `kafka-tls`: Apache Kafka from the page cache, over TLS.",
+            "| 1 MiB batches, 1 producer | ottla-disk / kafka-cache | 0.50 |",
+            "| 1 MiB batches, 1 producer | ottla-os / kafka-cache | 2.00 |",
+            "- `kafka-cache`: Apache Kafka with its defaults: it acknowledges from the page cache.",
         ];
-        assert_reports("security", &results, &expected);
+        assert_reports("produce-sustained", &results, &expected);
     }
 
     #[test]
@@ -203,8 +147,7 @@ mod tests {
             results =
                 results.with("500 MiB of tail, after kill -9", OttlaDisk, &format!("requests=1 {line}"));
         }
-        let expected =
-            ["| at most 1.5 | 1.00 [0.80 - 2.00] | met |", "| ottla-disk | 400.0 [300.0 - 800.0] |"];
+        let expected = ["| 1.00 [0.80 - 2.00] |", "| ottla-disk | 400.0 [300.0 - 800.0] |"];
         assert_reports("restart", &results, &expected);
     }
 }

@@ -14,7 +14,7 @@ pub(crate) struct Results {
     pub(crate) command: String,
     /// The cores that load and broker have shared.
     pub(crate) cores: usize,
-    /// The Java runtime of Apache Kafka or Apicurio, if one was measured.
+    /// The Java runtime of Apache Kafka, if it was measured.
     pub(crate) java: Option<String>,
     pub(crate) measurements: Vec<Measurement>,
 }
@@ -170,7 +170,7 @@ mod tests {
             results.ratio(&ours, &Series::new("a", Side::KafkaCache), REQUESTS),
             spread(2.0, 0.5, 3.0)
         );
-        assert_eq!(results.ratio(&ours, &Series::new("a", Side::Sink), REQUESTS), None);
+        assert_eq!(results.ratio(&ours, &Series::new("a", Side::Kfake), REQUESTS), None);
     }
 
     #[test]
@@ -178,25 +178,31 @@ mod tests {
         let results = Results::default()
             .with("a", Side::OttlaDisk, "requests=1 within_900=97 within_50000=3")
             .with("a", Side::OttlaDisk, "requests=1 within_900=290 within_2000=10")
-            .with("a", Side::Sink, "requests=1 within_1000=100")
-            .with("a", Side::Sink, "requests=1 within_1000=100");
+            .with("a", Side::KafkaCache, "requests=1 within_1000=100")
+            .with("a", Side::KafkaCache, "requests=1 within_1000=100");
         let ours = Series::new("a", Side::OttlaDisk);
         assert_eq!(results.value(&ours, POOLED_P99), spread(2.0, 2.0, 50.0));
-        assert_eq!(results.ratio(&ours, &Series::new("a", Side::Sink), POOLED_P99), spread(2.0, 2.0, 50.0));
+        assert_eq!(
+            results.ratio(&ours, &Series::new("a", Side::KafkaCache), POOLED_P99),
+            spread(2.0, 2.0, 50.0)
+        );
     }
 
-    /// packaging/speed reads this format.
+    /// bench/README.md describes this format.
     #[test]
     fn results_are_stored_with_their_failures() {
-        let results =
-            Results::default().with("a", Side::OttlaDisk, "requests=3 seconds=0.5").with("b", Side::Sink, "");
+        let results = Results::default().with("a", Side::OttlaDisk, "requests=3 seconds=0.5").with(
+            "b",
+            Side::KafkaCache,
+            "",
+        );
         let json = serde_json::to_value(&results).unwrap();
         let first = r#"{"case":"a","side":"ottla-disk","round":0,"sample":{"requests":3.0,"seconds":0.5}}"#;
         assert_eq!(json["measurements"][0].to_string(), first);
         assert!(json["measurements"][1]["error"].is_string());
         let found: Results = serde_json::from_value(json).unwrap();
         assert_eq!(found.value(&Series::new("a", Side::OttlaDisk), REQUESTS), spread(6.0, 6.0, 6.0));
-        assert!(found.has_failed(&Series::new("b", Side::Sink)));
+        assert!(found.has_failed(&Series::new("b", Side::KafkaCache)));
         assert_eq!(found.failures().count(), 1);
     }
 }

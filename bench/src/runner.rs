@@ -1,21 +1,21 @@
 //! Runs a scenario. Within a round each case is measured on one side after the other, seconds apart, so that a slow
 //! minute of the machine affects all sides.
 
-use crate::brokers::{Broker, FLAGS, PROMPT_CLEANUP};
+use crate::brokers::{Broker, FLAGS};
 use crate::figures::Sample;
+use crate::measure;
 use crate::measure::backlog::Backlogs;
 use crate::measure::cluster::Clusters;
-use crate::measure::registry::Registries;
 use crate::measure::start::Starts;
-use crate::measure::transactions::Workers;
-use crate::measure::{self, Pace};
+use crate::measure::transactions::TransactionClient;
 use crate::programs;
 use crate::results::{Results, Series};
 use crate::scenario::{Case, Scenario, Schedule};
 use crate::sides::Side;
-use crate::work::{Load, Rate, Work};
+use crate::work::Work;
 use ottla_harness::launch::ottla;
 use ottla_harness::process;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::Command;
@@ -27,7 +27,7 @@ pub(crate) struct Selection {
     /// Only the cases whose name contains this text; may be given more than once.
     #[arg(long, value_name = "TEXT")]
     case: Vec<String>,
-    /// Only these brokers and sinks.
+    /// Only these brokers.
     #[arg(long, value_enum, value_delimiter = ',')]
     sides: Vec<Side>,
     /// The length of each measurement, such as 0.5 [default: that of the scenario]
@@ -36,12 +36,9 @@ pub(crate) struct Selection {
     /// A round measures each case on each side once [default: that of the scenario]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     rounds: Option<u16>,
-    /// The size of the data of `import`, and half that of `fetch-large-batches` and `backlog`.
+    /// Half the size of the data of `backlog`.
     #[arg(long, default_value_t = 1000)]
     megabytes: u64,
-    /// The size of `registry`: the versions at its start. The requests of a round are in proportion.
-    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..))]
-    versions: u32,
     /// Also measure this build of Ottla, as the sides other-disk and other-os.
     #[arg(long, value_name = "PROGRAM")]
     other: Option<PathBuf>,
@@ -51,24 +48,17 @@ pub(crate) struct Selection {
 }
 
 impl Selection {
-    /// The selected cases with their selected sides, and what they need: warm-ups, and the sources of their rates.
+    /// The selected cases with their selected sides, and the warm-ups that they need.
     fn cases(&self, scenario: &Scenario) -> Vec<Case> {
         let mut selected: Vec<Case> = Vec::new();
-        // Backwards, because a case needs only earlier ones.
-        for case in scenario.cases.iter().rev().filter(|case| !case.is_warm_up()) {
+        for case in scenario.cases.iter().filter(|case| !case.is_warm_up()) {
             let is_named = self.case.is_empty() || self.case.iter().any(|text| case.name.contains(text));
-            let is_wanted = is_named && !matches!(case.schedule, Schedule::Calibration { .. });
-            let is_source = |source: Side| {
-                let mut rates = selected.iter().filter_map(|later| later.work.rate());
-                rates.any(|rate| matches!(rate, Rate { case: name, side, .. } if name == case.name && side == source))
-            };
             let mut sides = self.with_other(&case.sides);
-            sides.retain(|side| {
-                is_source(*side) || (is_wanted && (self.sides.is_empty() || self.sides.contains(side)))
-            });
-            selected.extend((!sides.is_empty()).then(|| Case { sides, ..case.clone() }));
+            sides.retain(|side| self.sides.is_empty() || self.sides.contains(side));
+            if is_named && !sides.is_empty() {
+                selected.push(Case { sides, ..case.clone() });
+            }
         }
-        selected.reverse();
         let mut warm_ups: Vec<Case> =
             scenario.cases.iter().filter(|case| case.is_warm_up()).cloned().collect();
         for warm_up in &mut warm_ups {
@@ -99,10 +89,7 @@ impl Selection {
         let mut text = std::env::var(FLAGS).map_or(String::new(), |flags| format!("{FLAGS}='{flags}' "));
         text += &format!("cargo xtask bench {} --rounds {}", scenario.name, self.rounds(scenario));
         match scenario.cases[0].work {
-            Work::Readback | Work::Copy(_) | Work::Backlog(..) => {
-                text += &format!(" --megabytes {}", self.megabytes)
-            }
-            Work::Registry(_) => text += &format!(" --versions {}", self.versions),
+            Work::Backlog(..) => text += &format!(" --megabytes {}", self.megabytes),
             Work::Start(_) => {}
             _ => text += &format!(" --seconds {}", self.millis(scenario) as f64 / 1e3),
         }
@@ -118,11 +105,11 @@ impl Selection {
 /// The processes that outlast a measurement.
 pub(crate) struct Runner<'a> {
     selection: &'a Selection,
-    /// Apache Kafka takes seconds to start and to become fast, so it also outlasts a scenario.
+    /// Apache Kafka takes seconds to start and to become fast, so it also outlasts a scenario. A single Ottla starts
+    /// anew for each measurement, so that its background work does not affect the next one.
     brokers: BTreeMap<Side, Broker>,
-    workers: Workers,
+    transaction_client: TransactionClient,
     starts: Starts,
-    registries: Registries,
     clusters: Clusters,
     backlogs: Backlogs,
     started: Instant,
@@ -140,7 +127,7 @@ impl<'a> Runner<'a> {
         if !selection.no_build {
             ottla::build()?;
             programs::build_load()?;
-            if cases.iter().flat_map(|case| &case.sides).any(|side| side.is_kfake()) {
+            if cases.iter().flat_map(|case| &case.sides).any(|side| *side == Side::Kfake) {
                 programs::build_kfake()?;
             }
         }
@@ -148,9 +135,8 @@ impl<'a> Runner<'a> {
         Ok(Runner {
             selection,
             brokers: BTreeMap::new(),
-            workers: Workers::default(),
+            transaction_client: TransactionClient::default(),
             starts: Starts::default(),
-            registries: Registries::default(),
             clusters: Clusters::default(),
             backlogs: Backlogs::default(),
             started: Instant::now(),
@@ -165,7 +151,7 @@ impl<'a> Runner<'a> {
         let mut results = Results {
             command: self.selection.command(scenario),
             cores: std::thread::available_parallelism().map_or(0, std::num::NonZero::get),
-            java: sides.iter().any(|side| side.is_kafka() || *side == Side::Apicurio).then(java_version),
+            java: sides.iter().any(|side| side.is_kafka()).then(java_version),
             measurements: Vec::new(),
         };
         if matches!(cases[0].work, Work::Cluster(_) | Work::Backlog(..) | Work::CatchUp(_)) {
@@ -173,9 +159,9 @@ impl<'a> Runner<'a> {
             sides.into_iter().for_each(|side| self.run_alone(scenario, &cases, side, &mut results));
             return Some(results);
         }
-        let shares_brokers = !matches!(cases[0].work, Work::Start(_) | Work::Registry(_));
-        for side in sides.into_iter().filter(|side| shares_brokers && !is_fresh(scenario, *side)) {
-            if let Err(why) = self.start(side) {
+        let shares_kafka = !matches!(cases[0].work, Work::Start(_));
+        for side in sides.into_iter().filter(|side| shares_kafka && side.is_kafka()) {
+            if let Err(why) = self.start_kafka(side) {
                 eprintln!("bench: FAILED: {side} does not start: {why}");
                 results.add(Series::new("the start", side), 0, Err(why));
             }
@@ -185,10 +171,8 @@ impl<'a> Runner<'a> {
                 self.round(scenario, &cases, round, &mut results);
             }
         }
-        self.brokers.retain(|side, _| side.is_kafka());
-        self.workers = Workers::default();
+        self.transaction_client = TransactionClient::default();
         self.starts = Starts::default();
-        self.registries = Registries::default();
         Some(results)
     }
 
@@ -198,7 +182,7 @@ impl<'a> Runner<'a> {
             let mut case = Case { sides: vec![side], ..case.clone() };
             if let Schedule::WarmUp { millis } = &mut case.schedule {
                 // These warm-ups are long, so they follow --seconds.
-                *millis = *millis * self.selection.millis(scenario) / scenario.millis;
+                *millis = *millis * self.selection.millis(scenario) / scenario.millis.max(1);
             }
             for round in 0..self.selection.rounds(scenario) {
                 self.round(scenario, std::slice::from_ref(&case), round, results);
@@ -213,8 +197,8 @@ impl<'a> Runner<'a> {
             for side in case.sides.iter().copied().cycle().skip(round).take(case.sides.len()) {
                 let series = Series::new(&case.name, side);
                 let millis = match case.schedule {
-                    Schedule::Calibration { .. } | Schedule::WarmUp { .. } if round > 0 => continue,
-                    Schedule::Calibration { millis } | Schedule::WarmUp { millis } => millis,
+                    Schedule::WarmUp { .. } if round > 0 => continue,
+                    Schedule::WarmUp { millis } => millis,
                     Schedule::FirstRound if round > 0 => continue,
                     Schedule::KafkaEveryThirdRound if side.is_kafka() && !round.is_multiple_of(3) => continue,
                     _ if results.has_failed(&series) => continue,
@@ -227,16 +211,7 @@ impl<'a> Runner<'a> {
                     round + 1,
                     case.name
                 );
-                let pace = Pace {
-                    millis,
-                    warm_millis: case.warm_millis,
-                    max_bytes: scenario.max_bytes,
-                    data_bytes: self.selection.megabytes * 1_000_000,
-                    requests_per_second: 0.0,
-                };
-                let outcome = pace
-                    .at_rate_of(case.work, results)
-                    .and_then(|pace| self.measure(scenario, case, side, pace));
+                let outcome = self.measure(case.work, side, millis);
                 match &outcome {
                     Ok(_) if case.is_warm_up() => continue,
                     Ok(_) => {}
@@ -251,66 +226,44 @@ impl<'a> Runner<'a> {
         }
     }
 
-    fn measure(
-        &mut self,
-        scenario: &Scenario,
-        case: &Case,
-        side: Side,
-        pace: Pace,
-    ) -> Result<Sample, String> {
+    fn measure(&mut self, work: Work, side: Side, millis: u64) -> Result<Sample, String> {
         let other = self.selection.other.as_deref();
-        if let Work::Start(start) = case.work {
-            return self.starts.measure(start, side, other);
-        }
-        if let Work::Registry(work) = case.work {
-            return self.registries.measure(work, side, other, self.selection.versions);
-        }
-        if let Work::Cluster(work) = case.work {
-            return self.clusters.measure(work, side, pace.millis);
-        }
-        if let Work::Backlog(backlog, reader) = case.work {
-            return self.backlogs.measure(backlog, reader, side, 2 * pace.data_bytes);
-        }
-        if let Work::CatchUp(client) = case.work {
-            return self.backlogs.catch_up(client, Duration::from_millis(300 * self.selection.megabytes));
-        }
-        if is_fresh(scenario, side) {
-            let mut broker = Broker::start(side, other, &[PROMPT_CLEANUP, case.properties].concat())?;
-            let outcome = measure::run(case.work, &mut broker, pace, &mut self.workers);
-            drop(broker);
-            // The file system frees the removed data here, and not during the next measurement.
-            rustix::fs::sync();
-            return outcome;
-        }
-        self.start(side)?;
-        let broker = self.brokers.get_mut(&side).ok_or_else(|| format!("{side} does not run"))?;
-        measure::run(case.work, broker, pace, &mut self.workers)
-    }
-
-    /// Starts a side unless it runs.
-    fn start(&mut self, side: Side) -> Result<(), String> {
-        if self.brokers.contains_key(&side) {
-            return Ok(());
-        }
-        let mut broker = Broker::start(side, self.selection.other.as_deref(), &[])?;
-        if side.is_kafka() {
-            // Java's compiler needs some load before the first measurement.
-            let pace = Pace { millis: 1500, warm_millis: 0, max_bytes: 1 << 30, ..Pace::default() };
-            let single = Load { in_flight: 64, ..Load::SINGLE };
-            for load in [Load::DEFAULT, Load::DEFAULT.times(3), Load::DEFAULT.times(50), single] {
-                measure::run(Work::Produce(load), &mut broker, pace, &mut self.workers)?;
+        let megabytes = self.selection.megabytes;
+        match work {
+            Work::Start(start) => self.starts.measure(start, side, other),
+            Work::Cluster(work) => self.clusters.measure(work, side, millis),
+            Work::Backlog(backlog, reader) => {
+                self.backlogs.measure(backlog, reader, side, 2 * megabytes * 1_000_000)
+            }
+            Work::CatchUp(client) => self.backlogs.catch_up(client, Duration::from_millis(300 * megabytes)),
+            _ if side.is_kafka() => {
+                self.start_kafka(side)?;
+                let broker = self.brokers.get(&side).ok_or_else(|| format!("{side} does not run"))?;
+                measure::run(work, broker, millis, &mut self.transaction_client)
+            }
+            _ => {
+                let broker = Broker::start(side, other)?;
+                let outcome = measure::run(work, &broker, millis, &mut self.transaction_client);
+                drop(broker);
+                // The file system frees the removed data here, and not during the next measurement.
+                rustix::fs::sync();
+                outcome
             }
         }
-        self.brokers.insert(side, broker);
+    }
+
+    /// Starts and warms up a side of Apache Kafka, unless it runs.
+    fn start_kafka(&mut self, side: Side) -> Result<(), String> {
+        if let Entry::Vacant(entry) = self.brokers.entry(side) {
+            let broker = Broker::start(side, None)?;
+            measure::produce::warm_up(&broker)?;
+            entry.insert(broker);
+        }
         Ok(())
     }
 }
 
-fn is_fresh(scenario: &Scenario, side: Side) -> bool {
-    scenario.has_fresh_brokers && !side.is_kafka() && !side.is_sink()
-}
-
-/// The speed of Apache Kafka depends on it, above all with TLS.
+/// The speed of Apache Kafka depends on it.
 fn java_version() -> String {
     let text =
         process::output(Command::new("java").arg("--version"), Duration::from_secs(30)).unwrap_or_default();
@@ -328,16 +281,11 @@ mod tests {
     }
 
     #[test]
-    fn a_selection_keeps_the_case_from_which_a_rate_is_taken() {
-        let expected = ["16 KiB batches, full speed [KafkaCache]", "while a backlog is read [OttlaDisk]"];
-        assert_eq!(selected("latency-tail", "backlog", Side::OttlaDisk), expected);
-    }
-
-    #[test]
     fn a_selection_keeps_only_the_warm_ups_of_its_sides_and_clients() {
-        let case = "Java client, version 2, 1 producer, 750 records";
-        let expected = ["warm-up [OttlaOs]".to_owned(), format!("{case} [OttlaOs]")];
-        assert_eq!(selected("transactions", case, Side::OttlaOs), expected);
-        assert!(selected("transactions", "no such case", Side::OttlaOs).is_empty());
+        let case = "librdkafka: records of 1 KiB";
+        let expected = ["warm-up [KafkaCache]".to_owned(), format!("{case} [KafkaCache]")];
+        assert_eq!(selected("headline", case, Side::KafkaCache), expected);
+        assert_eq!(selected("headline", case, Side::OttlaDisk), [format!("{case} [OttlaDisk]")]);
+        assert!(selected("headline", "no such case", Side::KafkaCache).is_empty());
     }
 }

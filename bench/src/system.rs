@@ -41,11 +41,6 @@ fn first_number(process: u32, file: &str, label: &str) -> Result<f64, String> {
     number.ok_or_else(|| format!("/proc/{process}/{file} has no {label}"))
 }
 
-/// Bytes that a process has sent to the disk, or has left in the page cache for it.
-pub(crate) fn written_bytes(process: u32) -> Result<f64, String> {
-    first_number(process, "io", "write_bytes")
-}
-
 pub(crate) fn resident_mebibytes(process: u32) -> Result<f64, String> {
     Ok(first_number(process, "status", "VmRSS")? / 1024.0)
 }
@@ -87,22 +82,11 @@ pub(crate) fn read_direct(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Drops the clean pages of a file.
-#[cfg(target_os = "linux")]
-pub(crate) fn forget_pages(file: &File) -> io::Result<()> {
-    Ok(rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?)
-}
-
 /// Opens a file for reads with O_DIRECT.
 #[cfg(target_os = "linux")]
 fn open_direct(path: &Path) -> io::Result<File> {
     use std::os::unix::fs::OpenOptionsExt;
     File::options().read(true).custom_flags(rustix::fs::OFlags::DIRECT.bits() as i32).open(path)
-}
-
-#[cfg(not(target_os = "linux"))]
-pub(crate) fn forget_pages(_: &File) -> io::Result<()> {
-    Err(io::Error::other("this measurement needs Linux"))
 }
 
 #[cfg(not(target_os = "linux"))]

@@ -1,21 +1,20 @@
-//! Prepares a broker for the load, and checks its state afterwards.
+//! Prepares a broker for the transactions of e2e/bench/txn.
 
 use crate::connection::Connection;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
-use ottla_wire::messages::offset_fetch_request::OffsetFetchRequestTopic;
-use ottla_wire::messages::{CreateTopicsRequest, FindCoordinatorRequest, OffsetFetchRequest};
+use ottla_wire::messages::{CreateTopicsRequest, FindCoordinatorRequest};
 use ottla_wire::{ErrorCode, Text};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 /// The topic whose offsets are committed. Nothing is in it.
-pub(crate) const INPUT: &str = "bench-input";
+const INPUT: &str = "bench-input";
 /// The topic that records go to, a partition for each producer.
-pub(crate) const OUTPUT: &str = "bench-output";
+const OUTPUT: &str = "bench-output";
 /// The group whose offsets are committed.
-pub(crate) const GROUP: &str = "bench-group";
+const GROUP: &str = "bench-group";
 /// Partitions of both topics, and the most producers.
-pub(crate) const PARTITIONS: i32 = 16;
+const PARTITIONS: i32 = 16;
 
 const LIMIT: Duration = Duration::from_secs(30);
 const GROUP_KEY: i8 = 0;
@@ -47,36 +46,4 @@ pub(crate) fn topics(broker: &str) -> Result<(), String> {
         }
     }
     Ok(())
-}
-
-/// The offset of a partition of the input topic that the group has committed. Waits out what is unstable.
-pub(crate) fn committed(connection: &mut Connection, partition: i32) -> Result<i64, String> {
-    let topic = OffsetFetchRequestTopic {
-        name: Text::from_static(INPUT),
-        partition_indexes: vec![partition].into(),
-        ..Default::default()
-    };
-    let ask = OffsetFetchRequest {
-        group_id: Text::from_static(GROUP),
-        topics: Some(vec![topic]),
-        require_stable: true,
-        ..Default::default()
-    };
-    let begun = Instant::now();
-    loop {
-        let answer = connection.call(&ask, 7)?;
-        let found = answer.topics.first().and_then(|topic| topic.partitions.first());
-        let found = found.ok_or("OffsetFetch answered without the partition")?;
-        let unstable = found.error_code == ErrorCode::UNSTABLE_OFFSET_COMMIT.0;
-        if !unstable && found.error_code + answer.error_code != 0 {
-            return Err(format!("OffsetFetch answered error {}", found.error_code + answer.error_code));
-        }
-        if !unstable {
-            return Ok(found.committed_offset);
-        }
-        if begun.elapsed() > LIMIT {
-            return Err("the offset does not become stable".to_owned());
-        }
-        sleep(Duration::from_millis(1));
-    }
 }

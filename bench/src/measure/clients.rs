@@ -26,7 +26,7 @@ pub(super) fn java(trial: Trial<'_>, load: JavaLoad) -> Result<Sample, String> {
     trial.create_topic(JAVA_PARTITIONS, "")?;
     let mut worker = start_java()?;
     run_java(&mut worker, trial, load, JVM_WARM_UP_MILLIS)?;
-    run_java(&mut worker, trial, load, trial.pace.millis)
+    run_java(&mut worker, trial, load, trial.millis)
 }
 
 fn run_java(worker: &mut Worker, trial: Trial<'_>, load: JavaLoad, millis: u64) -> Result<Sample, String> {
@@ -44,7 +44,7 @@ pub(super) fn librdkafka(trial: Trial<'_>, record_bytes: u32, partitions: u32) -
     trial.create_topic(partitions, "")?;
     let before = trial.broker_cpu()?;
     let mut sample =
-        run_librdkafka(&trial.broker.address, trial.topic, record_bytes, trial.pace.millis, IDEMPOTENCE)?;
+        run_librdkafka(&trial.broker.address, trial.topic, record_bytes, trial.millis, IDEMPOTENCE)?;
     sample.add("broker_cpu", trial.broker_cpu()? - before);
     Ok(sample)
 }

@@ -16,8 +16,6 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-mod insert;
-
 const STORE_DELAY: Duration = Duration::from_millis(50);
 /// The zones of the nodes without a WAL, by which a producer selects its node.
 const ZONES: [&str; 3] = ["a", "b", "c"];
@@ -45,10 +43,6 @@ impl Clusters {
             "--replication-factor=3",
         ])?;
         let sample = match work {
-            ClusterWork::Insert => insert::measure(
-                &deployment.ottla()?.pair.as_ref().ok_or("this side has no WAL")?.primary,
-                millis,
-            ),
             ClusterWork::Java { load, .. } => deployment.java(load, millis),
             ClusterWork::Librdkafka { settings, .. } => deployment.librdkafka(settings, millis),
             ClusterWork::Takeover => deployment.takeover(),
@@ -217,6 +211,7 @@ impl Deployment {
         let seconds = begun.elapsed().as_secs_f64();
         let mut sample = self.finish_java(LOAD_MILLIS)?;
         sample.add("takeover", seconds);
+        sample.add("longest_wait", sample.get("longest").ok_or("the client has reported no longest wait")?);
         self.ottla()?.cluster.nodes[leader].start()?;
         Ok(sample)
     }

@@ -4,12 +4,9 @@ use ottla_client::BlockingConnection;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
-use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::metadata_request::MetadataRequestTopic;
 use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use ottla_wire::messages::{
-    ApiVersionsRequest, CreateTopicsRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest,
-};
+use ottla_wire::messages::{ApiVersionsRequest, CreateTopicsRequest, MetadataRequest, ProduceRequest};
 use ottla_wire::{Request, Text};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -28,7 +25,7 @@ pub(super) fn first_answer(broker: SocketAddr) -> Result<(), String> {
     retry(|| call(&mut connect(broker)?, &ApiVersionsRequest::default(), 0).map(drop))
 }
 
-pub(super) fn retry(attempt: impl Fn() -> Result<(), String>) -> Result<(), String> {
+fn retry(attempt: impl Fn() -> Result<(), String>) -> Result<(), String> {
     let deadline = Instant::now() + Duration::from_secs(60);
     while let Err(why) = attempt() {
         if Instant::now() >= deadline {
@@ -80,16 +77,6 @@ pub(super) fn fill(broker: SocketAddr, partitions: i32, bytes: u64) -> Result<()
         }
     }
     Ok(())
-}
-
-/// A partition that does not exist yet counts as empty.
-pub(super) fn sum_of_end_offsets(broker: SocketAddr, topic: &str, partitions: u32) -> Result<i64, String> {
-    let end = |partition_index| ListOffsetsPartition { partition_index, timestamp: -1, ..Default::default() };
-    let partitions = (0..partitions as i32).map(end).collect();
-    let topic = ListOffsetsTopic { name: topic.into(), partitions, ..Default::default() };
-    let request = ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
-    let answer = call(&mut connect(broker)?, &request, 2)?;
-    Ok(answer.topics.iter().flat_map(|topic| &topic.partitions).map(|row| row.offset.max(0)).sum())
 }
 
 fn name(topic: usize) -> Text {

@@ -1,55 +1,48 @@
-//! Measurements of producers with raw frames.
+//! Producers with raw frames: `ottla-bench produce`.
 
-use super::{Pace, Trial, probe};
+use super::{Trial, with_topic};
 use crate::brokers::Broker;
 use crate::figures::Sample;
-use crate::system::{self, MIB};
+use crate::programs;
 use crate::work::Load;
+use ottla_harness::process;
+use std::time::Duration;
 
-pub(super) fn full_speed(trial: Trial<'_>, load: Load) -> Result<Sample, String> {
-    trial.create_topic(load.partitions, "")?;
-    trial.produce(load)
-}
+/// The longest time by which a load may exceed its length.
+const LIMIT: Duration = Duration::from_secs(180);
 
 pub(super) fn sustained(trial: Trial<'_>, load: Load) -> Result<Sample, String> {
-    let retained = (4 << 30) / u64::from(load.partitions);
+    let retained = (4 << 30) / u64::from(load.producers);
     let segment = (retained / 2).min(1 << 30);
-    trial.create_topic(load.partitions, &format!("retention.bytes:{retained},segment.bytes:{segment}"))?;
-    trial.produce(load)
+    trial.create_topic(load.producers, &format!("retention.bytes:{retained},segment.bytes:{segment}"))?;
+    produce(trial, load, &["warm=1000"])
 }
 
-pub(super) fn and_restart(broker: &mut Broker, pace: Pace, load: Load) -> Result<Sample, String> {
-    let topic = "partitions";
-    broker.create(topic, load.partitions, "")?;
-    broker.await_quiet()?;
-    let mut sample = Trial { broker, pace, topic }.produce(load)?;
-    sample.add("resident", system::resident_mebibytes(broker.id())?);
-    let (address, begun) = broker.restart()?;
-    probe::first_answer(address)?;
-    sample.add("start", begun.elapsed().as_secs_f64() * 1e3);
-    Ok(sample)
+/// Gives Java's compiler some load before the first measurement on Apache Kafka.
+pub(crate) fn warm_up(broker: &Broker) -> Result<(), String> {
+    let parallel = |producers| Load { producers, ..Load::DEFAULT };
+    let single_records = Load { batch: 1024, in_flight: 64, ..Load::DEFAULT };
+    for load in [Load::DEFAULT, parallel(3), parallel(50), single_records] {
+        with_topic(broker, 1500, |trial| {
+            trial.create_topic(load.producers, "")?;
+            // This topic has no retention, so the load ends early after 1 GiB.
+            produce(trial, load, &["warm=0", "bytes=1073741824"])
+        })?;
+    }
+    Ok(())
 }
 
-pub(super) fn and_measure_disk(trial: Trial<'_>, load: Load) -> Result<Sample, String> {
-    let mut sample = full_speed(trial, load)?;
-    trial.broker.await_quiet()?;
-    sample.add("disk_bytes", trial.broker.disk_bytes() as f64);
-    Ok(sample)
-}
-
-pub(super) fn paced(trial: Trial<'_>, load: Load) -> Result<Sample, String> {
-    trial.create_topic(load.partitions, "")?;
-    trial.produce_at_rate(load)
-}
-
-pub(super) fn with_retention(trial: Trial<'_>) -> Result<Sample, String> {
-    trial.create_topic(1, "retention.bytes:67108864,segment.bytes:16777216")?;
-    let mut sample = trial.finish(trial.producer(Load { in_flight: 100, ..Load::LARGE }).arg("rate=50"))?;
-    sample.add("disk", trial.broker.disk_bytes() as f64 / MIB);
-    Ok(sample)
-}
-
-pub(super) fn end_to_end(trial: Trial<'_>) -> Result<Sample, String> {
-    trial.create_topic(1, "")?;
-    trial.finish(&mut trial.program("single"))
+fn produce(trial: Trial<'_>, load: Load, further_words: &[&str]) -> Result<Sample, String> {
+    let mut command = programs::load();
+    command.arg("produce").args(further_words).args([
+        format!("broker={}", trial.broker.address),
+        format!("pid={}", trial.broker.id()),
+        format!("millis={}", trial.millis),
+        format!("topic={}", trial.topic),
+        format!("batch={}", load.batch),
+        format!("connections={}", load.producers),
+        format!("inflight={}", load.in_flight),
+        format!("partitions={}", load.producers),
+    ]);
+    Sample::read(&process::output(&mut command, LIMIT + Duration::from_millis(trial.millis))?)
 }

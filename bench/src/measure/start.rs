@@ -34,9 +34,10 @@ impl Starts {
     ) -> Result<Sample, String> {
         let new_node = || brokers::node(side, other, &format!("start-{start:?}-{side}").to_lowercase());
         match start {
-            Start::FirstRecord if side.is_kfake() => {
+            Start::FirstRecord if side == Side::Kfake => {
                 let address = process::local(process::free_port()?);
-                let command = brokers::command(side, address.port(), Path::new(""));
+                let mut command = Command::new(programs::kfake());
+                command.arg(address.port().to_string()).stdin(Stdio::null());
                 first_record(command, address, &[programs::kfake()])
             }
             Start::FirstRecord => {

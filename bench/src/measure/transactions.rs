@@ -1,65 +1,48 @@
-//! Measurements of transactions. Each client is one process that receives case after case (e2e/bench/txn/README.md).
+//! Measurements of transactions. The client is one process that receives case after case (e2e/bench/txn/README.md).
 
-use super::Pace;
 use super::worker::Worker;
 use crate::brokers::Broker;
 use crate::figures::Sample;
-use crate::work::{Client, Transactions};
+use crate::work::Transactions;
 use crate::{programs, system};
 use ottla_harness::launch::kafka;
 use ottla_harness::process;
-use std::collections::BTreeMap;
-use std::process::Command;
 use std::time::Duration;
 
-/// The client programs. Each starts when it is needed, and anew after a failure.
-#[derive(Default)]
-pub(crate) struct Workers(BTreeMap<Option<Client>, Worker>);
+/// The same load runs this long before the clock starts.
+const WARM_UP_MILLIS: u64 = 300;
 
-impl Workers {
+/// The Java program. It starts when it is needed, and anew after a failure.
+#[derive(Default)]
+pub(crate) struct TransactionClient(Option<Worker>);
+
+impl TransactionClient {
     pub(super) fn measure(
         &mut self,
         work: Transactions,
         broker: &Broker,
-        pace: Pace,
+        millis: u64,
     ) -> Result<Sample, String> {
-        if !broker.side.is_sink() {
-            // This also waits for the coordinators.
-            process::output(programs::load().args(["topics", &broker.address]), Duration::from_secs(60))?;
-        }
-        let mut worker = self.0.remove(&work.client).map_or_else(|| start(work.client), Ok)?;
-        if pace.warm_millis > 0 {
-            measure(&mut worker, work, broker, pace.warm_millis)?;
-        }
-        let sample = measure(&mut worker, work, broker, pace.millis)?;
-        self.0.insert(work.client, worker);
+        // This also waits for the coordinators.
+        process::output(programs::load().args(["topics", &broker.address]), Duration::from_secs(60))?;
+        let mut worker = self.0.take().map_or_else(start, Ok)?;
+        measure(&mut worker, work, broker, WARM_UP_MILLIS)?;
+        let sample = measure(&mut worker, work, broker, millis)?;
+        self.0 = Some(worker);
         Ok(sample)
     }
 }
 
-fn start(client: Option<Client>) -> Result<Worker, String> {
-    let mut command = match client {
-        None => programs::load(),
-        Some(Client::Java) => programs::java(&kafka::fetch()?),
-        Some(Client::Librdkafka) => Command::new(programs::librdkafka("txn/txn")),
-    };
-    match client {
-        None => command.arg("worker"),
-        Some(Client::Java) => command.arg(process::root().join("e2e/bench/txn/Txn.java")),
-        Some(Client::Librdkafka) => &mut command,
-    };
-    Worker::start(&mut command)
+fn start() -> Result<Worker, String> {
+    let mut java = programs::java(&kafka::fetch()?);
+    Worker::start(java.arg(process::root().join("e2e/bench/txn/Txn.java")))
 }
 
 /// The CPU times are those between `go` and `done`.
 fn measure(worker: &mut Worker, work: Transactions, broker: &Broker, millis: u64) -> Result<Sample, String> {
     let limit = Duration::from_millis(millis) + Duration::from_secs(40);
-    let Transactions { version, producers, records, .. } = work;
-    worker.ask(
-        &format!("cell {} {version} {producers} {records} {millis}", broker.address),
-        "ready",
-        limit,
-    )?;
+    let Transactions { producers, records } = work;
+    worker.ask(&format!("cell {} {producers} {records} {millis}", broker.address), "ready", limit)?;
     let broker_before = system::cpu_seconds(broker.id())?;
     let client_before = system::cpu_seconds(worker.guard.id())?;
     let line = worker.ask("go", "done ", limit)?;

@@ -1,16 +1,11 @@
 //! Stock consumers read a backlog from a bucket, next to the same consumers on a disk and to the store's own limit.
 
 use super::counted;
-use crate::figures::{
-    CONSUMER_SLOWDOWN, DOWNLOADED, DURATION, GETS, GETS_PER_GB, MEGABYTES, PRODUCER_SLOWDOWN,
-};
-use crate::goal::Goal;
 use crate::scenario::{Case, Scenario};
 use crate::sides::Side::{OttlaBucket, OttlaDisk};
 use crate::work::{Backlog, BacklogReader, Client, Shape, Work};
 
 const STORE: &str = "ranged GETs without a broker";
-const ONE_GROUP: &str = "50 partitions, librdkafka";
 const TEN_GROUPS: &str = "ten groups together";
 const ONE_PARTITION: &str = "one partition of 1000";
 const LOOKUP: &str = "timestamp lookup";
@@ -21,17 +16,15 @@ const METHOD: &str = "The data is twice `--megabytes` in batches of 16 KiB, or 2
     were produced one at a time, or a changelog of `--megabytes`. The node restarts before each measurement. Consumers \
     have their default fetch settings and assign all partitions. The clock starts before they connect. The store's \
     limit is that of curl with 16 ranges of 4 MiB in flight. A consumer's limit is the lower of that and its rate on a \
-    disk, so the higher of its two ratios counts. For a catch-up, the store keeps its objects in memory and computes no \
-    checksums. Three nodes receive 20 MB/s (or OTTLA_BENCH_CATCH_UP_MB_PER_SECOND) in 50 partitions from a \
-    Java producer with large batches. A second Java producer and a tailing consumer, at default settings, pass 200 \
-    records per second through another topic. After five minutes, in proportion to `--megabytes`, the consumer \
+    disk. For a catch-up, the store keeps its objects in memory and computes no checksums. Three nodes receive \
+    20 MB/s (or OTTLA_BENCH_CATCH_UP_MB_PER_SECOND) in 50 partitions from a Java producer with large batches. A \
+    second Java producer and a tailing consumer, at default settings, pass 200 records per second through another \
+    topic. After five minutes, in proportion to `--megabytes`, the consumer \
     reads from the start until each partition has delivered a record that is less than 2 s old. The other \
     clients' latencies meanwhile are compared with those of the last three quarters of the pause.";
 
 pub(super) fn backlog() -> Scenario {
-    let ottla = |figure, case: &str| Goal::new(figure, case, OttlaBucket);
     let mut cases = Vec::new();
-    let mut goals = Vec::new();
     for (partitions, shape) in
         [(1, Shape::Dense), (50, Shape::Dense), (1000, Shape::Dense), (6, Shape::Sparse)]
     {
@@ -40,13 +33,9 @@ pub(super) fn backlog() -> Scenario {
             let work = work(BacklogReader::Consumers { client, count: 1 });
             if shape == Shape::Sparse {
                 let name = format!("single records, {name}");
-                goals.push(ottla(DURATION, &name).at_most(5.0));
                 cases.push(Case::new(name, work, &[OttlaBucket]));
             } else {
                 let name = format!("{}, {name}", counted(partitions, "partition"));
-                goals.push(ottla(MEGABYTES, &name).by(OttlaDisk));
-                goals.push(ottla(MEGABYTES, &name).by_case(STORE, OttlaBucket));
-                goals.push(ottla(GETS_PER_GB, &name).at_most(500.0));
                 cases.push(Case::new(name, work, &[OttlaDisk, OttlaBucket]));
             }
         }
@@ -59,30 +48,22 @@ pub(super) fn backlog() -> Scenario {
         };
         cases.extend(further.iter().map(|(name, reader)| Case::new(*name, work(*reader), &[OttlaBucket])));
     }
-    goals.push(ottla(GETS, TEN_GROUPS).by_case(ONE_GROUP, OttlaBucket).at_most(2.0));
-    goals.push(ottla(DOWNLOADED, ONE_PARTITION).at_most(4.0));
-    goals.push(ottla(DURATION, LOOKUP).at_most(3.0));
     let changelog = Backlog { partitions: 12, shape: Shape::Changelog };
     cases.push(Case::new(
         STREAMS,
         Work::Backlog(changelog, BacklogReader::Streams),
         &[OttlaDisk, OttlaBucket],
     ));
-    goals.push(ottla(MEGABYTES, STREAMS).by(OttlaDisk).at_least(0.6));
     for (client, name) in CLIENTS {
         let name = format!("catch-up on three nodes, {name}");
-        goals.push(ottla(DURATION, &name).at_most(300.0));
-        goals.push(ottla(PRODUCER_SLOWDOWN, &name).at_most(2.0));
-        goals.push(ottla(CONSUMER_SLOWDOWN, &name).at_most(2.0));
         cases.push(Case::new(name, Work::CatchUp(client), &[OttlaBucket]));
     }
     Scenario {
         name: "backlog",
         title: "Stock consumers read a backlog from a bucket",
         method: METHOD,
+        millis: 0,
         rounds: 1,
         cases,
-        goals,
-        ..Scenario::SHORT
     }
 }

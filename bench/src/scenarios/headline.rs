@@ -1,18 +1,11 @@
 //! The figures of the README: what users of stock clients get from both brokers at their defaults.
 
-use crate::figures::{MEGABYTES, P50, P99, TRANSACTIONS};
-use crate::goal::Goal;
 use crate::scenario::{Case, Scenario};
 use crate::sides::Side::{KafkaCache, OttlaDisk};
-use crate::work::{Client, JavaLoad, Transactions, Work};
+use crate::work::{JavaLoad, Transactions, Work};
 
 pub(super) fn headline() -> Scenario {
-    let transactions = Work::Transactions(Transactions {
-        client: Some(Client::Java),
-        version: 2,
-        producers: 16,
-        records: 10,
-    });
+    let transactions = Work::Transactions(Transactions { producers: 16, records: 10 });
     let stream = Work::Java(JavaLoad::STREAM);
     let one_at_a_time = Work::Java(JavaLoad { settings: "linger.ms=0", ..JavaLoad::ACKNOWLEDGE });
     let librdkafka = |record_bytes, partitions| Work::Librdkafka { record_bytes, partitions };
@@ -22,16 +15,14 @@ pub(super) fn headline() -> Scenario {
         Case::warm_up(one_at_a_time, &[KafkaCache], 15_000),
         Case::warm_up(librdkafka(100, 6), &[KafkaCache], 10_000),
     ];
-    let mut goals = Vec::new();
-    for (name, work, figures) in [
-        ("Java: transactions of 16 producers", transactions, &[TRANSACTIONS][..]),
-        ("Java: one record at a time", one_at_a_time, &[P50, P99]),
-        ("Java: records of 1 KiB", stream, &[MEGABYTES]),
-        ("librdkafka: records of 1 KiB", librdkafka(1024, 6), &[MEGABYTES]),
-        ("librdkafka: records of 100 bytes", librdkafka(100, 6), &[MEGABYTES]),
-        ("librdkafka: records of 100 bytes, one partition", librdkafka(100, 1), &[MEGABYTES]),
+    for (name, work) in [
+        ("Java: transactions of 16 producers", transactions),
+        ("Java: one record at a time", one_at_a_time),
+        ("Java: records of 1 KiB", stream),
+        ("librdkafka: records of 1 KiB", librdkafka(1024, 6)),
+        ("librdkafka: records of 100 bytes", librdkafka(100, 6)),
+        ("librdkafka: records of 100 bytes, one partition", librdkafka(100, 1)),
     ] {
-        goals.extend(figures.iter().map(|figure| Goal::new(*figure, name, OttlaDisk).by(KafkaCache)));
         cases.push(Case::new(name, work, &[KafkaCache, OttlaDisk]));
     }
     Scenario {
@@ -45,7 +36,5 @@ pub(super) fn headline() -> Scenario {
         millis: 60_000,
         rounds: 1,
         cases,
-        goals,
-        ..Scenario::long()
     }
 }

@@ -75,9 +75,9 @@ public final class Txn {
     }
 
     private static void cell(String[] words, BufferedReader lines) throws Exception {
-        int count = Integer.parseInt(words[3]);
-        int records = Integer.parseInt(words[4]);
-        long time = Long.parseLong(words[5]) * 1_000_000;
+        int count = Integer.parseInt(words[2]);
+        int records = Integer.parseInt(words[3]);
+        long time = Long.parseLong(words[4]) * 1_000_000;
         List<Producer> producers = new ArrayList<>();
         ExecutorService threads = Executors.newFixedThreadPool(count);
         try {
@@ -101,7 +101,7 @@ public final class Txn {
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {
             String[] words = line.split(" ");
             try {
-                if (words.length != 6 || !words[2].equals("2")) throw new IllegalArgumentException("not a cell: " + line);
+                if (words.length != 5) throw new IllegalArgumentException("not a cell: " + line);
                 cell(words, lines);
             } catch (Exception error) {
                 System.out.println("error " + error.toString().replace('\n', ' '));

@@ -1,5 +1,4 @@
-// kfake, franz-go's in-memory broker, as a process: a peer for benchmarks. Usage: kfake PORT [FOLDER].
-// With a folder it keeps its data there and syncs each write.
+// kfake, franz-go's in-memory broker, as a process: a peer for benchmarks. Usage: kfake PORT.
 package main
 
 import (
@@ -13,8 +12,8 @@ import (
 )
 
 func main() {
-	if len(os.Args) != 2 && len(os.Args) != 3 {
-		fmt.Fprintln(os.Stderr, "usage: kfake PORT [FOLDER]")
+	if len(os.Args) != 2 {
+		fmt.Fprintln(os.Stderr, "usage: kfake PORT")
 		os.Exit(2)
 	}
 	port, err := strconv.Atoi(os.Args[1])
@@ -23,9 +22,6 @@ func main() {
 		os.Exit(2)
 	}
 	options := []kfake.Opt{kfake.Ports(port), kfake.NumBrokers(1), kfake.AllowAutoTopicCreation()}
-	if len(os.Args) == 3 {
-		options = append(options, kfake.DataDir(os.Args[2]), kfake.SyncWrites())
-	}
 	cluster, err := kfake.NewCluster(options...)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "kfake:", err)

@@ -16,32 +16,12 @@ impl Histogram {
         let _ = self.0.record(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
     }
 
-    /// Adds what another histogram has counted.
-    pub(crate) fn add(&mut self, other: &Histogram) {
-        // Both grow as needed, so every value of one fits into the other.
-        let _ = self.0.add(&other.0);
-    }
-
-    pub(crate) fn count(&self) -> u64 {
-        self.0.len()
-    }
-
     /// The time within which this share of all lies, in microseconds; 0 if there is none.
     pub(crate) fn quantile(&self, share: f64) -> f64 {
         if self.0.is_empty() {
             return 0.0;
         }
         self.0.value_at_quantile(share).min(self.0.max()) as f64 / 1e3
-    }
-
-    /// The counts as words `within_MICROSECONDS=COUNT`, in steps of 1 %, so that several runs can be pooled.
-    pub(crate) fn buckets(&self) -> String {
-        let steps = self.0.iter_log(10_000, 1.01).filter(|step| step.count_since_last_iteration() > 0);
-        let mut counts = std::collections::BTreeMap::<u64, u64>::new();
-        for step in steps {
-            *counts.entry(step.value_iterated_to() / 1000).or_default() += step.count_since_last_iteration();
-        }
-        counts.iter().map(|(micros, count)| format!(" within_{micros}={count}")).collect()
     }
 
     /// The quantiles as words of a line of figures.

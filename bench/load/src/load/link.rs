@@ -2,7 +2,6 @@
 //! arrived.
 
 use super::template::{Template, VERSION};
-use crate::stream::Stream;
 use bytes::{Buf, BytesMut};
 use ottla_wire::messages::ProduceResponse;
 use ottla_wire::{ApiKey, Message, frame};
@@ -21,12 +20,12 @@ const CHUNK: usize = 64 << 10;
 /// A request on its way.
 struct InFlight {
     correlation: i32,
-    /// When it was to be sent: the clock of its latency starts here.
-    due: Instant,
+    /// The clock of its latency starts here.
+    begun: Instant,
 }
 
 pub(crate) struct Link {
-    stream: Stream,
+    stream: TcpStream,
     template: Template,
     /// The partitions it sends to, each with the sequence number that is next.
     partitions: Vec<(i32, i32)>,
@@ -45,13 +44,13 @@ pub(crate) struct Link {
 impl Link {
     /// Takes over a connection. The template must know its producer.
     pub(crate) fn new(
-        stream: Stream,
+        stream: TcpStream,
         template: Template,
         partitions: &[i32],
         records: usize,
     ) -> std::io::Result<Link> {
-        stream.socket().set_nodelay(true)?;
-        stream.socket().set_nonblocking(true)?;
+        stream.set_nodelay(true)?;
+        stream.set_nonblocking(true)?;
         Ok(Link {
             stream,
             template,
@@ -68,7 +67,7 @@ impl Link {
     }
 
     pub(crate) fn socket(&self) -> &TcpStream {
-        self.stream.socket()
+        &self.stream
     }
 
     /// Requests without an answer.
@@ -76,17 +75,8 @@ impl Link {
         self.sent.len()
     }
 
-    /// When the requests without an answer were due.
-    pub(crate) fn unanswered(&self) -> impl Iterator<Item = Instant> {
-        self.sent.iter().map(|sent| sent.due)
-    }
-
     /// Whether it waits for the socket to take more.
     pub(crate) fn is_writing(&self) -> bool {
-        self.has_unwritten_requests() || self.stream.has_unsent_bytes()
-    }
-
-    fn has_unwritten_requests(&self) -> bool {
         self.large || self.written < self.out.len()
     }
 
@@ -96,7 +86,7 @@ impl Link {
     }
 
     /// Makes the next request ready. It goes out with [`Link::flush`].
-    pub(crate) fn send(&mut self, due: Instant) {
+    pub(crate) fn send(&mut self) {
         self.correlation += 1;
         self.template.set_correlation(self.correlation);
         for number in 0..self.template.partitions() {
@@ -106,7 +96,7 @@ impl Link {
             *sequence = sequence.checked_add(self.records).unwrap_or(0);
             self.next = (self.next + 1) % count;
         }
-        self.sent.push_back(InFlight { correlation: self.correlation, due });
+        self.sent.push_back(InFlight { correlation: self.correlation, begun: Instant::now() });
         if self.template.bytes().len() >= LARGE {
             self.large = true;
             self.written = 0;
@@ -117,7 +107,7 @@ impl Link {
 
     /// Writes what the socket takes.
     pub(crate) fn flush(&mut self) -> Result<(), String> {
-        while self.has_unwritten_requests() {
+        while self.is_writing() {
             let bytes = if self.large { self.template.bytes() } else { &self.out };
             match self.stream.write(&bytes[self.written..]) {
                 Ok(0) => return Err("the broker closed the connection".to_owned()),
@@ -133,13 +123,10 @@ impl Link {
                 self.written = 0;
             }
         }
-        match self.stream.flush() {
-            Err(e) if e.kind() != ErrorKind::WouldBlock => Err(format!("writing: {e}")),
-            _ => Ok(()),
-        }
+        Ok(())
     }
 
-    /// Reads what has arrived and tells of each answer when its request was due.
+    /// Reads what has arrived and tells of each answer when its request was sent.
     pub(crate) fn receive(&mut self, mut answered: impl FnMut(Instant)) -> Result<(), String> {
         let filled = self.inbox.len();
         self.inbox.resize(filled + CHUNK, 0);
@@ -159,10 +146,9 @@ impl Link {
             let answer = self.inbox.split_to(size).freeze();
             let sent = self.sent.pop_front().ok_or("an answer without a request")?;
             check(&answer, sent.correlation)?;
-            answered(sent.due);
+            answered(sent.begun);
         }
-        // TLS may have buffered more bytes, which poll does not report.
-        if matches!(read, Ok(CHUNK)) { self.receive(answered) } else { Ok(()) }
+        Ok(())
     }
 }
 

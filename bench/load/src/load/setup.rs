@@ -14,8 +14,6 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 const LIMIT: Duration = Duration::from_secs(120);
-/// Partitions that one request asks for at most: Apache Kafka 4.4 creates no more than 10,000 at once.
-const AT_ONCE: i32 = 5000;
 
 /// `do=create` with `partitions=` and `config=NAME:VALUE,...`, or `do=delete`.
 pub(crate) fn topic(settings: &Settings) -> Result<(), String> {
@@ -36,7 +34,7 @@ fn create(connection: &mut Connection, name: &Text, settings: &Settings) -> Resu
     };
     let topic = CreatableTopic {
         name: name.clone(),
-        num_partitions: partitions.min(AT_ONCE),
+        num_partitions: partitions,
         replication_factor: 1,
         configs: settings.text_or("config", "").split(',').filter_map(config).collect(),
         ..Default::default()
@@ -54,26 +52,7 @@ fn create(connection: &mut Connection, name: &Text, settings: &Settings) -> Resu
             code => return Err(format!("creating {} answered error {code}", &**name)),
         }
     }
-    for count in (AT_ONCE..partitions).step_by(AT_ONCE as usize) {
-        grow(connection, name, partitions.min(count + AT_ONCE))?;
-    }
     await_leaders(connection, name, partitions)
-}
-
-fn grow(connection: &mut Connection, name: &Text, partitions: i32) -> Result<(), String> {
-    use ottla_wire::messages::CreatePartitionsRequest;
-    use ottla_wire::messages::create_partitions_request::CreatePartitionsTopic;
-    let topic = CreatePartitionsTopic {
-        name: name.clone(),
-        count: partitions,
-        assignments: None,
-        ..Default::default()
-    };
-    let ask = CreatePartitionsRequest { topics: vec![topic], timeout_ms: 60_000, ..Default::default() };
-    match connection.call(&ask, 3)?.results.first().map_or(0, |topic| topic.error_code) {
-        0 => Ok(()),
-        code => Err(format!("growing {} answered error {code}", &**name)),
-    }
 }
 
 fn await_leaders(connection: &mut Connection, name: &Text, partitions: i32) -> Result<(), String> {
@@ -126,9 +105,6 @@ fn delete(connection: &mut Connection, name: &Text) -> Result<(), String> {
 
 /// A producer id and epoch, for a producer that is idempotent and has no transactions.
 pub(crate) fn producer(connection: &mut Connection) -> Result<(i64, i16), String> {
-    if connection.is_null() {
-        return Ok((1, 0));
-    }
     let ask = InitProducerIdRequest {
         transactional_id: None,
         transaction_timeout_ms: 60_000,
@@ -149,20 +125,9 @@ pub(crate) fn producer(connection: &mut Connection) -> Result<(i64, i16), String
     }
 }
 
-/// The partitions that are written to: all, or `active=` of them, evenly spread.
-pub(crate) fn targets(settings: &Settings) -> Result<Vec<i32>, String> {
-    let partitions: i32 = settings.number("partitions", 1)?;
-    let active: i32 = settings.number("active", partitions)?;
-    if partitions < 1 || active < 1 || active > partitions {
-        return Err(format!("{active} of {partitions} partitions"));
-    }
-    let stride = partitions / active;
-    Ok((0..active).map(|number| number * stride).collect())
-}
-
 /// Bytes of batches and number of records of one request.
 pub(crate) fn size_of(settings: &Settings, shape: &BatchShape) -> Result<(usize, usize), String> {
     let each: usize = settings.number("each", 1)?;
-    let one = Template::new("", 1, shape, -1).batches();
+    let one = Template::new("", 1, shape).batches();
     Ok((one * each.max(1), shape.records * each.max(1)))
 }

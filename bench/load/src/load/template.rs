@@ -6,6 +6,7 @@ use ottla_wire::codec::Compression;
 
 /// The version of Produce that is sent: the last that names topics.
 pub(crate) const VERSION: i16 = 11;
+const ACKS_ALL: i16 = -1;
 const CLIENT: &str = "bench";
 const CORRELATION_AT: usize = 8;
 /// Places in a batch.
@@ -79,7 +80,7 @@ pub(crate) struct Template {
 
 impl Template {
     /// A request for `partitions` partitions at a time, of the topic.
-    pub(crate) fn new(topic: &str, partitions: usize, shape: &BatchShape, acks: i16) -> Template {
+    pub(crate) fn new(topic: &str, partitions: usize, shape: &BatchShape) -> Template {
         let batch = shape.build();
         let mut bytes = Vec::with_capacity(partitions * (batch.len() + 16) + 64);
         bytes.extend([0; 4]);
@@ -90,7 +91,7 @@ impl Template {
         bytes.extend(CLIENT.as_bytes());
         // No tagged fields; no transactional id.
         bytes.extend([0, 0]);
-        bytes.extend(acks.to_be_bytes());
+        bytes.extend(ACKS_ALL.to_be_bytes());
         bytes.extend(30_000i32.to_be_bytes());
         put_count(&mut bytes, 1);
         put_count(&mut bytes, topic.len());
@@ -167,39 +168,6 @@ fn put_count(bytes: &mut Vec<u8>, count: usize) {
     bytes.push(left as u8);
 }
 
-/// The batches of such a request, found without the rest being looked at closely; none when it is not understood.
-pub(crate) fn batches(frame: &[u8]) -> Option<Vec<&[u8]>> {
-    let client = usize::from(u16::from_be_bytes(*frame.get(12..)?.first_chunk()?));
-    // Tags and transactional id are one byte each, then acks and timeout.
-    let mut rest = frame.get(14 + client + 1 + 1 + 2 + 4..)?;
-    let mut found = Vec::new();
-    for _ in 0..count(&mut rest)? {
-        let name = count(&mut rest)?;
-        rest = rest.get(name..)?;
-        for _ in 0..count(&mut rest)? {
-            rest = rest.get(4..)?;
-            let length = count(&mut rest)?;
-            found.push(rest.get(..length)?);
-            rest = rest.get(length + 1..)?;
-        }
-        rest = rest.get(1..)?;
-    }
-    Some(found)
-}
-
-fn count(bytes: &mut &[u8]) -> Option<usize> {
-    let mut value = 0;
-    for shift in (0..35).step_by(7) {
-        let (byte, rest) = bytes.split_first()?;
-        *bytes = rest;
-        value |= usize::from(byte & 127) << shift;
-        if byte & 128 == 0 {
-            return value.checked_sub(1);
-        }
-    }
-    None
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -212,7 +180,7 @@ mod tests {
     fn a_template_is_a_request_with_whole_batches() {
         for (record, size) in [(100, 400), (1024, 1 << 20)] {
             let shape = BatchShape::fill(record, size);
-            let mut template = Template::new("load", 2, &shape, -1);
+            let mut template = Template::new("load", 2, &shape);
             template.set_correlation(7);
             template.set_producer(5, 1);
             template.set(0, 3, 40);
@@ -223,11 +191,10 @@ mod tests {
             let request = ProduceRequest::decode(&mut body, VERSION).unwrap();
             assert_eq!((request.acks, &*request.topic_data[0].name), (-1, "load"));
             let rows = &request.topic_data[0].partition_data;
-            let found = batches(&whole).unwrap();
-            assert_eq!((rows.len(), found.len()), (2, 2));
+            assert_eq!(rows.len(), 2);
             for (row, (partition, sequence)) in [(3, 40), (9, 80)].into_iter().enumerate() {
                 assert_eq!(rows[row].index, partition);
-                let batch = Batch::only(&Bytes::copy_from_slice(found[row])).unwrap();
+                let batch = Batch::only(&rows[row].records.as_ref().unwrap().to_bytes()).unwrap();
                 batch.validate_header().unwrap();
                 batch.validate_records(1 << 24).unwrap();
                 let header = batch.header();
@@ -237,11 +204,5 @@ mod tests {
                 assert!(batch.bytes().len() <= size.max(record + 100));
             }
         }
-    }
-
-    #[test]
-    fn batches_of_garbage_are_none() {
-        assert!(batches(&[0; 10]).is_none());
-        assert!(batches(&[255; 100]).is_none());
     }
 }

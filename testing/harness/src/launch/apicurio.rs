@@ -62,11 +62,6 @@ impl Apicurio {
     pub fn endpoint(&self) -> Endpoint {
         Endpoint::new(self.address(), BASE_PATH)
     }
-
-    /// The id of its process.
-    pub fn process_id(&self) -> u32 {
-        self.guard.id()
-    }
 }
 
 /// Fetches and unpacks the archive, once, and returns the jar to run.

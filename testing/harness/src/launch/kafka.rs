@@ -87,13 +87,6 @@ pub fn fetch_streams() -> Result<PathBuf, String> {
     fetch_jars(&process::root().join(format!("target/kafka-streams-{VERSION}")), &["kafka-streams"], VERSION)
 }
 
-/// Fetches MirrorMaker 2 in the same way. It is the release that e2e/witnesses runs.
-pub fn fetch_mirror_maker() -> Result<PathBuf, String> {
-    const RELEASE: &str = "4.3.1";
-    let home = process::root().join(format!("target/mirror-maker-{RELEASE}"));
-    fetch_jars(&home, &["connect-mirror", "connect-runtime"], RELEASE)
-}
-
 fn fetch_jars(home: &Path, names: &[&str], release: &str) -> Result<PathBuf, String> {
     let jars = home.join("jars");
     let done = home.join("pom.xml.done");
