@@ -55,10 +55,12 @@ pub struct Options {
     /// Write the results to docs/evidence/clients.md; for whole runs only.
     #[arg(long, conflicts_with_all = ["client", "scenario"])]
     docs: bool,
-    /// Put `ottla tap` between clients and broker and check every frame; a whole run on Ottla writes
-    /// docs/evidence/traffic.md.
+    /// Put `ottla tap` between clients and broker and check every frame.
     #[arg(long)]
     through_tap: bool,
+    /// With --through-tap: write the counts to docs/evidence/traffic.md and crates/microscope/data/traffic.tsv.
+    #[arg(long, requires = "through_tap", conflicts_with_all = ["against", "client", "scenario"])]
+    write: bool,
     /// Show what the client programs print on stderr also when they pass.
     #[arg(long)]
     verbose: bool,
@@ -107,13 +109,12 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     }
 }
 
-/// Fails when a frame was not what it should be. Only a whole run against Ottla gives the page.
+/// Fails when a frame was not what it should be.
 fn finish(traffic: &Traffic, options: &Options, clients: &[Client]) -> Result<(), String> {
     if traffic.faulty() > 0 {
         return Err(traffic.sentence());
     }
-    let whole = options.client.is_empty() && options.scenario.is_empty() && options.against == ["ottla"];
-    if whole { traffic.write(clients) } else { Ok(()) }
+    if options.write { traffic.write(clients) } else { Ok(()) }
 }
 
 fn chosen(names: &[String]) -> Result<Vec<&'static str>, String> {

@@ -27,7 +27,7 @@ pub(super) fn markdown(traffic: &Traffic, clients: &[Client]) -> String {
     let Traffic { counts, frames, bytes, mistakes, .. } = traffic;
     let mut text = format!(
         "# API versions used by clients\n\n\
-         Written by `cargo xtask e2e --through-tap`, which runs every client of [clients.md](clients.md) through every scenario, with\n\
+         Written by `cargo xtask e2e --through-tap --write`, which runs every client of [clients.md](clients.md) through every scenario, with\n\
          `ottla tap` between the client and Ottla. For every frame it checks that `explain` names every byte and finds no fault, and that\n\
          decoding and encoding gives the same bytes, both with the typed codec and with JSON: {frames} frames, {bytes} bytes, {} APIs and\n\
          versions. A frame that fails makes the run fail, except for known mistakes of clients. The same counts, with bytes, are in\n\
