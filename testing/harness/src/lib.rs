@@ -15,6 +15,7 @@ pub mod files;
 mod import;
 pub mod launch;
 mod logins;
+mod machine;
 mod monitoring;
 mod pages;
 mod planted;

@@ -7,6 +7,7 @@ mod deployment;
 mod prometheus;
 
 use crate::launch::{Program, ottla};
+use crate::machine;
 use std::time::Instant;
 
 /// A check, which gets the program and its own name.
@@ -32,14 +33,22 @@ pub struct Options {
     /// The cases [default: all]
     #[arg(value_parser = CASES.map(|(name, _)| name))]
     cases: Vec<String>,
+    /// Leave this case out; may be given more than once.
+    #[arg(long, value_name = "CASE", value_parser = CASES.map(|(name, _)| name))]
+    skip: Vec<String>,
 }
 
 pub(crate) fn run(options: &Options) -> Result<(), String> {
+    let is_chosen = |name: &str| {
+        (options.cases.is_empty() || options.cases.iter().any(|one| one == name))
+            && !options.skip.iter().any(|one| one == name)
+    };
+    if is_chosen("full-disk") {
+        machine::require(&["user-namespace"])?;
+    }
     let program = Program::Ottla(ottla::build()?);
     prometheus::install()?;
-    let chosen = CASES
-        .iter()
-        .filter(|(name, _)| options.cases.is_empty() || options.cases.iter().any(|one| one == name));
+    let chosen = CASES.iter().filter(|(name, _)| is_chosen(name));
     let failed: Vec<&str> = std::thread::scope(|scope| {
         let start = |(name, case): &'static (&str, Case)| {
             let program = &program;

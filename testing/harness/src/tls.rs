@@ -4,9 +4,9 @@
 //! it to Ottla in the test `tls_cases`, and here to Kafka if both brokers accept it.
 
 use crate::access::AUTHORIZER;
-use crate::files;
 use crate::launch::{self, Node, Program, Storage, kafka};
 use crate::process::{self, Guard};
+use crate::{files, machine};
 use clap::Args;
 use ottla_test_support::tls_cases::{self, Case, Settings, properties};
 use std::collections::BTreeMap;
@@ -76,6 +76,7 @@ fn make_files(files: &Path) -> Result<(), String> {
     let root = process::root();
     let openssl = root.join("target/tools/openssl-1.1");
     if !openssl.exists() {
+        machine::require(&["micromamba"])?;
         let prefix = openssl.display().to_string();
         process::run(
             &root,
