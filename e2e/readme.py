@@ -1,7 +1,8 @@
 """Runs the blocks of README.md in their order and as printed, in an empty folder. It needs the ports 9092 and 9080.
 
 The output of a command must equal the printed one, in which `…` stands for any text. A client's block gets its imports,
-and the libraries that `cargo xtask e2e` has installed. The Rust block must be a part of a test in integrations/rust.
+and the libraries of `cargo xtask e2e`, which target/debug/xtask installs. The Rust block must be a part of a test in
+integrations/rust.
 """
 
 import os
@@ -55,6 +56,7 @@ def run_block(language, block, cleanup):
         subprocess.run(command, shell=True, check=True, timeout=300)
 
 
+subprocess.run([ROOT / "target/debug/xtask", "install", "confluent-kafka", "java", "kafkajs", "franz-go", "kcat"], check=True)
 with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
     os.chdir(folder)
     os.environ.update(ROOT=str(ROOT), CARGO_INSTALL_ROOT=folder, PATH=f"{folder}/bin:{os.environ['PATH']}")

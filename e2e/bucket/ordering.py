@@ -1,6 +1,6 @@
 """Checks that librdkafka, which has no idempotence by default, keeps its order when a new node takes over partitions.
 
-python3 e2e/bucket/ordering.py versitygw|moto, with the package confluent-kafka
+    e2e/bucket/ordering versitygw|moto
 """
 
 import pathlib

@@ -167,7 +167,10 @@ def start_kafka(folder, stack):
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     settings = ["group.initial.rebalance.delay.ms=0", "transaction.abort.timed.out.transaction.cleanup.interval.ms=200"]
-    command = [ROOT / "target/debug/xtask", "launch", "kafka", f"--dir={folder}/kafka", f"--port={port}"]
+    xtask = ROOT / "target/debug/xtask"
+    # The download must not count against the time limit of the start.
+    subprocess.run([xtask, "install", "kafka"], check=True)
+    command = [xtask, "launch", "kafka", f"--dir={folder}/kafka", f"--port={port}"]
     log = stack.enter_context(open(folder / "kafka.log", "w"))
     stack.callback(subprocess.Popen([*command, *(f"--set={one}" for one in settings)], stdout=log, stderr=log).kill)
     ottla(f"127.0.0.1:{port}", "topic", "list", f"--timeout={PATIENCE}")

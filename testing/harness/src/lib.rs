@@ -13,6 +13,7 @@ mod false_alarms;
 mod faults;
 pub mod files;
 mod import;
+mod install;
 pub mod launch;
 mod logins;
 mod machine;
@@ -40,6 +41,8 @@ pub enum Driver {
     Kafka(launch::command_line::NodeOptions),
     /// Become one node of Ottla or of Apache Kafka: the launcher for programs in other languages.
     Launch(launch::command_line::Options),
+    /// Install stock clients or Apache Kafka below target/, for scripts in other languages.
+    Install(install::Options),
     /// Run stock clients against Ottla or Apache Kafka and print who can do what.
     E2e(e2e::Options),
     /// Provoke known faults of stock clients on Ottla and on Apache Kafka.
@@ -87,6 +90,7 @@ pub fn run(driver: Driver) -> Result<(), String> {
     match driver {
         Driver::Kafka(options) => launch::command_line::run_kafka(options),
         Driver::Launch(options) => launch::command_line::exec(options),
+        Driver::Install(options) => install::run(&options),
         Driver::E2e(options) => e2e::run(&options),
         Driver::ClientFaults(options) => client_faults::run(&options),
         Driver::Tools(options) => tools::run(&options),
