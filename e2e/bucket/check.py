@@ -14,7 +14,7 @@ import sys
 import tempfile
 import time
 
-from harness import Node, Proxy, World, leader_of, start_cluster, wait_until
+from harness import HERE, Node, Proxy, World, leader_of, start_cluster, wait_until
 from services import AZURE, AZURE_KEY, SECRET, container_sas
 
 # More than ottla.cluster.inline.max.bytes.
@@ -67,6 +67,7 @@ def refusals(world):
 
 
 def tls(world):
+    subprocess.run(["bash", "-ec", ". .ci/steps; need openssl openssl"], cwd=HERE.parents[1], check=True)
     request = "req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out store.pem -subj /CN=store"
     extensions = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE"
     subprocess.run(f"openssl {request} {extensions}".split(), cwd=world.folder, check=True, capture_output=True)

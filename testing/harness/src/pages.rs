@@ -6,6 +6,7 @@ use crate::{launch, process};
 pub(crate) fn run() -> Result<(), String> {
     let root = process::root();
     process::install_package("chromium")?;
+    process::install_package("openssl")?;
     let folder = root.join("e2e/pages");
     process::run(&folder, &["npm", "ci", "--silent", "--no-audit", "--no-fund"])?;
     let ottla = launch::ottla::build()?;

@@ -83,6 +83,7 @@ fn make_files(files: &Path) -> Result<(), String> {
             &["micromamba", "create", "-qy", "-p", &prefix, "-c", "conda-forge", "openssl=1.1.1"],
         )?;
     }
+    process::install_package("openssl")?;
     files::remove_folder(files)?;
     files::create_folder(files)?;
     process::run(&root, &[&root.join("e2e/tls/make-files.sh"), files, &openssl.join("bin/openssl")])
