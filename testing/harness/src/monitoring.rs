@@ -6,6 +6,7 @@ mod dashboard;
 mod deployment;
 mod prometheus;
 
+use crate::launch::store::Store;
 use crate::launch::{Program, ottla};
 use crate::machine;
 use std::time::Instant;
@@ -48,6 +49,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     }
     let program = Program::Ottla(ottla::build()?);
     prometheus::install()?;
+    Store::install()?;
     let chosen = CASES.iter().filter(|(name, _)| is_chosen(name));
     let failed: Vec<&str> = std::thread::scope(|scope| {
         let start = |(name, case): &'static (&str, Case)| {

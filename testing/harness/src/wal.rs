@@ -1,6 +1,8 @@
 //! `cargo xtask wal`: the ways in which a log in PostgreSQL could go wrong, each with real servers and the real binary.
 
-use crate::{files, launch, process};
+use crate::e2e::clients;
+use crate::launch::store::Store;
+use crate::{files, launch};
 use clap::builder::PossibleValuesParser;
 use deployment::Deployment;
 use std::num::NonZeroUsize;
@@ -73,8 +75,9 @@ pub struct Options {
 /// Runs each case on new servers. The logs of a case that fails are kept.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     let binary = launch::ottla::build()?;
-    // Cases that run at once must not each install the store.
-    process::run(&process::root(), &["e2e/bucket/store", "versitygw"])?;
+    // Cases that run at once must not each install these.
+    Store::install()?;
+    clients::prepare("franz-go")?;
     let is_selected = |name: String| {
         (options.cases.is_empty() || options.cases.contains(&name)) && !options.skip.contains(&name)
     };

@@ -17,6 +17,12 @@ pub(crate) struct Store {
 }
 
 impl Store {
+    /// Compiles the server unless it is installed. A driver whose cases run at once calls this first, so that they do
+    /// not each compile it.
+    pub(crate) fn install() -> Result<(), String> {
+        process::run(&process::root(), &["e2e/bucket/store", "versitygw"])
+    }
+
     pub(crate) fn start(folder: &Path) -> Result<Store, String> {
         let port = ReservedPort::new()?;
         let mut command = Command::new(process::root().join("e2e/bucket/store"));

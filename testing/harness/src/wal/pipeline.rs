@@ -2,7 +2,6 @@
 
 use super::deployment::Deployment;
 use super::requests::LIMIT;
-use crate::e2e::clients;
 use crate::program::Running;
 use crate::{files, process};
 use std::ops::Range;
@@ -14,7 +13,6 @@ const GROUP: &str = "pipeline";
 const UNCOMMITTED: &str = "never committed";
 
 pub(super) fn prepare(deployment: &Deployment) -> Result<(), String> {
-    clients::prepare("franz-go")?;
     deployment.client(&["topic", "create", INPUT, OUTPUT, "--partitions=3"]).map(drop)
 }
 
