@@ -19,6 +19,8 @@ from harness.run import Run
 WITNESSES = ["connect", "spring", "spark", "burrow", "flink", "tool-calls", "mirror-maker", "franz-go", "sarama", "kafka-go"]
 # These are modules of `imports`. They always run on both brokers.
 WITNESSES += ["import-guide", "import-records", "import-cluster", "import-applications", "import-running", "import-old"]
+# This one tests the harness.
+WITNESSES += ["false-alarms"]
 
 
 def parse_options():

@@ -5,10 +5,10 @@ import time
 from contextlib import ExitStack
 from dataclasses import dataclass
 
-from .brokers import launch_command
+from .brokers import LAUNCHER, launch_command
 from .checks import check
 from .packages import JVM_FLAGS, ROOT, empty_folder
-from .processes import LIMIT_SECONDS, Process, free_port, listens
+from .processes import LIMIT_SECONDS, Process, free_port, listens, output_of
 
 
 @dataclass
@@ -30,6 +30,8 @@ class Run(ExitStack):
         self.random = random.Random(seed)
         self.folder = empty_folder(ROOT / "target/witnesses" / against / name)
         self.processes, self.brokers = [], []
+        # A witness that starts Ottla without `start_broker` adds the log here.
+        self.ottla_logs = []
 
     def start(self, name, command, env=None, folder=None):
         process = Process(command, self.folder / f"{name}.log", env, folder)
@@ -56,6 +58,8 @@ class Run(ExitStack):
     def _start_node(self, name, kind, settings):
         port = free_port()
         broker = self.spawn_node(name, launch_command(kind, self.binary, empty_folder(self.folder / name), port, settings), port)
+        if kind == "ottla":
+            self.ottla_logs.append(broker.process.log)
         self.wait_for(f"{name} listens", lambda: listens(port))
         return broker
 
@@ -81,10 +85,15 @@ class Run(ExitStack):
             check(time.monotonic() < deadline, f"{what}: {actual!r} after {LIMIT_SECONDS} s, expected {expected!r}")
             time.sleep(0.3)
 
+    def warnings(self) -> list[str]:
+        """The warnings about applications in Ottla's logs. The search fails if there is no log."""
+        return output_of([LAUNCHER, "false-alarms", "search", *self.ottla_logs], self.folder).splitlines()
+
     def check_no_warnings(self) -> None:
         """The programs are correct, so a warning of `ottla doctor` about them is a false alarm."""
-        lines = [line for broker in self.brokers for line in broker.process.output().splitlines()]
-        warnings = [line for line in lines if "WARN ottla::doctor:" in line]
+        if self.against == "kafka" and not self.ottla_logs:
+            return
+        warnings = self.warnings()
         check(not warnings, f"false alarms: {warnings}")
 
     def log_tails(self):

@@ -42,6 +42,7 @@ class Terminal:
         process = self.run.start(name, ["bash", "-o", "pipefail", "-c", script, output], environment, self.folder)
         if serves:
             self.copy.process = process
+            self.run.ottla_logs.append(process.log)
             self.run.wait_for(f"the first line of `{command}`", lambda: "\n" in output.read_text())
         elif "--follow" in command:
             client.produce(self.source, TOPICS[0], [f"during-{name}"])

@@ -59,7 +59,9 @@ class Target:
         # At another address it would be another node, and a cluster names its killed leader in Metadata for a while.
         self.port = self.port or free_port()
         flags = [f"--set={key}={value}" for key, value in (AUTHORIZER | settings).items()]
-        return Broker(self._start("serve", f"--listen=127.0.0.1:{self.port}", "--http=off", *flags), self.port)
+        process = self._start("serve", f"--listen=127.0.0.1:{self.port}", "--http=off", *flags)
+        self.run.ottla_logs.append(process.log)
+        return Broker(process, self.port)
 
     def serve(self, compacts=False):
         """Compaction is off by default, because it would change what is compared. Retention runs at once."""

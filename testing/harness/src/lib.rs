@@ -10,6 +10,7 @@ pub mod e2e;
 mod eos;
 mod failover;
 mod false_alarms;
+mod false_alarms_command;
 mod faults;
 pub mod files;
 mod import;
@@ -63,6 +64,9 @@ pub enum Driver {
     Pages,
     /// Prove exactly-once under `kill -9` of the broker and of the workers.
     Eos(eos::Options),
+    /// Search broker logs for warnings about applications, or prove that the search finds a real one.
+    #[command(subcommand)]
+    FalseAlarms(false_alarms_command::Action),
     /// Measure how long stock clients pause when nodes fail, and compare long pauses with Apache Kafka.
     Failover(failover::Options),
     /// Cause lasting failures under Prometheus, and check the shipped alerts and dashboard.
@@ -101,6 +105,7 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Import(options) => import::run(&options),
         Driver::Pages => pages::run(),
         Driver::Eos(options) => eos::run(&options),
+        Driver::FalseAlarms(action) => false_alarms_command::run(&action),
         Driver::Failover(options) => failover::run(&options),
         Driver::Monitoring(options) => monitoring::run(&options),
         Driver::Wal(options) => wal::run(&options),
