@@ -160,10 +160,6 @@ class Node:
     def is_replica(self):
         return "a replica of" in self.role()
 
-    def cpu_seconds(self):
-        fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
     def kill(self):
         self.process.kill()
         self.process.wait()
@@ -178,11 +174,11 @@ class Node:
         return sum(values)
 
 
-def start_cluster(world, flags, leader_flags="", count=3):
+def start_cluster(world, flags, count=3):
     """Returns the nodes when all serve, the leader first. Each node has its own zone."""
     nodes = []
     for zone in "abc"[:count]:
-        nodes.append(node := Node(world, f"{flags} --zone {zone} {'' if nodes else leader_flags}"))
+        nodes.append(node := Node(world, f"{flags} --zone {zone}"))
         node.client_id = f"test,zone={zone}"
         wait_until(node.role, "the node serves")
     return nodes
