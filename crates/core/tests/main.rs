@@ -3,6 +3,7 @@
 
 mod access;
 mod groups;
+mod invariants;
 mod maintenance;
 mod memory;
 mod nodes;

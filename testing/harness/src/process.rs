@@ -85,7 +85,6 @@ pub fn install_package(package: &str) -> Result<(), String> {
     if found.is_ok_and(|status| status.success()) {
         return Ok(());
     }
-    crate::machine::require(&["root"])?;
     run(&root, &["apt-get", "update", "-qq"])?;
     run(&root, &["apt-get", "install", "-y", "-qq", "--no-install-recommends", package])
 }

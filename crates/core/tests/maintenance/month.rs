@@ -1,4 +1,4 @@
-//! Thirty days of mixed traffic. The large cases need an optimized build: `.ci/nightly 'planner-*'` has a step for each.
+//! Thirty days of mixed traffic. The large cases need an optimized build, and have a step each in `.ci/nightly`.
 
 use crate::maintenance::host::{BUCKET, DAY, DISK, Host, MIB, MINUTE, at};
 use ottla_core::maintenance::{JobKind, MAX_JOB_PARTS, MAX_JOB_REQUESTS, Storage};
