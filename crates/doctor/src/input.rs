@@ -35,7 +35,7 @@ pub(crate) struct Input {
     host: IpAddr,
     /// None until a commit is observed.
     pub(crate) committed: Option<i64>,
-    committed_at: i64,
+    pub(crate) committed_at: i64,
     /// The offset of the last transaction, however that has ended.
     sent: i64,
     is_aborted: bool,
@@ -43,7 +43,7 @@ pub(crate) struct Input {
     is_refetched: bool,
     /// The end of the records whose transaction was aborted, until they are fetched again.
     unread_end: Option<i64>,
-    /// This observer sees the fetches of the consumer's host.
+    /// The consumer's host has fetched from this node since the last abort, so a rewind would have been seen.
     pub(crate) sees_fetches: bool,
     /// The last commit of the consumer itself, if no transaction has followed it.
     plain_commit: Option<Box<PlainCommit>>,
@@ -120,6 +120,7 @@ impl Input {
 
     pub(crate) fn abort(&mut self) {
         self.is_aborted = true;
+        self.sees_fetches = false;
         if !self.is_refetched && Some(self.sent) > self.committed {
             self.unread_end = Some(self.sent);
         }

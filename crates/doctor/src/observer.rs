@@ -169,7 +169,10 @@ impl Observer {
             let position =
                 if owner.has_caught_up { InputPosition::CaughtUp } else { position(*partition, *offset) };
             owner.has_caught_up = position == InputPosition::CaughtUp;
-            let skipped = input.judge_rewind(*offset).filter(|_| self.sees_all_fetches || input.sees_fetches);
+            // A change of the cluster moves partitions, so the rewind may have gone to another node.
+            let has_stayed = self.disturbances.cluster_change.is_none_or(|time| time < input.committed_at);
+            let would_see_rewind = has_stayed && (self.sees_all_fetches || input.sees_fetches);
+            let skipped = input.judge_rewind(*offset).filter(|_| would_see_rewind);
             let too_low = input.judge_position(*offset, position, owner);
             let new_ids = input.judge_id(now, owner);
             input.commit(now, *offset);

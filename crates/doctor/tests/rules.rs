@@ -229,6 +229,27 @@ fn a_rewind_a_retry_from_memory_and_a_restart_skip_nothing() {
 }
 
 #[test]
+fn in_a_cluster_a_missing_rewind_counts_only_while_the_consumer_stays_on_this_node() {
+    let skip = |after_abort: fn(&mut Run)| {
+        after_first_commit(|run| {
+            run.observer.set_sees_all_fetches(false);
+            run.observer.fetched(sender().address.ip(), INPUT, 5);
+            run.process(10, Ending::Abort);
+            after_abort(run);
+            run.process(15, Ending::Commit);
+        })
+    };
+    let stays = skip(|run| run.observer.fetched(sender().address.ip(), INPUT, 10));
+    assert_eq!(stays, [(Code::NoRewind, Severity::Note)]);
+    assert_eq!(skip(|_| {}), [], "the partition may have been reassigned");
+    let moves_back = skip(|run| {
+        run.observer.cluster_changed(run.now);
+        run.observer.fetched(sender().address.ip(), INPUT, 10);
+    });
+    assert_eq!(moves_back, []);
+}
+
+#[test]
 fn an_id_is_shared_if_three_fenced_producers_return_within_minutes() {
     for (pause, expected) in
         [(1_000, vec![(Code::SharedTransactionalId, Severity::Warning)]), (200_000, vec![])]
