@@ -13,6 +13,7 @@
 //! replica closes it, or its connection or the leadership ends. A batch may refer only to an open number, and only a
 //! closed one may be deleted. Which numbers are open is volatile, so a new leader begins with none.
 
+mod places;
 mod shared_settings;
 
 pub use shared_settings::{Difference, SettingsMismatch, check_settings, is_shared, shared_settings};
@@ -22,6 +23,7 @@ use ottla_types::record::{
     LevelRaised, LogRecord, Node, NodeAddress, NodeRecord, ObjectsReserved, SettingsAccepted, SharedSettings,
 };
 use ottla_types::{NeededObjects, ObjectAddress};
+use places::Places;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 use std::ops::Range;
@@ -152,6 +154,7 @@ pub enum NodeCommand {
 #[derive(Clone, Debug, Default)]
 pub struct Nodes {
     table: BTreeMap<i32, Node>,
+    places: Places,
     level: Option<i16>,
     /// The first number of a data object that is not reserved.
     next_object: u64,
@@ -192,9 +195,9 @@ impl Nodes {
         NeededObjects { referenced, open, next: self.next_object }
     }
 
-    /// The nodes that have ever joined, by id.
-    pub fn all(&self) -> impl Iterator<Item = &Node> {
-        self.table.values()
+    /// The live nodes, and the absent ones that no other node has replaced, in the order of their places.
+    pub fn placed(&self) -> impl Iterator<Item = &Node> {
+        self.places.holders(&self.table)
     }
 
     /// The nodes that serve clients, by id.
@@ -328,7 +331,10 @@ impl Nodes {
     /// Takes a record.
     pub(crate) fn apply(&mut self, record: &NodeRecord) {
         match record {
-            NodeRecord::Updated(node) => drop(self.table.insert(node.id, node.clone())),
+            NodeRecord::Updated(node) => {
+                self.places.update(node, &self.table);
+                self.table.insert(node.id, node.clone());
+            }
             NodeRecord::LevelRaised(raised) => self.level = Some(raised.level),
             NodeRecord::ObjectsReserved(reserved) => self.next_object = reserved.next,
             NodeRecord::SettingsAccepted(accepted) => self.accepted_settings.clone_from(&accepted.versions),
@@ -340,7 +346,7 @@ impl Nodes {
         rows.extend((self.next_object > 0).then(|| ObjectsReserved { next: self.next_object }.into()));
         let versions = Some(self.accepted_settings.clone()).filter(|versions| !versions.is_empty());
         rows.extend(versions.map(|versions| SettingsAccepted { versions }.into()));
-        rows.extend(self.table.values().cloned().map(LogRecord::from));
+        rows.extend(self.places.snapshot(&self.table).map(LogRecord::from));
     }
 }
 

@@ -67,6 +67,38 @@ fn c_12_c_23_there_is_one_leader_and_an_address_keeps_its_id() {
 }
 
 #[test]
+fn a_new_node_takes_the_place_of_an_absent_one_in_its_zone() {
+    let shard = &mut Shard::new(Settings::default());
+    let join = |shard: &mut Shard, port, zone: &str| {
+        submit(shard, RegisterNode { zone: Some(zone.to_owned()), ..registration(port, false) }).unwrap();
+    };
+    let places = |shard: &Shard| {
+        let ports =
+            |shard: &Shard| Vec::from_iter(shard.nodes().placed().map(|node| node.listeners[0].1.port));
+        assert_eq!(ports(&successor(shard)), ports(shard));
+        assert_eq!(successor(shard).snapshot(), shard.snapshot());
+        ports(shard)
+    };
+    for (port, zone) in [(10, "a"), (20, "b"), (30, "b")] {
+        join(shard, port, zone);
+    }
+    submit(shard, UnregisterNode(address(10)));
+    submit(shard, UnregisterNode(address(20)));
+    assert_eq!(places(shard), [10, 20, 30]);
+    join(shard, 40, "b");
+    assert_eq!(places(shard), [10, 40, 30]);
+    join(shard, 20, "b");
+    join(shard, 10, "a");
+    assert_eq!(places(shard), [10, 40, 30, 20]);
+    for port in 100..200 {
+        let last = places(shard)[0];
+        submit(shard, UnregisterNode(address(last)));
+        join(shard, port, "a");
+    }
+    assert_eq!(places(shard), [199, 40, 30, 20]);
+}
+
+#[test]
 fn c_37_the_level_is_raised_only_when_every_live_node_can_read_it() {
     let shard = &mut Shard::new(Settings::default());
     let old = |port, leads| RegisterNode { max_level: FIRST_LEVEL, ..registration(port, leads) };

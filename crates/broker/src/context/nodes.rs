@@ -73,13 +73,13 @@ impl Context {
         if let Role::Single = self.role {
             return self.single_broker(session.advertised());
         }
-        Brokers::of(&self.host.settings().all_nodes(), session.listener_name(), &session.client_id)
+        Brokers::of(&self.host.settings().placed_nodes(), session.listener_name(), &session.client_id)
     }
 
     /// The placement of partitions at the first listener.
     pub fn placement(&self) -> Placement {
         Placement(match self.listeners.first().filter(|_| !matches!(self.role, Role::Single)) {
-            Some(listener) => Brokers::of(&self.host.settings().all_nodes(), listener.name(), ""),
+            Some(listener) => Brokers::of(&self.host.settings().placed_nodes(), listener.name(), ""),
             None => self.single_broker(self.advertised()),
         })
     }

@@ -40,8 +40,8 @@ pub(crate) struct LiveSettings {
     quotas: ClientQuotas,
     telemetry: Telemetry,
     nodes: watch::Sender<Vec<Node>>,
-    /// The same, with the nodes that are absent.
-    all_nodes: Mutex<Arc<[Node]>>,
+    /// The same, with the absent nodes that still have a place.
+    placed_nodes: Mutex<Arc<[Node]>>,
     pub(crate) former_leaders: FormerLeaders,
     pub(crate) doctor: Doctor,
     pub(crate) recent_changes: RecentChanges,
@@ -66,7 +66,7 @@ impl LiveSettings {
             access: LiveAccess::of_shard(shard),
             telemetry: Telemetry::new(shard.catalog()),
             nodes: watch::Sender::new(shard.nodes().live().cloned().collect()),
-            all_nodes: Mutex::new(shard.nodes().all().cloned().collect()),
+            placed_nodes: Mutex::new(shard.nodes().placed().cloned().collect()),
             former_leaders: FormerLeaders::default(),
             doctor: Doctor::default(),
             recent_changes: RecentChanges::default(),
@@ -101,7 +101,7 @@ impl LiveSettings {
             self.doctor.nodes_changed(self.now(), shard);
             self.level.store(shard.nodes().level(), Ordering::Relaxed);
             self.former_leaders.note_change(&self.nodes.borrow(), shard.nodes());
-            *self.all_nodes.lock() = shard.nodes().all().cloned().collect();
+            *self.placed_nodes.lock() = shard.nodes().placed().cloned().collect();
             self.nodes.send_replace(shard.nodes().live().cloned().collect());
         }
         if let LogRecord::Groups(GroupRecord::DeliveriesUpdated(updated)) = record
@@ -167,9 +167,9 @@ impl LiveSettings {
         self.nodes.subscribe()
     }
 
-    /// The nodes that have ever joined the cluster, by id.
-    pub(crate) fn all_nodes(&self) -> Arc<[Node]> {
-        Arc::clone(&self.all_nodes.lock())
+    /// The live nodes, and the absent ones that no other node has replaced, in the order of their places.
+    pub(crate) fn placed_nodes(&self) -> Arc<[Node]> {
+        Arc::clone(&self.placed_nodes.lock())
     }
 
     /// The level of the cluster (C-37).

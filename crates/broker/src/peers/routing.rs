@@ -21,9 +21,6 @@ pub(crate) const FORMER_LEADER_TIME: Duration = Duration::from_secs(15 * 60);
 /// for an absent one. Apache Kafka names a broker that has crashed for about as long.
 pub(crate) const FORMER_LEADER_TIME_WITHOUT_TOPICS: Duration = Duration::from_secs(10);
 
-/// The most absent nodes that keep their partitions for a return. It bounds the work where nodes never return.
-const MAX_ABSENT_MEMBERS: usize = 8;
-
 /// What the placement of a topic's partitions depends on.
 #[derive(Clone, Debug)]
 pub struct TopicLayout {
@@ -70,7 +67,7 @@ pub(crate) struct Brokers {
     /// The leader of the log, which is the controller and the coordinator of all groups and transactions; -1 if the
     /// log names none.
     pub(crate) controller_id: i32,
-    /// The nodes that partitions are spread over, by id.
+    /// The nodes that partitions are spread over, in the order of their places.
     members: Vec<Member>,
 }
 
@@ -78,25 +75,27 @@ impl Brokers {
     pub(crate) fn single(broker: BrokerEndpoint) -> Brokers {
         Brokers {
             controller_id: broker.id,
-            members: vec![Member { id: broker.id, is_live: true }],
+            members: vec![Member { place: 1, id: broker.id, is_live: true }],
             all: vec![broker],
         }
     }
 
-    /// `nodes` are all that have ever joined, by id.
+    /// `nodes` are in the order of their places.
     pub(crate) fn of(nodes: &[Node], listener: &str, client_id: &str) -> Brokers {
         let live = || nodes.iter().filter(|node| node.is_live);
-        let all: Vec<BrokerEndpoint> = live().filter_map(|node| BrokerEndpoint::of(node, listener)).collect();
+        let mut all: Vec<BrokerEndpoint> =
+            live().filter_map(|node| BrokerEndpoint::of(node, listener)).collect();
+        all.sort_by_key(|broker| broker.id);
         let zone = zone_of(client_id).filter(|zone| all.iter().any(|one| one.rack.as_deref() == Some(zone)));
-        let in_zone = nodes.iter().filter(|node| zone.is_none() || node.zone.as_deref() == zone);
-        let mut members: Vec<_> = in_zone
-            .map(|node| Member { id: node.id, is_live: all.iter().any(|one| one.id == node.id) })
+        let in_zone =
+            nodes.iter().zip(1..).filter(|(node, _)| zone.is_none() || node.zone.as_deref() == zone);
+        let members = in_zone
+            .map(|(node, place)| Member {
+                place,
+                id: node.id,
+                is_live: all.iter().any(|one| one.id == node.id),
+            })
             .collect();
-        let newest_forgotten =
-            members.iter().rev().filter(|member| !member.is_live).nth(MAX_ABSENT_MEMBERS).copied();
-        members.retain(|member| {
-            member.is_live || newest_forgotten.is_none_or(|forgotten| member.id > forgotten.id)
-        });
         let controller_id = live().find(|node| node.internal.is_some()).map_or(-1, |leader| leader.id);
         Brokers { all, controller_id, members }
     }

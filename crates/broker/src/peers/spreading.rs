@@ -1,7 +1,7 @@
 //! Spreads the partitions of a topic over nodes, so that a node that joins or leaves moves only its own share.
 //!
 //! The result depends on nothing but its arguments, so all nodes agree on it without storing it. It replays a fixed
-//! history: the nodes join in the order of their ids, and then the absent ones leave. After each step, the shares of
+//! history: the nodes join in the order of their places, and then the absent ones leave. After each step, the shares of
 //! the nodes differ by at most one partition.
 
 use ottla_types::{SplitMix64, TopicId};
@@ -9,6 +9,8 @@ use ottla_types::{SplitMix64, TopicId};
 /// A node that partitions are spread over when it is live.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Member {
+    /// It decides the share, so a node that takes the place of another one gets exactly its partitions.
+    pub(super) place: u64,
     pub(super) id: i32,
     pub(super) is_live: bool,
 }
@@ -19,7 +21,7 @@ struct Share {
     partitions: Vec<u32>,
 }
 
-/// The id of the node for each partition; -1 if none is live. `members` are in the order of their ids.
+/// The id of the node for each partition; -1 if none is live. `members` are in the order of their places.
 pub(super) fn leaders(members: &[Member], topic: TopicId, partitions: u32) -> Vec<i32> {
     let mut leaders = vec![-1; partitions as usize];
     let mut live = members.iter().filter(|member| member.is_live);
@@ -39,7 +41,7 @@ pub(super) fn leaders(members: &[Member], topic: TopicId, partitions: u32) -> Ve
 fn shares(members: &[Member], topic: TopicId, partitions: u32) -> Vec<Share> {
     let words = topic.0.as_chunks().0.iter();
     let seed = words.fold(0, |seed, word| SplitMix64::mix(seed ^ u64::from_le_bytes(*word)));
-    let seed_of = |member: Member| SplitMix64::mix(seed ^ u64::from(member.id.unsigned_abs()));
+    let seed_of = |member: Member| SplitMix64::mix(seed ^ member.place);
 
     let mut shares = vec![Share { member: members[0], partitions: (0..partitions).collect() }];
     for member in &members[1..] {
@@ -76,8 +78,7 @@ fn hand_over(mut partitions: Vec<u32>, live: &mut [Share], seed: u64) {
     // The order that a selection leaves behind may differ between versions of Rust.
     partitions.sort_unstable();
     for partition in partitions {
-        let key =
-            |share: &&mut Share| (share.partitions.len(), rank(seed, share.member.id.unsigned_abs().into()));
+        let key = |share: &&mut Share| (share.partitions.len(), rank(seed, share.member.place));
         live.iter_mut().min_by_key(key).into_iter().for_each(|share| share.partitions.push(partition));
     }
 }
@@ -93,7 +94,8 @@ mod tests {
 
     /// Nodes 1 to `count`, of which some are absent.
     fn spread(count: i32, absent: &[i32], topic: u8, partitions: u32) -> Vec<i32> {
-        let members: Vec<_> = (1..=count).map(|id| Member { id, is_live: !absent.contains(&id) }).collect();
+        let member = |(id, place)| Member { place, id, is_live: !absent.contains(&id) };
+        let members: Vec<_> = (1..=count).zip(1..).map(member).collect();
         leaders(&members, TopicId([topic; 16]), partitions)
     }
 
@@ -136,12 +138,12 @@ mod tests {
     }
 
     #[test]
-    fn a_replacement_moves_only_partitions_of_its_predecessor_between_the_other_nodes() {
-        let original = spread(3, &[], 7, 1200);
-        let before = spread(3, &[1], 7, 1200);
-        let after = spread(4, &[1], 7, 1200);
-        for ((original, before), after) in original.into_iter().zip(before).zip(after) {
-            assert!(before == after || after == 4 || original == 1);
+    fn a_node_in_the_place_of_another_gets_exactly_its_partitions() {
+        for (topic, partitions) in topics() {
+            let members = [(1, 1), (2, 77), (3, 3)].map(|(place, id)| Member { place, id, is_live: true });
+            let after = leaders(&members, TopicId([topic; 16]), partitions);
+            let moved = moves(&spread(3, &[], topic, partitions), &after);
+            assert!(moved.iter().all(|pair| *pair == (2, 77)) && !after.contains(&2), "{moved:?}");
         }
     }
 }
