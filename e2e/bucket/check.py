@@ -123,7 +123,7 @@ def zones(world):
 
 
 def isolation(world):
-    """A leader that hears from no replica hands over. If no node takes over, it leads again."""
+    """A leader whose replicas are frozen keeps serving, because no other node could."""
     leader = leader_of(Node(world, f"--bucket {world.url}"))
     replicas = [Node(world, f"--bucket {world.url}") for _ in range(2)]
     wait_until(lambda: all(node.is_replica() for node in replicas), "the replicas have joined")
@@ -131,7 +131,10 @@ def isolation(world):
     topic.produce(leader, 10)
     for node in replicas:
         node.process.send_signal(signal.SIGSTOP)
-    wait_until(lambda: "a majority of the other nodes are unreachable" in leader.log.read_text(), "the leader hands over")
+    wait_until(lambda: leader.metric("kafka_brokers") == 1, "the replicas have left")
+    time.sleep(10)
+    topic.produce(leader, 10)
+    assert "no longer serving clients" not in leader.log.read_text()
     for node in replicas:
         node.process.send_signal(signal.SIGCONT)
     wait_until(lambda: sum(node.is_replica() for node in [leader, *replicas]) == 2 and leader.role(), "all have joined")

@@ -4,27 +4,34 @@
 //! leader appends a record when a session begins or ends.
 //! [`crate::peers::requests`] lists the requests, and docs/internals/bucket.md explains the whole.
 
+mod health;
 mod jobs;
 mod leader;
+mod monitor;
+mod notices;
 mod objects;
 mod replica;
+mod reports;
 mod settings;
+mod vetting;
 
 pub use settings::shared_settings;
 
 use crate::context::{Context, Role};
 use crate::host::{Host, HostError};
 use crate::observe::log_limit::LogLimit;
+use crate::observe::node_health::NodeHealth;
 use crate::peers::forwarding::LeaderRoute;
 use crate::peers::network::{ClusterKey, PeerListener};
-use crate::peers::requests::LiveNodes;
+use crate::peers::requests::{LiveNodes, leader_address};
 use crate::peers::uploads::Uploads;
 use crate::security::listeners::{AdvertisedAddress, ServedListener};
 use leader::NodeAcceptor;
+use monitor::Monitor;
 use ottla_core::config::Settings;
 use ottla_core::nodes::{DeclareSettings, RegisterNode};
 use ottla_store::LogReader;
-use ottla_types::record::NodeAddress;
+use ottla_types::record::{NodeAddress, SharedSettings};
 use std::io;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -39,10 +46,12 @@ pub struct NodeOptions {
     pub zone: Option<String>,
     /// The listeners for clients. The advertised address of the first one identifies the node.
     pub listeners: Vec<ServedListener>,
-    /// The address at which other nodes reach this one while it leads.
+    /// The address at which other nodes reach this one.
     pub internal: AdvertisedAddress,
     /// The settings, as given at start.
     pub settings: Settings,
+    /// Receives the status of the node. Its owner ends the role when the node yields.
+    pub health: NodeHealth,
 }
 
 /// A node that the log names as live. Dropping it closes its connections to other nodes.
@@ -50,91 +59,67 @@ pub struct NodeOptions {
 pub struct Membership {
     node_id: i32,
     role: Role,
-    /// Only the leader accepts other nodes, once it has a context.
+    health: NodeHealth,
+    /// The leader accepts other nodes once it has a context.
     listener: Option<NodeAcceptor>,
+    /// They end by themselves after `stop`.
     tasks: JoinSet<()>,
+    /// They run until they are dropped.
+    endless_tasks: JoinSet<()>,
     stop: watch::Sender<bool>,
-    is_isolated: watch::Sender<bool>,
+}
+
+/// What both roles begin with.
+struct Entrant {
+    monitor: Arc<Monitor>,
+    socket: PeerListener,
+    registration: RegisterNode,
+    settings: Settings,
+    shared: SharedSettings,
+    health: NodeHealth,
+    endless_tasks: JoinSet<()>,
 }
 
 impl Membership {
-    /// Registers the node. A replica tries until the leader admits it, and returns when it has caught up. The leader
+    /// Registers the node. A replica tries until the leader admits it, and returns when it has caught up. The node
     /// accepts other nodes on `socket`.
     ///
     /// # Errors
-    /// The host is gone, or the listeners are not legal.
+    /// The host is gone, or the listeners are not legal. `InvalidInput` if the node does not fit its cluster.
     pub async fn join(
         host: &Host,
         reader: &LogReader,
         options: NodeOptions,
         socket: impl Into<PeerListener>,
     ) -> io::Result<Membership> {
-        let NodeOptions { key, zone, listeners, internal, settings } = options;
+        let NodeOptions { key, zone, listeners, internal, settings, health } = options;
         let max_level = settings.cluster_level_max;
         let shared = shared_settings(&settings, &key).map_err(io::Error::other)?;
         let listeners =
             listeners.iter().map(|one| (one.name().to_owned(), node_address(one.advertised()))).collect();
         let registration = RegisterNode { zone, listeners, internal: None, max_level };
-        let mut tasks = JoinSet::new();
-        let stop = watch::Sender::new(false);
-        let is_isolated = watch::Sender::new(false);
-        let new_uploads = |objects| {
-            Arc::new(Uploads::new(Arc::clone(objects), host.clone(), &settings, reader.is_driven()))
-        };
-        if host.replica().is_none() {
-            let registration = RegisterNode { internal: Some(node_address(&internal)), ..registration };
-            if let Some((_, address)) = registration.listeners.first() {
-                host.submit_detached(DeclareSettings(address.clone(), shared.clone()));
-            }
-            let node_id = host.submit(registration).await.map_err(io::Error::other)?;
-            let node_id = node_id.map_err(|error| io::Error::other(error.to_string()))?;
-            let uploads = reader.data_objects().filter(|objects| objects.has_wal()).map(new_uploads);
-            if let Some(uploads) = &uploads {
-                tasks.spawn(objects::keep_own_numbers(host.clone(), Arc::clone(uploads), stop.subscribe()));
-            }
-            return Ok(Membership {
-                node_id,
-                role: Role::Leader(uploads),
-                listener: Some(NodeAcceptor { socket: socket.into(), key, settings: shared }),
-                tasks,
-                stop,
-                is_isolated,
-            });
+        let monitor = Arc::new(Monitor::new(host, reader, key, node_address(&internal), health.clone())?);
+        let mut endless_tasks = JoinSet::new();
+        let watching = Arc::clone(&monitor);
+        endless_tasks.spawn(async move { match watching.run().await {} });
+        let joining =
+            Entrant { monitor, socket: socket.into(), registration, settings, shared, health, endless_tasks };
+        if host.replica().is_some() {
+            joining.join_as_replica().await
+        } else {
+            joining.join_as_leader().await
         }
-        let uploads = new_uploads(reader.data_objects().ok_or(io::ErrorKind::Unsupported)?);
-        let (nodes, notifier) = LiveNodes::new(host.settings().nodes());
-        tasks.spawn(notifier);
-        let route = Arc::new(LeaderRoute { key, nodes, uploads, warnings: LogLimit::default() });
-        let worker = jobs::Worker { host: host.clone(), reader: reader.clone(), settings };
-        let (joined, mut node_id) = watch::channel(None);
-        tasks.spawn(replica::keep_session(worker, Arc::clone(&route), registration, shared, joined));
-        let node_id = node_id
-            .wait_for(Option::is_some)
-            .await
-            .ok()
-            .and_then(|id| *id)
-            .ok_or_else(|| io::Error::other(HostError::Gone))?;
-        Ok(Membership { node_id, role: Role::Replica(route), listener: None, tasks, stop, is_isolated })
-    }
-
-    pub(crate) fn isolation(&self) -> watch::Receiver<bool> {
-        self.is_isolated.subscribe()
     }
 
     /// The context of this node.
     pub(crate) fn complete(&self, context: Context) -> Context {
-        Context { node_id: self.node_id, role: self.role.clone(), ..context }
+        Context { node_id: self.node_id, role: self.role.clone(), health: self.health.clone(), ..context }
     }
 
     /// Begins to accept other nodes, if this one leads.
     pub(crate) fn serve(&mut self, context: &Arc<Context>) {
         if let Some(listener) = self.listener.take() {
-            self.tasks.spawn(leader::accept_nodes(
-                listener,
-                Arc::clone(context),
-                self.stop.subscribe(),
-                self.is_isolated.clone(),
-            ));
+            self.tasks.spawn(leader::accept_nodes(listener, Arc::clone(context), self.stop.subscribe()));
         }
     }
 
@@ -142,11 +127,80 @@ impl Membership {
     /// forwarded requests leave.
     pub(crate) async fn leave(mut self) {
         self.stop.send_replace(true);
-        if let Role::Replica(_) = self.role {
-            self.tasks.abort_all();
-        }
+        self.endless_tasks.shutdown().await;
         while self.tasks.join_next().await.is_some() {}
     }
+}
+
+impl Entrant {
+    async fn join_as_leader(self) -> io::Result<Membership> {
+        let Entrant { monitor, socket, registration, settings, shared, health, mut endless_tasks } = self;
+        let Monitor { host, reader, address, .. } = &*monitor;
+        let predecessor = leader_address(&host.settings().nodes().borrow()).filter(|other| other != address);
+        if let Some(predecessor) = predecessor {
+            let monitor = Arc::clone(&monitor);
+            endless_tasks.spawn(async move { reports::announce_takeover(&monitor, &predecessor).await });
+        }
+        let registration = RegisterNode { internal: Some(address.clone()), ..registration };
+        if let Some((_, address)) = registration.listeners.first() {
+            host.submit_detached(DeclareSettings(address.clone(), shared.clone()));
+        }
+        let node_id = host.submit(registration).await.map_err(io::Error::other)?;
+        let node_id = node_id.map_err(|error| io::Error::other(error.to_string()))?;
+
+        let mut tasks = JoinSet::new();
+        let stop = watch::Sender::new(false);
+        let uploads = new_uploads(host, reader, &settings).filter(|_| monitor.has_wal());
+        if let Some(uploads) = &uploads {
+            tasks.spawn(objects::keep_own_numbers(host.clone(), Arc::clone(uploads), stop.subscribe()));
+        }
+        let reading = Arc::clone(&monitor);
+        endless_tasks.spawn(async move { match notices::read_notices(&reading).await {} });
+        let listener = Some(NodeAcceptor { socket, monitor, settings: shared });
+        Ok(Membership { node_id, role: Role::Leader(uploads), health, listener, tasks, endless_tasks, stop })
+    }
+
+    async fn join_as_replica(self) -> io::Result<Membership> {
+        let Entrant { monitor, socket, registration, settings, shared, health, mut endless_tasks } = self;
+        let Monitor { host, reader, key, .. } = &*monitor;
+        let replica = Arc::clone(host.replica().ok_or(io::ErrorKind::Unsupported)?);
+        let uploads = new_uploads(host, reader, &settings).ok_or(io::ErrorKind::Unsupported)?;
+        let (nodes, notifier) = LiveNodes::new(host.settings().nodes());
+        endless_tasks.spawn(notifier);
+        let route = Arc::new(LeaderRoute { key: key.clone(), nodes, uploads, warnings: LogLimit::default() });
+        let role = Role::Replica(Arc::clone(&route));
+        let worker = jobs::Worker { host: host.clone(), reader: reader.clone(), settings };
+        let (admission, mut admitted) = watch::channel(None);
+        endless_tasks.spawn(async move {
+            let session = replica::Session {
+                replica: &replica,
+                route: &route,
+                worker: &worker,
+                monitor: &monitor,
+                registration,
+                settings: shared,
+                admission,
+            };
+            let never = tokio::select! {
+                biased;
+                never = session.keep() => never,
+                never = reports::report_to_leader(&monitor, &route.nodes) => never,
+                never = reports::accept_reports(Arc::clone(&monitor), socket) => never,
+                never = notices::post_while_cut_off(&monitor) => never,
+            };
+            match never {}
+        });
+        let admission = admitted.wait_for(Option::is_some).await.ok().and_then(|admission| admission.clone());
+        let admission = admission.ok_or_else(|| io::Error::other(HostError::Gone))?;
+        let node_id = admission.map_err(|misfit| io::Error::new(io::ErrorKind::InvalidInput, misfit))?;
+        let stop = watch::Sender::new(false);
+        Ok(Membership { node_id, role, health, listener: None, tasks: JoinSet::new(), endless_tasks, stop })
+    }
+}
+
+fn new_uploads(host: &Host, reader: &LogReader, settings: &Settings) -> Option<Arc<Uploads>> {
+    let objects = Arc::clone(reader.data_objects()?);
+    Some(Arc::new(Uploads::new(objects, host.clone(), settings, reader.is_driven())))
 }
 
 fn node_address(address: &AdvertisedAddress) -> NodeAddress {

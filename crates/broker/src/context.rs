@@ -21,6 +21,7 @@ use crate::fetch::share_session::ShareSessions;
 use crate::host::{Host, HostError, stored};
 use crate::net::{RequestBudget, ResponseBudget};
 use crate::observe::loggers::Loggers;
+use crate::observe::node_health::NodeHealth;
 use crate::observe::trace::{Notes, Trace};
 use crate::peers::handover::Writers;
 use crate::quota::Mutations;
@@ -66,6 +67,7 @@ pub struct Context {
     pub(crate) limits: Limits,
     pub(crate) node_id: i32,
     pub(crate) role: Role,
+    pub(crate) health: NodeHealth,
     pub(crate) cluster_id: Text,
     pub(crate) listener: Arc<Listener>,
     /// All listeners, in the order of `listeners`.
@@ -148,6 +150,7 @@ impl Context {
             limits,
             node_id: settings.node_id,
             role: Role::Single,
+            health: NodeHealth::default(),
             cluster_id: cluster_id.into(),
             listeners: Arc::new([ServedListener { listener: Arc::clone(&listener), tls: None }]),
             listener,
@@ -215,6 +218,11 @@ impl Context {
     /// The host of the state machine and the log.
     pub fn host(&self) -> &Host {
         &self.host
+    }
+
+    /// What the node of a cluster knows about its health. A single broker never has a fault there.
+    pub fn health(&self) -> &NodeHealth {
+        &self.health
     }
 
     /// The log, for reading.

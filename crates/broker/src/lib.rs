@@ -38,6 +38,7 @@ pub use observe::loggers::{AUDIT_TARGET, LogLevels, Loggers};
 pub use observe::metrics::{
     ApiMetrics, Counter, JobMetrics, Level, ListenerMetrics, MaintenanceMetrics, Metrics, TopicMetrics,
 };
+pub use observe::node_health::{FaultKind, NodeFault, NodeHealth};
 pub use observe::telemetry::{ClientIdentity, ClientReport, SeriesKey, Telemetry};
 pub use observe::trace::{
     Ending, Exchange, FRAME_CAP, Stages, TRACE_BYTES, TRACE_RING, Trace, TraceFilter, TraceUsage,

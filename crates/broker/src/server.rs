@@ -17,7 +17,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::sync::watch;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::sleep;
 
@@ -123,12 +122,6 @@ impl Server {
     /// The addresses on which the listeners accept, in their order.
     pub fn local_addrs(&self) -> Vec<SocketAddr> {
         self.listeners.iter().map(ListenerTask::local_addr).collect()
-    }
-
-    /// Becomes true when this node leads a cluster and has lost contact with most of it. The node should then stop, so
-    /// that another one takes over. None without a cluster.
-    pub fn isolation(&self) -> Option<watch::Receiver<bool>> {
-        self.membership.as_ref().map(Membership::isolation)
     }
 
     /// The broker's context.

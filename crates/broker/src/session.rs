@@ -58,8 +58,8 @@ pub(crate) struct Session {
     produces: Arc<PendingProduces>,
     /// The group and the time of the last commit of offsets from outside a group.
     last_commit: Arc<Mutex<Option<(String, Instant)>>>,
-    /// The time of the last takeover that a Fetch has reported to the client.
-    reported_takeover: Arc<Mutex<Option<Instant>>>,
+    /// The client knows of the takeovers up to this time: it has connected then, or a Fetch has reported one.
+    informed_at: Arc<Mutex<Instant>>,
 }
 
 /// What the Produce requests of one connection share. They overlap, and outlive the connection.
@@ -96,7 +96,7 @@ impl Session {
             origin: None,
             produces: Arc::default(),
             last_commit: Arc::default(),
-            reported_takeover: Arc::default(),
+            informed_at: Arc::new(Mutex::new(Instant::now())),
         }
     }
 
@@ -118,6 +118,7 @@ impl Session {
             client_id: self.client_id.clone(),
             login: self.login.clone(),
             software: Arc::clone(&self.software),
+            informed_at: Arc::clone(&self.informed_at),
             ..Session::new(Arc::clone(&self.listener), self.peer)
         }
     }
@@ -162,9 +163,13 @@ impl Session {
             .is_some_and(|(group, at)| group == audit::truncate(group_id) && at.elapsed() < MAX_COMMIT_PAUSE)
     }
 
-    /// Notes that a Fetch reports the takeover at this time. False if an earlier one has done so.
+    /// Notes that a Fetch reports the takeover at this time. False if an earlier one has done so, or if the client
+    /// has connected since.
     pub(crate) fn report_takeover(&self, time: Instant) -> bool {
-        self.reported_takeover.lock().replace(time) != Some(time)
+        let mut informed_at = self.informed_at.lock();
+        let is_news = *informed_at < time;
+        *informed_at = time.max(*informed_at);
+        is_news
     }
 
     /// The connection to the leader, for a client of the replica `node_id` that has authenticated. A reauthentication

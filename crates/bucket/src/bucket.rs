@@ -29,11 +29,25 @@ pub trait Bucket: std::fmt::Debug + Send + Sync {
     fn get_at_once(&self, _reads: &[ObjectRead]) -> io::Result<Option<Vec<Option<Bytes>>>> {
         Ok(None)
     }
-    /// The objects below `folder`, which ends with a slash, whose keys sort after `after`. The order is arbitrary, and
-    /// a store without `start-after` returns the earlier keys too.
-    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>>;
-    /// Deletes up to 1,000 objects. A key without an object is no error.
-    fn delete(&self, keys: &[String]) -> io::Result<()>;
+    /// One page of the objects below `folder`, which ends with a slash, whose keys sort after `after`. The order is
+    /// arbitrary, and a store without `start-after` returns the earlier keys too. `token` is from the previous page.
+    fn list_page(&self, folder: &str, after: &str, token: Option<&str>) -> io::Result<Page>;
+    /// All pages of [`Bucket::list_page`]. It suits short listings, because it fails as a whole if one page does.
+    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
+        let Page { mut objects, mut next } = self.list_page(folder, after, None)?;
+        while let Some(token) = next {
+            let page = self.list_page(folder, after, Some(&token))?;
+            objects.extend(page.objects);
+            next = page.next;
+        }
+        Ok(objects)
+    }
+    /// Deletes up to 1,000 objects, and returns those that may still exist. A key without an object is no error.
+    fn delete_each(&self, keys: &[String]) -> io::Result<Option<Undeleted>>;
+    /// As [`Bucket::delete_each`], but fails unless all objects are gone.
+    fn delete(&self, keys: &[String]) -> io::Result<()> {
+        self.delete_each(keys)?.map_or(Ok(()), |undeleted| Err(undeleted.error))
+    }
     /// What the responses so far have shown about the store.
     fn properties(&self) -> Properties;
     /// Whether the slots of the log lie in a second, fast store.
@@ -92,10 +106,28 @@ pub struct Object {
     pub size: u64,
 }
 
+/// A part of a listing.
+#[derive(Clone, Debug, Default)]
+pub struct Page {
+    /// It may be empty although further pages follow.
+    pub objects: Vec<Object>,
+    /// The token of the next page; none on the last one.
+    pub next: Option<String>,
+}
+
+/// The objects that a deletion has left behind.
+#[derive(Debug)]
+pub struct Undeleted {
+    /// Never empty.
+    pub keys: Vec<String>,
+    /// The first error.
+    pub error: io::Error,
+}
+
 /// What is known about a store from the requests so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Properties {
-    /// The `Date` header of the last response.
+    /// The store's clock: the `Date` header of the last response, plus the time that has passed since.
     pub date: Option<SystemTime>,
     /// A lifecycle rule will delete an object that was written or read.
     pub expires_objects: bool,

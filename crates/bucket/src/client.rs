@@ -1,7 +1,8 @@
 //! Retries and parallel requests.
 
-use crate::bucket::{Bucket, Object, ObjectRead};
-use crate::clock::{Clock, SystemClock};
+use crate::bucket::{Bucket, Object, ObjectRead, Undeleted};
+use crate::clock::{Clock, ClockSkew, SystemClock};
+use crate::listing::PagedListing;
 use crate::lost_writes::LostWrites;
 use bytes::Bytes;
 use std::io;
@@ -58,13 +59,8 @@ impl Client {
 
     /// As [`Client::retry`], but an error that the configuration causes is returned at once.
     pub fn retry_transient<T>(&self, attempt: impl Fn(&dyn Bucket) -> io::Result<T>) -> io::Result<T> {
-        use io::ErrorKind::{InvalidInput, NotFound, PermissionDenied, Unsupported};
         self.retry(|bucket| match attempt(bucket) {
-            Err(error)
-                if !matches!(error.kind(), NotFound | PermissionDenied | Unsupported | InvalidInput) =>
-            {
-                Err(error)
-            }
+            Err(error) if !is_refusal(&error) => Err(error),
             result => Ok(result),
         })?
     }
@@ -104,12 +100,42 @@ impl Client {
         }
     }
 
-    /// As [`Bucket::list`], sorted by key (C-35).
+    /// As [`Bucket::list`], sorted by key (C-35). Each page is repeated on its own.
     pub fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
-        let mut objects = self.retry(|bucket| bucket.list(folder, after))?;
-        objects.retain(|object| object.key.as_str() > after);
-        objects.sort();
-        Ok(objects)
+        let mut listing = PagedListing::new(folder, after);
+        loop {
+            if let Some(objects) = self.advance(&mut listing)? {
+                return Ok(objects);
+            }
+        }
+    }
+
+    /// Requests the next page, and returns all objects after the last one. After an error, the listing can continue.
+    pub fn advance(&self, listing: &mut PagedListing) -> io::Result<Option<Vec<Object>>> {
+        let PagedListing { folder, after, token, .. } = &*listing;
+        let page = self.retry(|bucket| bucket.list_page(folder, after, token.as_deref()))?;
+        Ok(listing.add(page))
+    }
+
+    /// As [`Bucket::delete_each`]. Only the keys that have failed are repeated, and a refusal is not repeated at all.
+    pub fn delete_each(&self, mut keys: Vec<String>) -> Option<Undeleted> {
+        let mut backoff = self.backoff();
+        loop {
+            let undeleted = match self.bucket.delete_each(&keys) {
+                Ok(undeleted) => undeleted?,
+                Err(error) => Undeleted { keys, error },
+            };
+            if backoff.has_timed_out() || is_refusal(&undeleted.error) {
+                return Some(undeleted);
+            }
+            keys = undeleted.keys;
+            backoff.pause();
+        }
+    }
+
+    /// How this machine's clock differs from the store's. None until a response has shown the store's time.
+    pub fn clock_skew(&self) -> Option<ClockSkew> {
+        Some(ClockSkew::between(self.clock.wall(), self.bucket.properties().date?))
     }
 
     /// Calls `request` for all items, and returns the results in their order, or the first error.
@@ -133,6 +159,12 @@ impl Client {
             Ok(results)
         })
     }
+}
+
+/// Whether the configuration causes the error, so that another attempt would fail too.
+fn is_refusal(error: &io::Error) -> bool {
+    use io::ErrorKind::{InvalidInput, NotFound, PermissionDenied, Unsupported};
+    matches!(error.kind(), NotFound | PermissionDenied | Unsupported | InvalidInput)
 }
 
 fn not_found(key: &str) -> io::Error {

@@ -1,7 +1,7 @@
-//! The clock of leases and retries.
+//! The clock of leases and retries, and the comparison of the wall clock with the store's.
 
 use rustix::time::{ClockId, clock_gettime};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 /// A steady clock that a simulation can replace.
 pub trait Clock: std::fmt::Debug + Send + Sync {
@@ -12,6 +12,40 @@ pub trait Clock: std::fmt::Debug + Send + Sync {
     /// The pause before a retry: at least `span`. Chance keeps writers that failed together from retrying together.
     fn with_jitter(&self, span: Duration) -> Duration {
         span
+    }
+    /// The wall clock.
+    fn wall(&self) -> SystemTime {
+        SystemTime::now()
+    }
+}
+
+/// How far a node's wall clock is ahead of the store's.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClockSkew {
+    /// Negative if the node's clock is behind.
+    pub millis: i64,
+}
+
+impl ClockSkew {
+    /// The largest skew that a node may have (C-21).
+    pub const MAX: ClockSkew = ClockSkew { millis: 30_000 };
+
+    pub(crate) fn between(node: SystemTime, store: SystemTime) -> ClockSkew {
+        let millis = |span: Duration| i64::try_from(span.as_millis()).unwrap_or(i64::MAX);
+        ClockSkew {
+            millis: node.duration_since(store).map_or_else(|behind| -millis(behind.duration()), millis),
+        }
+    }
+
+    /// Whether one of the two clocks must be wrong.
+    pub fn is_excessive(self) -> bool {
+        self.millis.abs() > ClockSkew::MAX.millis
+    }
+}
+
+impl std::fmt::Display for ClockSkew {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "this machine's clock differs from the store's by {} s", self.millis.abs() / 1000)
     }
 }
 

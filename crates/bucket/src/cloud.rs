@@ -14,22 +14,30 @@ mod settings;
 mod tests;
 mod upload;
 
-use crate::bucket::{Bucket, Creation, Object, Properties, Upload};
+use crate::bucket::{Bucket, Creation, Object, Page, Properties, Undeleted, Upload};
 use crate::hedging::{Hedging, Request};
 use crate::service::Service;
 use bytes::Bytes;
 use errors::ErrorText;
 use executor::{Executor, Store, with_timeout};
-use futures_util::{StreamExt, TryStreamExt};
+use futures_util::{FutureExt, StreamExt};
 use object_store::client::ReqwestConnector;
+use object_store::list::PaginatedListOptions;
 use object_store::path::Path;
-use object_store::{Error, GetOptions, PutMode};
+use object_store::{Error, GetOptions, GetResult, PutMode};
 use settings::{Location, Network, Settings};
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::runtime::Runtime;
 use upload::CloudUpload;
+
+/// Latency, and not bandwidth, decides how long a request with up to this many bytes takes.
+const SMALL_BODY_BYTES: u64 = 1 << 20;
+/// Reads are frequent and large writes take bandwidth, so they are duplicated later than the write of a small slot.
+const MIN_COSTLY_HEDGE_DELAY: Duration = Duration::from_millis(500);
 
 /// The objects below `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`. It sends no request.
 ///
@@ -53,7 +61,9 @@ struct CloudBucket {
     url: String,
     prefix: Path,
     executor: Executor,
-    hedging: Arc<Hedging>,
+    small_writes: Arc<Hedging>,
+    large_writes: Arc<Hedging>,
+    reads: Arc<Hedging>,
     runtime: Option<Runtime>,
 }
 
@@ -71,7 +81,9 @@ impl CloudBucket {
             url: url.to_owned(),
             prefix,
             executor,
-            hedging: Arc::default(),
+            small_writes: Arc::default(),
+            large_writes: Arc::new(Hedging::after(MIN_COSTLY_HEDGE_DELAY)),
+            reads: Arc::new(Hedging::after(MIN_COSTLY_HEDGE_DELAY)),
             runtime: Some(runtime),
         })
     }
@@ -96,8 +108,9 @@ impl Bucket for CloudBucket {
     fn create_hedged(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
         let path = self.path(key);
         let bytes = bytes.clone();
-        let hedging = Arc::clone(&self.hedging);
-        self.executor.run(|store| async move {
+        let is_small = bytes.len() as u64 <= SMALL_BODY_BYTES;
+        let hedging = Arc::clone(if is_small { &self.small_writes } else { &self.large_writes });
+        self.executor.upload(bytes.len(), |store| async move {
             conflict_as_exists(hedging.run(|| create(Arc::clone(&store), path.clone(), bytes.clone())).await)
         })
     }
@@ -108,12 +121,11 @@ impl Bucket for CloudBucket {
 
     fn get(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>> {
         let path = self.path(key);
-        let options = GetOptions::new().with_range(range);
+        let hedging = Arc::clone(&self.reads);
         self.executor.run(|store| async move {
-            match with_timeout(0, store.get_opts(&path, options)).await {
-                Ok(found) => with_timeout(found.range.end - found.range.start, found.bytes()).await.map(Some),
-                Err(Error::NotFound { .. }) => Ok(None),
-                Err(error) => Err(error),
+            match hedging.run(|| begin_read(Arc::clone(&store), path.clone(), range.clone())).await? {
+                BegunRead::Finished(bytes) => Ok(bytes),
+                BegunRead::Large(found) => read_body(*found).await.map(Some),
             }
         })
     }
@@ -135,46 +147,79 @@ impl Bucket for CloudBucket {
         })
     }
 
-    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
-        let store = &self.executor.connection.store;
-        let folder = self.path(folder);
-        let mut listing = match after {
-            "" => store.list(Some(&folder)),
-            after => store.list_with_offset(Some(&folder), &self.path(after)),
+    fn list_page(&self, folder: &str, after: &str, token: Option<&str>) -> io::Result<Page> {
+        let folder = format!("{}/", self.path(folder));
+        // A directory bucket rejects `start-after`.
+        let has_offset = !after.is_empty() && self.executor.connection.observer.service != Service::S3Express;
+        let options = PaginatedListOptions {
+            offset: has_offset.then(|| self.path(after).to_string()),
+            page_token: token.map(str::to_owned),
+            ..PaginatedListOptions::default()
         };
+        let page = self.executor.run(|store| async move {
+            with_timeout(4 << 20, store.list_paginated(Some(&folder), options)).await
+        })?;
         let prefix = format!("{}/", self.prefix);
-        self.executor.run(|_| async move {
-            let mut objects = Vec::new();
-            while let Some(object) = with_timeout(4 << 20, listing.try_next()).await? {
-                let key = object.location.as_ref();
-                objects.push(Object {
-                    key: key.strip_prefix(&prefix).unwrap_or(key).to_owned(),
-                    size: object.size,
-                });
-            }
-            Ok(objects)
-        })
+        let objects = page.result.objects.iter().map(|object| {
+            let key = object.location.as_ref();
+            Object { key: key.strip_prefix(&prefix).unwrap_or(key).to_owned(), size: object.size }
+        });
+        let objects = objects.filter(|object| object.key.as_str() > after).collect();
+        Ok(Page { objects, next: page.page_token.filter(|token| !token.is_empty()) })
     }
 
-    fn delete(&self, keys: &[String]) -> io::Result<()> {
+    fn delete_each(&self, keys: &[String]) -> io::Result<Option<Undeleted>> {
         let paths: Vec<_> = keys.iter().map(|key| Ok(self.path(key))).collect();
-        self.executor.run(|store| async move {
+        let (gone, failure) = self.executor.run(|store| async move {
             let mut deletions = store.delete_stream(futures_util::stream::iter(paths).boxed());
-            loop {
-                match with_timeout(16 << 20, deletions.try_next()).await {
-                    Ok(None) => return Ok(()),
-                    Ok(Some(_)) => {}
-                    // Google and Azure report each key that has no object.
-                    Err(error @ Error::NotFound { .. }) if !ErrorText::of(&error).lacks_bucket() => {}
-                    Err(error) => return Err(error),
+            let mut gone = BTreeSet::new();
+            let mut failure = None;
+            while let Some(outcome) = with_timeout(16 << 20, deletions.next().map(Ok)).await? {
+                match outcome {
+                    Ok(path) => _ = gone.insert(path.to_string()),
+                    Err(error) => match &error {
+                        // Google and Azure report each key that has no object.
+                        Error::NotFound { path, .. } if !ErrorText::of(&error).lacks_bucket() => {
+                            gone.insert(path.clone());
+                        }
+                        _ => failure = failure.or(Some(error)),
+                    },
                 }
             }
-        })
+            Ok((gone, failure))
+        })?;
+        let Some(error) = failure else { return Ok(None) };
+        let error = errors::explain(self.executor.connection.observer.service, &error);
+        let keys = Vec::from_iter(keys.iter().filter(|key| !gone.contains(self.path(key).as_ref())).cloned());
+        if keys.is_empty() { Err(error) } else { Ok(Some(Undeleted { keys, error })) }
     }
 
     fn properties(&self) -> Properties {
-        self.executor.connection.observer.properties().clone()
+        self.executor.connection.observer.current_properties()
     }
+}
+
+/// The part of a read that is hedged. A large body is not, because its duration says little about a lost response.
+enum BegunRead {
+    Finished(Option<Bytes>),
+    Large(Box<GetResult>),
+}
+
+fn begin_read(store: Arc<dyn Store>, path: Path, range: Option<Range<u64>>) -> Request<BegunRead, Error> {
+    Box::pin(async move {
+        match with_timeout(0, store.get_opts(&path, GetOptions::new().with_range(range))).await {
+            Ok(found) if found.range.end - found.range.start > SMALL_BODY_BYTES => {
+                Ok(BegunRead::Large(Box::new(found)))
+            }
+            Ok(found) => Ok(BegunRead::Finished(Some(read_body(found).await?))),
+            Err(Error::NotFound { .. }) => Ok(BegunRead::Finished(None)),
+            Err(error) => Err(error),
+        }
+    })
+}
+
+async fn read_body(found: GetResult) -> Result<Bytes, Error> {
+    with_timeout(found.range.end - found.range.start, found.bytes()).await
 }
 
 /// A conflict is an error here. It may be with another attempt of a hedged request, which must continue.

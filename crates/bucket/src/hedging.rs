@@ -10,11 +10,26 @@ const MIN_DELAY: Duration = Duration::from_millis(150);
 const MAX_DUPLICATES: usize = 2;
 const SAMPLES: usize = 100;
 
-/// The durations of recent requests.
-#[derive(Debug, Default)]
-pub(crate) struct Hedging(Mutex<VecDeque<Duration>>);
+/// Hedges one kind of request.
+#[derive(Debug)]
+pub(crate) struct Hedging {
+    min_delay: Duration,
+    /// The durations of recent requests.
+    samples: Mutex<VecDeque<Duration>>,
+}
+
+impl Default for Hedging {
+    fn default() -> Hedging {
+        Hedging::after(MIN_DELAY)
+    }
+}
 
 impl Hedging {
+    /// No request is duplicated before `min_delay`.
+    pub(crate) fn after(min_delay: Duration) -> Hedging {
+        Hedging { min_delay, samples: Mutex::default() }
+    }
+
     /// Fails when all requests that were sent have failed.
     pub(crate) async fn run<T, E>(&self, request: impl Fn() -> Request<T, E>) -> Result<T, E> {
         let begun = Instant::now();
@@ -32,13 +47,16 @@ impl Hedging {
 
     /// The 95th percentile.
     fn delay(&self) -> Duration {
-        let mut sorted = Vec::from(self.0.lock().clone());
+        let mut sorted = Vec::from(self.samples.lock().clone());
         sorted.sort_unstable();
-        sorted.get(sorted.len() * 95 / 100).map_or(MIN_DELAY, |slow| MIN_DELAY.max(*slow))
+        // Rounding down leaves out the slowest of a few samples, which may be a lost response itself.
+        sorted
+            .get(sorted.len().saturating_sub(1) * 95 / 100)
+            .map_or(self.min_delay, |slow| self.min_delay.max(*slow))
     }
 
     fn record(&self, duration: Duration) {
-        let mut samples = self.0.lock();
+        let mut samples = self.samples.lock();
         samples.push_front(duration);
         samples.truncate(SAMPLES);
     }

@@ -12,6 +12,7 @@ mod clock;
 mod cloud;
 #[cfg(feature = "s3")]
 mod hedging;
+mod listing;
 mod lost_writes;
 #[cfg(any(test, feature = "test-doubles"))]
 mod memory;
@@ -21,11 +22,12 @@ mod service;
 mod speed;
 mod wal;
 
-pub use bucket::{Bucket, Creation, Object, ObjectRead, Properties, Upload};
+pub use bucket::{Bucket, Creation, Object, ObjectRead, Page, Properties, Undeleted, Upload};
 pub use client::{Backoff, Client};
-pub use clock::{Clock, SystemClock};
+pub use clock::{Clock, ClockSkew, SystemClock};
 #[cfg(feature = "s3")]
 pub use cloud::open;
+pub use listing::PagedListing;
 pub use lost_writes::LostWrites;
 #[cfg(any(test, feature = "test-doubles"))]
 pub use memory::{Flaw, MemoryBucket};

@@ -1,17 +1,20 @@
 //! A bucket in memory with a virtual clock, for tests and simulation. Its faults follow from a seed: requests fail,
 //! responses are lost, writes arrive twice or after later requests, ranges are cut short, and listings are unsorted.
 
-use crate::bucket::{Bucket, Creation, Object, Properties, Upload};
+use crate::bucket::{Bucket, Creation, Object, Page, Properties, Undeleted, Upload};
 use crate::client::Client;
 use crate::clock::Clock;
 use bytes::Bytes;
 use ottla_sync::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::io;
-use std::ops::Range;
+use std::ops::{Bound, Range};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::time::{Duration, SystemTime};
+
+/// As in S3.
+const PAGE_KEYS: usize = 1000;
 
 /// One process's connection to a bucket in memory. Clones share the connection.
 #[derive(Clone)]
@@ -45,6 +48,9 @@ struct Store {
     random: fastrand::Rng,
     faults_per_mille: u64,
     flaw: Option<Flaw>,
+    /// The keys that cannot be deleted.
+    held: Vec<String>,
+    date: Option<SystemTime>,
     now: Duration,
     requests: BTreeMap<&'static str, u64>,
 }
@@ -72,6 +78,8 @@ impl MemoryBucket {
             random: fastrand::Rng::with_seed(seed),
             faults_per_mille: 0,
             flaw: None,
+            held: Vec::new(),
+            date: None,
             now: Duration::ZERO,
             requests: BTreeMap::new(),
         };
@@ -104,6 +112,16 @@ impl MemoryBucket {
     /// Gives the store a permanent defect.
     pub fn set_flaw(&self, flaw: Flaw) {
         self.store().flaw = Some(flaw);
+    }
+
+    /// Refuses to delete these keys, as if they had a legal hold.
+    pub fn set_held(&self, keys: Vec<String>) {
+        self.store().held = keys;
+    }
+
+    /// Sets the time that the store's responses show. It stands still.
+    pub fn set_date(&self, date: SystemTime) {
+        self.store().date = Some(date);
     }
 
     /// Lets this many more requests reach the store, the last one without a response. Later requests fail.
@@ -197,30 +215,37 @@ impl Bucket for MemoryBucket {
         })
     }
 
-    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
+    fn list_page(&self, folder: &str, after: &str, token: Option<&str>) -> io::Result<Page> {
         self.request("list", folder, |store| {
-            let found =
-                store.objects.iter().filter(|(key, _)| key.starts_with(folder) && key.as_str() > after);
-            let found = found.skip(usize::from(store.flaw == Some(Flaw::StaleListing)));
-            let mut found: Vec<_> =
-                found.map(|(key, bytes)| Object { key: key.clone(), size: bytes.len() as u64 }).collect();
-            store.random.shuffle(&mut found);
-            found
+            let start = Bound::Excluded(token.unwrap_or(after.max(folder)));
+            let found = store.objects.range::<str, _>((start, Bound::Unbounded));
+            let found = found.take_while(|(key, _)| key.starts_with(folder));
+            let mut found = found.skip(usize::from(store.flaw == Some(Flaw::StaleListing)));
+            let page = found.by_ref().take(PAGE_KEYS);
+            let mut objects: Vec<_> =
+                page.map(|(key, bytes)| Object { key: key.clone(), size: bytes.len() as u64 }).collect();
+            let next = found.next().and(objects.last()).map(|last| last.key.clone());
+            store.random.shuffle(&mut objects);
+            Page { objects, next }
         })
     }
 
-    fn delete(&self, keys: &[String]) -> io::Result<()> {
+    fn delete_each(&self, keys: &[String]) -> io::Result<Option<Undeleted>> {
         self.request("delete", "", |store| {
-            for key in keys.iter().filter(|_| store.flaw != Some(Flaw::IgnoresDeletes)) {
+            let (held, others): (Vec<_>, Vec<_>) =
+                keys.iter().cloned().partition(|key| store.held.contains(key));
+            for key in others.iter().filter(|_| store.flaw != Some(Flaw::IgnoresDeletes)) {
                 store.objects.remove(key);
             }
+            (!held.is_empty())
+                .then(|| Undeleted { keys: held, error: io::ErrorKind::PermissionDenied.into() })
         })
     }
 
     fn properties(&self) -> Properties {
         let store = self.store();
         Properties {
-            date: (store.flaw == Some(Flaw::WrongClock)).then_some(SystemTime::UNIX_EPOCH),
+            date: (store.flaw == Some(Flaw::WrongClock)).then_some(SystemTime::UNIX_EPOCH).or(store.date),
             expires_objects: store.flaw == Some(Flaw::ExpiresObjects),
             requests: store.requests.clone(),
             ..Properties::default()

@@ -50,6 +50,8 @@ pub struct Shard {
     /// When the wall clock was last corrected. Volatile.
     clock_stepped: Option<Millis>,
     /// Volatile.
+    clock_grace: Option<ClockGrace>,
+    /// Volatile.
     memory_baseline: Baseline,
     /// The steps that were refused something for lack of memory. Volatile.
     memory_refusals: u64,
@@ -59,6 +61,15 @@ pub struct Shard {
 
 /// A change of the wall clock of at least this much counts as a correction, not as drift.
 const CLOCK_STEP: Millis = Millis(60_000);
+
+/// After the wall clock has jumped forward, records age by the earlier one for a while, so that a wrong jump can be
+/// taken back.
+#[derive(Clone, Copy, Debug)]
+struct ClockGrace {
+    /// In the time of steps.
+    end: Millis,
+    wall_offset: Millis,
+}
 
 impl Shard {
     /// A shard without any state, under the given settings.
@@ -79,6 +90,7 @@ impl Shard {
             reach: Reach::ALL,
             wall_offset: Millis(0),
             clock_stepped: None,
+            clock_grace: None,
             memory_baseline: Baseline::default(),
             memory_refusals: 0,
             unchecked_steps: 0,
@@ -87,9 +99,14 @@ impl Shard {
 
     /// Sets how far wall time is ahead of the time that steps are given. Steps have a steady time: sessions,
     /// transactions and waits are measured by it, whatever happens to the wall clock. Timestamps of records and their
-    /// retention are of wall time.
-    pub fn set_wall_offset(&mut self, now: Millis, offset: Millis) {
-        if offset.since(self.wall_offset).0.saturating_abs() >= CLOCK_STEP.0 {
+    /// retention are of wall time. Returns how far the wall clock has jumped forward, if it has.
+    pub fn set_wall_offset(&mut self, now: Millis, offset: Millis) -> Option<Millis> {
+        let change = offset.since(self.wall_offset);
+        if change >= CLOCK_STEP {
+            let end = now.after(self.catalog.settings().retention_grace);
+            self.clock_grace = Some(ClockGrace { end, wall_offset: self.retention_time(now).since(now) });
+        }
+        if change.0.saturating_abs() >= CLOCK_STEP.0 {
             // Producers that wrote just before the correction may still resend, and groups may still need the offsets
             // that they committed: none expires for its age by the corrected clock.
             self.partitions.postpone_producers(now, self.catalog.settings().producer_id_expiration);
@@ -97,6 +114,7 @@ impl Shard {
             self.clock_stepped = Some(now);
         }
         self.wall_offset = offset;
+        (change >= CLOCK_STEP).then_some(change)
     }
 
     /// Whether there are more producers than `ottla.producers.max`, so that the next tick forgets some before they
@@ -113,6 +131,12 @@ impl Shard {
     /// Wall time at the time of a step.
     pub fn wall(&self, now: Millis) -> Millis {
         now.after(self.wall_offset)
+    }
+
+    /// The wall time by which retention and compaction judge the age of records.
+    pub fn retention_time(&self, now: Millis) -> Millis {
+        let grace = self.clock_grace.filter(|grace| now < grace.end);
+        now.after(grace.map_or(self.wall_offset, |grace| grace.wall_offset.min(self.wall_offset)))
     }
 
     /// Judges an input. Changes volatile facts only; what is to last is pushed to `out` as records.
@@ -358,7 +382,14 @@ impl Shard {
             },
         });
         let count = |topic| self.offsets.group_count_of(topic) + self.groups.share_group_count_of(topic);
-        self.partitions.tick(now, wall, &self.catalog, partitions::Readers { count, imported }, out);
+        let retention_time = self.retention_time(now);
+        self.partitions.tick(
+            now,
+            retention_time,
+            &self.catalog,
+            partitions::Readers { count, imported },
+            out,
+        );
         self.groups.tick(now, wall, &self.catalog, out);
         self.offsets.tick(now, wall, &self.catalog, &self.groups, out);
         self.expire_hidden_topic(now, out);

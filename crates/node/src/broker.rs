@@ -7,7 +7,7 @@ use crate::error::{BrokerFailure, StartError};
 use crate::node::{Node, stand_by};
 use crate::sockets::{HttpSockets, Sockets};
 use crate::storage::{Environment, NodeHost, start_host};
-use ottla_broker::{Faults, KeptConnections, Loggers, Server};
+use ottla_broker::{FaultKind, Faults, KeptConnections, Loggers, NodeFault, Server};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -61,8 +61,8 @@ impl Broker {
         let http = HttpSockets::bind(config)?;
         // While a node replays the log of a cluster, it refuses Kafka clients, so that they try the next node at once.
         let sockets = Some(sockets).filter(|_| !config.is_cluster());
-        let _standby = stand_by(config, &http)?;
         let environment = Environment::default();
+        let _standby = stand_by(config, &http, &environment.health)?;
         let (host, sockets) = open(config, &environment, sockets, &http)?;
         Broker::serve(config.clone(), environment, Faults::default(), RoleStart::new(host, sockets))
     }
@@ -76,7 +76,7 @@ impl Broker {
     ) -> Result<Broker, StartError> {
         loop {
             let RoleStart { host, sockets, connections } = start;
-            let node = Node::start(&config, &sockets, host, &faults)?;
+            let node = Node::start(&config, &sockets, host, &faults, &environment.health)?;
             if let Some(server) = &node.server {
                 server.adopt(connections);
                 let names = sockets.kafka.iter().map(|(_, served)| served.name().to_owned());
@@ -141,18 +141,16 @@ impl Broker {
     /// [has a next role](Broker::has_next_role).
     pub async fn failed(&self) -> BrokerFailure {
         let mut failure = self.node.failure.clone();
-        let isolation = self.node.server.as_ref().and_then(Server::isolation);
         let failed = async { failure.wait_for(Option::is_some).await.ok()?.clone() };
-        let isolated = async { isolation?.wait_for(|is_isolated| *is_isolated).await.ok().map(drop) };
         tokio::select! {
+            biased;
+            fault = self.environment.health.until_yielding() => BrokerFailure(fault.reason),
             Some(why) = failed => BrokerFailure(why),
-            Some(()) = isolated => BrokerFailure("a majority of the other nodes are unreachable".to_owned()),
-            else => std::future::pending().await,
         }
     }
 
     /// After [`Broker::failed`]: whether only the role of this node in its cluster has ended. A replica ends when it
-    /// takes over or loses the leader, and a leader when another node has taken over or most nodes are silent.
+    /// takes over, and a leader when another node has. Either ends when a fault keeps it from serving.
     pub fn has_next_role(&self) -> bool {
         self.node.has_next_role()
     }
@@ -170,7 +168,7 @@ impl Broker {
     /// As for [`Broker::start`].
     pub fn into_next_role(self) -> Result<Broker, StartError> {
         let Broker { config, sockets, environment, faults, node, .. } = self;
-        let _standby = stand_by(&config, &sockets.http)?;
+        let _standby = stand_by(&config, &sockets.http, &environment.health)?;
         let start = next_role(&config, &environment, node, sockets)?;
         Broker::serve(config, environment, faults, start)
     }
@@ -212,14 +210,23 @@ impl RoleStart {
 fn next_role(
     config: &Config,
     environment: &Environment,
-    node: Node,
+    mut node: Node,
     mut sockets: Sockets,
 ) -> Result<RoleStart, StartError> {
-    let hands_over = node.is_isolated();
-    if let Some((host, connections)) = node.into_successor() {
-        return Ok(RoleStart { host, sockets, connections });
-    }
+    let fault = environment.health.reason_to_yield();
+    let hands_over = !node.follows() && fault.as_ref().is_some_and(|fault| fault.kind != FaultKind::Deposed);
     let http = std::mem::take(&mut sockets.http);
+    // Closing the log takes many seconds without the bucket. Clients must not wait for that, or connect meanwhile.
+    let sockets = Some(sockets).filter(|_| node.follows() && fault.is_none());
+    if sockets.is_none() {
+        node.release_clients();
+    }
+    let successor = node.into_successor();
+    environment.health.stand_by(None);
+    if let Some((host, connections)) = successor {
+        let sockets = sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| host.stop())?;
+        return Ok(RoleStart { host, sockets: Sockets { http, ..sockets }, connections });
+    }
     drop(sockets);
     if hands_over {
         std::thread::sleep(HAND_OVER_PAUSE);
@@ -228,6 +235,13 @@ fn next_role(
         match open(config, environment, None, &http) {
             Err(error @ StartError::Bucket { .. }) => {
                 tracing::warn!(target: LOG_TARGET, %error, "cannot rejoin the cluster; retrying");
+                // A wrong clock fails the probe too, and is then still the fault.
+                let kind = environment
+                    .health
+                    .fault()
+                    .map(|fault| fault.kind)
+                    .filter(|kind| *kind == FaultKind::Clock);
+                environment.health.stand_by(Some(NodeFault::new(kind.unwrap_or(FaultKind::Bucket), error)));
                 std::thread::sleep(REJOIN_PAUSE);
             }
             opened => return opened.map(|(host, sockets)| RoleStart::new(host, sockets)),

@@ -7,7 +7,7 @@ use crate::storage::{NodeHost, storage_name};
 use ottla_broker::host::{self, ClusterHost, Host, RunningHost};
 use ottla_broker::{
     AdvertisedAddress, ClusterKey, Context, ContextOptions, Faults, KeptConnections, Limits, Membership,
-    NodeOptions, ServedListener, Server, Trace,
+    NodeHealth, NodeOptions, ServedListener, Server, Trace,
 };
 use ottla_core::config::Settings;
 use ottla_store::LogReader;
@@ -46,6 +46,7 @@ pub(crate) struct Node {
     reader: Option<LogReader>,
     /// The host of the leader that this replica has become.
     successor: Option<RunningHost>,
+    health: NodeHealth,
 }
 
 #[derive(Debug)]
@@ -66,6 +67,7 @@ impl Node {
         sockets: &Sockets,
         host: NodeHost,
         faults: &Faults,
+        health: &NodeHealth,
     ) -> Result<Node, StartError> {
         let (mut node, log) = match host {
             NodeHost::Single(running) => Node::new(running, HostThread::Timers, None),
@@ -76,13 +78,14 @@ impl Node {
                 Node::new(running, HostThread::Follower, Some(key))
             }
         }?;
+        node.health = health.clone();
         let host = log.host.clone();
         let mut failure = node.failure.clone();
         let served = node.block_on(async {
             tokio::select! {
                 biased;
                 _ = failure.wait_for(Option::is_some), if node.key.is_some() => None,
-                served = serve(config, log, sockets, node.key.clone(), faults) => Some(served),
+                served = serve(config, log, sockets, node.key.clone(), faults, health) => Some(served),
             }
         });
         node.server = match served {
@@ -122,20 +125,26 @@ impl Node {
             reader: key.is_some().then(|| reader.clone()),
             key,
             successor: None,
+            health: NodeHealth::default(),
         };
         Ok((node, OpenLog { host, reader }))
     }
 
     /// Whether the node continues in another role when its host has ended: as a replica, or as the leader.
     pub(crate) fn has_next_role(&self) -> bool {
-        matches!(self.threads, Some((_, _, HostThread::Follower(_))))
+        self.follows()
             || self.reader.iter().any(LogReader::is_deposed)
-            || self.is_isolated()
+            || self.health.reason_to_yield().is_some()
     }
 
-    /// Whether the node leads, and has lost contact with most of its cluster.
-    pub(crate) fn is_isolated(&self) -> bool {
-        self.server.as_ref().and_then(Server::isolation).is_some_and(|is_isolated| *is_isolated.borrow())
+    /// Whether the node is a replica, or tries to become one.
+    pub(crate) fn follows(&self) -> bool {
+        matches!(self.threads, Some((_, _, HostThread::Follower(_))))
+    }
+
+    /// Resets the connections of all clients and nodes.
+    pub(crate) fn release_clients(&mut self) {
+        self.server = None;
     }
 
     /// Ends the node. If it has taken over, returns the host of the leader and the connections of its clients.
@@ -260,6 +269,7 @@ impl Drop for Node {
 pub(crate) fn stand_by(
     config: &Config,
     http: &HttpSockets,
+    health: &NodeHealth,
 ) -> Result<Option<ottla_web::Standby>, StartError> {
     /// A single broker usually starts within milliseconds, and a request is better off waiting for that.
     const USUAL_START: Duration = Duration::from_millis(500);
@@ -267,12 +277,19 @@ pub(crate) fn stand_by(
     let sockets: Vec<_> = console.into_iter().chain(metrics).collect();
     let delay = if config.is_cluster() { Duration::ZERO } else { USUAL_START };
     let has_socket = !sockets.is_empty() || registry.is_some();
-    has_socket.then(|| ottla_web::Standby::start(sockets, registry, delay)).transpose().map_err(server_error)
+    has_socket
+        .then(|| ottla_web::Standby::start(sockets, registry, delay, health.clone()))
+        .transpose()
+        .map_err(server_error)
 }
 
 /// Without the feature there is no socket of HTTP.
 #[cfg(not(feature = "http"))]
-pub(crate) fn stand_by(_: &Config, _: &HttpSockets) -> Result<Option<std::convert::Infallible>, StartError> {
+pub(crate) fn stand_by(
+    _: &Config,
+    _: &HttpSockets,
+    _: &NodeHealth,
+) -> Result<Option<std::convert::Infallible>, StartError> {
     Ok(None)
 }
 
@@ -288,12 +305,21 @@ async fn serve(
     sockets: &Sockets,
     key: Option<ClusterKey>,
     faults: &Faults,
+    health: &NodeHealth,
 ) -> Result<Server, StartError> {
     let settings = config.settings()?;
-    let membership = match key {
-        Some(key) => Some(join(config, &log, sockets, key).await.map_err(server_error)?),
-        None => None,
-    };
+    let membership =
+        match key {
+            Some(key) => Some(join(config, &log, sockets, key, health.clone()).await.map_err(|error| {
+                match error.kind() {
+                    io::ErrorKind::InvalidInput => {
+                        BadConfig::new(storage_name(config), error.to_string()).into()
+                    }
+                    _ => server_error(error),
+                }
+            })?),
+            None => None,
+        };
     restore_stores(&log.host, &settings, sockets).await?;
     let advertised = sockets.kafka.first().map(|(_, served)| served.advertised().clone());
     let advertised = advertised.unwrap_or_else(|| AdvertisedAddress { host: String::new(), port: 0 });
@@ -332,7 +358,13 @@ fn serve_resigned(
 }
 
 /// Joins the cluster. If that takes long, new connections are closed meanwhile, so that clients try another node.
-async fn join(config: &Config, log: &OpenLog, sockets: &Sockets, key: ClusterKey) -> io::Result<Membership> {
+async fn join(
+    config: &Config,
+    log: &OpenLog,
+    sockets: &Sockets,
+    key: ClusterKey,
+    health: NodeHealth,
+) -> io::Result<Membership> {
     let (socket, internal) = sockets.internal.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?;
     let mut closers = JoinSet::new();
     for (socket, _) in &sockets.kafka {
@@ -345,7 +377,7 @@ async fn join(config: &Config, log: &OpenLog, sockets: &Sockets, key: ClusterKey
     let listeners = sockets.kafka.iter().map(|(_, served)| served.clone()).collect();
     let settings = config.settings().map_err(io::Error::other)?;
     let zone = settings.rack().map(str::to_owned);
-    let options = NodeOptions { key, zone, listeners, internal: internal.clone(), settings };
+    let options = NodeOptions { key, zone, listeners, internal: internal.clone(), settings, health };
     let membership = Membership::join(&log.host, &log.reader, options, register(socket)?).await;
     closers.shutdown().await;
     membership

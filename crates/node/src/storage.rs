@@ -9,8 +9,8 @@ use crate::config::{BadConfig, Config, Durability, Storage};
 use crate::error::StartError;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ottla_broker::ClusterKey;
 use ottla_broker::host::{self, ClusterHost, Host, HostOptions, RunningHost, SkippedTime, Snapshots};
+use ottla_broker::{ClusterKey, FaultKind, NodeFault, NodeHealth};
 use ottla_core::config::Settings;
 use ottla_store::{DiskMedium, Location, Medium, MemoryMedium, OpenError, Options, RecoveryReport};
 use std::io;
@@ -34,6 +34,7 @@ pub(crate) struct Environment {
     /// The client of a bucket with a WAL remembers the slots that the WAL must have.
     with_wal: std::sync::OnceLock<ottla_bucket::Client>,
     pub(crate) skipped_time: SkippedTime,
+    pub(crate) health: NodeHealth,
     /// See [`Options::is_offline`].
     is_offline: bool,
 }
@@ -102,6 +103,7 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
                 if config.is_cluster() =>
             {
                 tracing::warn!(target: LOG_TARGET, %error, "cannot follow the log; retrying");
+                environment.health.stand_by(Some(NodeFault::new(FaultKind::Bucket, error)));
                 std::thread::sleep(Duration::from_secs(1));
             }
             Err(error) => return Err(refusal(config, error)),

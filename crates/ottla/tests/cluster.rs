@@ -11,6 +11,7 @@ mod deleted_users;
 mod findings;
 mod flow;
 mod forwarding;
+mod health;
 mod membership;
 mod reading;
 mod registry;

@@ -193,7 +193,7 @@ fn a_node_that_starts_answers_with_an_error_of_the_registry() {
         listener.set_nonblocking(true).unwrap();
         format!("http://{}{prefix}", listener.local_addr().unwrap())
     });
-    let _standby = Standby::start(vec![console], Some(registry), Duration::ZERO).unwrap();
+    let _standby = Standby::start(vec![console], Some(registry), Duration::ZERO, Default::default()).unwrap();
     for url in urls {
         let mut connection = Connection::open(&url);
         for (line, body) in [("GET /", ""), (REGISTER, SCHEMA)] {

@@ -69,6 +69,7 @@ pub use log_core::{Assembler, CallerWriter};
 pub use medium::DiskMedium;
 pub use medium::{FreeingPermit, Medium, MediumFile, MemoryMedium, ReadMode};
 pub use options::{BucketOptions, Callbacks, Durability, Location, Options};
+pub use ottla_bucket::ClockSkew;
 pub use ottla_disk_format::data_object::CAPACITY as OBJECT_CAPACITY;
 pub use ottla_disk_format::history::Checkpoint;
 pub use ottla_disk_format::record::{decode as decode_record, encode as encode_record};
@@ -78,7 +79,7 @@ pub use range_cache::ReadCacheStats;
 pub use reader::LogReader;
 pub use recent::MemoryReservation;
 pub use recovery::{FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, StoppedLog, TornGroup};
-pub use remote::{DataObjects, NextSlot, WriteWaiter};
+pub use remote::{CopyBacklog, DataObjects, NextSlot, NoticeId, Noticeboard, WriteWaiter};
 pub use restore::Restore;
 pub use runs::{
     PartBatch, PartEnd, PartReport, PartScan, PartSlice, PartsScan, ReadRange, RunError, RunSummary,

@@ -347,6 +347,17 @@ impl Log {
         segments
     }
 
+    /// As [`LogReader::written_slots`], or 0.
+    #[inline]
+    pub fn written_slots(&self) -> u64 {
+        self.core.slot_store().and_then(|store| store.written_slots()).unwrap_or(0)
+    }
+
+    /// False while the listing of a bucket continues, because [`Log::segments`] lacks the older ones until then.
+    pub fn knows_all_segments(&self) -> bool {
+        self.core.remote.as_ref().is_none_or(|remote| remote.epoch().is_fully_indexed())
+    }
+
     /// Frees segments that nothing refers to any more, once all that was appended so far is durable. Segments that a
     /// kept snapshot is replayed from, and later ones, stay. Returns the numbers of those that will be freed.
     pub fn free_segments(&self, numbers: &[u64]) -> Vec<u64> {

@@ -6,7 +6,7 @@ use crate::log_core::LogCore;
 use crate::medium::ReadMode;
 use crate::read_ahead::{LOG_KEY, ReadSource, ReadTarget};
 use crate::recent::MemoryReservation;
-use crate::remote::{DataObjects, WriteWaiter};
+use crate::remote::{CopyBacklog, DataObjects, Noticeboard, WriteWaiter};
 use crate::runs::Runs;
 use crate::space_reserve::ReserveLoan;
 use crate::stats::LogStats;
@@ -190,6 +190,26 @@ impl LogReader {
     /// The durable bytes of the log that only the WAL has; none unless this node leads one.
     pub fn wal_lag(&self) -> Option<u64> {
         self.core.bundler().map(|bundler| self.core.durable().saturating_sub(bundler.end()))
+    }
+
+    /// None unless this node leads a WAL, and a working bucket cannot keep up with one upload at a time.
+    pub fn wal_backlog(&self) -> Option<CopyBacklog> {
+        self.core.bundler()?.backlog()
+    }
+
+    /// The released objects that the bucket has not deleted when asked to; none without a bucket.
+    pub fn undeleted_objects(&self) -> Option<u64> {
+        Some(self.core.remote.as_ref()?.epoch().deletions.failed_count())
+    }
+
+    /// None unless the log is in a bucket.
+    pub fn noticeboard(&self) -> Option<Noticeboard> {
+        Some(Noticeboard::new(self.core.slot_store()?.epoch.client.clone()))
+    }
+
+    /// The epoch in which this node began to lead or to follow the log in a bucket.
+    pub fn first_epoch(&self) -> Option<u32> {
+        Some(self.core.slot_store()?.epoch.first.claim.epoch)
     }
 
     /// For how long the oldest write has waited for the WAL; none unless this node leads one.

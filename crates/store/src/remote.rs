@@ -16,29 +16,36 @@ mod bundler;
 mod bundles;
 mod claims;
 mod data_objects;
+mod deletions;
+mod earlier_slots;
 mod epoch;
 mod gathering;
 mod identity;
+mod noticeboard;
 mod pacing;
 mod reached;
 mod requests;
 mod scan;
 mod slot_store;
 mod slot_threads;
+mod unbundled;
 
 pub(crate) use archive::Archive;
-pub(crate) use blobs::BucketBlobs;
+pub(crate) use blobs::{BucketBlobs, RunListing};
 pub(crate) use bundler::Bundler;
 pub(crate) use bundles::{bundle_stopped_log, bundled_end, list_bundles};
 pub(crate) use claims::{check_claims, claim_bucket, delete_claims, list_claims, write_claim};
 pub use data_objects::DataObjects;
+pub(crate) use deletions::MAX_KEYS_PER_DELETE;
 pub use epoch::NextSlot;
-pub(crate) use epoch::{Epoch, MAX_KEYS_PER_DELETE, RUNS_PER_EPOCH, WriteError};
+pub(crate) use epoch::{Epoch, RUNS_PER_EPOCH, WriteError};
 pub use gathering::WriteWaiter;
 pub(crate) use identity::{BucketIdentity, IMPORT_SLOTS, Usage};
+pub use noticeboard::{NoticeId, Noticeboard};
 pub(crate) use reached::{note_reached, read_reached};
 pub(crate) use requests::{execute, list_slots};
 pub(crate) use slot_store::SlotStore;
+pub use unbundled::CopyBacklog;
 
 use std::sync::Arc;
 

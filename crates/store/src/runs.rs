@@ -253,7 +253,26 @@ impl Runs {
         for number in referenced.iter().rev().take(checked) {
             self.check_at_start(*number)?;
         }
-        let surplus: Vec<u64> = found.difference(referenced).copied().collect();
+        self.remove_surplus(found.difference(referenced).copied().collect())
+    }
+
+    /// Does the work of [`Runs::settle`] for a leader that has begun without a listing. `listed` has the runs in the
+    /// bucket whose numbers are below `first_own`.
+    pub(crate) fn reconcile(&self, listed: &BTreeSet<u64>, first_own: u64) -> Result<(), OpenError> {
+        let in_use = BTreeSet::from_iter(self.list().into_iter().filter(|number| *number < first_own));
+        for missing in in_use.difference(listed) {
+            tracing::error!(
+                file = run_name(*missing),
+                "a run is missing from the bucket, and reads from it will fail"
+            );
+        }
+        let surplus = Vec::from_iter(listed.difference(&in_use).copied());
+        surplus.iter().for_each(|number| self.add(*number));
+        self.remove_surplus(surplus).map(drop)
+    }
+
+    /// Returns the runs that were removed at once.
+    fn remove_surplus(&self, surplus: Vec<u64>) -> Result<Vec<u64>, OpenError> {
         if self.keeps_history() {
             self.remove(&surplus);
             return Ok(Vec::new());

@@ -64,9 +64,18 @@ pub(crate) async fn readiness(app: &App) -> Result<(), String> {
             MEMORY_TIMEOUT.as_secs()
         )
     })??;
-    match timeout(LOG_TIMEOUT, app.broker.host().settled()).await {
-        Ok(Ok(())) => Ok(()),
-        Ok(Err(gone)) => Err(gone.to_string()),
-        Err(_) => Err(format!("nothing could be written to the log for {} s", LOG_TIMEOUT.as_secs())),
-    }
+    let seconds = LOG_TIMEOUT.as_secs();
+    let symptom = match timeout(LOG_TIMEOUT, app.broker.host().settled()).await {
+        Ok(Ok(())) => return Ok(()),
+        Ok(Err(gone)) => gone.to_string(),
+        Err(_) if app.broker.is_replica() => {
+            format!("this replica could not catch up with the leader for {seconds} s")
+        }
+        Err(_) => format!("nothing could be written to the log for {seconds} s"),
+    };
+    Err(app
+        .broker
+        .health()
+        .fault()
+        .map_or_else(|| symptom.clone(), |fault| format!("{symptom}: {}", fault.reason)))
 }

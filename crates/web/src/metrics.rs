@@ -22,6 +22,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use flate2::write::GzEncoder;
+use ottla_broker::{FaultKind, NodeHealth};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::prometheus_text;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeCounterValue, EncodeGaugeValue, NoLabelSet};
@@ -54,15 +55,15 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>, headers: HeaderMap) -> 
 }
 
 /// The figures of a node that has no state to serve from.
-pub(crate) async fn standby() -> Response {
-    match encode(StandbyScrape, false) {
+pub(crate) async fn standby(State(health): State<NodeHealth>) -> Response {
+    match encode(StandbyScrape(health), false) {
         Ok(body) => with_type(prometheus_text::CONTENT_TYPE, body),
         Err(error) => internal_error(&error.to_string()),
     }
 }
 
 #[derive(Debug)]
-struct StandbyScrape;
+struct StandbyScrape(NodeHealth);
 
 impl Collector for StandbyScrape {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
@@ -70,6 +71,7 @@ impl Collector for StandbyScrape {
         encoder.gauge("ottla_is_leader", "1 if this node writes the log, 0 on a replica", 0_u32)?;
         encoder.gauge("kafka_brokers", "Brokers in the cluster", 0_u32)?;
         write_readiness(false, &mut encoder)?;
+        write_fault(&self.0, &mut encoder)?;
         process::write(&mut encoder)
     }
 }
@@ -80,6 +82,13 @@ fn write_readiness(is_ready: bool, encoder: &mut MetricsEncoder<'_>) -> fmt::Res
         "1 if /ready returns 200: the node accepts and serves records",
         u32::from(is_ready),
     )
+}
+
+fn write_fault(health: &NodeHealth, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
+    let current = health.fault().map(|fault| fault.kind);
+    let series =
+        FaultKind::ALL.map(|kind| (vec![("reason", kind.name().into())], u32::from(current == Some(kind))));
+    encoder.gauges("ottla_node_fault", "1 for the most serious fault of this node of a cluster", series)
 }
 
 fn accepts_gzip(headers: &HeaderMap) -> bool {
@@ -114,6 +123,9 @@ impl Collector for Scrape {
         let mut encoder = MetricsEncoder(encoder);
         broker::process(&self.app, &mut encoder)?;
         write_readiness(self.is_ready, &mut encoder)?;
+        if self.app.broker.reader().noticeboard().is_some() {
+            write_fault(self.app.broker.health(), &mut encoder)?;
+        }
         broker::requests(self.app.broker.metrics(), &mut encoder)?;
         broker::connections(&self.app, &mut encoder)?;
         broker::log(&self.app, &mut encoder)?;

@@ -5,9 +5,10 @@ use crate::draining::{DRAIN_LIMIT, Draining};
 use crate::error::HttpError;
 use crate::{health, metrics, registry, server};
 use axum::Router;
-use axum::extract::Request;
+use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::routing::get;
+use ottla_broker::NodeHealth;
 use std::io;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -36,10 +37,11 @@ impl Standby {
         listeners: Vec<std::net::TcpListener>,
         registry: Option<std::net::TcpListener>,
         delay: Duration,
+        health: NodeHealth,
     ) -> io::Result<Standby> {
-        let listeners = listeners.into_iter().map(|listener| (listener, routes as fn() -> Router));
+        let listeners = listeners.into_iter().map(|listener| (listener, routes as fn(NodeHealth) -> Router));
         let listeners =
-            listeners.chain(registry.map(|listener| (listener, registry_routes as fn() -> Router)));
+            listeners.chain(registry.map(|listener| (listener, registry_routes as fn(NodeHealth) -> Router)));
         let (stop, stopped) = oneshot::channel();
         let serve = move || -> io::Result<()> {
             tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
@@ -48,9 +50,10 @@ impl Standby {
                 for (listener, routes) in listeners {
                     let listener = TcpListener::from_std(listener)?;
                     let draining = draining.clone();
+                    let router = routes(health.clone());
                     tasks.spawn(async move {
                         tokio::select! {
-                            () = sleep(delay) => server::accept_all(listener, None, draining.clone(), routes).await,
+                            () = sleep(delay) => server::accept_all(listener, None, draining.clone(), move || router.clone()).await,
                             () = draining.has_begun() => {}
                         }
                     });
@@ -81,17 +84,28 @@ impl Drop for Standby {
     }
 }
 
-fn routes() -> Router {
-    let not_ready = async |request: Request| match registry::has_prefix(request.uri().path()) {
-        true => registry::not_ready(request, WHY).await,
-        false => HttpError::new(StatusCode::SERVICE_UNAVAILABLE, WHY).as_json(),
+fn routes(health: NodeHealth) -> Router {
+    let not_ready = async |State(health): State<NodeHealth>, request: Request| {
+        let why = reason(&health);
+        match registry::has_prefix(request.uri().path()) {
+            true => registry::not_ready(request, &why).await,
+            false => HttpError::new(StatusCode::SERVICE_UNAVAILABLE, why).as_json(),
+        }
     };
     Router::new()
         .route("/health", get(health::health))
         .route("/metrics", get(metrics::standby))
         .fallback(not_ready)
+        .with_state(health)
 }
 
-fn registry_routes() -> Router {
-    Router::new().fallback(async |request: Request| registry::not_ready(request, WHY).await)
+fn registry_routes(health: NodeHealth) -> Router {
+    let not_ready = async |State(health): State<NodeHealth>, request: Request| {
+        registry::not_ready(request, &reason(&health)).await
+    };
+    Router::new().fallback(not_ready).with_state(health)
+}
+
+fn reason(health: &NodeHealth) -> String {
+    health.fault().map_or_else(|| WHY.to_owned(), |fault| format!("the node is on standby: {}", fault.reason))
 }

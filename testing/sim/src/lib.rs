@@ -310,6 +310,7 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("jobs on replicas", get(&figures.replica_jobs)),
         ("requests that waited for room", get(&figures.waited)),
         ("faults of nodes", get(&figures.node_faults)),
+        ("hand-overs by a sick leader", get(&figures.handovers)),
         ("failovers of the WAL", get(&figures.failovers)),
         ("refusals of a WAL that has lost slots", get(&figures.refusals_of_wal)),
         ("refusals of a copy of the WAL", get(&figures.refused_copies)),

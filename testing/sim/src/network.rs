@@ -1,13 +1,15 @@
 //! The connections of a cluster: from clients to nodes, and between nodes.
 //!
-//! A connection is held while a node at one of its ends is frozen, and one between nodes also while either is isolated.
-//! Its bytes then wait, as they do in the buffers of TCP. The end of a process cuts all its connections.
+//! A connection is held while a node at one of its ends is frozen, and one between nodes also in each
+//! direction that is cut. Its bytes then wait, as they do in the buffers of TCP. The end of a process closes all
+//! its connections.
 
 use crate::lock::hold;
 use crate::pipe::{self, Control, Latency, Reader, Writer};
 use crate::random::Random;
 use ottla_broker::{PeerDialer, PeerStream, StreamServer};
 use ottla_types::record::NodeAddress;
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
@@ -32,6 +34,8 @@ pub(crate) struct Network(Mutex<State>);
 struct State {
     nodes: Vec<Endpoint>,
     links: Vec<Link>,
+    /// Nothing that the first node sends reaches the second.
+    cuts: BTreeSet<(usize, usize)>,
     latency: Latency,
     random: Random,
 }
@@ -46,7 +50,6 @@ struct Endpoint {
     peers: Option<UnboundedSender<PeerStream>>,
     tasks: Vec<AbortHandle>,
     is_frozen: bool,
-    is_isolated: bool,
 }
 
 #[derive(Debug)]
@@ -60,6 +63,12 @@ struct Link {
 impl Link {
     fn touches(&self, node: usize) -> bool {
         self.to == node || self.from == Some(node)
+    }
+
+    /// In the order of the pipes.
+    fn cut_directions(&self, cuts: &BTreeSet<(usize, usize)>) -> [bool; 2] {
+        self.from
+            .map_or([false; 2], |from| [(from, self.to), (self.to, from)].map(|pair| cuts.contains(&pair)))
     }
 }
 
@@ -76,19 +85,18 @@ impl State {
 
     fn update_holds(&self) {
         for link in &self.links {
-            let holds = |node: usize| {
-                self.nodes[node].is_frozen || (self.nodes[node].is_isolated && link.from.is_some())
-            };
-            let is_held = holds(link.to) || link.from.is_some_and(holds);
-            link.pipes.iter().for_each(|pipe| pipe.set_held(is_held));
+            let is_frozen =
+                [Some(link.to), link.from].into_iter().flatten().any(|node| self.nodes[node].is_frozen);
+            for (pipe, is_cut) in link.pipes.iter().zip(link.cut_directions(&self.cuts)) {
+                pipe.set_held(is_frozen || is_cut);
+            }
         }
     }
 
-    /// The end of a connection does not cross an isolation either.
+    /// The end of a connection does not cross a cut either.
     fn close_links_of(&mut self, node: usize) {
-        let is_isolated: Vec<bool> = self.nodes.iter().map(|endpoint| endpoint.is_isolated).collect();
-        let is_blocked =
-            |link: &Link| link.from.is_some_and(|from| is_isolated[from] || is_isolated[link.to]);
+        let cuts = self.cuts.clone();
+        let is_blocked = |link: &Link| link.cut_directions(&cuts).contains(&true);
         self.cut(|link| link.touches(node) && !is_blocked(link));
         let blocked = self.links.iter().filter(|link| link.touches(node));
         blocked.flat_map(|link| &link.pipes).for_each(Control::end_unnoticed);
@@ -104,7 +112,7 @@ impl State {
 impl Network {
     pub(crate) fn new(nodes: usize, latency: Latency, random: Random) -> Network {
         let nodes = (0..nodes).map(|_| Endpoint::default()).collect();
-        Network(Mutex::new(State { nodes, links: Vec::new(), latency, random }))
+        Network(Mutex::new(State { nodes, links: Vec::new(), cuts: BTreeSet::new(), latency, random }))
     }
 
     /// Connects a client, unless the node does not serve clients.
@@ -174,9 +182,8 @@ impl Network {
         hold(&self.0).nodes[node].server.as_ref().is_some_and(|server| !server.context().is_replica())
     }
 
-    /// Whether the node leads and has found that it should hand over.
-    pub(crate) fn has_lost_its_cluster(&self, node: usize) -> bool {
-        hold(&self.0).nodes[node].server.as_ref().is_some_and(StreamServer::is_isolated)
+    pub(crate) fn serves_clients(&self, node: usize) -> bool {
+        hold(&self.0).nodes[node].server.is_some()
     }
 
     pub(crate) fn set_frozen(&self, node: usize, is_frozen: bool) {
@@ -185,15 +192,22 @@ impl Network {
         state.update_holds();
     }
 
-    /// An isolated node reaches its clients and the bucket, and no other node.
-    pub(crate) fn set_isolated(&self, node: usize, is_isolated: bool) {
+    /// Holds back what the first node of each pair sends to the second. Both still reach their clients and the bucket.
+    pub(crate) fn cut(&self, pairs: impl IntoIterator<Item = (usize, usize)>) {
         let mut state = hold(&self.0);
-        state.nodes[node].is_isolated = is_isolated;
+        state.cuts.extend(pairs);
         state.update_holds();
     }
 
-    /// Cuts the connections between a node and the other nodes.
-    pub(crate) fn cut_peers(&self, node: usize) {
+    /// Ends all cuts to and from a node.
+    pub(crate) fn heal(&self, node: usize) {
+        let mut state = hold(&self.0);
+        state.cuts.retain(|(from, to)| *from != node && *to != node);
+        state.update_holds();
+    }
+
+    /// Resets the connections between a node and the other nodes.
+    pub(crate) fn reset_peers(&self, node: usize) {
         hold(&self.0).cut(|link| link.from.is_some() && link.touches(node));
     }
 }

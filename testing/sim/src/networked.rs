@@ -2,8 +2,8 @@
 //! node. The nodes run the product's connections, dispatch, sessions, read indexes, forwarding and uploads, over
 //! streams in memory. Only TLS, and the jobs that a leader gives to replicas, do not run.
 //!
-//! Nodes are killed, stopped, frozen and isolated. `ottla_checker` judges the history, and [`progress`] checks that
-//! every node serves again after a fault.
+//! Nodes are killed, stopped, frozen and slowed down, lose the stores or each other, and have their clocks set.
+//! `ottla_checker` judges the history, and [`progress`] checks that the healthy nodes serve while a fault lasts.
 
 mod clock;
 mod copies;
@@ -18,7 +18,8 @@ use crate::random::Random;
 use crate::world::World;
 use crate::{Report, WAL_SEEDS, create_topics, reader, registrar, report, work};
 use events::Cluster;
-use node::Node;
+use node::{Ailments, Node};
+use ottla_broker::NodeHealth;
 use ottla_bucket::{MemoryBucket, MemoryDatabase};
 use progress::Probes;
 use std::sync::Arc;
@@ -33,6 +34,7 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
     let world = Arc::new(World::new(Plan::of(seed), text, unbounded_channel().0));
     let Some((network, plan)) = world.network.clone().zip(world.plan.cluster) else { return report(&world) };
     let bucket = MemoryBucket::new(seed);
+    bucket.set_date(clock::store_date());
     let time = Arc::new(clock::BucketTime::start());
     let database = (seed >= WAL_SEEDS).then(|| MemoryDatabase::new(seed));
     let mut nodes = JoinSet::new();
@@ -47,6 +49,9 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
             time: Arc::clone(&time),
             orders,
             random: random.fork(),
+            ailments: Ailments::default(),
+            health: NodeHealth::default(),
+            run_listings: Arc::default(),
         };
         nodes.spawn(node.run());
         sender

@@ -17,6 +17,9 @@ use std::sync::{Arc, Mutex};
 /// Fills half of a segment.
 const LARGE_RECORD_BYTES: usize = 30_000;
 
+/// A run of the epoch before the first leader.
+const HELD_ORPHAN: &str = "run/00000000000000000001";
+
 struct Cluster {
     bucket: MemoryBucket,
     schedule: Schedule<Node>,
@@ -167,11 +170,14 @@ impl Cluster {
         Some(())
     }
 
-    /// Checks that a last leader deletes all objects of earlier epochs, except seals and runs that are in use.
+    /// Checks that a last leader deletes all objects of earlier epochs, except seals and runs that are in use. One
+    /// orphan cannot be deleted, which must not protect the others.
     fn sweep(self: &Arc<Self>) -> Option<()> {
         self.bucket.set_faults(0);
         self.bucket.complete_late_writes();
         let earlier = self.bucket.with_objects(|objects| objects.clone());
+        self.bucket.with_objects(|objects| objects.insert(HELD_ORPHAN.to_owned(), "run".into()));
+        self.bucket.set_held(vec![HELD_ORPHAN.to_owned()]);
         let mut node = self.start()?;
         for round in 0..6 {
             self.append(&mut node, format!("last-{round}"), LARGE_RECORD_BYTES)?;

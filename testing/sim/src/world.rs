@@ -96,6 +96,7 @@ pub(crate) struct Figures {
     /// Requests that waited for room in the tail.
     pub(crate) waited: AtomicU64,
     pub(crate) node_faults: AtomicU64,
+    pub(crate) handovers: AtomicU64,
     pub(crate) failovers: AtomicU64,
     pub(crate) refusals_of_wal: AtomicU64,
     pub(crate) refused_copies: AtomicU64,

@@ -93,7 +93,8 @@ async fn respond(
     Ok((FetchResponse { session_id, responses, ..Default::default() }, charge))
 }
 
-/// Whether this Fetch fails, so that the client looks for its new coordinator. That happens once for each connection.
+/// Whether this Fetch fails, so that the client looks for its new coordinator. That happens once for each connection
+/// that is older than the takeover.
 fn reports_takeover(ctx: &Context, client: &Session, version: i16) -> bool {
     needs_fetch_error(client.software(), version)
         && (ctx.host.settings().former_leaders.last_takeover())

@@ -14,7 +14,6 @@ use ottla_types::LogPosition;
 use ottla_types::record::NodeAddress;
 use std::convert::Infallible;
 use std::io;
-use std::pin::pin;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
@@ -22,7 +21,7 @@ use tokio::time::{sleep, timeout};
 pub(super) const PURPOSE: &str = "jobs";
 /// How long the leader holds the request of an idle replica, and the time between two reports of a running job.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
-/// A replica that cannot write to the bucket would delay every job that it takes.
+/// A replica that is slow, or cannot write to the bucket, would delay every job that it takes.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(30);
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -85,14 +84,18 @@ impl Worker {
             let report = JobReport { is_running: false, outcome: outcome.take() };
             let JobResponse { assignment } = requests::call_private(&mut stream, PURPOSE, &report).await?;
             let Some(assignment) = assignment else { continue };
-            let mut job = pin!(self.run(assignment));
+            let mut job = Box::pin(self.run(assignment));
             outcome = loop {
                 if let Ok(outcome) = timeout(REPORT_INTERVAL, &mut job).await {
                     break outcome;
                 }
                 let report = JobReport { is_running: true, outcome: None };
-                requests::call_private::<JobResponse>(&mut stream, PURPOSE, &report).await?;
+                // The leader closes the connection if it has finished the job first.
+                if requests::call_private::<JobResponse>(&mut stream, PURPOSE, &report).await.is_err() {
+                    break None;
+                }
             };
+            drop(job);
             if outcome.is_none() {
                 drop(stream);
                 sleep(PAUSE_AFTER_FAILURE).await;

@@ -4,16 +4,17 @@ mod forwarded_clients;
 mod read_index;
 mod sessions;
 
-use super::{jobs, objects};
+use super::monitor::Monitor;
+use super::{jobs, objects, reports, vetting};
 use crate::context::{Context, findings};
 use crate::observe::log_limit::LogLimit;
-use crate::peers::network::{ClusterKey, PeerListener, PeerSocket};
+use crate::peers::network::{PeerListener, PeerSocket};
 use crate::peers::requests::{PeerRequest, in_time};
 use crate::registry::{self, Registry};
 use ottla_sync::Mutex;
 use ottla_types::record::{NodeAddress, SharedSettings};
 use ottla_wire::ApiKey;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,40 +33,34 @@ const FIRST_CONNECTION_NUMBER: u64 = 1 << 32;
 #[derive(Debug)]
 pub(super) struct NodeAcceptor {
     pub(super) socket: PeerListener,
-    pub(super) key: ClusterKey,
+    pub(super) monitor: Arc<Monitor>,
     /// Those of the leader.
     pub(super) settings: SharedSettings,
 }
 
 struct Leader {
     context: Arc<Context>,
-    key: ClusterKey,
+    monitor: Arc<Monitor>,
     settings: SharedSettings,
     /// The addresses of this node and of the replicas with a session. Commands that change a node are submitted with
     /// this lock, or while the address is in the set, so that they have the order of the changes here.
     sessions: Mutex<BTreeSet<NodeAddress>>,
-    /// When the sessions of replicas have ended because they were silent, unless they have returned.
-    silent: Mutex<BTreeMap<NodeAddress, Instant>>,
-    is_isolated: watch::Sender<bool>,
     refusals: LogLimit,
     stop: watch::Receiver<bool>,
 }
 
 /// Serves other nodes until `stop` is true, and then waits for their connections to end.
 pub(super) async fn accept_nodes(
-    NodeAcceptor { mut socket, key, settings }: NodeAcceptor,
+    NodeAcceptor { mut socket, monitor, settings }: NodeAcceptor,
     context: Arc<Context>,
     mut stop: watch::Receiver<bool>,
-    is_isolated: watch::Sender<bool>,
 ) {
     let sessions = Mutex::new(BTreeSet::from([super::node_address(context.advertised())]));
     let leader = Arc::new(Leader {
         context,
-        key,
+        monitor,
         settings,
         sessions,
-        silent: Mutex::default(),
-        is_isolated,
         refusals: LogLimit::default(),
         stop: stop.clone(),
     });
@@ -108,7 +103,7 @@ impl Leader {
         let address = socket.peer_addr().ok();
         let opening = in_time(async {
             tokio::select! {
-                stream = self.key.accept(socket) => stream,
+                stream = self.monitor.key.accept(socket) => stream,
                 _ = evicted => Err(io::Error::other("too many handshakes are in progress")),
             }
         });
@@ -140,6 +135,12 @@ impl Leader {
             }
             ApiKey::ENVELOPE if purpose.as_deref() == Some(findings::PURPOSE) => {
                 self.until_stop(findings::serve_replica(host, stream, request)).await.and_then(Result::err)
+            }
+            ApiKey::ENVELOPE if purpose.as_deref() == Some(reports::PURPOSE) => {
+                self.until_stop(reports::respond(&self.monitor, stream, request)).await.and_then(Result::err)
+            }
+            ApiKey::ENVELOPE if purpose.as_deref() == Some(vetting::PURPOSE) => {
+                self.until_stop(vetting::respond(&self.monitor, stream, request)).await.and_then(Result::err)
             }
             ApiKey::ENVELOPE => self.serve_client(stream, request, number).await.err(),
             ApiKey::BROKER_REGISTRATION => {

@@ -1,16 +1,19 @@
 //! The session of a replica with the leader.
 //!
 //! ```text
-//!   connect ──▶ register ──▶ catch up ──▶ in session: asks for news of the log, and for read indexes
+//!   connect ──▶ catch up ──▶ register ──▶ in session: asks for news of the log, and for read indexes
 //!      ▲                                      │ an error, a timeout, or the log names another leader
 //!      └──────────────── pause ◀──────────────┘
-//!                          └── no session for MAX_ISOLATION after there was one ──▶ the replica ends
 //! ```
+//! The node's [health](super::health) decides for how long it serves clients without a session.
 
+use super::health::Event;
 use super::jobs::Worker;
-use super::{objects, settings};
+use super::monitor::Monitor;
+use super::{objects, settings, vetting};
 use crate::api::LEVEL_FEATURE;
 use crate::host::Replica;
+use crate::observe::node_health::{FaultKind, NodeFault};
 use crate::peers::forwarding::{LeaderRoute, RECONNECT_PAUSE};
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, in_time};
@@ -22,101 +25,91 @@ use ottla_wire::messages::broker_registration_request::{Feature, Listener};
 use ottla_wire::{ErrorCode, Text};
 use std::convert::Infallible;
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 /// How long the leader holds a request for news. Each request is also a heartbeat.
 const NEWS_WAIT: Duration = Duration::from_secs(1);
-/// How long a replica serves clients without a session. It covers a takeover.
-const MAX_ISOLATION: Duration = Duration::from_secs(10);
-/// A node that is not admitted logs the reason after this time, and then once a minute. It also tries less often.
-const FIRST_WARNING: Duration = Duration::from_secs(4);
+/// A node that has had no session for this long tries less often.
+const EAGER_TIME: Duration = Duration::from_secs(4);
 
-struct Session<'a> {
-    replica: &'a Replica,
-    route: &'a LeaderRoute,
-    worker: &'a Worker,
-    registration: RegisterNode,
-    settings: SharedSettings,
-    /// Receives the id of the node.
-    joined: watch::Sender<Option<i32>>,
-    /// When the leader has last answered within a session, or when the first attempt began.
-    last_contact: Instant,
-}
+/// The id of the node once it has joined, or the reason why it never may.
+pub(super) type Admission = Option<Result<i32, String>>;
 
-/// Runs until it is dropped, or stops the replica.
-pub(super) async fn keep_session(
-    worker: Worker,
-    route: Arc<LeaderRoute>,
-    registration: RegisterNode,
-    settings: SharedSettings,
-    joined: watch::Sender<Option<i32>>,
-) {
-    let host = &worker.host;
-    let Some(replica) = host.replica() else { return };
-    let mut session = Session {
-        replica,
-        route: &route,
-        worker: &worker,
-        registration,
-        settings,
-        joined,
-        last_contact: Instant::now(),
-    };
-    let mut next_warning = Instant::now() + FIRST_WARNING;
-    loop {
-        let Err(error) = session.attempt().await;
-        replica.lose_leader();
-        let has_joined = session.joined.borrow().is_some();
-        let isolation = session.last_contact.elapsed();
-        if has_joined && isolation > MAX_ISOLATION {
-            tracing::warn!(%error, "the leader is unreachable; this node is no longer serving clients");
-            return host.stop();
-        }
-        if !has_joined && Instant::now() >= next_warning {
-            tracing::warn!(%error, "this node is on standby because it cannot join the cluster");
-            next_warning = Instant::now() + Duration::from_secs(60);
-        }
-        sleep(if isolation > FIRST_WARNING { 10 * RECONNECT_PAUSE } else { RECONNECT_PAUSE }).await;
-    }
+/// The error of a replica that falls behind, although it reaches the leader.
+#[derive(Debug, thiserror::Error)]
+#[error("the log cannot be read from the bucket in time")]
+struct FallsBehind;
+
+pub(super) struct Session<'a> {
+    pub(super) replica: &'a Replica,
+    pub(super) route: &'a LeaderRoute,
+    pub(super) worker: &'a Worker,
+    pub(super) monitor: &'a Monitor,
+    pub(super) registration: RegisterNode,
+    pub(super) settings: SharedSettings,
+    pub(super) admission: watch::Sender<Admission>,
 }
 
 impl Session<'_> {
-    async fn attempt(&mut self) -> io::Result<Infallible> {
+    /// Begins one session after the other, until it is dropped.
+    pub(super) async fn keep(&self) -> Infallible {
+        let mut last_end = Instant::now();
+        loop {
+            let mut has_begun = false;
+            let fault = self.attempt(&mut has_begun).await;
+            self.replica.lose_leader();
+            if has_begun {
+                tracing::info!(reason = fault.reason, "the session with the leader has ended");
+                last_end = Instant::now();
+            }
+            self.monitor.observe(Event::SessionFailed(fault));
+            sleep(if last_end.elapsed() > EAGER_TIME { 10 * RECONNECT_PAUSE } else { RECONNECT_PAUSE }).await;
+        }
+    }
+
+    async fn attempt(&self, has_begun: &mut bool) -> NodeFault {
         let nodes = self.route.nodes.clone();
-        let leader = requests::leader_address(&nodes.borrow())
-            .ok_or_else(|| io::Error::other("the log does not name a leader"))?;
+        let Some(leader) = requests::leader_address(&nodes.borrow()) else {
+            return NodeFault::new(FaultKind::Leader, "the log does not name a leader");
+        };
         let error = tokio::select! {
             biased;
             error = requests::leader_change(nodes, &leader) => error,
-            Err(error) = self.run(&leader) => error,
+            Err(error) = self.run(&leader, has_begun) => error,
         };
-        Err(io::Error::other(format!("the leader at {}:{}: {error}", leader.host, leader.port)))
+        if error.get_ref().is_some_and(|inner| inner.is::<FallsBehind>()) {
+            return NodeFault::new(FaultKind::Bucket, error);
+        }
+        NodeFault::new(FaultKind::Leader, format!("the leader at {}:{}: {error}", leader.host, leader.port))
     }
 
-    async fn run(&mut self, leader: &NodeAddress) -> io::Result<Infallible> {
-        let replica = self.replica;
-        let route = self.route;
-        let worker = self.worker;
-        let key = &self.route.key;
-        let (mut news, indexes) =
+    async fn run(&self, leader: &NodeAddress, has_begun: &mut bool) -> io::Result<Infallible> {
+        let Session { replica, route, worker, monitor, .. } = *self;
+        let key = &route.key;
+        let is_new = self.admission.borrow().is_none();
+        if is_new && let Some(misfit) = vetting::find_misfit(monitor, leader, &worker.settings).await? {
+            self.admission.send_replace(Some(Err(misfit)));
+            return std::future::pending().await;
+        }
+        let (mut news, mut indexes) =
             tokio::try_join!(requests::connect(key, leader), requests::connect(key, leader))?;
+        // A node that cannot keep up must not appear in Metadata. With a wait, the request needs no lease.
+        follow_once(replica, &mut indexes, Duration::from_millis(1)).await?;
         let registered_at = self.register(&mut news).await?;
         catch_up(replica, registered_at).await?;
-        self.last_contact = Instant::now();
         let listeners = &self.registration.listeners;
-        let id =
-            self.route.nodes.borrow().iter().find(|node| node.listeners == *listeners).map(|node| node.id);
-        self.joined.send_replace(Some(id.ok_or_else(|| io::Error::other("it closed the session"))?));
+        let id = route.nodes.borrow().iter().find(|node| node.listeners == *listeners).map(|node| node.id);
+        let id = id.ok_or_else(|| io::Error::other("it closed the session"))?;
+        monitor.observe(Event::SessionAlive);
+        self.admission.send_replace(Some(Ok(id)));
+        *has_begun = true;
         tracing::info!(id, "joined the cluster as a replica");
         let follow = async {
             loop {
-                self.last_contact = Instant::now();
-                let (end, slots) = requests::fetch_end(&mut news, replica.applied(), NEWS_WAIT).await?;
-                replica.replace_next_slots(slots);
-                catch_up(replica, end).await?;
+                follow_once(replica, &mut news, NEWS_WAIT).await?;
+                monitor.observe(Event::SessionAlive);
             }
         };
         tokio::select! {
@@ -176,12 +169,19 @@ async fn repeat<F: Future<Output = io::Result<Infallible>>>(
     }
 }
 
+/// Asks for news of the log, and applies it up to the reported end.
+async fn follow_once(replica: &Replica, stream: &mut PeerStream, wait: Duration) -> io::Result<()> {
+    let (end, slots) = requests::fetch_end(stream, replica.applied(), wait).await?;
+    replica.replace_next_slots(slots);
+    catch_up(replica, end).await
+}
+
 async fn catch_up(replica: &Replica, end: LogPosition) -> io::Result<()> {
     let reading = async {
         replica.catch_up(end).await;
         Ok(())
     };
-    in_time(reading).await.map_err(|_| io::Error::other("timed out reading its log from the bucket"))
+    in_time(reading).await.map_err(|_| io::Error::other(FallsBehind))
 }
 
 /// One request is in flight for all reads that wait (C-18).

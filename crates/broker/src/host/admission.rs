@@ -4,7 +4,7 @@ use super::erasure::ErasureContext;
 use super::machine::Machine;
 use super::space::DiskPressure;
 use super::submission::{Pending, ProduceSubmission};
-use super::tail::tail_growth;
+use super::tail::{inline_bytes, tail_growth};
 use super::waiting::Waiter;
 use super::{NoRoom, reach};
 use crate::observe::trace::Stage;
@@ -144,7 +144,10 @@ impl Machine {
         }
         let Waiter { submission, growth } = waiter;
         let level = self.rewriter.planner.tail_bound().level(self.tail());
-        let mute = self.throttle.mute(now, level, growth.bytes);
+        let mut mute = self.throttle.mute(now, level, growth.bytes);
+        if let Some(backlog) = self.rewriter.reader.wal_backlog() {
+            mute = mute.max(self.wal_throttle.mute_for_copy(now, backlog, inline_bytes(&submission.produce)));
+        }
         if mute > Millis(0) {
             self.metrics.throttled.add(1);
             stalls::report(

@@ -2,6 +2,7 @@
 //! by it, so a wall clock that is set back never disturbs their order. The wall clock is read anew for timestamps
 //! and retention, so that a correction (NTP after the boot, a restored virtual machine, a suspend) arrives at once.
 
+use ottla_store::ClockSkew;
 use ottla_types::Millis;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -43,6 +44,13 @@ impl Clock {
         Clock { skipped, ..Clock::with_wall(Box::new(wall)) }
     }
 
+    /// Lets steady time begin with the store's time if the wall clock is too far ahead of that. Otherwise the open
+    /// transactions of the previous leader would look older than they are, and time out.
+    pub(super) fn not_ahead_of_store(self, skew: Option<ClockSkew>) -> Clock {
+        let lead = skew.filter(|skew| skew.is_excessive()).and_then(|skew| u64::try_from(skew.millis).ok());
+        Clock { epoch: self.epoch.saturating_sub(Duration::from_millis(lead.unwrap_or(0))), ..self }
+    }
+
     fn with_wall(wall: WallClock) -> Clock {
         Clock { started: Instant::now(), epoch: wall(), wall, skipped: SkippedTime::default() }
     }
@@ -59,6 +67,25 @@ impl Clock {
     }
 }
 
+/// Decides which changes of the wall clock the state machine sees. A leader has three clocks: its wall clock, its
+/// steady clock and the store's. The wall clock counts only while one of the other two agrees with it (C-21).
+#[derive(Debug, Default)]
+pub(super) struct ConfirmedOffset(Millis);
+
+impl ConfirmedOffset {
+    /// The offset to use in place of [`Clock::wall_offset`]. `skew` is none without a store that shows its time.
+    #[inline]
+    pub(super) fn choose(&mut self, offset: Millis, skew: impl FnOnce() -> Option<ClockSkew>) -> Millis {
+        if !(ClockSkew { millis: offset.since(self.0).0 }).is_excessive() {
+            return offset;
+        }
+        if !skew().is_some_and(ClockSkew::is_excessive) {
+            self.0 = offset;
+        }
+        self.0
+    }
+}
+
 fn millis(since_epoch: Duration) -> Millis {
     Millis(i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX))
 }
@@ -66,6 +93,30 @@ fn millis(since_epoch: Duration) -> Millis {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn c_21_a_jump_of_the_wall_clock_counts_unless_the_store_contradicts_it() {
+        const DAY: i64 = 86_400_000;
+        let mut confirmed = ConfirmedOffset::default();
+        let mut choose = |offset, skew: Option<i64>| {
+            confirmed.choose(Millis(offset), || skew.map(|millis| ClockSkew { millis })).0
+        };
+        assert_eq!(choose(5, Some(DAY)), 5, "only the store's clock has jumped");
+        assert_eq!(choose(8 * DAY, Some(8 * DAY)), 0);
+        assert_eq!(choose(-DAY, Some(-DAY)), 0);
+        assert_eq!(choose(DAY, Some(500)), DAY, "the machine was suspended");
+        assert_eq!(choose(9 * DAY, Some(8 * DAY)), DAY);
+        assert_eq!(choose(9 * DAY, None), 9 * DAY);
+    }
+
+    #[test]
+    fn c_21_steady_time_does_not_begin_with_a_wall_clock_that_is_ahead_of_the_store() {
+        for (skew, offset) in [(600_000, 600), (-600_000, 0), (20_000, 0)] {
+            let clock = Clock::with_wall(Box::new(|| Duration::from_secs(1_000_000)));
+            let clock = clock.not_ahead_of_store(Some(ClockSkew { millis: skew }));
+            assert_eq!(1_000_000 - clock.epoch.as_secs(), offset);
+        }
+    }
 
     #[test]
     fn the_wall_clock_may_be_set_and_the_steady_clock_goes_on() {

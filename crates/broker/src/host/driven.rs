@@ -1,7 +1,7 @@
 //! A host without threads, for simulation: its caller decides what time it is, when the state machine runs and when the
 //! log writes. If the medium, the clock and the network follow from a seed, so does the whole run.
 
-use super::following::{forget_unused_objects, read_to_end, replica_host};
+use super::following::{self, forget_unused_objects, read_to_end, replica_host, runs_of};
 use super::machine::{Machine, OpenLogFn, Ready, prepare};
 use super::mailbox::Wakeup;
 use super::replica::Replica;
@@ -236,8 +236,8 @@ pub fn drive_on_bucket(
     if has_claimed {
         return take_over(follower, shard, options, clock());
     }
-    let reader = follower.reader()?;
-    let (replica, host) = replica_host(shard, follower.end(), SkippedTime::default());
+    let reader = follower.reader(runs_of(&shard))?;
+    let (replica, host) = replica_host(shard, &follower, SkippedTime::default());
     Ok(DrivenNode::Replica(Box::new(DrivenReplica { follower, replica, host, reader, options })))
 }
 
@@ -247,7 +247,7 @@ fn take_over(
     options: HostOptions,
     now: Millis,
 ) -> Result<DrivenNode, OpenError> {
-    Ok(DrivenNode::Leader(Box::new(lead(shard, |_, callbacks| follower.lead(callbacks), options, now)?)))
+    Ok(DrivenNode::Leader(Box::new(lead(shard, following::take_over(follower), options, now)?)))
 }
 
 impl DrivenNode {
@@ -283,10 +283,13 @@ impl DrivenReplica {
     /// The bucket fails, or the replica has fallen behind the deletions. It must start anew.
     pub fn follow(mut self: Box<Self>, clock: &dyn Fn() -> Millis) -> Result<DrivenNode, OpenError> {
         let mut items = Vec::new();
-        self.follower.set_reported(self.replica.news().end);
+        let news = self.replica.news();
+        self.follower.set_reported(news.end);
+        self.follower.set_handicap(news.handicap);
         self.follower.set_next_slots(self.replica.replace_next_slots(Vec::new()));
         match self.follower.read_next(&mut |item| items.push(item))? {
             FollowStep::Advanced => {
+                self.replica.set_epoch(self.follower.epoch());
                 self.replica.apply(&items, self.follower.end());
                 forget_unused_objects(&self.follower, &self.replica);
             }

@@ -211,7 +211,7 @@ impl Erasure {
             Stage::Freeing { below, next_snapshot } => {
                 let starts = log.segments().into_iter().map(|segment| LogPosition(segment * size));
                 let is_dead = |start: LogPosition| !partitions.needs_log(start, LogPosition(start.0 + size));
-                if !starts.take_while(|start| *start < below).any(is_dead) {
+                if log.knows_all_segments() && !starts.take_while(|start| *start < below).any(is_dead) {
                     self.finish(now, pass, log);
                     if let Some(due) = context.planner.end_of_erasure_grace() {
                         self.add_request(Request { due, tail: None });

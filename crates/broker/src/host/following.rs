@@ -3,14 +3,13 @@
 
 use super::clock::{Clock, SkippedTime};
 use super::import::check_servable;
-use super::machine::HostOptions;
+use super::machine::{HostOptions, OpenLogFn};
 use super::replica::{Replica, replay};
 use super::start::{RunningHost, StartError, launch};
 use super::{Backend, Host};
 use ottla_core::Shard;
 use ottla_core::nodes::check_settings;
 use ottla_store::{BucketOptions, FollowStep, LogFollower, OpenError, RecoveryReport, ReplayItem};
-use ottla_types::LogPosition;
 use ottla_types::record::{LogRecord, SharedSettings};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -60,9 +59,9 @@ pub fn start_on_bucket(
     if has_claimed {
         return lead(follower, shard, options, skipped).map(ClusterHost::Leader);
     }
-    let reader = follower.reader()?;
+    let reader = follower.reader(runs_of(&shard))?;
     let end = follower.end();
-    let (replica, host) = replica_host(shard, end, skipped.clone());
+    let (replica, host) = replica_host(shard, &follower, skipped.clone());
     let (ended, failure) = watch::channel(None);
     let thread = std::thread::Builder::new().name("ottla-follow".to_owned()).spawn(move || {
         let end = ReplicaEnd { replica, ended };
@@ -123,8 +122,13 @@ fn read_and_claim_if(
     }
 }
 
-pub(super) fn replica_host(shard: Shard, end: LogPosition, skipped: SkippedTime) -> (Arc<Replica>, Host) {
-    let replica = Arc::new(Replica::new(shard, end, Clock::start(skipped)));
+pub(super) fn replica_host(
+    shard: Shard,
+    follower: &LogFollower,
+    skipped: SkippedTime,
+) -> (Arc<Replica>, Host) {
+    let replica = Arc::new(Replica::new(shard, follower.end(), Clock::start(skipped)));
+    replica.set_epoch(follower.epoch());
     let metrics = Arc::clone(&replica.metrics);
     let settings = Arc::clone(&replica.settings);
     (Arc::clone(&replica), Host { backend: Backend::Replica(replica), metrics, settings, traced: None })
@@ -149,7 +153,17 @@ fn lead(
     options: HostOptions,
     skipped: SkippedTime,
 ) -> Result<RunningHost, StartError> {
-    launch(shard, |_, callbacks| follower.lead(callbacks), options, skipped)
+    let clock = Clock::start(skipped).not_ahead_of_store(follower.clock_skew());
+    launch(shard, take_over(follower), options, clock)
+}
+
+/// Opens the log that a follower has claimed.
+pub(super) fn take_over(follower: LogFollower) -> impl OpenLogFn {
+    |shard: &mut Shard, callbacks| follower.lead(callbacks, Some(runs_of(shard)))
+}
+
+pub(super) fn runs_of(shard: &Shard) -> BTreeSet<u64> {
+    shard.partitions().runs().map(|(run, _)| run).collect()
 }
 
 /// Applies slot after slot. Returns true when the node has claimed the log, and false when it was stopped.
@@ -172,6 +186,7 @@ fn follow(
             return Ok(false);
         }
         follower.set_reported(news.end);
+        follower.set_handicap(news.handicap);
         let until_claim = follower.time_until_claim();
         if news.end.is_some_and(|end| follower.has_reached(end)) && !until_claim.is_zero() {
             follower.note_end();
@@ -191,6 +206,7 @@ fn follow(
             }
             step => step?,
         };
+        replica.set_epoch(follower.epoch());
         match step {
             FollowStep::Advanced if !replica.apply(&items, follower.end()) => return Ok(false),
             FollowStep::Advanced => slots += 1,

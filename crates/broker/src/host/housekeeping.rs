@@ -57,6 +57,8 @@ pub(super) struct Housekeeping {
     size: u64,
     /// When the last snapshot was begun, or the process started.
     since: Option<Millis>,
+    /// The slots that this leader had written then.
+    slots_before: u64,
     /// Something was deleted since the segments were last looked at.
     deleted: bool,
     /// The segments are not looked at before this time.
@@ -98,6 +100,7 @@ impl Housekeeping {
             taking: None,
             size: 0,
             since: None,
+            slots_before: 0,
             // An earlier run may have ended before it could free what was dead.
             deleted: true,
             next_look: None,
@@ -194,6 +197,7 @@ impl Housekeeping {
         let progress = Progress {
             size: self.size,
             grown: log.end().0.saturating_sub(self.position.0),
+            slots: log.written_slots().saturating_sub(self.slots_before),
             since_snapshot,
             since_batch,
             adopted_batches: shard.partitions().adopted().batches,
@@ -213,6 +217,7 @@ impl Housekeeping {
         }
         if is_due || self.purpose == Purpose::Freeing {
             self.since = Some(now);
+            self.slots_before = log.written_slots();
             self.begin_snapshot(shard, log, None);
         }
     }

@@ -1,6 +1,7 @@
 //! The state machine with its log: handles commands one after the other. The core judges a command, the log stores its
 //! records, and its reply is sent when they are durable.
 
+use super::clock::ConfirmedOffset;
 use super::deferred::DeferredCommands;
 use super::erasure::Erasure;
 use super::events::EventLog;
@@ -11,7 +12,7 @@ use super::lease_waiters::LeaseWaiters;
 use super::live_settings::LiveSettings;
 use super::mailbox::{Inbox, Mailbox, Wakeup, mailbox};
 use super::outbox::{DelayedSend, Outbox};
-use super::protections::ProtectionTimer;
+use super::protections::{ProtectionTimer, warn_of_clock_jump};
 use super::refused_batches::RefusedBatches;
 use super::replica::record_position;
 use super::rewrite::Rewriter;
@@ -88,7 +89,9 @@ pub(super) fn prepare(
         rewriter,
         history,
         protections,
+        confirmed_offset: ConfirmedOffset::default(),
         throttle: Throttle::default(),
+        wal_throttle: Throttle::default(),
         waiting: WaitingProduces::new(most_waiting(&shard)),
         full_tail: None,
         refused_batches: RefusedBatches::default(),
@@ -176,7 +179,10 @@ pub(super) struct Machine {
     pub(super) protections: ProtectionTimer,
     pub(super) housekeeping: Housekeeping,
     pub(super) rewriter: Rewriter,
+    confirmed_offset: ConfirmedOffset,
     pub(super) throttle: Throttle,
+    /// For the copy of a WAL to the bucket.
+    pub(super) wal_throttle: Throttle,
     pub(super) waiting: WaitingProduces,
     /// Runs while requests wait for room in the tail.
     pub(super) full_tail: Option<StallTimer>,
@@ -228,7 +234,11 @@ impl Machine {
 
     /// Sets how far the wall clock is ahead of the time that turns are given.
     pub(super) fn set_wall_offset(&mut self, now: Millis, offset: Millis) {
-        self.shard.set_wall_offset(now, offset);
+        let offset =
+            self.confirmed_offset.choose(offset, || self.rewriter.reader.noticeboard()?.clock_skew());
+        if let Some(jump) = self.shard.set_wall_offset(now, offset) {
+            warn_of_clock_jump(&self.shard, jump);
+        }
     }
 
     /// Handles one command. False when it is time to end.

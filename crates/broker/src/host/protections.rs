@@ -90,6 +90,18 @@ impl ProtectionTimer {
     }
 }
 
+/// A jump forward shortens the retention of all records, and gets the same grace period.
+#[cold]
+pub(super) fn warn_of_clock_jump(shard: &Shard, jump: Millis) {
+    tracing::warn!(
+        target: TARGET,
+        jump_seconds = jump.0 / 1000,
+        grace_ms = shard.catalog().settings().retention_grace.0,
+        "the wall clock has jumped forward, and retention follows it after ottla.retention.grace.ms; if the new \
+         time is wrong, correct it before then"
+    );
+}
+
 /// An older version stored no retention. If the records suggest that it had a longer one than the default, and this
 /// start names none, the operator gets the grace period to set it.
 fn defer_default_retention(now: Millis, shard: &mut Shard) -> bool {

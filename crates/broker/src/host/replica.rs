@@ -20,6 +20,7 @@ use ottla_types::LogPosition;
 use ottla_types::record::{CatalogRecord, LogRecord};
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
@@ -32,6 +33,8 @@ pub(crate) struct Replica {
     pub(super) metrics: Arc<Metrics>,
     /// The position up to which the log was applied.
     applied: watch::Sender<LogPosition>,
+    /// The number of seals that were read.
+    epoch: AtomicU32,
     needs_read_index: Notify,
     news: Mutex<LeaderNews>,
     has_news: Condvar,
@@ -52,6 +55,8 @@ struct State {
 pub(super) struct LeaderNews {
     /// The durable end that the leader has reported last. None without a session.
     pub(super) end: Option<LogPosition>,
+    /// How much longer than others this node waits before it claims the log.
+    pub(super) handicap: Duration,
     pub(super) is_stopped: bool,
 }
 
@@ -85,6 +90,7 @@ impl Replica {
             settings,
             metrics: Arc::new(Metrics::new()),
             applied: watch::Sender::new(end),
+            epoch: AtomicU32::new(0),
             needs_read_index: Notify::new(),
             news: Mutex::default(),
             has_news: Condvar::new(),
@@ -172,6 +178,22 @@ impl Replica {
     /// The position up to which the log was applied.
     pub(crate) fn applied(&self) -> LogPosition {
         *self.applied.borrow()
+    }
+
+    /// It grows when a leader resigns or is replaced.
+    pub(crate) fn epoch(&self) -> u32 {
+        self.epoch.load(Relaxed)
+    }
+
+    pub(super) fn set_epoch(&self, epoch: u32) {
+        self.epoch.store(epoch, Relaxed);
+    }
+
+    /// Lets other nodes claim the log first, for this long.
+    pub(crate) fn set_handicap(&self, handicap: Duration) {
+        if self.news().handicap != handicap {
+            self.change_news(|news| news.handicap = handicap);
+        }
     }
 
     /// Makes the follower read up to the end that the leader has reported, and waits until it has.

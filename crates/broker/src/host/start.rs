@@ -70,7 +70,12 @@ pub fn start_ahead(
     options: HostOptions,
     skipped: SkippedTime,
 ) -> Result<RunningHost, StartError> {
-    launch(Shard::new(options.settings.clone()), open_at(location, options.log), options, skipped)
+    launch(
+        Shard::new(options.settings.clone()),
+        open_at(location, options.log),
+        options,
+        Clock::start(skipped),
+    )
 }
 
 /// Opens the log at a location and replays it into a shard.
@@ -95,9 +100,8 @@ pub(super) fn launch(
     shard: Shard,
     open: impl OpenLogFn,
     options: HostOptions,
-    skipped: SkippedTime,
+    clock: Clock,
 ) -> Result<RunningHost, StartError> {
-    let clock = Clock::start(skipped);
     let lock = Arc::new(MachineLock::new(RUNS_IN_A_ROW));
     let wakeup = Wakeup::Lock(Arc::clone(&lock));
     let Ready { machine, host, failure, recovered } = prepare(shard, open, options, &|| clock.now(), wakeup)?;

@@ -8,6 +8,7 @@
 
 use ottla_core::maintenance::Tail;
 use ottla_core::partitions::{Produce, ProduceBatch};
+use ottla_store::CopyBacklog;
 use ottla_types::Millis;
 
 /// Bytes of a batch's record in addition to the batch, and of the records that its transaction may add, rounded up.
@@ -18,6 +19,13 @@ const LONGEST: u64 = 5_000_000;
 const FIRST_RATE: u64 = 100 << 20;
 /// The least assumed rate, so that producers never stop.
 const LEAST_RATE: u64 = 1 << 20;
+/// The backlog of a WAL's copy that counts like a full tail. Uploads that are in flight add some seconds to its lag.
+const MAX_COPY_MILLIS: u64 = 6000;
+
+/// The bytes that a Produce adds to the log itself, and not to data objects.
+pub(super) fn inline_bytes(produce: &Produce) -> u64 {
+    produce.batches.iter().map(|batch| batch.payload.len() as u64).sum()
+}
 
 /// What a Produce adds to the tail.
 pub(super) fn tail_growth(produce: &Produce) -> Tail {
@@ -53,6 +61,12 @@ impl Throttle {
         self.rate = (total / self.measured_ms).max(LEAST_RATE);
     }
 
+    /// As [`Throttle::mute`], for a producer that adds `bytes` to a WAL whose copy in the bucket is behind.
+    pub(super) fn mute_for_copy(&mut self, now: Millis, backlog: CopyBacklog, bytes: u64) -> Millis {
+        self.rate = backlog.bytes_per_second;
+        self.mute(now, backlog.time.as_millis() as u64 * 1000 / MAX_COPY_MILLIS, bytes)
+    }
+
     /// How long to mute a producer that sends `bytes`, at this level of the tail.
     pub(super) fn mute(&mut self, now: Millis, level: u64, bytes: u64) -> Millis {
         let now = u64::try_from(now.0).unwrap_or(0).saturating_mul(1000);
@@ -72,6 +86,17 @@ impl Throttle {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
+
+    #[test]
+    fn producers_bring_less_than_the_bucket_takes_before_the_copy_of_the_wal_is_ten_seconds_behind() {
+        let mute = |seconds| {
+            let backlog = CopyBacklog { time: Duration::from_secs(seconds), bytes_per_second: 8_000_000 };
+            Throttle::default().mute_for_copy(Millis(0), backlog, 1_000_000).0
+        };
+        assert_eq!([4, 6, 60].map(mute), [0, 500, 500]);
+        assert!((126..500).contains(&mute(5)));
+    }
 
     #[test]
     fn producers_together_bring_what_the_rewriter_manages() {

@@ -10,8 +10,10 @@
 //! | Envelope from `jobs` | the same | jobs of rewriting and compaction |
 //! | Envelope from `registry` | nothing | one change of the schema registry |
 //! | Envelope from `findings` | nothing | the findings of a replica, and those of the cluster in return |
+//! | Envelope from `health` | nothing | the reports of two nodes about their health |
+//! | Envelope from `vetting` | nothing | the checks before a node first joins |
 //!
-//! The last four carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have
+//! The last six carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have
 //! another meaning than in Kafka.
 
 use super::network::{ClusterKey, PeerStream};
@@ -155,6 +157,18 @@ pub(crate) async fn call_private<R: prost::Message + Default>(
     message: &impl prost::Message,
 ) -> io::Result<R> {
     call_private_within(stream, purpose, message, PEER_TIMEOUT).await
+}
+
+/// As [`call_private`], for a purpose that older versions do not know. None if the node closes the connection.
+pub(crate) async fn call_optional<R: prost::Message + Default>(
+    stream: &mut PeerStream,
+    purpose: &'static str,
+    message: &impl prost::Message,
+) -> io::Result<Option<R>> {
+    match call_private(stream, purpose, message).await {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
+        response => response.map(Some),
+    }
 }
 
 /// As [`call_private`], for a response that may take up to `timeout`.

@@ -18,7 +18,7 @@ use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::{ObjectAddress, TopicPartition};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -28,11 +28,17 @@ use tokio::time::Instant;
 const LOGGER: &str = "ottla_broker::uploads";
 /// After a failed upload, all requests are sent inline for this long.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(30);
+/// An upload counts as failed after this time, plus that for its bytes at 4 MB/s. A lost response is hedged before.
+const UPLOAD_TIMEOUT: Duration = Duration::from_millis(1250);
+const MIN_BYTES_PER_MILLI: usize = 4000;
 /// A number is closed after this time even if a request still waits, because it keeps all later numbers open.
 const MAX_OPEN_TIME: Duration = Duration::from_secs(30);
 
 /// A batch with its partition, by which an object is sorted so that a job reads few ranges of it.
 pub(crate) type KeyedBatch = (TopicPartition, Bytes);
+
+/// The requests that wait for an upload. Whoever takes them first decides: the upload, or its deadline.
+type Replies = Mutex<Vec<oneshot::Sender<Placement>>>;
 
 /// The uploads of a node.
 #[derive(Debug)]
@@ -223,8 +229,14 @@ impl Uploads {
     fn upload(self: &Arc<Self>, object: Option<(u64, OpenObject)>) {
         let Some((number, object)) = object else { return };
         let in_use = Arc::new(ObjectInUse { uploads: Arc::clone(self), number });
+        let (batches, replies): (Vec<_>, Vec<_>) = object.requests.into_iter().unzip();
+        let replies = Arc::new(Mutex::new(replies));
+        if !self.is_driven {
+            let limit = UPLOAD_TIMEOUT + Duration::from_millis((object.bytes / MIN_BYTES_PER_MILLI) as u64);
+            self.runtime.spawn(Arc::clone(self).give_up_after(limit, Arc::downgrade(&replies)));
+        }
         let write = move || {
-            if let Err(error) = object.write(&in_use) {
+            if let Err(error) = write_object(&batches, &replies, &in_use) {
                 in_use.uploads.pause_after(&error);
             }
         };
@@ -237,27 +249,39 @@ impl Uploads {
         }
     }
 
+    /// Lets the requests of an upload go inline. The object may still arrive, and is then an orphan.
+    async fn give_up_after(self: Arc<Self>, limit: Duration, replies: Weak<Replies>) {
+        tokio::time::sleep(limit).await;
+        if replies.upgrade().is_some_and(|replies| !std::mem::take(&mut *replies.lock()).is_empty()) {
+            self.pause_after(&std::io::Error::other(format!("the upload took more than {limit:?}")));
+        }
+    }
+
     fn pause_after(&self, error: &std::io::Error) {
         self.state().paused_until = Some(Instant::now() + PAUSE_AFTER_FAILURE);
         tracing::warn!(target: LOGGER, %error, "a data object was not written; writing its batches to the log instead");
     }
 }
 
-impl OpenObject {
-    fn write(self, in_use: &Arc<ObjectInUse>) -> std::io::Result<()> {
-        let mut sorted: Vec<_> = self.requests.iter().flat_map(|(batches, _)| batches).enumerate().collect();
-        sorted.sort_by_key(|(_, (key, _))| *key);
-        let batches: Vec<&[u8]> = sorted.iter().map(|(_, (_, batch))| &batch[..]).collect();
-        let addresses = in_use.uploads.objects.create(in_use.number, &batches)?;
-        in_use.uploads.host.metrics().uploaded.add(self.bytes as u64);
-        let mut addresses: Vec<_> = sorted.iter().map(|(arrival, _)| *arrival).zip(addresses).collect();
-        addresses.sort_unstable();
-        let mut addresses = addresses.into_iter().map(|(_, address)| address);
-        for (batches, sender) in self.requests {
-            let addresses = addresses.by_ref().take(batches.len()).collect();
-            // A client that has left needs no addresses.
-            let _ = sender.send(Placement { addresses, object: Arc::clone(in_use) });
-        }
-        Ok(())
+/// `requests` has the batches of each request, in the order of `replies`.
+fn write_object(
+    requests: &[Vec<KeyedBatch>],
+    replies: &Replies,
+    in_use: &Arc<ObjectInUse>,
+) -> std::io::Result<()> {
+    let mut sorted: Vec<_> = requests.iter().flatten().enumerate().collect();
+    sorted.sort_by_key(|(_, (key, _))| *key);
+    let batches: Vec<&[u8]> = sorted.iter().map(|(_, (_, batch))| &batch[..]).collect();
+    let addresses = in_use.uploads.objects.create(in_use.number, &batches)?;
+    in_use.uploads.host.metrics().uploaded.add(batches.iter().map(|batch| batch.len() as u64).sum());
+    let mut addresses: Vec<_> = sorted.iter().map(|(arrival, _)| *arrival).zip(addresses).collect();
+    addresses.sort_unstable();
+    let mut addresses = addresses.into_iter().map(|(_, address)| address);
+    let replies = std::mem::take(&mut *replies.lock());
+    for (batches, sender) in requests.iter().zip(replies) {
+        let addresses = addresses.by_ref().take(batches.len()).collect();
+        // A client that has left needs no addresses.
+        let _ = sender.send(Placement { addresses, object: Arc::clone(in_use) });
     }
+    Ok(())
 }

@@ -18,26 +18,21 @@ pub struct StreamServer {
     /// One sender for each connection: a shared one would wake the connections in a random order.
     stops: Vec<watch::Sender<bool>>,
     served: u64,
-    membership: Option<Membership>,
+    _membership: Option<Membership>,
 }
 
 impl StreamServer {
     /// A broker that can be reached only by [`StreamServer::serve`].
     pub fn new(context: Context) -> StreamServer {
         let limits = Arc::new(context.limits.clone());
-        StreamServer { context: Arc::new(context), limits, stops: Vec::new(), served: 0, membership: None }
+        StreamServer { context: Arc::new(context), limits, stops: Vec::new(), served: 0, _membership: None }
     }
 
     /// As [`StreamServer::new`], for a node of a cluster.
     pub fn of_node(context: Context, mut membership: Membership) -> StreamServer {
         let server = StreamServer::new(membership.complete(context));
         membership.serve(&server.context);
-        StreamServer { membership: Some(membership), ..server }
-    }
-
-    /// Whether this node leads a cluster and has lost contact with most of it. See [`crate::Server::isolation`].
-    pub fn is_isolated(&self) -> bool {
-        self.membership.as_ref().is_some_and(|membership| *membership.isolation().borrow())
+        StreamServer { _membership: Some(membership), ..server }
     }
 
     /// The broker's context.

@@ -2,6 +2,7 @@
 
 use super::errors::explain;
 use super::observer::Observer;
+use object_store::list::PaginatedListStore;
 use object_store::multipart::MultipartStore;
 use object_store::{Error, ObjectStore};
 use std::io;
@@ -18,9 +19,9 @@ const MAX_THREADS: usize = 16;
 /// The checksum of a larger body takes long enough to delay other requests.
 const LARGE_BODY_BYTES: usize = 1 << 20;
 
-pub(super) trait Store: ObjectStore + MultipartStore {}
+pub(super) trait Store: ObjectStore + MultipartStore + PaginatedListStore {}
 
-impl<T: ObjectStore + MultipartStore> Store for T {}
+impl<T: ObjectStore + MultipartStore + PaginatedListStore> Store for T {}
 
 /// The client of a store, and the observer of its HTTP requests.
 #[derive(Clone)]

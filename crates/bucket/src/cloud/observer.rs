@@ -5,6 +5,7 @@
 use super::checksums::{self, SharedKey};
 use super::settings::Network;
 use crate::bucket::Properties;
+use crate::clock::{Clock, SystemClock};
 use crate::hedging::Hedging;
 use crate::service::Service;
 use futures_util::FutureExt;
@@ -14,6 +15,7 @@ use ottla_sync::{Mutex, MutexGuard};
 use reqwest::StatusCode;
 use reqwest::header::{HeaderValue, IF_NONE_MATCH};
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
 const LOG_TARGET: &str = "ottla_bucket::s3::observer";
 const LOCK_HEADERS: [&str; 3] =
@@ -27,15 +29,22 @@ pub(super) struct Observer {
     pub(super) shared_key: Option<Arc<SharedKey>>,
     network: Network,
     properties: Arc<Mutex<Properties>>,
+    /// The last `Date` header, and the time of [`SystemClock`] at which it arrived.
+    date: Arc<Mutex<Option<(SystemTime, Duration)>>>,
 }
 
 impl Observer {
     pub(super) fn new(service: Service, network: Network) -> Observer {
-        Observer { service, shared_key: None, network, properties: Arc::default() }
+        Observer { service, shared_key: None, network, properties: Arc::default(), date: Arc::default() }
     }
 
-    pub(super) fn properties(&self) -> MutexGuard<'_, Properties> {
+    fn properties(&self) -> MutexGuard<'_, Properties> {
         self.properties.lock()
+    }
+
+    pub(super) fn current_properties(&self) -> Properties {
+        let date = self.date.lock().map(|(date, arrival)| date + SystemClock.now().saturating_sub(arrival));
+        Properties { date, ..self.properties().clone() }
     }
 
     fn count(&self, request: &HttpRequest) {
@@ -53,8 +62,10 @@ impl Observer {
     fn inspect(&self, response: &HttpResponse) {
         let header =
             |name| response.headers().get(name)?.to_str().ok().filter(|value| !["", "null"].contains(value));
+        if let Some(date) = header("date").and_then(|date| httpdate::parse_http_date(date).ok()) {
+            *self.date.lock() = Some((date, SystemClock.now()));
+        }
         let mut properties = self.properties();
-        properties.date = header("date").and_then(|date| httpdate::parse_http_date(date).ok());
         let is_throttled =
             matches!(response.status(), StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE);
         properties.throttled_requests += u64::from(is_throttled);

@@ -181,6 +181,31 @@ fn a_listing_begins_after_a_key_and_counts_each_page() {
 }
 
 #[test]
+fn a_listing_repeats_only_the_page_that_has_failed() {
+    for url in [S3, GOOGLE, AZURE] {
+        let script = Script::of([page("log/2", Some("second")), error(503, "SlowDown"), page("log/3", None)]);
+        let listed = Client::new(Arc::new(script.open(url))).list("log/", "").unwrap();
+        assert_eq!(Vec::from_iter(listed.iter().map(|object| &object.key)), ["log/2", "log/3"]);
+        assert!(script.uri(2).contains("=second"), "{}", script.uri(2));
+    }
+}
+
+#[test]
+fn a_read_whose_response_is_lost_is_sent_again_before_it_times_out() {
+    let script = Script::of([response(NEVER, ""), response(200, "slot")]);
+    assert_eq!(script.open(S3).get("log/1", None).unwrap().unwrap(), "slot");
+}
+
+#[test]
+fn a_delete_continues_after_a_refusal_and_names_the_key() {
+    let keys = keys(3);
+    let undeleted = Script::of([batch(&[404, 403, 202])]).open(AZURE).delete_each(&keys).unwrap().unwrap();
+    assert_eq!(undeleted.keys, keys[1..2]);
+    let google = Script::of([error(403, "RetentionPolicyNotMet"), error(404, "NoSuchKey"), ok()]);
+    assert_eq!(google.open(GOOGLE).delete_each(&keys).unwrap().unwrap().keys.len(), 1);
+}
+
+#[test]
 fn a_delete_continues_after_keys_without_an_object() {
     let google = Script::of((0..1000).map(|_| error(404, "NoSuchKey")));
     let azure = Script::of((0..4).map(|_| batch(&[404, 202])));

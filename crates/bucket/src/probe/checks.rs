@@ -3,15 +3,13 @@
 use super::error::ProbeError;
 use crate::bucket::{Bucket, Creation, Upload};
 use crate::client::Client;
+use crate::clock::ClockSkew;
 use crate::scratch;
 use crate::service::Right;
 use bytes::Bytes;
 use std::io::{self, ErrorKind};
 use std::ops::Range;
-use std::time::{Duration, SystemTime};
 
-/// A node whose clock differs more from the store's must not lead, because records get its time (C-21).
-const MAX_CLOCK_SKEW: Duration = Duration::from_secs(30);
 const DELETION_ATTEMPTS: usize = 4;
 /// As in the uploads of runs.
 const PART_BYTES: usize = 8 << 20;
@@ -50,7 +48,7 @@ impl<'a> Checks<'a> {
         self.has_written = created.is_ok();
         let properties = self.client.bucket.properties();
         // A wrong clock also makes signatures invalid.
-        check_clock(properties.date)?;
+        check_clock(self.client.clock_skew())?;
         match (created, properties.region) {
             (Err(error), Some(region)) if error.kind() == ErrorKind::InvalidInput => {
                 Err(ProbeError::Setting(format!(
@@ -194,14 +192,9 @@ fn require(holds: bool, violation: &str) -> Result<(), ProbeError> {
     if holds { Ok(()) } else { Err(ProbeError::Guarantee(violation.to_owned())) }
 }
 
-fn check_clock(date: Option<SystemTime>) -> Result<(), ProbeError> {
-    let skew =
-        date.map(|date| SystemTime::now().duration_since(date).unwrap_or_else(|ahead| ahead.duration()));
-    match skew {
-        Some(skew) if skew > MAX_CLOCK_SKEW => Err(ProbeError::Setting(format!(
-            "this machine's clock differs from the store's by {} s: synchronize the clocks",
-            skew.as_secs()
-        ))),
-        _ => Ok(()),
+fn check_clock(skew: Option<ClockSkew>) -> Result<(), ProbeError> {
+    match skew.filter(|skew| skew.is_excessive()) {
+        Some(skew) => Err(ProbeError::Setting(format!("{skew}: synchronize the clocks"))),
+        None => Ok(()),
     }
 }

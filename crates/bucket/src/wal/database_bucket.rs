@@ -2,7 +2,7 @@
 //! only if it has all that this process has seen (C-41).
 
 use super::database::{Barrier, Commit, Database, ServerId};
-use crate::bucket::{Bucket, Creation, Object, ObjectRead, Properties, Upload};
+use crate::bucket::{Bucket, Creation, Object, ObjectRead, Page, Properties, Undeleted, Upload};
 use crate::lost_writes::LostWrites;
 use bytes::Bytes;
 use ottla_sync::Mutex;
@@ -166,15 +166,15 @@ impl<D: Database> Bucket for DatabaseBucket<D> {
         self.select(reads).map(Some)
     }
 
-    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
+    fn list_page(&self, folder: &str, after: &str, _token: Option<&str>) -> io::Result<Page> {
         let mut rows =
             self.request(|server| self.database.list(server, after.max(folder)), |_| Vec::new())?;
         rows.retain(|row| row.key.starts_with(folder));
-        Ok(rows)
+        Ok(Page { objects: rows, next: None })
     }
 
-    fn delete(&self, keys: &[String]) -> io::Result<()> {
-        self.request(|server| self.database.delete(server, keys), |()| Vec::new())
+    fn delete_each(&self, keys: &[String]) -> io::Result<Option<Undeleted>> {
+        self.request(|server| self.database.delete(server, keys), |()| Vec::new()).map(|()| None)
     }
 
     fn properties(&self) -> Properties {

@@ -1,7 +1,7 @@
 //! A WAL in a second bucket. Each namespace is a folder.
 
 use super::WalStore;
-use crate::bucket::{Bucket, Creation, Object, Properties, Upload};
+use crate::bucket::{Bucket, Creation, Object, Page, Properties, Undeleted, Upload};
 use bytes::Bytes;
 use std::io;
 use std::ops::Range;
@@ -46,6 +46,11 @@ impl Folder {
     fn key(&self, key: &str) -> String {
         format!("{}{key}", self.prefix)
     }
+
+    /// The inverse of [`Folder::key`].
+    fn own_key(&self, key: &str) -> Option<String> {
+        key.strip_prefix(&self.prefix).map(str::to_owned)
+    }
 }
 
 impl Bucket for Folder {
@@ -73,17 +78,19 @@ impl Bucket for Folder {
         self.bucket.size(&self.key(key))
     }
 
-    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
+    fn list_page(&self, folder: &str, after: &str, token: Option<&str>) -> io::Result<Page> {
         let after = if after.is_empty() { String::new() } else { self.key(after) };
-        let objects = self.bucket.list(&self.key(folder), &after)?.into_iter();
-        let inside = |object: Object| {
-            Some(Object { key: object.key.strip_prefix(&self.prefix)?.to_owned(), ..object })
-        };
-        Ok(objects.filter_map(inside).collect())
+        let Page { objects, next } = self.bucket.list_page(&self.key(folder), &after, token)?;
+        let inside = |object: Object| Some(Object { key: self.own_key(&object.key)?, ..object });
+        Ok(Page { objects: objects.into_iter().filter_map(inside).collect(), next })
     }
 
-    fn delete(&self, keys: &[String]) -> io::Result<()> {
-        self.bucket.delete(&Vec::from_iter(keys.iter().map(|key| self.key(key))))
+    fn delete_each(&self, keys: &[String]) -> io::Result<Option<Undeleted>> {
+        let undeleted = self.bucket.delete_each(&Vec::from_iter(keys.iter().map(|key| self.key(key))))?;
+        Ok(undeleted.map(|Undeleted { keys, error }| Undeleted {
+            keys: keys.iter().filter_map(|key| self.own_key(key)).collect(),
+            error,
+        }))
     }
 
     fn properties(&self) -> Properties {

@@ -1,7 +1,7 @@
 //! A bucket and its WAL as one store.
 
 use super::WalOutage;
-use crate::bucket::{Bucket, Creation, Object, ObjectRead, Properties, Upload};
+use crate::bucket::{Bucket, Creation, Object, ObjectRead, Page, Properties, Undeleted, Upload};
 use bytes::Bytes;
 use std::io;
 use std::ops::Range;
@@ -58,15 +58,23 @@ impl Bucket for SplitBucket {
         self.send(key, |store| store.size(key))
     }
 
-    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
-        self.send(folder, |store| store.list(folder, after))
+    fn list_page(&self, folder: &str, after: &str, token: Option<&str>) -> io::Result<Page> {
+        self.send(folder, |store| store.list_page(folder, after, token))
     }
 
-    fn delete(&self, keys: &[String]) -> io::Result<()> {
+    fn delete_each(&self, keys: &[String]) -> io::Result<Option<Undeleted>> {
         let (slots, others): (Vec<_>, Vec<_>) =
             keys.iter().cloned().partition(|key| key.starts_with(self.folder));
-        let mut shares = [others, slots].into_iter().filter(|keys| !keys.is_empty());
-        shares.try_for_each(|keys| self.send(&keys[0], |store| store.delete(&keys)))
+        let shares = [others, slots].into_iter().filter(|keys| !keys.is_empty());
+        let failures =
+            shares.filter_map(|keys| match self.send(&keys[0], |store| store.delete_each(&keys)) {
+                Ok(undeleted) => undeleted,
+                Err(error) => Some(Undeleted { keys, error }),
+            });
+        Ok(failures.reduce(|first, second| Undeleted {
+            keys: [first.keys, second.keys].concat(),
+            error: first.error,
+        }))
     }
 
     fn properties(&self) -> Properties {

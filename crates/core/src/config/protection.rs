@@ -71,6 +71,23 @@ impl Settings {
         self.value(name).unwrap_or_default().trim().to_owned()
     }
 
+    /// The values of all these keys that are in force once no grace period is left. `self` has the given settings, and
+    /// `in_force` those with the remembered values.
+    pub fn eventual_protections(&self, in_force: &Settings) -> Protections {
+        let mut values =
+            Protections::from_iter(KEYS.map(|(name, _)| (name.to_owned(), in_force.protection(name))));
+        values.extend(self.given_protections());
+        values
+    }
+
+    /// The first given key under which data could be deleted that `others` keep, with both values.
+    pub fn weaker_protection(&self, others: &Protections) -> Option<[String; 3]> {
+        self.given_protections().into_iter().find_map(|(name, own)| {
+            let other = others.get(&name).filter(|other| protects_less(&name, &own, other))?;
+            Some([name, own, other.clone()])
+        })
+    }
+
     /// Those of the remembered values that replace these settings: the key is omitted, or its value protects less.
     pub(crate) fn overruled_by(&self, kept: &Protections) -> Protections {
         let given = self.given_protections();

@@ -111,7 +111,9 @@ impl CompactionLane {
             if let Some((topic, partition)) = compacted(shard, at).filter(|_| !self.uncleanable.contains(&at))
             {
                 effort += partition.parts().len() + partition.tail_entries();
-                search.found.extend(partition.cleanable(shard.wall(context.now), topic).map(|due| (at, due)));
+                search.found.extend(
+                    partition.cleanable(shard.retention_time(context.now), topic).map(|due| (at, due)),
+                );
             }
         }
         search.found.sort_by(|(_, one), (_, other)| other.ratio.total_cmp(&one.ratio));
@@ -159,7 +161,7 @@ impl CompactionLane {
         self.running_partitions = plan.len();
         plan.sort_by_key(|one| (one.class, one.partition));
         let memory = context.shard.catalog().settings().cleaner_buffer;
-        let task = Task::Compact(Compaction { plan, now: context.shard.wall(context.now), memory });
+        let task = Task::Compact(Compaction { plan, now: context.shard.retention_time(context.now), memory });
         Some(PlannedJob { task, cost, runs })
     }
 
@@ -191,7 +193,7 @@ impl CompactionLane {
         debug_check!(!pass.is_cleaning || range.first() >= pass.cursor, "a part spans the fence");
         let step = Box::new(CompactionStep {
             range,
-            now: context.shard.wall(context.now),
+            now: context.shard.retention_time(context.now),
             state: pass.state.take()?,
         });
         pass.cursor = last.last_offset.plus(1);
@@ -276,7 +278,7 @@ fn ending_by(parts: &[RunPart], last: Offset) -> &[RunPart] {
 fn parts_to_compact<'a>(context: &Context<'a>, at: TopicPartition, due: &Cleanable) -> &'a [RunPart] {
     let Some((_, partition)) = compacted(context.shard, at) else { return &[] };
     let parts = ending_by(partition.parts(), due.to);
-    let passed = Millis(0)..=context.shard.wall(context.now);
+    let passed = Millis(0)..=context.shard.retention_time(context.now);
     let has_work = parts.iter().any(|part| !part.clean || passed.contains(&part.horizon));
     let is_damaged = parts.iter().any(|part| context.runs.is_damaged(PartPlace::of(part)));
     if has_work && !is_damaged { parts } else { &[] }

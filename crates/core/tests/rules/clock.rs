@@ -36,15 +36,20 @@ fn timestamps_are_judged_by_the_wall_clock() {
 }
 
 #[test]
-fn retention_counts_from_the_wall_clock() {
+fn retention_follows_a_jump_of_the_wall_clock_after_the_grace_period() {
     let mut world = World::new();
     world.write(at(1, 0), plain(1)).unwrap();
     world.write(at(1, 0), stamped(world.now.0 + 3_000_000)).unwrap();
     let start = |world: &World| world.shard.partitions().get(at(1, 0)).unwrap().log_start().0;
     world.pass(DAY);
     assert_eq!(start(&world), 0);
-    set(&mut world, 7 * DAY);
-    world.pass(300_000);
+    let grace = world.shard.catalog().settings().retention_grace.0;
+    for offset in [7 * DAY, 0, 7 * DAY, 8 * DAY] {
+        set(&mut world, offset);
+        world.pass(grace - 1);
+        assert_eq!(start(&world), 0);
+    }
+    world.pass(300_001);
     assert!(start(&world) > 0);
 }
 

@@ -3,7 +3,7 @@
 use crate::cluster::requests::{create, end_offset, fetch, fetched, produce, produced};
 use crate::cluster::world::{Cluster, Node, Peer, eventually};
 use bytes::Bytes;
-use ottla_bucket::{Bucket, Creation, Object, Properties, Upload};
+use ottla_bucket::{Bucket, Creation, Page, Properties, Undeleted, Upload};
 use ottla_wire::messages::ProduceRequest;
 use std::io;
 use std::ops::Range;
@@ -34,12 +34,12 @@ impl Bucket for WithWal {
         self.0.get(key, range)
     }
 
-    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
-        self.0.list(folder, after)
+    fn list_page(&self, folder: &str, after: &str, token: Option<&str>) -> io::Result<Page> {
+        self.0.list_page(folder, after, token)
     }
 
-    fn delete(&self, keys: &[String]) -> io::Result<()> {
-        self.0.delete(keys)
+    fn delete_each(&self, keys: &[String]) -> io::Result<Option<Undeleted>> {
+        self.0.delete_each(keys)
     }
 
     fn properties(&self) -> Properties {

@@ -40,7 +40,7 @@ async fn c_23_c_24_a_node_is_in_metadata_during_its_session_and_keeps_its_id() {
 }
 
 #[tokio::test]
-async fn c_15_c_25_a_takeover_repeats_no_forwarded_request_and_keeps_idle_connections() {
+async fn c_15_c_25_a_takeover_repeats_no_produce_without_idempotence_and_keeps_idle_connections() {
     let cluster = Cluster::new(&[]);
     let leader = cluster.node().await;
     let mut successor = cluster.node().await;
@@ -126,22 +126,27 @@ async fn one_fetch_of_kafkajs_fails_after_a_takeover_so_that_it_looks_for_its_co
     let cluster = Cluster::new(&[]);
     let first = cluster.node().await;
     let mut second = cluster.node().await;
-    let mut peer = second.connect().await;
+    let third = cluster.node().await;
+    let mut peer = third.connect().await;
+    let mut named = third.connect().await;
     let mut request = fetch(create(&mut peer).await, 0);
     request.topics[0].topic = TOPIC.into();
     produced(&peer.call(&produce(1), 9).await).unwrap();
     end_offset(&mut peer).await;
     assert_eq!(fetched(&peer.call(&request, 11).await), Ok(vec![0]));
+    third.gate.close();
     drop(first);
     cluster.promote(&mut second).await;
+    third.gate.open();
+    end_offset(&mut third.connect().await).await;
 
-    let mut peer = second.connect().await;
+    let newcomer = fetched(&third.connect().await.call(&request, 11).await);
+    assert_eq!(newcomer, Ok(vec![0]), "it has never known the old coordinator");
     for (version, expected) in
         [(12, Ok(vec![0])), (11, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)), (11, Ok(vec![0]))]
     {
         assert_eq!(fetched(&peer.call(&request, version).await), expected, "version {version}");
     }
-    let mut named = second.connect().await;
     let software = ApiVersionsRequest {
         client_software_name: "librdkafka".into(),
         client_software_version: "1.9.2".into(),

@@ -4,8 +4,8 @@
 
 use ottla_broker::host::{self, ClusterHost, Host, HostOptions, RunningHost, SkippedTime, Snapshots};
 use ottla_broker::{
-    AdvertisedAddress, ClusterKey, Context, ContextOptions, ListenerConfig, Membership, NodeOptions, Server,
-    shared_settings,
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, ListenerConfig, Membership, NodeHealth,
+    NodeOptions, Server, shared_settings,
 };
 use ottla_bucket::{Client, Clock, MemoryBucket};
 use ottla_core::config::Settings;
@@ -79,6 +79,7 @@ pub(crate) struct Node {
     pub(crate) address: SocketAddr,
     pub(crate) gate: Arc<Gate>,
     pub(crate) host: Host,
+    pub(crate) health: NodeHealth,
     follower: Option<JoinHandle<Result<Option<RunningHost>, host::StartError>>>,
 }
 
@@ -120,6 +121,15 @@ impl Cluster {
 
     /// `advertised` replaces the node's own address.
     pub(crate) async fn node_at(&self, advertised: Option<SocketAddr>) -> Node {
+        self.try_node_at(advertised).await.unwrap()
+    }
+
+    /// Why a new node may not join.
+    pub(crate) async fn refusal(&self) -> String {
+        timeout(PATIENCE, self.try_node_at(None)).await.unwrap().err().unwrap().to_string()
+    }
+
+    async fn try_node_at(&self, advertised: Option<SocketAddr>) -> io::Result<Node> {
         let gate = Arc::new(Gate::default());
         let own = Arc::clone(&gate);
         let (host, reader, follower) =
@@ -128,9 +138,16 @@ impl Cluster {
                 ClusterHost::Replica(running) => (running.host, running.reader, Some(running.thread)),
             };
         let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let mut node = Node { server: None, address: socket.local_addr().unwrap(), gate, host, follower };
-        self.serve(&mut node, reader, socket, advertised).await;
-        node
+        let mut node = Node {
+            server: None,
+            address: socket.local_addr().unwrap(),
+            gate,
+            host,
+            health: NodeHealth::default(),
+            follower,
+        };
+        self.serve(&mut node, reader, socket, advertised).await?;
+        Ok(node)
     }
 
     async fn serve(
@@ -139,7 +156,7 @@ impl Cluster {
         reader: LogReader,
         socket: TcpListener,
         advertised: Option<SocketAddr>,
-    ) {
+    ) -> io::Result<()> {
         let settings = self.settings();
         let internal = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let listener = ListenerConfig::all(&settings, "127.0.0.1:0").unwrap().remove(0);
@@ -153,11 +170,13 @@ impl Cluster {
                 port: internal.local_addr().unwrap().port(),
             },
             settings,
+            health: node.health.clone(),
         };
-        let membership = Membership::join(&node.host, &reader, options, internal).await.unwrap();
+        let membership = Membership::join(&node.host, &reader, options, internal).await?;
         let options = ContextOptions::new(served.advertised().clone(), "bucket");
         let context = Context::new(node.host.clone(), reader, options).await.unwrap();
         node.server = Some(Server::bind_node(vec![(socket, served)], context, membership).unwrap());
+        Ok(())
     }
 
     /// Lets the leader's lease end, and serves the replica as the leader. No other replica may reach the bucket.
@@ -172,7 +191,7 @@ impl Cluster {
         node.host = running.host;
         let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let name = std::mem::replace(&mut node.address, socket.local_addr().unwrap());
-        self.serve(node, running.reader, socket, Some(name)).await;
+        self.serve(node, running.reader, socket, Some(name)).await.unwrap();
     }
 }
 

@@ -2,8 +2,10 @@
 //! so that a slow bucket does not delay the preparation of segments.
 
 use super::LogCore;
-use crate::remote::{Archive, Remote, SlotStore, WriteError};
+use crate::remote::{Archive, Bundler, Epoch, Remote, SlotStore, WriteError};
 use ottla_types::record::{LogRecord, PartitionRecord};
+use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -28,7 +30,7 @@ impl LogCore {
     }
 
     /// The body of the thread.
-    pub(crate) fn work_on_bucket_until_stopped(&self) {
+    pub(crate) fn work_on_bucket_until_stopped(self: &Arc<Self>) {
         while !self.lock().stop {
             if !self.work_on_bucket() {
                 std::thread::park_timeout(INTERVAL);
@@ -36,8 +38,8 @@ impl LogCore {
         }
     }
 
-    /// Returns whether objects were deleted: more may be due then.
-    pub(crate) fn work_on_bucket(&self) -> bool {
+    /// Returns whether more work may be due at once.
+    pub(crate) fn work_on_bucket(self: &Arc<Self>) -> bool {
         let Some(epoch) = self.remote.as_ref().map(Remote::epoch) else { return false };
         // The WAL may be failing over, and this node may not live to check the new primary.
         if self.slot_store().is_some_and(|store| !store.holds_lease()) && self.check_claim().is_ok() {
@@ -46,26 +48,66 @@ impl LogCore {
         if !self.options.threads {
             self.work_on_bundles();
         }
-        let work = || {
-            let due = epoch.due_deletions();
-            let deletes = !due.is_empty() || self.history.lock().next_task().is_some();
-            // The bucket must have the records that released these objects before it loses the objects.
-            if deletes || self.archive().is_some() {
-                self.update_bucket()?;
-            }
-            if deletes {
-                self.check_claim()?;
-            }
-            epoch.delete(&due)?;
-            epoch.list_earlier_epochs()?;
-            while deletes && self.work_on_history()? {}
-            epoch.sweep_data_objects()?;
-            Ok(!due.is_empty())
-        };
-        work().unwrap_or_else(|error: WriteError| {
+        // The failure of one task must not keep the others from running.
+        let outcomes = [
+            self.delete_released(epoch),
+            self.continue_listings(epoch).map_err(WriteError::from),
+            self.expire_history(epoch).map(|()| false),
+            epoch.sweep_data_objects().map(|()| false).map_err(WriteError::from),
+        ];
+        if let Some(Err(error)) = outcomes.iter().find(|outcome| outcome.is_err()) {
             tracing::warn!(%error, "background work on the bucket has failed");
-            false
-        })
+        }
+        outcomes.iter().any(|outcome| matches!(outcome, Ok(true)))
+    }
+
+    /// Returns whether any object was due.
+    fn delete_released(&self, epoch: &Epoch) -> Result<bool, WriteError> {
+        let due = epoch.deletions.due();
+        let deletes = !due.is_empty();
+        if deletes {
+            self.prepare_deletion()?;
+        } else if self.archive().is_some() {
+            self.update_bucket()?;
+        }
+        epoch.deletions.delete(due);
+        Ok(deletes)
+    }
+
+    /// The bucket must have the records that released an object before it loses the object.
+    fn prepare_deletion(&self) -> Result<(), WriteError> {
+        self.update_bucket()?;
+        self.check_claim()
+    }
+
+    fn expire_history(&self, epoch: &Epoch) -> Result<(), WriteError> {
+        // Freeing has no effect on a segment or a run that is not known yet.
+        let knows_runs = self.slot_store().is_none_or(|store| store.run_listing.lock().is_none());
+        if epoch.is_fully_indexed() && knows_runs && self.history.lock().next_task().is_some() {
+            self.prepare_deletion()?;
+            while self.work_on_history()? {}
+        }
+        Ok(())
+    }
+
+    /// Requests one more page of each listing of what earlier leaders have left, so that neither deletions nor a stop
+    /// wait for the end of a long one. Returns whether pages remain.
+    fn continue_listings(self: &Arc<Self>, epoch: &Epoch) -> io::Result<bool> {
+        let knows_runs = self.continue_run_listing(epoch)?;
+        let knows_log = epoch.continue_full_listing()?
+            && self.bundler().map_or(Ok(true), Bundler::continue_full_listing)?;
+        Ok(!(knows_runs && knows_log))
+    }
+
+    /// Returns whether the listing has ended.
+    fn continue_run_listing(self: &Arc<Self>, epoch: &Epoch) -> io::Result<bool> {
+        let Some(store) = self.slot_store() else { return Ok(true) };
+        let mut listing = store.run_listing.lock();
+        let Some(unfinished) = &mut *listing else { return Ok(true) };
+        let Some(listed) = unfinished.advance()? else { return Ok(false) };
+        *listing = None;
+        self.runs().reconcile(&listed, epoch.run_base()).map_err(io::Error::other)?;
+        Ok(true)
     }
 
     /// With a WAL: notes the durable end of the log in the bucket.

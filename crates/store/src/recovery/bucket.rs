@@ -10,12 +10,13 @@ use crate::names::Listing;
 use crate::options::{BucketOptions, Callbacks, Options};
 use crate::reader::LogReader;
 use crate::remote::{
-    BucketBlobs, BucketIdentity, Epoch, NextSlot, Remote, SlotStore, Usage, claim_bucket, note_reached,
+    BucketBlobs, BucketIdentity, Epoch, NextSlot, Remote, RunListing, SlotStore, Usage, claim_bucket,
+    note_reached,
 };
 use crate::stats::LogStats;
-use ottla_bucket::Object;
+use ottla_bucket::{ClockSkew, Object};
 use ottla_disk_format::Identity;
-use ottla_disk_format::slots::{Event, Seal, Slot, SlotObject, Timing};
+use ottla_disk_format::slots::{Event, SNAPSHOT_FOLDER, Seal, Slot, SlotObject, Timing};
 use ottla_types::LogPosition;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -41,6 +42,7 @@ pub struct LogFollower {
     /// A slot that no lost object can have occupied, so a claim of it needs no further check.
     confirmed_end: Option<Slot>,
     may_claim: bool,
+    handicap: Duration,
     has_session: bool,
     /// The follower has found the next slot free at least once.
     has_seen_end: bool,
@@ -48,7 +50,7 @@ pub struct LogFollower {
     has_seen_leader: bool,
     /// The last slot for which the leader got more time.
     excused: Option<Slot>,
-    /// The blobs, which are listed during the last claim.
+    /// The snapshots, which are listed during the last claim.
     listing: Option<JoinHandle<std::io::Result<Vec<Object>>>>,
     /// The position of the last seal that was read, or 0.
     epoch_start: LogPosition,
@@ -100,6 +102,7 @@ impl LogFollower {
             last_at_end: None,
             confirmed_end: None,
             may_claim: true,
+            handicap: Duration::ZERO,
             has_session: false,
             has_seen_end: false,
             has_seen_leader: false,
@@ -121,11 +124,10 @@ impl LogFollower {
         })
     }
 
-    /// Whether the follower continues after this error. While the leader keeps its session, a database that commits
-    /// nothing must not end the replica, which still serves consumers (C-46).
+    /// Whether the follower continues after this error. A store that fails does not end a replica by itself, because
+    /// all nodes may share the fault, and the replica still serves consumers (C-46).
     pub fn outlast(&mut self, error: &OpenError) -> bool {
-        let continues =
-            matches!(error, OpenError::Bucket(_)) && self.has_session && self.bucket.client.bucket.has_wal();
+        let continues = matches!(error, OpenError::Bucket(_));
         if continues {
             self.last_slot_read = self.bucket.client.clock.now() + OUTAGE_GRACE;
             self.excused = None;
@@ -165,12 +167,12 @@ impl LogFollower {
         }
     }
 
-    /// If the claim succeeds, the log has ended before this listing, which so has every blob that a record names.
+    /// If the claim succeeds, the log has ended before this listing, which so has the newest snapshot.
     fn begin_listing(&mut self) {
         let client = self.bucket.client.clone();
         let thread = std::thread::Builder::new().name("ottla-list".to_owned());
         self.listing = (client.parallelism > 1)
-            .then(|| thread.spawn(move || BucketBlobs::listing(&client)).ok())
+            .then(|| thread.spawn(move || client.list(SNAPSHOT_FOLDER, "")).ok())
             .flatten();
     }
 
@@ -217,6 +219,21 @@ impl LogFollower {
         }
     }
 
+    /// How this machine's clock differs from the store's, as of the last response.
+    pub fn clock_skew(&self) -> Option<ClockSkew> {
+        self.bucket.client.clock_skew()
+    }
+
+    /// The number of seals that were read.
+    pub fn epoch(&self) -> u32 {
+        self.scan.follower.slot().claim.epoch
+    }
+
+    /// Makes this node wait this much longer before it claims the log, so that a healthier one comes first.
+    pub fn set_handicap(&mut self, handicap: Duration) {
+        self.handicap = handicap;
+    }
+
     /// The position after everything that was read.
     pub fn end(&self) -> LogPosition {
         LogPosition(self.scan.follower.slot().position)
@@ -241,16 +258,18 @@ impl LogFollower {
 
     /// How long the leader may remain silent before this node claims the log.
     pub fn time_until_claim(&self) -> Duration {
+        let time_until = |silence: Duration| {
+            (self.last_slot_read + silence + self.handicap).saturating_sub(self.bucket.client.clock.now())
+        };
         if !self.scan.follower.has_leader() {
-            return Duration::ZERO;
+            return if self.handicap.is_zero() { Duration::ZERO } else { time_until(Duration::ZERO) };
         }
         // A crash closes the session. With an open one the leader is more often slow than lost, and a takeover would
         // cost its clients more than the wait.
         let timing = if self.has_session { Timing::BUCKET } else { self.bucket.timing() };
         // A leader that writes to the original of this WAL shows itself in the bucket meanwhile (C-45).
         let may_be_copy = self.bucket.client.bucket.has_wal() && !self.has_seen_leader;
-        let silence = if may_be_copy { Timing::BUNDLE_SILENCE } else { timing.takeover_after };
-        (self.last_slot_read + silence).saturating_sub(self.bucket.client.clock.now())
+        time_until(if may_be_copy { Timing::BUNDLE_SILENCE } else { timing.takeover_after })
     }
 
     /// Call this when the leader has reported that the log ends here. The follower then lists no slots to read ahead.
@@ -279,11 +298,12 @@ impl LogFollower {
         self.scan.reader.set_next_slots(to_download.into_iter());
     }
 
-    /// A reader of the batches that were replayed so far, and of all later ones.
-    pub fn reader(&mut self) -> Result<LogReader, OpenError> {
+    /// A reader of the batches that were replayed so far, and of all later ones. The state refers to `runs`.
+    pub fn reader(&mut self, runs: BTreeSet<u64>) -> Result<LogReader, OpenError> {
+        let next = self.scan.follower.slot();
         let replica = match self.replica.take() {
             Some(replica) => replica,
-            None => ReplicaLog::open(&self.bucket, self.options, self.identity, self.scan.follower.slot())?,
+            None => ReplicaLog::open(&self.bucket, self.options, self.identity, next, runs)?,
         };
         Ok(self.replica.insert(replica).reader())
     }
@@ -293,9 +313,10 @@ impl LogFollower {
         self.replica.iter().for_each(|replica| replica.retain(runs, is_needed));
     }
 
-    /// After [`FollowStep::Claimed`]: writes the opening group, and returns the log for appending.
-    pub fn lead(self, callbacks: Callbacks) -> Result<OpenLog, OpenError> {
-        let LogFollower { bucket, options, identity, scan, listing, confirmed_end, .. } = self;
+    /// After [`FollowStep::Claimed`]: writes the opening group, and returns the log for appending. If the caller names
+    /// the `runs` that its state refers to, the log looks for the others in the background.
+    pub fn lead(self, callbacks: Callbacks, runs: Option<BTreeSet<u64>>) -> Result<OpenLog, OpenError> {
+        let LogFollower { bucket, options, identity, scan, listing, confirmed_end, replica, .. } = self;
         if bucket.client.bucket.has_wal() {
             let slot = confirmed_end.ok_or(OpenError::Outdated)?;
             let seal = Seal { slot, nonce: scan.follower.slot().claim.nonce, is_resignation: false };
@@ -303,14 +324,23 @@ impl LogFollower {
             claim_bucket(&bucket.client, identity.log_id, seal)?;
         }
         let epoch = Arc::new(Epoch::new(&bucket, identity, scan.follower.slot()));
-        let listed = listing.and_then(|thread| thread.join().ok()?.ok());
-        let listed = listed.map_or_else(|| BucketBlobs::listing(&bucket.client), Ok)?;
-        let blobs = BucketBlobs::of_listing(&bucket.client, Some(Arc::clone(&epoch)), listed);
-        let listing = Listing::of(blobs.list()?);
+        replica.into_iter().for_each(|replica| epoch.inherit(replica.epoch()));
+        let blobs = if runs.is_some() {
+            let listed = listing.and_then(|thread| thread.join().ok()?.ok());
+            let listed = listed.map_or_else(|| bucket.client.list(SNAPSHOT_FOLDER, ""), Ok)?;
+            BucketBlobs::of_listing(&bucket.client, Some(Arc::clone(&epoch)), listed)
+        } else {
+            BucketBlobs::load(&bucket.client, Some(Arc::clone(&epoch)))?
+        };
+        let run_listing = runs.is_some().then(|| RunListing::new(blobs.clone()));
+        let mut listing = Listing::of(blobs.list()?);
+        listing.runs.extend(runs.into_iter().flatten());
+        let newest = listing.snapshots.last().copied();
+        let snapshot =
+            newest.and_then(|position| Some(Slot { claim: blobs.claim_of_snapshot(position)?, position }));
         let stats = Arc::new(LogStats::new());
-        let store = Arc::new(
-            SlotStore::new(Arc::clone(&epoch), &bucket, options.threads, Arc::clone(&stats)).leading(),
-        );
+        let store = SlotStore::new(Arc::clone(&epoch), &bucket, options.threads, Arc::clone(&stats));
+        let store = Arc::new(store.leading(snapshot, run_listing));
         let groups = Arc::new(Arc::clone(&store));
         let storage = storage(identity, &listing, groups, Arc::new(blobs), Some(Remote::Log(store)));
         let chain = scan.follower.chain();
@@ -334,7 +364,7 @@ pub(super) fn open(
         match follower.read_next(replay)? {
             FollowStep::Advanced => {}
             FollowStep::AtEnd => clock.sleep(follower.time_until_claim().min(POLL_INTERVAL)),
-            FollowStep::Claimed => return follower.lead(callbacks),
+            FollowStep::Claimed => return follower.lead(callbacks, None),
         }
     }
 }

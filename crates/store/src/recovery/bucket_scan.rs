@@ -39,7 +39,7 @@ pub(crate) struct BucketScan {
 impl BucketScan {
     pub(crate) fn new(client: &Client, found: BucketIdentity) -> Result<BucketScan, OpenError> {
         let scan =
-            BucketScan::with_snapshots_up_to(client, found, &BucketBlobs::load(client, None)?, u64::MAX)?;
+            BucketScan::with_snapshots_up_to(client, found, &BucketBlobs::load_snapshots(client)?, u64::MAX)?;
         check_claims(client, found.identity.log_id)?;
         Ok(BucketScan { proven: read_reached(client, scan.proven)?, ..scan })
     }
@@ -52,7 +52,7 @@ impl BucketScan {
         if !client.bucket.has_wal() {
             return Ok((BucketScan::new(client, found)?, 0));
         }
-        let blobs = BucketBlobs::load(client, None)?;
+        let blobs = BucketBlobs::load_snapshots(client)?;
         let reached =
             read_reached(client, Listing::of(blobs.list()?).snapshots.last().copied().unwrap_or(0))?;
         let groups = list_slots(client, LOG_FOLDER, "")?.into_iter().rfind(|object| !object.is_seal());

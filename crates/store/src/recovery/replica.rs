@@ -1,7 +1,6 @@
 //! The log of a node that follows a leader: it can only be read, and learns of slots and runs from the follower.
 
 use super::{ReplayItem, storage};
-use crate::blob::BlobStore;
 use crate::error::OpenError;
 use crate::log_core::{GroupChain, LogCore, State};
 use crate::names::Listing;
@@ -23,17 +22,18 @@ pub(super) struct ReplicaLog {
 }
 
 impl ReplicaLog {
-    /// `next` is the slot that the follower reads next.
+    /// `next` is the slot that the follower reads next, and the state refers to `runs`.
     pub(super) fn open(
         bucket: &BucketOptions,
         options: Options,
         identity: Identity,
         next: Slot,
+        runs: BTreeSet<u64>,
     ) -> Result<ReplicaLog, OpenError> {
         let epoch = Arc::new(Epoch::new(bucket, identity, next));
         let stats = Arc::new(LogStats::new());
-        let blobs = BucketBlobs::load(&bucket.client, None)?;
-        let listing = Listing::of(blobs.list()?);
+        let blobs = BucketBlobs::of_listing(&bucket.client, None, Vec::new());
+        let listing = Listing { runs, ..Listing::default() };
         let store = Arc::new(SlotStore::new(Arc::clone(&epoch), bucket, options.threads, Arc::clone(&stats)));
         let groups = Arc::new(Arc::clone(&store));
         let storage = storage(identity, &listing, groups, Arc::new(blobs), Some(Remote::Log(store)));
@@ -54,6 +54,10 @@ impl ReplicaLog {
 
     pub(super) fn reader(&self) -> LogReader {
         LogReader::new(Arc::clone(&self.core))
+    }
+
+    pub(super) fn epoch(&self) -> &Epoch {
+        &self.epoch
     }
 
     /// Makes the content of a slot readable.

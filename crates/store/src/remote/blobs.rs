@@ -9,10 +9,10 @@ use crate::names::{
     manifest_name, manifest_position, run_name, run_number, snapshot_name, snapshot_position,
 };
 use bytes::Bytes;
-use ottla_bucket::{Client, Creation, Object, Upload};
+use ottla_bucket::{Client, Creation, Object, PagedListing, Upload};
 use ottla_disk_format::slots::{Claim, SNAPSHOT_FOLDER};
 use ottla_sync::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
@@ -37,11 +37,14 @@ pub(crate) struct BucketBlobs {
 
 impl BucketBlobs {
     pub(crate) fn load(client: &Client, epoch: Option<Arc<Epoch>>) -> io::Result<BucketBlobs> {
-        Ok(BucketBlobs::of_listing(client, epoch, BucketBlobs::listing(client)?))
+        let listings =
+            client.in_parallel(&[SNAPSHOT_FOLDER, RUN_FOLDER], |folder| client.list(folder, ""))?;
+        Ok(BucketBlobs::of_listing(client, epoch, listings.concat()))
     }
 
-    pub(crate) fn listing(client: &Client) -> io::Result<Vec<Object>> {
-        Ok(client.in_parallel(&[SNAPSHOT_FOLDER, RUN_FOLDER], |folder| client.list(folder, ""))?.concat())
+    /// As [`BucketBlobs::load`], without the listing of the runs, which grows with the data. They can still be opened.
+    pub(crate) fn load_snapshots(client: &Client) -> io::Result<BucketBlobs> {
+        Ok(BucketBlobs::of_listing(client, None, client.list(SNAPSHOT_FOLDER, "")?))
     }
 
     /// A leader leaves out the blobs of later epochs: it may be deposed already, and would delete its successor's runs
@@ -140,7 +143,9 @@ impl BlobStore for BucketBlobs {
         let object = self.objects.lock().remove(name);
         // A replica only forgets the object (C-27).
         if let Some(epoch) = &self.epoch {
-            epoch.delete_later(object.map(|object| object.key).or_else(|| run_number(name).map(run_key)));
+            epoch
+                .deletions
+                .schedule(object.map(|object| object.key).or_else(|| run_number(name).map(run_key)));
         }
         Ok(())
     }
@@ -156,6 +161,29 @@ impl BlobStore for BucketBlobs {
 
     fn is_remote(&self) -> bool {
         true
+    }
+}
+
+/// The listing of the runs of earlier epochs, which a leader makes in the background.
+pub(crate) struct RunListing {
+    blobs: BucketBlobs,
+    pages: PagedListing,
+}
+
+impl RunListing {
+    pub(crate) fn new(blobs: BucketBlobs) -> RunListing {
+        RunListing { blobs, pages: PagedListing::new(RUN_FOLDER, "") }
+    }
+
+    /// Requests the next page, and returns the numbers of the runs after the last one.
+    pub(crate) fn advance(&mut self) -> io::Result<Option<BTreeSet<u64>>> {
+        let BucketBlobs { client, epoch, objects } = &self.blobs;
+        let Some(listing) = client.advance(&mut self.pages)? else { return Ok(None) };
+        let mut found =
+            std::mem::take(&mut *BucketBlobs::of_listing(client, epoch.clone(), listing).objects.lock());
+        let numbers = found.keys().filter_map(|name| run_number(name)).collect();
+        objects.lock().append(&mut found);
+        Ok(Some(numbers))
     }
 }
 

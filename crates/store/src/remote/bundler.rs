@@ -3,14 +3,16 @@
 //! The bundles have the record that releases an object before the object is deleted, and all of the log up to a
 //! snapshot before that is written. So the bucket alone is always a whole log.
 
-use super::bundles::{list_bundles, slots_between, write_bundle};
+use super::bundles::{assemble_bundle, list_bundles, slots_between, stage_bundle, write_bundle};
 use super::claims::is_last_claim;
 use super::epoch::{Epoch, WriteError};
+use super::unbundled::{CopyBacklog, Unbundled};
 use crate::error::LogFailure;
 use crate::recent::RecentGroups;
-use ottla_disk_format::slots::{BundleName, Slot, SlotObject, Timing, next_bundle};
+use ottla_bucket::{PagedListing, Upload};
+use ottla_disk_format::slots::{BUNDLE_FOLDER, BundleName, Slot, SlotObject, Timing};
 use ottla_sync::Mutex;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
@@ -18,12 +20,15 @@ use std::time::Duration;
 
 pub(crate) struct Bundler {
     epoch: Arc<Epoch>,
-    /// The sizes of the slots that are written and not bundled yet.
-    pending: Mutex<BTreeMap<Slot, u64>>,
+    /// Where replay from the newest snapshot of the earlier epochs begins.
+    snapshot: Option<Slot>,
+    pending: Mutex<Unbundled>,
+    /// Whether `pending` has the slots of earlier epochs. A takeover does not wait for that.
+    is_listed: AtomicBool,
     /// The bundles that may exist.
     stored: Mutex<BTreeSet<BundleName>>,
-    /// Whether `pending` and `stored` have those of earlier epochs. A takeover does not wait for that.
-    is_listed: AtomicBool,
+    /// Until `stored` has the bundles of earlier epochs.
+    full_listing: Mutex<Option<PagedListing>>,
     /// When the last bundle was begun. One thread at a time writes bundles, and holds this lock.
     last_begun: Mutex<Option<Duration>>,
     next_round: Mutex<Duration>,
@@ -35,13 +40,15 @@ pub(crate) struct Bundler {
 
 impl Bundler {
     /// The epoch must have claimed the bucket.
-    pub(super) fn new(epoch: Arc<Epoch>) -> Bundler {
+    pub(super) fn new(epoch: Arc<Epoch>, snapshot: Option<Slot>) -> Bundler {
         Bundler {
             end: epoch.first.position.into(),
             epoch,
+            snapshot,
             pending: Mutex::default(),
             stored: Mutex::default(),
             is_listed: false.into(),
+            full_listing: Mutex::new(Some(PagedListing::new(BUNDLE_FOLDER, ""))),
             last_begun: Mutex::default(),
             next_round: Mutex::default(),
             checks: 0.into(),
@@ -50,7 +57,11 @@ impl Bundler {
     }
 
     pub(super) fn add(&self, object: SlotObject) {
-        self.pending.lock().insert(object.slot, object.size);
+        self.pending.lock().add(object);
+    }
+
+    pub(crate) fn backlog(&self) -> Option<CopyBacklog> {
+        self.pending.lock().backlog()
     }
 
     /// Everything before this position is in the bucket.
@@ -76,53 +87,122 @@ impl Bundler {
 
     /// Returns when the log is in the bucket up to `durable`, which is the end of a group.
     pub(crate) fn copy_up_to(&self, durable: u64, recent: &RecentGroups) -> Result<(), WriteError> {
-        let Epoch { client, identity, first, .. } = &*self.epoch;
-        let geometry = identity.geometry;
+        let Epoch { client, identity, .. } = &*self.epoch;
         let mut last_begun = self.last_begun.lock();
-        let was_listed = self.is_listed();
-        if !was_listed {
-            self.list_earlier_epochs()?;
+        if !self.is_listed() {
+            self.add_earlier_slots()?;
         }
         loop {
-            let slots = {
-                let pending = self.pending.lock();
-                let slots = pending.range(..self.epoch.slot(durable));
-                next_bundle(slots.map(|(slot, size)| SlotObject { slot: *slot, size: *size }), geometry)
-            };
-            let Some(last) = slots.last() else { break };
-            // The bundle of a history that has lost would make the other one look incomplete.
-            if last_begun.is_none_or(|time| client.clock.now() > time + Timing::BUNDLE_LEASE) {
-                self.check_claim()?;
+            let bundles = self.pending.lock().next_bundles(self.epoch.slot(durable), identity.geometry);
+            if bundles.is_empty() {
+                return Ok(());
             }
-            let name = BundleName { end: last.end(geometry), writer: first.claim };
             let begun = client.clock.now();
-            self.stored.lock().insert(name);
-            let in_memory = |object: SlotObject| {
-                (!object.is_seal()).then(|| recent.get(object.start(geometry), object.size as usize))?
-            };
-            write_bundle(client, name, &slots, &in_memory)?;
-            *last_begun = Some(begun);
-            self.pending.lock().extract_if(..=last.slot, |_, _| true).for_each(drop);
-            self.end.store(name.end, SeqCst);
+            self.store(&bundles, recent, &mut last_begun)
+                .inspect_err(|_| self.pending.lock().note_failure())?;
+            self.pending.lock().note_stored(&bundles, client.clock.now() - begun);
         }
-        if !was_listed {
-            self.delete_where(|segment| !self.epoch.has_segment(segment));
+    }
+
+    /// Uploads consecutive bundles at once. They become visible in their order, so the bucket's log never has a gap.
+    fn store(
+        &self,
+        bundles: &[Vec<SlotObject>],
+        recent: &RecentGroups,
+        last_begun: &mut Option<Duration>,
+    ) -> Result<(), WriteError> {
+        let client = &self.epoch.client;
+        let mut begun = self.begin_bundle(*last_begun)?;
+        let indexed = Vec::from_iter(bundles.iter().enumerate());
+        // A failure must not discard the uploads before it.
+        let uploads = client.in_parallel(&indexed, |(index, slots)| {
+            io::Result::Ok(self.upload(slots, recent, *index == 0))
+        })?;
+        for (slots, upload) in bundles.iter().zip(uploads) {
+            if let Some(staged) = upload? {
+                begun = self.begin_bundle(*last_begun)?;
+                client.retry(|_| staged.complete())?;
+            }
+            *last_begun = Some(begun);
+            self.pending.lock().remove_up_to(last_of(slots).slot);
+            self.end.store(self.name_of(slots).end, SeqCst);
         }
         Ok(())
     }
 
-    fn list_earlier_epochs(&self) -> io::Result<()> {
+    /// Returns the time. The bundle of a history that has lost would make the other one look incomplete.
+    fn begin_bundle(&self, last_begun: Option<Duration>) -> Result<Duration, WriteError> {
+        let clock = &self.epoch.client.clock;
+        if last_begun.is_none_or(|time| clock.now() > time + Timing::BUNDLE_LEASE) {
+            self.check_claim()?;
+        }
+        Ok(clock.now())
+    }
+
+    /// Stores the first bundle. For a later one, returns the upload that remains to be completed.
+    fn upload(
+        &self,
+        slots: &[SlotObject],
+        recent: &RecentGroups,
+        is_first: bool,
+    ) -> io::Result<Option<Box<dyn Upload>>> {
+        let Epoch { client, identity, .. } = &*self.epoch;
+        let in_memory = |object: SlotObject| {
+            (!object.is_seal()).then(|| recent.get(object.start(identity.geometry), object.size as usize))?
+        };
+        let name = self.name_of(slots);
+        self.stored.lock().insert(name);
+        let begun = client.clock.now();
+        let bytes = assemble_bundle(client, slots, &in_memory)?;
+        if !is_first {
+            return stage_bundle(client, name, &bytes).map(Some);
+        }
+        write_bundle(client, name, &bytes)?;
+        self.pending.lock().note_upload(bytes.len() as u64, client.clock.now() - begun);
+        Ok(None)
+    }
+
+    fn name_of(&self, slots: &[SlotObject]) -> BundleName {
+        BundleName { end: last_of(slots).end(self.epoch.identity.geometry), writer: self.epoch.first.claim }
+    }
+
+    /// Adds the slots that earlier leaders have not copied.
+    fn add_earlier_slots(&self) -> io::Result<()> {
         let Epoch { client, first, .. } = &*self.epoch;
-        self.epoch.list_earlier_epochs()?;
-        let mut bundles = list_bundles(client, 0)?;
-        // A node that is deposed already must leave the bundles of its successor alone (C-30).
-        bundles.retain(|name| name.writer.epoch <= first.claim.epoch);
-        let end = bundles.iter().map(|name| name.end).rfind(|end| *end <= first.position).unwrap_or(0);
-        slots_between(client, end, *first)?.into_iter().for_each(|object| self.add(object));
-        self.stored.lock().extend(bundles);
+        let last_end_after = |position| {
+            let bundles = list_bundles(client, position)?.into_iter().filter(|name| self.is_inherited(*name));
+            io::Result::Ok(bundles.map(|name| name.end).rfind(|end| *end <= first.position))
+        };
+        // The bundles reach every snapshot, so neither listing needs the history. But older versions wrote none.
+        let floor = self.snapshot.map(|slot| Slot { position: slot.position.saturating_sub(1), ..slot });
+        let recent_end = floor.map(|floor| last_end_after(floor.position)).transpose()?.flatten();
+        let (after, end) = match floor.zip(recent_end) {
+            Some((floor, end)) => (floor.key(), end),
+            None => (String::new(), last_end_after(0)?.unwrap_or(0)),
+        };
+        slots_between(client, &after, end, *first)?.into_iter().for_each(|object| self.add(object));
         self.end.store(end, SeqCst);
         self.is_listed.store(true, SeqCst);
         Ok(())
+    }
+
+    /// A node that is deposed already must leave the bundles of its successor alone (C-30).
+    fn is_inherited(&self, name: BundleName) -> bool {
+        name.writer.epoch <= self.epoch.first.claim.epoch
+    }
+
+    /// Requests the next page of all bundles, and returns whether they are known. After the last page, it schedules the
+    /// deletion of those whose segments are gone.
+    pub(crate) fn continue_full_listing(&self) -> io::Result<bool> {
+        assert!(self.epoch.is_fully_indexed(), "a segment that is not listed yet would count as gone");
+        let mut listing = self.full_listing.lock();
+        let Some(unfinished) = &mut *listing else { return Ok(true) };
+        let Some(objects) = self.epoch.client.advance(unfinished)? else { return Ok(false) };
+        let names = objects.iter().filter_map(|object| BundleName::parse_key(&object.key));
+        self.stored.lock().extend(names.filter(|name| self.is_inherited(*name)));
+        self.delete_where(|segment| !self.epoch.has_segment(segment));
+        *listing = None;
+        Ok(true)
     }
 
     /// Schedules the deletion of the bundles of some segments.
@@ -130,7 +210,7 @@ impl Bundler {
         let geometry = self.epoch.identity.geometry;
         let freed =
             Vec::from_iter(self.stored.lock().extract_if(.., |name| is_freed(name.segment(geometry))));
-        self.epoch.delete_later(freed.into_iter().map(BundleName::key));
+        self.epoch.deletions.schedule(freed.into_iter().map(BundleName::key));
     }
 
     /// Fails if a later epoch has claimed the bucket, from this WAL or from a copy of it.
@@ -154,4 +234,9 @@ impl Bundler {
     pub(crate) fn confirmed_check(&self) -> u64 {
         self.confirmed_check.load(SeqCst)
     }
+}
+
+fn last_of(bundle: &[SlotObject]) -> SlotObject {
+    let Some(last) = bundle.last() else { unreachable!("a bundle has at least one group") };
+    *last
 }

@@ -2,7 +2,7 @@
 
 use super::requests::list_slots;
 use bytes::Bytes;
-use ottla_bucket::{Client, Creation, ObjectRead};
+use ottla_bucket::{Client, Creation, ObjectRead, Upload};
 use ottla_disk_format::Geometry;
 use ottla_disk_format::slots::{
     BUNDLE_FOLDER, BundleName, Claim, Inventory, LOG_FOLDER, Slot, SlotObject, encode_bundle, next_bundle,
@@ -21,20 +21,24 @@ pub(crate) fn bundled_end(client: &Client, position: u64) -> io::Result<u64> {
     Ok(list_bundles(client, position)?.last().map_or(position, |last| last.end))
 }
 
-/// The slots of the log from a position up to `end`.
-pub(super) fn slots_between(client: &Client, position: u64, end: Slot) -> io::Result<Vec<SlotObject>> {
-    let mut slots = Inventory::with_seals(&list_slots(client, LOG_FOLDER, "")?, end);
+/// The slots of the log from a position up to `end`. Their keys sort after `after`.
+pub(super) fn slots_between(
+    client: &Client,
+    after: &str,
+    position: u64,
+    end: Slot,
+) -> io::Result<Vec<SlotObject>> {
+    let mut slots = Inventory::with_seals(&list_slots(client, LOG_FOLDER, after)?, end);
     slots.retain(|object| object.slot.position >= position);
     Ok(slots)
 }
 
-/// Writes these slots as one bundle. `in_memory` gives the content of those that need not be read.
-pub(super) fn write_bundle(
+/// The content of the bundle of these slots. `in_memory` gives the content of those that need not be read.
+pub(super) fn assemble_bundle(
     client: &Client,
-    name: BundleName,
     slots: &[SlotObject],
     in_memory: &dyn Fn(SlotObject) -> Option<Bytes>,
-) -> io::Result<()> {
+) -> io::Result<Bytes> {
     let known = Vec::from_iter(slots.iter().map(|object| in_memory(*object)));
     // A demoted primary may have another seal of the same size. Only a whole read proves that a row is replicated.
     let read = |object: &SlotObject| ObjectRead {
@@ -46,9 +50,19 @@ pub(super) fn write_bundle(
     );
     let mut fetched = if reads.is_empty() { Vec::new() } else { client.read_all(&reads)? }.into_iter();
     let contents = known.into_iter().filter_map(|known| known.or_else(|| fetched.next()));
-    let bytes = encode_bundle(&Vec::from_iter(slots.iter().map(|object| object.slot).zip(contents)));
+    Ok(encode_bundle(&Vec::from_iter(slots.iter().map(|object| object.slot).zip(contents))))
+}
+
+/// Uploads a bundle that becomes visible only when the result is completed.
+pub(super) fn stage_bundle(client: &Client, name: BundleName, bytes: &Bytes) -> io::Result<Box<dyn Upload>> {
+    let upload = client.retry(|bucket| bucket.upload(&name.key()))?;
+    client.retry(|_| upload.put_part(0, bytes))?;
+    Ok(upload)
+}
+
+pub(super) fn write_bundle(client: &Client, name: BundleName, bytes: &Bytes) -> io::Result<()> {
     let key = name.key();
-    client.retry(|bucket| match bucket.create(&key, &bytes)? {
+    client.retry(|bucket| match bucket.create(&key, bytes)? {
         Creation::Created => Ok(()),
         // No other node has this name, so an object there is from an earlier attempt (C-04).
         Creation::Exists => bucket
@@ -60,12 +74,13 @@ pub(super) fn write_bundle(
 
 /// Bundles what the bucket lacks of a log that no leader writes.
 pub(crate) fn bundle_stopped_log(client: &Client, geometry: Geometry, end: Slot) -> io::Result<()> {
-    let slots = slots_between(client, bundled_end(client, 0)?, end)?;
+    let slots = slots_between(client, "", bundled_end(client, 0)?, end)?;
     let mut rest = &slots[..];
     loop {
         let bundle = next_bundle(rest.iter().copied(), geometry);
         let Some(last) = bundle.last() else { return Ok(()) };
-        write_bundle(client, BundleName { end: last.end(geometry), writer: end.claim }, &bundle, &|_| None)?;
+        let name = BundleName { end: last.end(geometry), writer: end.claim };
+        write_bundle(client, name, &assemble_bundle(client, &bundle, &|_| None)?)?;
         rest = &rest[bundle.len()..];
     }
 }

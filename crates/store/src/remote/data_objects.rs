@@ -107,7 +107,7 @@ impl DataObjects {
         let (bytes, addresses) = encode(self.log_id, number, batches).ok_or(io::ErrorKind::FileTooLarge)?;
         let key = key(number);
         let bytes = Bytes::from(bytes);
-        self.client.retry(|bucket| match bucket.create(&key, &bytes)? {
+        self.client.retry(|bucket| match bucket.create_hedged(&key, &bytes)? {
             Creation::Created => Ok(()),
             // No other node has this number, so an object there is from an earlier attempt (C-04).
             Creation::Exists => bucket.get(&key, Some(0..1))?.map(drop).ok_or_else(|| not_found(&key)),

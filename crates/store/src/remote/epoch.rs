@@ -1,28 +1,25 @@
 //! An epoch that this node leads: writes slots, finds the objects of log positions, and deletes objects. A replica
 //! uses it only to find objects.
 
+use super::deletions::Deletions;
 use super::reached::note_reached;
-use super::requests::{execute, list_slots};
+use super::requests::execute;
 use crate::error::LogFailure;
 use crate::options::BucketOptions;
 use crate::recent::RecentGroups;
 use bytes::Bytes;
-use ottla_bucket::{Client, LostWrites, ObjectRead};
+use ottla_bucket::{Client, LostWrites, ObjectRead, PagedListing};
 use ottla_disk_format::data_object::{DATA_FOLDER, parse_key};
-use ottla_disk_format::slots::{
-    Inventory, LOG_FOLDER, Response, Seal, Slot, SlotObject, SlotWriter, WriteOutcome,
-};
+use ottla_disk_format::slots::{LOG_FOLDER, Response, Seal, Slot, SlotObject, SlotWriter, WriteOutcome};
 use ottla_disk_format::{Identity, peek_group};
 use ottla_sync::Mutex;
 use ottla_types::NeededObjects;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
-use std::time::Duration;
 
 pub(crate) const RUNS_PER_EPOCH: u64 = 1_000_000_000;
-pub(crate) const MAX_KEYS_PER_DELETE: usize = 1000;
 const MAX_NAMED_SLOTS: usize = 32;
 /// With a WAL, a leader sends this many slots to a replica at once, and none after this many bytes.
 const MAX_SENT_SLOTS: usize = 1024;
@@ -44,14 +41,15 @@ pub(crate) struct Epoch {
     pub(crate) identity: Identity,
     /// The first slot.
     pub(crate) first: Slot,
-    delete_delay: Duration,
     /// The objects with groups, by the position of their first group.
     index: Mutex<BTreeMap<u64, SlotObject>>,
-    /// Whether the index has the objects of earlier epochs. A takeover does not wait for that listing.
-    is_listed: AtomicBool,
-    listing: Mutex<()>,
-    /// Keys with the time at which they are due. What a stop leaves here, the next leader finds again.
-    deletions: Mutex<VecDeque<(Duration, String)>>,
+    /// The index lacks no object from this position on. A takeover waits for no listing of the earlier ones.
+    pub(super) indexed_from: AtomicU64,
+    /// Held by the reader that lists earlier objects, so that the others wait for its result.
+    pub(super) extending_index: Mutex<()>,
+    /// The listing of all earlier objects, until it has ended.
+    pub(super) full_listing: Mutex<Option<PagedListing>>,
+    pub(crate) deletions: Deletions,
     /// The data objects that the next sweep keeps; none if no sweep is due.
     next_sweep: Mutex<Option<NeededObjects>>,
     is_deposed: AtomicBool,
@@ -76,11 +74,11 @@ impl Epoch {
             client: options.client.clone(),
             identity,
             first,
-            delete_delay: options.delete_delay,
             index: Mutex::default(),
-            is_listed: (first.position == 0).into(),
-            listing: Mutex::default(),
-            deletions: Mutex::default(),
+            indexed_from: first.position.into(),
+            extending_index: Mutex::default(),
+            full_listing: Mutex::new((first.position > 0).then(|| PagedListing::new(LOG_FOLDER, ""))),
+            deletions: Deletions::new(options.client.clone(), options.delete_delay),
             next_sweep: Mutex::default(),
             is_deposed: false.into(),
             noted: 0.into(),
@@ -175,24 +173,18 @@ impl Epoch {
             .extend(objects.into_iter().map(|object| (object.start(self.identity.geometry), object)));
     }
 
-    /// Adds the objects of earlier epochs to the index, and schedules the deletion of their orphans (C-32).
-    pub(crate) fn list_earlier_epochs(&self) -> io::Result<()> {
-        let _only_one = self.listing.lock();
-        if !self.is_listed.load(SeqCst) {
-            let Inventory { log, orphans } =
-                Inventory::of(&list_slots(&self.client, LOG_FOLDER, "")?, self.first);
-            self.add(log);
-            self.delete_later(orphans.into_iter().map(Slot::key));
-            self.is_listed.store(true, SeqCst);
-        }
-        Ok(())
+    /// Takes over what this node knew as a replica, so that its first reads as the leader need no listing.
+    pub(crate) fn inherit(&self, replica: &Epoch) {
+        // Its listings add their objects before they lower this position, and one may be under way.
+        let indexed_from = replica.indexed_from.load(SeqCst);
+        self.index.lock().append(&mut replica.index.lock().clone());
+        // Zero is reserved for an index without gaps, but a replica forgets the segments that it does not need.
+        self.indexed_from.fetch_min(indexed_from.max(1), SeqCst);
     }
 
     /// Fills `buf` from a position of one segment. Padding reads as zeros.
     pub(crate) fn read(&self, position: u64, buf: &mut [u8]) -> io::Result<()> {
-        if position < self.first.position {
-            self.list_earlier_epochs()?;
-        }
+        self.index_from(position)?;
         let (starts, reads): (Vec<_>, Vec<_>) =
             self.locate(position..position + buf.len() as u64)?.into_iter().unzip();
         let found = self.client.read_all(&reads)?;
@@ -245,7 +237,17 @@ impl Epoch {
 
     /// The segments that are known to have objects, in order.
     pub(crate) fn segments(&self) -> Vec<u64> {
-        std::iter::successors(self.segment_from(0), |segment| self.segment_from(segment + 1)).collect()
+        self.segments_from(0)
+    }
+
+    /// The segments that may be freed. The full listing would bring back an earlier one that is freed before its end.
+    pub(crate) fn freeable_segments(&self) -> Vec<u64> {
+        let own = self.identity.geometry.segment_of(self.first.position);
+        self.segments_from(if self.is_fully_indexed() { 0 } else { own })
+    }
+
+    fn segments_from(&self, first: u64) -> Vec<u64> {
+        std::iter::successors(self.segment_from(first), |segment| self.segment_from(segment + 1)).collect()
     }
 
     pub(crate) fn has_segment(&self, segment: u64) -> bool {
@@ -262,19 +264,13 @@ impl Epoch {
     }
 
     pub(crate) fn free_segment(&self, segment: u64) {
-        self.delete_later(self.forget_segment(segment).into_iter().map(Slot::key));
+        self.deletions.schedule(self.forget_segment(segment).into_iter().map(Slot::key));
     }
 
     /// Takes the objects of a segment out of the index, and returns their slots.
     pub(crate) fn forget_segment(&self, segment: u64) -> Vec<Slot> {
         let range = self.identity.geometry.start_of(segment)..self.identity.geometry.end_of(segment);
         self.index.lock().extract_if(range, |_, _| true).map(|(_, object)| object.slot).collect()
-    }
-
-    /// The delay lets reads finish that have begun, here or in `ottla restore` (C-29).
-    pub(crate) fn delete_later(&self, keys: impl IntoIterator<Item = String>) {
-        let due = self.client.clock.now() + self.delete_delay;
-        self.deletions.lock().extend(keys.into_iter().map(|key| (due, key)));
     }
 
     /// Schedules a sweep. The state that `needed` was taken from must be durable.
@@ -291,23 +287,8 @@ impl Epoch {
             self.next_sweep.lock().get_or_insert_with(|| needed.clone());
         }
         let keys = listing?.into_iter().map(|object| object.key);
-        self.delete_later(keys.filter(|key| parse_key(key).is_some_and(|number| !needed.contains(number))));
-        Ok(())
-    }
-
-    /// The next keys for [`Epoch::delete`]. Only one thread calls the two.
-    pub(crate) fn due_deletions(&self) -> Vec<String> {
-        let now = self.client.clock.now();
-        let deletions = self.deletions.lock();
-        let due = deletions.iter().take_while(|(due, _)| *due <= now).take(MAX_KEYS_PER_DELETE);
-        due.map(|(_, key)| key.clone()).collect()
-    }
-
-    pub(crate) fn delete(&self, due: &[String]) -> io::Result<()> {
-        if !due.is_empty() {
-            self.client.retry(|bucket| bucket.delete(due))?;
-            self.deletions.lock().drain(..due.len());
-        }
+        self.deletions
+            .schedule(keys.filter(|key| parse_key(key).is_some_and(|number| !needed.contains(number))));
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Sends the requests of the state machines in [`ottla_disk_format::slots`].
 
-use ottla_bucket::{Bucket, Client, Creation};
+use ottla_bucket::{Bucket, Client, Creation, Object};
 use ottla_disk_format::slots::{Claim, Request, Response, SNAPSHOT_FOLDER, Slot, SlotObject};
 use std::io;
 
@@ -25,8 +25,10 @@ pub(crate) fn execute(bucket: &dyn Bucket, request: &Request, damaged: &[u64]) -
 
 /// The slots in a folder whose keys sort after `after`, in the order of the log.
 pub(crate) fn list_slots(client: &Client, folder: &str, after: &str) -> io::Result<Vec<SlotObject>> {
-    let objects = client.list(folder, after)?.into_iter();
-    Ok(objects
-        .filter_map(|object| Some(SlotObject { slot: Slot::parse_key(&object.key)?, size: object.size }))
-        .collect())
+    Ok(parse_slots(client.list(folder, after)?))
+}
+
+pub(super) fn parse_slots(objects: Vec<Object>) -> Vec<SlotObject> {
+    let parse = |object: Object| Some(SlotObject { slot: Slot::parse_key(&object.key)?, size: object.size });
+    objects.into_iter().filter_map(parse).collect()
 }

@@ -25,9 +25,7 @@ impl Epoch {
     ) -> io::Result<()> {
         let mut pieces = Vec::new();
         for range in ranges {
-            if range.start.0 < self.first.position {
-                self.list_earlier_epochs()?;
-            }
+            self.index_from(range.start.0)?;
             pieces.extend(self.locate(range.start.0..range.end.0)?);
         }
         let mut client = self.client.clone();

@@ -2,6 +2,7 @@
 //! would give, but padding is not stored.
 
 use super::DataObjects;
+use super::blobs::RunListing;
 use super::bundler::Bundler;
 use super::epoch::{Epoch, WriteError};
 use super::gathering::{Gathering, WriteWaiter};
@@ -34,6 +35,8 @@ pub(crate) struct SlotStore {
     pub(crate) objects: Arc<DataObjects>,
     /// Only the leader of a WAL has one.
     pub(crate) bundler: Option<Bundler>,
+    /// Until a leader has listed the runs of earlier epochs.
+    pub(crate) run_listing: Mutex<Option<RunListing>>,
     heartbeat: Option<Duration>,
     rule: PacingRule,
     /// None in a simulation.
@@ -80,6 +83,7 @@ impl SlotStore {
             )),
             epoch,
             bundler: None,
+            run_listing: Mutex::default(),
             rule,
             threads: has_threads.then(SlotThreads::default),
             heartbeat: options.heartbeat.map(|pause| pause.min(options.timing().max_heartbeat)),
@@ -90,10 +94,11 @@ impl SlotStore {
         }
     }
 
-    /// The same store for a node that leads.
-    pub(crate) fn leading(self) -> SlotStore {
-        let bundler = self.epoch.client.bucket.has_wal().then(|| Bundler::new(Arc::clone(&self.epoch)));
-        SlotStore { bundler, ..self }
+    /// The same store for a node that leads. `snapshot` is where replay from the newest snapshot begins.
+    pub(crate) fn leading(self, snapshot: Option<Slot>, run_listing: Option<RunListing>) -> SlotStore {
+        let has_wal = self.epoch.client.bucket.has_wal();
+        let bundler = has_wal.then(|| Bundler::new(Arc::clone(&self.epoch), snapshot));
+        SlotStore { bundler, run_listing: Mutex::new(run_listing), ..self }
     }
 
     /// For how long the oldest slot has been in flight.
@@ -257,7 +262,7 @@ impl GroupStore for Arc<SlotStore> {
     }
 
     fn segments(&self) -> Vec<u64> {
-        self.epoch.segments()
+        self.epoch.freeable_segments()
     }
 
     fn is_live(&self, segment: u64) -> bool {

@@ -2,7 +2,7 @@
 
 use crate::error::OpenError;
 use bytes::Bytes;
-use ottla_bucket::{Bucket, Client, Creation, Object, Properties, Upload};
+use ottla_bucket::{Bucket, Client, Creation, Object, Page, Properties, Undeleted, Upload};
 use ottla_disk_format::slots::{BundleName, LOG_FOLDER, Slot, decode_bundle};
 use std::collections::BTreeMap;
 use std::io;
@@ -107,17 +107,17 @@ impl Bucket for BundledLog {
         }
     }
 
-    fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
+    fn list_page(&self, folder: &str, after: &str, token: Option<&str>) -> io::Result<Page> {
         if !folder.starts_with(LOG_FOLDER) {
-            return self.bucket.list(folder, after);
+            return self.bucket.list_page(folder, after, token);
         }
         let slots = self.slots.range(Slot::parse_key(after).unwrap_or_default()..);
         let objects =
             slots.map(|(slot, place)| Object { key: slot.key(), size: place.range.end - place.range.start });
-        Ok(objects.filter(|object| object.key.starts_with(folder)).collect())
+        Ok(Page { objects: objects.filter(|object| object.key.starts_with(folder)).collect(), next: None })
     }
 
-    fn delete(&self, _keys: &[String]) -> io::Result<()> {
+    fn delete_each(&self, _keys: &[String]) -> io::Result<Option<Undeleted>> {
         read_only()
     }
 

@@ -10,6 +10,7 @@ mod faults;
 mod log;
 mod run_faults;
 mod runs;
+mod takeover;
 mod threads;
 mod wal;
 mod wal_loss;

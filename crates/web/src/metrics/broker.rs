@@ -161,6 +161,17 @@ pub(super) fn log(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
         "Bucket requests that returned status 429 or 503",
         reader.throttled_requests().map(|count| (Labels::new(), count)),
     )?;
+    encoder.gauges(
+        "ottla_bucket_undeleted_objects",
+        "Released objects that the bucket has failed to delete",
+        reader.undeleted_objects().map(|count| (Labels::new(), count)),
+    )?;
+    let skew = reader.noticeboard().and_then(|board| board.clock_skew());
+    encoder.gauges(
+        "ottla_clock_skew_seconds",
+        "How far this node's clock is ahead of the bucket's",
+        skew.map(|skew| (Labels::new(), skew.millis as f64 / 1000.0)),
+    )?;
     read_cache(app, encoder)?;
     let lag = reader.archive_lag().map(|bytes| (Labels::new(), bytes));
     encoder.gauges(

@@ -2,9 +2,17 @@
 
 use ottla_bucket::{Clock, MemoryBucket};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::time::Duration;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, SystemTime};
 use tokio::time::Instant;
+
+/// The wall clock of the store. It stands still, like those of the nodes, because only their difference matters.
+pub(super) fn store_date() -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000)
+}
+
+/// The milliseconds by which the wall clock of a node is ahead.
+pub(super) type ClockError = Arc<AtomicI64>;
 
 /// The time of all nodes. A thread that sleeps cannot wait for tokio's clock, so this time skips ahead of it.
 #[derive(Debug)]
@@ -25,11 +33,12 @@ pub(super) struct ProcessClock {
     time: Arc<BucketTime>,
     connection: MemoryBucket,
     skipped_after_kill_ms: AtomicU64,
+    error: ClockError,
 }
 
 impl ProcessClock {
-    pub(super) fn new(time: Arc<BucketTime>, connection: MemoryBucket) -> ProcessClock {
-        ProcessClock { time, connection, skipped_after_kill_ms: AtomicU64::new(0) }
+    pub(super) fn new(time: Arc<BucketTime>, connection: MemoryBucket, error: ClockError) -> ProcessClock {
+        ProcessClock { time, connection, skipped_after_kill_ms: AtomicU64::new(0), error }
     }
 }
 
@@ -37,6 +46,12 @@ impl Clock for ProcessClock {
     fn now(&self) -> Duration {
         let skipped = self.time.skipped_ms.load(Relaxed) + self.skipped_after_kill_ms.load(Relaxed);
         self.time.start.elapsed() + Duration::from_millis(skipped)
+    }
+
+    fn wall(&self) -> SystemTime {
+        let error = self.error.load(Relaxed);
+        let span = Duration::from_millis(error.unsigned_abs());
+        if error < 0 { store_date() - span } else { store_date() + span }
     }
 
     fn sleep(&self, span: Duration) {

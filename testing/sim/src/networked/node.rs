@@ -3,11 +3,11 @@
 //!
 //! ```text
 //!   start ──▶ replica ──the leader is silent, or has resigned──▶ leader
-//!     ▲          │ without a session, or behind the deletions      │ deposed, or isolated
+//!     ▲          │ without a session, or behind the deletions      │ deposed, or yields
 //!     └──────────┴─────────────────── or killed or stopped ────────┘
 //! ```
 
-use super::clock::{BucketTime, ProcessClock};
+use super::clock::{BucketTime, ClockError, ProcessClock};
 use crate::jobs::step_jobs;
 use crate::network::{Network, host_name};
 use crate::plan::ms;
@@ -15,22 +15,22 @@ use crate::random::Random;
 use crate::world::{World, count, rest};
 use ottla_broker::host::{DrivenHost, DrivenNode, DrivenReplica, Host, drive_on_bucket};
 use ottla_broker::{
-    AdvertisedAddress, ClusterKey, Context, ContextOptions, ListenerConfig, Membership, NodeOptions,
-    PeerListener, Randomness, SecurityProtocol, StreamServer,
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, FaultKind, ListenerConfig, Membership,
+    NodeHealth, NodeOptions, PeerListener, Randomness, SecurityProtocol, StreamServer,
 };
 use ottla_bucket::{Client, MemoryBucket, MemoryDatabase, SplitBucket};
 use ottla_store::{BucketOptions, LogReader, OpenError};
 use ottla_types::Millis;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// The default of `ottla.bucket.heartbeat.ms`.
 const HEARTBEAT: Duration = Duration::from_secs(1);
-/// As in the binary: an isolated leader that has resigned leaves the log to the other nodes for this long.
+/// As in the binary: a leader that has yielded leaves the log to the other nodes for this long.
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
 
 /// What happens to the process of a node.
@@ -44,7 +44,22 @@ pub(super) enum Order {
     CrashAfter(u32),
     /// It does nothing until the next order.
     Freeze,
+    /// Each of its requests to the stores takes up to 1.5 s.
+    SlowDown,
+    /// Its requests to the stores get no response, and it keeps running.
+    LoseStores,
+    /// Its wall clock jumps ahead by this many milliseconds.
+    JumpClock(i64),
+    /// All its faults end.
     Recover,
+}
+
+/// The faults of a node's machine, which outlast its processes.
+#[derive(Debug, Default)]
+pub(super) struct Ailments {
+    is_slow: bool,
+    has_lost_stores: bool,
+    clock_error: ClockError,
 }
 
 /// How a process ends.
@@ -65,6 +80,11 @@ pub(super) struct Node {
     pub(super) time: Arc<BucketTime>,
     pub(super) orders: UnboundedReceiver<Order>,
     pub(super) random: Random,
+    pub(super) ailments: Ailments,
+    /// That of the current role.
+    pub(super) health: NodeHealth,
+    /// It grows whenever the node lists the runs, whose number has no limit.
+    pub(super) run_listings: Arc<AtomicU64>,
 }
 
 /// The client of a process, which reaches the bucket and the WAL through `connection`.
@@ -72,8 +92,9 @@ pub(super) fn process_client(
     connection: &MemoryBucket,
     database: Option<&MemoryDatabase>,
     time: &Arc<BucketTime>,
+    clock_error: ClockError,
 ) -> Client {
-    let clock = Arc::new(ProcessClock::new(Arc::clone(time), connection.clone()));
+    let clock = Arc::new(ProcessClock::new(Arc::clone(time), connection.clone(), clock_error));
     let mut client = Client { clock, ..connection.client() };
     if let Some(database) = database {
         let wal = database.connect(connection);
@@ -93,7 +114,10 @@ impl Node {
             if exit.resigns && !exit.stays_down {
                 sleep(HAND_OVER_PAUSE).await;
             }
-            while exit.stays_down && !matches!(self.orders.recv().await, None | Some(Order::Recover)) {}
+            if exit.stays_down || self.ailments.has_lost_stores {
+                while !matches!(self.orders.recv().await, None | Some(Order::Recover)) {}
+                self.ailments = Ailments::default();
+            }
         }
     }
 
@@ -106,8 +130,15 @@ impl Node {
     }
 
     async fn run_process(&mut self) -> Exit {
-        self.bucket = self.bucket.connect(|_| {});
-        let client = process_client(&self.bucket, self.database.as_ref(), &self.time);
+        let run_listings = Arc::clone(&self.run_listings);
+        self.bucket =
+            self.bucket.connect(move |key| _ = run_listings.fetch_add((key == "run/").into(), Relaxed));
+        let client = process_client(
+            &self.bucket,
+            self.database.as_ref(),
+            &self.time,
+            Arc::clone(&self.ailments.clock_error),
+        );
         let options = BucketOptions {
             cache_bytes: self.random.pick(&[0, 1 << 20]),
             delete_delay: ms(self.random.pick(&[1000, 60_000])),
@@ -151,6 +182,8 @@ impl Node {
         let number = self.number;
         let (dialer, peers) = network.attach(number);
         let settings = self.world.plan.host().settings;
+        self.health = NodeHealth::default();
+        let health = self.health.clone();
         let randomness = Randomness::seeded(self.random.next());
         async move {
             let advertised = AdvertisedAddress { host: host_name(number), port: 9092 };
@@ -168,6 +201,7 @@ impl Node {
                 ],
                 internal: AdvertisedAddress { port: 9093, ..advertised.clone() },
                 settings,
+                health,
             };
             let membership = Membership::join(&host, &reader, options, PeerListener::InMemory(peers)).await;
             let options = ContextOptions { randomness, ..ContextOptions::new(advertised, "bucket") };
@@ -186,9 +220,27 @@ impl Node {
             None | Some(Order::Kill) => return Err(Exit { resigns: false, stays_down: true }),
             Some(Order::Stop) => return Err(Exit { resigns: true, stays_down: true }),
             Some(Order::CrashAfter(requests)) => self.bucket.disconnect_after(requests),
-            Some(Order::Freeze | Order::Recover) => {}
+            Some(Order::SlowDown) => self.ailments.is_slow = true,
+            Some(Order::LoseStores) => {
+                self.ailments.has_lost_stores = true;
+                self.bucket.disconnect_after(0);
+            }
+            Some(Order::JumpClock(millis)) => self.ailments.clock_error.store(millis, Relaxed),
+            Some(Order::Recover) => {
+                self.ailments.is_slow = false;
+                self.ailments.clock_error.store(0, Relaxed);
+                if std::mem::take(&mut self.ailments.has_lost_stores) {
+                    self.bucket.disconnect_after(u32::MAX);
+                }
+            }
+            Some(Order::Freeze) => {}
         }
         Ok(())
+    }
+
+    /// Whether [`Order::CrashAfter`] has taken effect.
+    fn has_crashed(&self) -> bool {
+        !self.bucket.is_connected() && !self.ailments.has_lost_stores
     }
 
     /// Plays the follower thread. Returns the leader that the node has become.
@@ -199,7 +251,14 @@ impl Node {
         let mut counted_jobs = 0;
         loop {
             let before = replica.applied();
-            let node = replica.follow(&|| self.now()).map_err(|error| self.note_failure(&error))?;
+            let listings_before = self.run_listings.load(Relaxed);
+            let node = match self.ailments.has_lost_stores {
+                true => DrivenNode::Replica(replica),
+                false => replica.follow(&|| self.now()).map_err(|error| self.note_failure(&error))?,
+            };
+            if self.run_listings.load(Relaxed) > listings_before {
+                self.world.find(format!("age: node {} lists all runs to follow or take over", self.number));
+            }
             let new = uploaded(&node).saturating_sub(counted);
             counted += new;
             self.world.figures.uploaded.fetch_add(new, Relaxed);
@@ -208,7 +267,7 @@ impl Node {
             counted_jobs = jobs;
             let DrivenNode::Replica(next) = node else { return Ok(node) };
             replica = next;
-            if replica.is_stopped() || !self.bucket.is_connected() {
+            if replica.is_stopped() || self.has_crashed() {
                 return Err(Exit::default());
             }
             let pause = if replica.applied() > before { self.request_time() } else { ms(100) };
@@ -245,20 +304,25 @@ impl Node {
         let mut write_at: Option<Instant> = None;
         let mut heartbeat_at = Instant::now() + heartbeat;
         loop {
-            if !leader.turn(self.now()) || leader.failure().is_some() || !self.bucket.is_connected() {
+            self.set_wall_clock(leader);
+            if !leader.turn(self.now()) || leader.failure().is_some() || self.has_crashed() {
                 return Err(Exit::default());
             }
-            if self.network.has_lost_its_cluster(self.number) {
+            if let Some(fault) = self.health.reason_to_yield() {
+                self.say(format_args!("yields: {}", fault.reason));
+                if fault.kind != FaultKind::Deposed {
+                    count(&self.world.figures.handovers);
+                }
                 return Err(Exit { resigns: true, stays_down: false });
             }
             if write_at.is_none() && leader.has_work() {
                 write_at = Some(Instant::now() + self.request_time());
             }
-            let patience = leader.patience(self.now());
+            let patience = leader.patience(self.now()).min(heartbeat);
             tokio::select! {
                 biased;
                 order = self.orders.recv() => self.obey(order).await?,
-                () = sleep_until(write_at.unwrap_or(heartbeat_at)) => {
+                () = sleep_until(write_at.unwrap_or(heartbeat_at)), if !self.ailments.has_lost_stores => {
                     if write_at.take().is_none() {
                         leader.begin_heartbeat();
                     }
@@ -271,6 +335,17 @@ impl Node {
                 () = wake.notified() => {}
                 () = sleep(patience) => {}
             }
+        }
+    }
+
+    fn set_wall_clock(&self, leader: &mut DrivenHost) {
+        let now = self.now();
+        leader.set_wall_offset(now, Millis(self.ailments.clock_error.load(Relaxed)));
+        if leader.shard().wall(now) != now {
+            self.world.find(format!(
+                "wrong clock: node {} leads by a time that the store contradicts",
+                self.number
+            ));
         }
     }
 
@@ -290,7 +365,7 @@ impl Node {
     /// The time of a request to the bucket.
     fn request_time(&mut self) -> Duration {
         let latency = self.world.plan.disk;
-        let is_slow = !self.world.is_calm() && self.random.per_mille(latency.slow);
+        let is_slow = self.ailments.is_slow || (!self.world.is_calm() && self.random.per_mille(latency.slow));
         ms(self.random.within(1..if is_slow { 1500 } else { latency.usual + 2 }))
     }
 }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// The longest recovery is that from an isolated leader, which needs 10 s to notice it.
+/// The longest recovery is that from an isolated leader, which needs about 8 s to notice it.
 const BOUND: Duration = Duration::from_secs(45);
 const PLACE: Place = Place { topic: LOG, partition: 0 };
 

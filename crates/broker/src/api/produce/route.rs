@@ -161,7 +161,7 @@ fn note_partitions(ctx: &Context, session: &Session, request: &ProduceRequest) -
             id: session.replica_id().unwrap_or(ctx.node_id),
             writes_data_objects: session.replica_id().is_some() || matches!(ctx.role, Role::Leader(Some(_))),
         };
-        WrittenPartitions::new(Arc::clone(&ctx.writers), node)
+        WrittenPartitions::new(Arc::clone(&ctx.writers), node, handover::delay(&ctx.given_settings))
     });
     written.note(&session.client_id, request)
 }

@@ -1,4 +1,4 @@
-//! The sessions of replicas. A replica is live while it has one; when most fall silent, the leader is isolated.
+//! The sessions of replicas. A replica is live while it has one.
 
 use super::Leader;
 use crate::api::LEVEL_FEATURE;
@@ -12,13 +12,12 @@ use ottla_wire::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 /// How long the replicas of the previous leader remain live without a session.
 const REJOIN_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long after the end of a session the leader checks whether it is isolated.
-const ISOLATION_DELAY: Duration = Duration::from_secs(5);
 
 impl Leader {
     pub(super) async fn expire_absent_replicas(self: Arc<Self>) {
@@ -49,6 +48,7 @@ impl Leader {
                 return request.respond(&mut stream, &response).await;
             }
         };
+        self.monitor.sessions.fetch_add(1, Relaxed);
         let host = &self.context.host;
         if let Some(declared) = declared {
             // Where the log has the settings, the node has checked them itself.
@@ -73,32 +73,11 @@ impl Leader {
         let Err(error) = session.await;
         let is_silent = error.kind() == io::ErrorKind::TimedOut;
         tracing::info!(address.host, address.port, is_silent, "a node has left");
-        {
-            let mut sessions = self.sessions.lock();
-            sessions.remove(&address);
-            host.submit_detached(UnregisterNode(address.clone()));
-        }
-        if is_silent {
-            self.silent.lock().insert(address, Instant::now());
-            self.check_isolation().await;
-        }
+        let mut sessions = self.sessions.lock();
+        sessions.remove(&address);
+        self.monitor.sessions.fetch_sub(1, Relaxed);
+        host.submit_detached(UnregisterNode(address));
         Err(error)
-    }
-
-    /// A leader that reaches the bucket is never replaced by force. If most nodes have become silent at about the same
-    /// time, its own network is the likely cause, and it must hand over.
-    async fn check_isolation(&self) {
-        sleep(ISOLATION_DELAY).await;
-        // Without the bucket it cannot hand over, and the replicas may only be waiting for the bucket too.
-        if self.context.host.settled().await.is_err() {
-            return;
-        }
-        let sessions = self.sessions.lock();
-        let mut silent = self.silent.lock();
-        silent.retain(|address, since| !sessions.contains(address) && since.elapsed() < 3 * ISOLATION_DELAY);
-        if silent.len() > sessions.len() {
-            self.is_isolated.send_replace(true);
-        }
     }
 
     /// Begins a session, and returns the address that identifies the node.

@@ -10,6 +10,10 @@ const LARGE: u64 = 1 << 20;
 const SPACING: u64 = 20;
 /// Bytes of log for each adopted batch: ten times its size in a snapshot. This also holds before the first snapshot.
 const SPACING_PER_ADOPTED: u64 = 450;
+/// A node that starts downloads this many slots in about a second.
+const MAX_REPLAYED_SLOTS: u64 = 2000;
+/// Writing this many bytes of a snapshot is worth sparing such a node one slot.
+const BYTES_PER_SLOT: u64 = 4096;
 /// The time between snapshots that free segments although the log has grown little.
 const FREEING_INTERVAL: Millis = Millis(10_000);
 /// A broker that has appended no batch for this long is idle.
@@ -22,6 +26,8 @@ pub(super) struct Progress {
     pub(super) size: u64,
     /// Bytes of log since it was begun.
     pub(super) grown: u64,
+    /// The slots among them, if each costs a node that starts a request.
+    pub(super) slots: u64,
     pub(super) since_snapshot: Millis,
     pub(super) since_batch: Millis,
     pub(super) adopted_batches: u64,
@@ -43,7 +49,8 @@ impl Progress {
         let is_spaced = !is_large(self.size) || self.grown >= SPACING * self.size;
         let is_long = self.grown >= when.every.max(self.adopted_batches * SPACING_PER_ADOPTED);
         let is_late = self.since_snapshot >= when.after && self.grown > self.size;
-        (is_spaced && (is_long || is_late)) || (is_late && self.since_batch >= IDLE_AFTER)
+        let has_many_slots = self.slots >= MAX_REPLAYED_SLOTS.max(self.size / BYTES_PER_SLOT);
+        (is_spaced && (is_long || is_late)) || has_many_slots || (is_late && self.since_batch >= IDLE_AFTER)
     }
 
     /// Whether two snapshots may be written to free segments.
@@ -65,6 +72,7 @@ mod tests {
     const BUSY: Progress = Progress {
         size: 600_000_000,
         grown: 11_999_999_999,
+        slots: 0,
         since_snapshot: Millis(3_600_000),
         since_batch: Millis(1000),
         adopted_batches: 0,
@@ -78,6 +86,15 @@ mod tests {
         let idle = Progress { since_batch: IDLE_AFTER, ..BUSY };
         assert!(idle.is_due(when) && idle.may_free(false) && BUSY.may_free(true));
         assert!(!Progress { since_snapshot: Millis(9000), ..idle }.may_free(true));
+    }
+
+    #[test]
+    fn many_small_slots_make_a_snapshot_due() {
+        let when = Snapshots::every(256 << 20);
+        for (size, slots) in [(5000, 2000), (400 << 20, 102_400)] {
+            let is_due = |slots| Progress { size, slots, grown: 0, ..BUSY }.is_due(when);
+            assert_eq!([is_due(slots - 1), is_due(slots)], [false, true]);
+        }
     }
 
     #[test]

@@ -34,6 +34,11 @@ impl Execution {
         self.advance(self.range_count().div_ceil(STEPS))
     }
 
+    /// Removes what the steps so far have written.
+    pub(super) fn discard(&mut self) {
+        self.output.discard();
+    }
+
     fn advance(&mut self, count: usize) -> Option<Result<JobResult, JobError>> {
         let next = self.done..self.range_count().min(self.done + count);
         self.done = next.end;

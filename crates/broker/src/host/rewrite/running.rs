@@ -53,7 +53,7 @@ impl Rewriter {
         let max_shares = self.max_shares;
         let divide = move || {
             let loan = borrows_reserve.then(|| job.reader.borrow_reserve()).flatten();
-            SharedJob::divide(job, task, &workers, position, max_shares).with_loan(loan)
+            SharedJob::divide(job, task, cost.bytes, &workers, position, max_shares).with_loan(loan)
         };
         let stage = if self.reader.is_driven() { Stage::Stepping(divide()) } else { self.spawn(id, divide) };
         self.jobs.insert(id, RunningJob { kind, since: now, stage });

@@ -20,6 +20,11 @@ use tokio::sync::oneshot::{self, error::TryRecvError};
 const MIN_KEY_BYTES: usize = 16 << 20;
 /// How often a thread checks whether its replica has finished, or the job must end.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// A replica gets this long for a flush that producers wait for, plus the time for its bytes at about 32 MB/s.
+const BASE_ALLOWANCE: Duration = Duration::from_millis(500);
+const BYTES_PER_MILLI: u64 = 32 << 10;
+/// While no producer waits, it gets this many times as long.
+const RELAXED_FACTOR: u32 = 60;
 
 /// The effect of one step of a job.
 pub(super) enum Progress {
@@ -38,21 +43,34 @@ struct Share {
 
 impl Share {
     /// Takes the replica's result if it has arrived. If the replica has failed or left, the share falls to this node.
-    fn waits_for_replica(&mut self) -> bool {
-        let Some(replica) = &mut self.replica else { return false };
+    fn look_at_replica(&mut self) {
+        let Some(replica) = &mut self.replica else { return };
         self.result = match (self.execution.job.pace.check(), replica.try_recv()) {
             (Err(error), _) => Some(Err(error)),
-            (Ok(()), Err(TryRecvError::Empty)) => return true,
+            (Ok(()), Err(TryRecvError::Empty)) => return,
             (Ok(()), outcome) => outcome.ok().and_then(JobOutcome::result).map(Ok),
         };
         self.replica = None;
-        false
+        if self.result.is_some() {
+            self.execution.discard();
+        }
     }
 
-    fn run(&mut self) {
-        while self.waits_for_replica() {
-            std::thread::sleep(POLL_INTERVAL);
+    /// Does one step of the share on this node, unless a replica has it and `is_overdue` is false. An overdue replica
+    /// continues too, and the first result counts. Returns false if it waits for the replica, or has ended.
+    fn step(&mut self, is_overdue: bool) -> bool {
+        self.look_at_replica();
+        if self.result.is_some() || (self.replica.is_some() && !is_overdue) {
+            return false;
         }
+        self.result = self.execution.step();
+        if self.result.is_some() && self.replica.take().is_some() {
+            tracing::warn!("a replica was too slow with a job, so the leader has done it");
+        }
+        true
+    }
+
+    fn run_here(&mut self) {
         self.result.get_or_insert_with(|| self.execution.run());
     }
 }
@@ -63,14 +81,20 @@ pub(super) struct SharedJob {
     /// The run numbers under which replicas may have written.
     reserved: Vec<u64>,
     is_delegated: bool,
+    /// How long the replicas may take while producers depend on them.
+    allowance: Duration,
+    /// Counted in polls, so that a simulation needs no clock.
+    waited: Duration,
     _loan: Option<ReserveLoan>,
 }
 
 impl SharedJob {
-    /// Divides a task that was planned when the log ended at `position`: among the idle replicas, or else `threads`.
+    /// Divides a task of `bytes` that was planned when the log ended at `position`: among the idle replicas, or else
+    /// among `threads`.
     pub(super) fn divide(
         mut job: Job,
         task: Task,
+        bytes: u64,
         workers: &Workers,
         position: LogPosition,
         threads: usize,
@@ -94,6 +118,9 @@ impl SharedJob {
             runs: job.runs.clone(),
             reserved: Vec::new(),
             is_delegated,
+            allowance: BASE_ALLOWANCE
+                + Duration::from_millis(bytes / tasks.len().max(1) as u64 / BYTES_PER_MILLI),
+            waited: Duration::ZERO,
             _loan: None,
         };
         for task in tasks {
@@ -127,26 +154,40 @@ impl SharedJob {
                 for share in others {
                     // A share that gets no thread is done below.
                     let thread = std::thread::Builder::new().name("ottla-rewrite".to_owned());
-                    let _ = thread.spawn_scoped(scope, || share.run());
+                    let _ = thread.spawn_scoped(scope, || share.run_here());
                 }
-                first.run();
+                first.run_here();
             });
         }
-        for share in &mut self.shares {
-            share.run();
+        for index in 0..self.shares.len() {
+            while self.shares[index].replica.is_some() {
+                let is_overdue = self.is_overdue();
+                let share = &mut self.shares[index];
+                if !share.step(is_overdue) && share.replica.is_some() {
+                    std::thread::sleep(POLL_INTERVAL);
+                    self.waited += POLL_INTERVAL;
+                }
+            }
+            self.shares[index].run_here();
         }
         self.collect()
+    }
+
+    fn is_overdue(&self) -> bool {
+        let is_hurried = self.shares.iter().any(|share| share.execution.job.pace.is_hurried());
+        self.waited >= self.allowance * if is_hurried { 1 } else { RELAXED_FACTOR }
     }
 
     /// Without threads: does one step of each share that can continue.
     pub(super) fn step(&mut self) -> Progress {
         let mut progress = Progress::Blocked;
+        let is_overdue = self.is_overdue();
         for share in &mut self.shares {
-            if !share.waits_for_replica() && share.result.is_none() {
-                share.result = share.execution.step();
+            if share.step(is_overdue) {
                 progress = Progress::Advanced;
             }
         }
+        self.waited += POLL_INTERVAL;
         if self.shares.iter().all(|share| share.result.is_some()) { Progress::Finished } else { progress }
     }
 

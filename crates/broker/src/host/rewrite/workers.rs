@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   leader's job thread    split ──▶ an assignment for each idle replica ──▶ wait ──▶ one result
-//!                                                                             │ a replica fails or leaves
+//!                                                                             │ a replica fails, leaves or is slow
 //!                                                                             └──▶ the leader does that share
 //! ```
 //! A replica writes only under run numbers that the leader has reserved for this assignment. So whatever a failed one

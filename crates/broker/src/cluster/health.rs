@@ -1,0 +1,347 @@
+//! Decides whether a node leads, serves, stands by or yields (C-48). It has no clock and no I/O: the
+//! [monitor](super::monitor) gives it events and the time.
+//!
+//! ```text
+//!                 gets a session                    claims the log
+//!   standing by ─────────────────▶ serving ──────────────────────────▶ leading
+//!        ▲                            │ no session or no new               │ another node has taken over
+//!        │                            │ connection for 10 s; lacks         │ it is outnumbered by cut-off nodes
+//!        │                            │ the bucket that the leader has     │ a replica has the bucket or the time,
+//!        │                            ▼                                    │ and it has not
+//!        └──────── starts again ── yielding ◀──────────────────────────────┘ it has lost a store and its replicas
+//! ```
+//!
+//! A node yields only if another one is better off, or if it cannot find that out. So nodes that share a fault stay as
+//! they are. Each role has a machine of its own, and a node that stands by may also claim the log.
+
+#[cfg(test)]
+mod tests;
+
+use crate::observe::node_health::{FaultKind, NodeFault, NodeState, NodeStatus};
+use ottla_store::ClockSkew;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// How long a replica serves clients without the leader. It covers a takeover.
+const MAX_ISOLATION: Duration = Duration::from_secs(10);
+/// A fault that has lasted this long is no longer an ordinary takeover or a slow request, and is reported.
+const GRACE: Duration = Duration::from_secs(4);
+/// How long a node must be worse off than another one before it yields. When an outage of the bucket ends, each node
+/// may first have to wait for a request to time out, which takes 5 s.
+const CONFIRMATION: Duration = Duration::from_secs(7);
+/// Nodes report every second, and a report says nothing after this long.
+const REPORT_LIFETIME: Duration = Duration::from_secs(3);
+/// A replica that was last heard this long before a fault began has not left because of that fault.
+const SAME_CAUSE: Duration = Duration::from_secs(15);
+/// How much longer than others a node with a fault waits before it claims the log.
+const HANDICAP: Duration = Duration::from_secs(2);
+
+/// What a node tells another one about itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Report {
+    /// The address at which the node accepts other nodes, which identifies it.
+    pub(super) address: String,
+    pub(super) state: NodeState,
+    /// The epoch that it leads or follows.
+    pub(super) epoch: u32,
+    pub(super) lacks_bucket: bool,
+    pub(super) has_wrong_clock: bool,
+    /// It leads, and cannot write the log.
+    pub(super) is_stalled: bool,
+    /// It sees the log grow, and cannot connect to the leader.
+    pub(super) is_cut_off: bool,
+}
+
+/// Something that the node has observed.
+#[derive(Clone, Debug)]
+pub(super) enum Event {
+    /// The latest comparison with the store's clock.
+    Clock(Option<ClockSkew>),
+    /// With a WAL: a read of the bucket has begun, has succeeded, or has failed for this reason.
+    ProbeBegun,
+    ProbeEnded(Result<(), String>),
+    /// On the leader: whether it holds its lease, and how many replicas have a session.
+    Leadership {
+        has_lease: bool,
+        sessions: usize,
+    },
+    /// On the leader: the report of another node.
+    Reported(Report),
+    /// On the leader: the largest number of nodes that reach each other and not the leader, by their notices.
+    CutOffNodes(usize),
+    /// On a replica: how far it has read the log.
+    Followed {
+        epoch: u32,
+        position: u64,
+    },
+    /// On a replica: the leader has answered within a session.
+    SessionAlive,
+    SessionFailed(NodeFault),
+    /// On a replica: a new connection to the leader. An older version sends no report.
+    Connected(Option<Report>),
+    ConnectionFailed(String),
+    /// On a replica that is cut off: how many others it reaches that are cut off too.
+    ReachedOthers(usize),
+}
+
+/// What follows from the events so far.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Verdict {
+    pub(super) status: NodeStatus,
+    /// How much longer than others the node waits before it claims the log.
+    pub(super) handicap: Duration,
+    /// The node should tell the leader through the bucket that it is cut off.
+    pub(super) posts_notices: bool,
+}
+
+/// The health of a node in one role. Times are those of its steady clock.
+#[derive(Debug)]
+pub(super) struct Health {
+    state: NodeState,
+    epoch: u32,
+    has_wal: bool,
+    wrong_clock: Option<ClockSkew>,
+    /// Since when reads of the bucket have not succeeded, and the last error.
+    bucket_silent_since: Option<Duration>,
+    bucket_error: Option<String>,
+    /// Since when the node has lacked the bucket while another one had it.
+    worse_off_since: Option<Duration>,
+    /// The last report of each other node, with its time. A replica has only that of the leader.
+    reports: BTreeMap<String, (Duration, Report)>,
+    leading: Leading,
+    following: Following,
+    reason_to_yield: Option<NodeFault>,
+}
+
+#[derive(Debug, Default)]
+struct Leading {
+    stalled_since: Option<Duration>,
+    sessions: usize,
+    cut_off_nodes: usize,
+}
+
+#[derive(Debug, Default)]
+struct Following {
+    position: u64,
+    last_growth: Duration,
+    /// A new epoch counts like a session and a connection, because its leader deserves a new chance.
+    last_session: Duration,
+    last_connection: Duration,
+    session_fault: Option<NodeFault>,
+    connection_error: Option<String>,
+    /// Unlike the times, it lasts into a new epoch: the resignation of a leader is when the handicap matters.
+    is_cut_off: bool,
+    reached_others: usize,
+}
+
+impl Health {
+    /// The times of a role count from zero.
+    pub(super) fn new(leads: bool, epoch: u32, has_wal: bool) -> Health {
+        Health {
+            state: if leads { NodeState::Leading } else { NodeState::StandingBy },
+            epoch,
+            has_wal,
+            wrong_clock: None,
+            bucket_silent_since: None,
+            bucket_error: None,
+            worse_off_since: None,
+            reports: BTreeMap::new(),
+            leading: Leading::default(),
+            following: Following::default(),
+            reason_to_yield: None,
+        }
+    }
+
+    pub(super) fn observe(&mut self, now: Duration, event: Event) {
+        let following = &mut self.following;
+        match event {
+            Event::Clock(skew) => self.wrong_clock = skew.filter(|skew| skew.is_excessive()),
+            Event::ProbeBegun => _ = self.bucket_silent_since.get_or_insert(now),
+            Event::ProbeEnded(outcome) => {
+                self.bucket_silent_since.take_if(|_| outcome.is_ok());
+                self.bucket_error = outcome.err();
+            }
+            Event::Leadership { has_lease, sessions } => {
+                self.leading.stalled_since = (!has_lease).then(|| self.leading.stalled_since.unwrap_or(now));
+                self.leading.sessions = sessions;
+            }
+            Event::Reported(report) => {
+                self.reports.retain(|_, (time, _)| now < *time + 4 * SAME_CAUSE);
+                self.reports.insert(report.address.clone(), (now, report));
+            }
+            Event::CutOffNodes(count) => self.leading.cut_off_nodes = count,
+            Event::Followed { epoch, position } => {
+                if std::mem::replace(&mut following.position, position) < position {
+                    following.last_growth = now;
+                }
+                if std::mem::replace(&mut self.epoch, epoch) != epoch {
+                    following.last_session = now;
+                    following.last_connection = now;
+                    self.reports.clear();
+                }
+            }
+            Event::SessionAlive => {
+                following.last_session = now;
+                following.session_fault = None;
+                if self.state == NodeState::StandingBy {
+                    self.state = NodeState::Serving;
+                }
+            }
+            Event::SessionFailed(fault) => following.session_fault = Some(fault),
+            Event::Connected(report) => {
+                following.last_connection = now;
+                following.connection_error = None;
+                following.is_cut_off = false;
+                following.reached_others = 0;
+                // A leader that cannot write admits nobody. If only it has that fault, a replica takes over.
+                if report.as_ref().is_some_and(|report| report.is_stalled) {
+                    following.last_session = now;
+                }
+                self.reports =
+                    report.into_iter().map(|report| (report.address.clone(), (now, report))).collect();
+            }
+            Event::ConnectionFailed(error) => following.connection_error = Some(error),
+            Event::ReachedOthers(count) => following.reached_others = count,
+        }
+    }
+
+    /// What this node tells others. The caller adds the address.
+    pub(super) fn report(&self, now: Duration) -> Report {
+        Report {
+            address: String::new(),
+            state: self.state,
+            epoch: self.epoch,
+            lacks_bucket: self.lacks_bucket(now),
+            has_wrong_clock: self.wrong_clock.is_some(),
+            is_stalled: self.leading.stalled_since.is_some(),
+            is_cut_off: self.following.is_cut_off,
+        }
+    }
+
+    /// Call this several times a second.
+    pub(super) fn decide(&mut self, now: Duration) -> Verdict {
+        let is_worse_off = self.lacks_bucket(now) && self.peers(now).any(|peer| !peer.lacks_bucket);
+        self.worse_off_since = is_worse_off.then(|| self.worse_off_since.unwrap_or(now));
+        // Without growth, the leader may just be gone, and then this node must not hesitate to take over.
+        let Following { last_connection, last_growth, .. } = self.following;
+        let posts_notices = now >= last_connection + GRACE && last_growth >= last_connection + GRACE / 2;
+        self.following.is_cut_off |= posts_notices;
+
+        let reason_to_yield = match self.state {
+            NodeState::Leading => self.leader_must_yield(now),
+            NodeState::Serving => self.replica_must_yield(now),
+            NodeState::StandingBy | NodeState::Yielding => None,
+        };
+        if reason_to_yield.is_some() {
+            self.state = NodeState::Yielding;
+            self.reason_to_yield = reason_to_yield;
+        }
+        let is_alone = self.following.is_cut_off && self.following.reached_others == 0;
+        let is_handicapped = is_alone || self.wrong_clock.is_some() || self.lacks_bucket(now);
+        Verdict {
+            status: NodeStatus {
+                state: self.state,
+                fault: self.reason_to_yield.clone().or_else(|| self.fault(now)),
+            },
+            handicap: if is_handicapped { HANDICAP } else { Duration::ZERO },
+            posts_notices,
+        }
+    }
+
+    fn leader_must_yield(&self, now: Duration) -> Option<NodeFault> {
+        let Leading { stalled_since, sessions, cut_off_nodes } = self.leading;
+        // A node on a copy of the bucket has later epochs too, but then the lease holds.
+        if stalled_since.is_some() && self.reports.values().any(|(_, report)| report.epoch > self.epoch) {
+            return Some(NodeFault::new(FaultKind::Deposed, "another node has taken over"));
+        }
+        if stalled_since.is_none() && cut_off_nodes > 1 + sessions {
+            let reason = "a majority of the other nodes are unreachable, and they reach each other";
+            return Some(NodeFault::new(FaultKind::Isolation, reason));
+        }
+        if self.has_long_been_worse_off(now) {
+            return self.bucket_fault(now);
+        }
+        if self.peers(now).any(|peer| !peer.has_wrong_clock && !peer.lacks_bucket)
+            && let Some(fault) = self.clock_fault()
+        {
+            return Some(fault);
+        }
+        // With the bucket, the leader of a WAL learns of a successor from its claim, however long the WAL is away.
+        let since = if self.has_wal { self.bucket_silent_since } else { stalled_since }?;
+        self.has_lost_its_replicas(now, since).then(|| self.fault(now))?
+    }
+
+    /// Whether replicas that may well be healthy have fallen silent together with a store, which was at `since`.
+    fn has_lost_its_replicas(&self, now: Duration, since: Duration) -> bool {
+        let mut reports = self.reports.values();
+        now >= since + CONFIRMATION
+            && reports.clone().all(|(time, _)| now >= *time + CONFIRMATION)
+            && reports.any(|(time, report)| *time + SAME_CAUSE >= since && !report.lacks_bucket)
+    }
+
+    fn replica_must_yield(&self, now: Duration) -> Option<NodeFault> {
+        if self.has_long_been_worse_off(now) {
+            return self.bucket_fault(now);
+        }
+        // Nodes that reach each other expect the leader to hand over, and keep their clients for that.
+        let patience = if self.following.reached_others > 0 { 2 * MAX_ISOLATION } else { MAX_ISOLATION };
+        self.leader_fault(now, patience)
+    }
+
+    /// The fault to report, whether or not the node yields for it.
+    fn fault(&self, now: Duration) -> Option<NodeFault> {
+        let of_role = match (self.state, self.leading.stalled_since) {
+            (NodeState::Leading, Some(since)) if now >= since + GRACE => {
+                let store = if self.has_wal { "WAL" } else { "bucket" };
+                Some(NodeFault::new(FaultKind::Log, format!("the {store} accepts no writes to the log")))
+            }
+            (NodeState::Leading, _) => None,
+            _ if self.peers(now).any(|leader| leader.is_stalled)
+                && self.following.session_fault.is_some() =>
+            {
+                Some(NodeFault::new(FaultKind::Log, "the leader cannot write to the log"))
+            }
+            _ => self.leader_fault(now, GRACE),
+        };
+        self.bucket_fault(now).or(of_role).or_else(|| self.clock_fault())
+    }
+
+    fn leader_fault(&self, now: Duration, patience: Duration) -> Option<NodeFault> {
+        let Following { last_session, last_connection, session_fault, connection_error, .. } =
+            &self.following;
+        let silence = || "the leader does not respond".to_owned();
+        if now >= *last_connection + patience {
+            Some(NodeFault::new(FaultKind::Leader, connection_error.clone().unwrap_or_else(silence)))
+        } else if now >= *last_session + patience {
+            Some(session_fault.clone().unwrap_or_else(|| NodeFault::new(FaultKind::Leader, silence())))
+        } else {
+            None
+        }
+    }
+
+    fn bucket_fault(&self, now: Duration) -> Option<NodeFault> {
+        let cause = self.bucket_error.as_deref().unwrap_or("it does not respond");
+        self.lacks_bucket(now)
+            .then(|| NodeFault::new(FaultKind::Bucket, format!("the bucket cannot be read: {cause}")))
+    }
+
+    fn clock_fault(&self) -> Option<NodeFault> {
+        self.wrong_clock
+            .map(|skew| NodeFault::new(FaultKind::Clock, format!("{skew}: synchronize the clocks")))
+    }
+
+    fn lacks_bucket(&self, now: Duration) -> bool {
+        self.bucket_silent_since.is_some_and(|since| now >= since + GRACE / 2)
+    }
+
+    fn has_long_been_worse_off(&self, now: Duration) -> bool {
+        self.worse_off_since.is_some_and(|since| now >= since + CONFIRMATION)
+    }
+
+    /// The recent reports of the nodes that serve clients in this epoch.
+    fn peers(&self, now: Duration) -> impl Iterator<Item = &Report> {
+        let recent = self.reports.values().filter(move |(time, _)| now < *time + REPORT_LIFETIME);
+        let serves = |report: &&Report| matches!(report.state, NodeState::Serving | NodeState::Leading);
+        recent.map(|(_, report)| report).filter(serves).filter(|report| report.epoch == self.epoch)
+    }
+}

@@ -1,0 +1,157 @@
+//! Feeds the [health](super::health) of a node with what it observes, and carries out the verdicts.
+
+use super::health::{Event, Health, Report, Verdict};
+use crate::host::Host;
+use crate::observe::node_health::{NodeHealth, NodeState, NodeStatus};
+use crate::peers::network::ClusterKey;
+use ottla_store::{LogReader, Noticeboard};
+use ottla_sync::Mutex;
+use ottla_types::record::NodeAddress;
+use std::convert::Infallible;
+use std::io;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep};
+
+const TICK: Duration = Duration::from_millis(250);
+/// The pause between two reads of the bucket that only show whether it works.
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// What the tasks of a node share for its health, during one role.
+#[derive(Debug)]
+pub(super) struct Monitor {
+    pub(super) host: Host,
+    pub(super) reader: LogReader,
+    pub(super) key: ClusterKey,
+    /// Where this node accepts other nodes.
+    pub(super) address: NodeAddress,
+    /// On the leader: the replicas that have a session.
+    pub(super) sessions: AtomicUsize,
+    pub(super) posts_notices: AtomicBool,
+    noticeboard: Noticeboard,
+    start: Instant,
+    health: Mutex<Health>,
+    published: NodeHealth,
+}
+
+impl Monitor {
+    /// # Errors
+    /// The log is not in a bucket.
+    pub(super) fn new(
+        host: &Host,
+        reader: &LogReader,
+        key: ClusterKey,
+        address: NodeAddress,
+        published: NodeHealth,
+    ) -> io::Result<Monitor> {
+        let (noticeboard, epoch) =
+            reader.noticeboard().zip(reader.first_epoch()).ok_or(io::ErrorKind::Unsupported)?;
+        let monitor = Monitor {
+            host: host.clone(),
+            reader: reader.clone(),
+            key,
+            address,
+            sessions: AtomicUsize::new(0),
+            posts_notices: AtomicBool::new(false),
+            start: Instant::now(),
+            health: Mutex::new(Health::new(host.replica().is_none(), epoch, noticeboard.has_wal())),
+            noticeboard,
+            published,
+        };
+        monitor.tick();
+        Ok(monitor)
+    }
+
+    pub(super) fn observe(&self, event: Event) {
+        self.health.lock().observe(self.start.elapsed(), event);
+    }
+
+    pub(super) fn report(&self) -> Report {
+        let address = format!("{}:{}", self.address.host, self.address.port);
+        Report { address, ..self.health.lock().report(self.start.elapsed()) }
+    }
+
+    pub(super) fn has_wal(&self) -> bool {
+        self.noticeboard.has_wal()
+    }
+
+    /// Sends requests to the bucket. They get a thread of their own, so that they never wait behind clients' reads.
+    pub(super) async fn ask_bucket<T: Send + 'static>(
+        &self,
+        requests: impl FnOnce(&Noticeboard) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        if self.reader.is_driven() {
+            return requests(&self.noticeboard);
+        }
+        let noticeboard = self.noticeboard.clone();
+        let (sender, result) = oneshot::channel();
+        let thread = std::thread::Builder::new().name("ottla-health".to_owned());
+        thread.spawn(move || drop(sender.send(requests(&noticeboard))))?;
+        result.await.map_err(io::Error::other)?
+    }
+
+    /// Runs until it is dropped.
+    pub(super) async fn run(&self) -> Infallible {
+        let ticks = async {
+            loop {
+                sleep(TICK).await;
+                self.tick();
+            }
+        };
+        tokio::select! {
+            biased;
+            never = ticks => never,
+            // Without a WAL, the progress of the log shows whether the bucket works.
+            never = self.probe_bucket(), if self.has_wal() => never,
+        }
+    }
+
+    async fn probe_bucket(&self) -> Infallible {
+        loop {
+            sleep(PROBE_INTERVAL).await;
+            self.observe(Event::ProbeBegun);
+            let outcome = self.ask_bucket(Noticeboard::probe).await;
+            self.observe(Event::ProbeEnded(outcome.map_err(|error| error.to_string())));
+        }
+    }
+
+    fn tick(&self) {
+        self.observe(Event::Clock(self.noticeboard.clock_skew()));
+        self.observe(match self.host.replica() {
+            Some(replica) => Event::Followed { epoch: replica.epoch(), position: replica.applied().0 },
+            None => Event::Leadership {
+                has_lease: self.reader.holds_lease(),
+                sessions: self.sessions.load(Relaxed),
+            },
+        });
+        let Verdict { status, handicap, posts_notices } = self.health.lock().decide(self.start.elapsed());
+        self.posts_notices.store(posts_notices, Relaxed);
+        log_change(&self.published.publish(status.clone()), &status);
+        if let Some(replica) = self.host.replica() {
+            replica.set_handicap(handicap);
+            if status.state == NodeState::Yielding {
+                self.host.stop();
+            }
+        }
+    }
+}
+
+fn log_change(before: &NodeStatus, after: &NodeStatus) {
+    let kind = |status: &NodeStatus| status.fault.as_ref().map(|fault| fault.kind);
+    if before.state == after.state && kind(before) == kind(after) {
+        return;
+    }
+    let Some(fault) = &after.fault else {
+        if before.state == after.state && after.state != NodeState::StandingBy {
+            tracing::info!("this node is healthy again");
+        }
+        return;
+    };
+    let message = match after.state {
+        NodeState::StandingBy => "this node is on standby because it cannot join the cluster",
+        NodeState::Serving | NodeState::Leading => "this node has a fault, and continues to serve clients",
+        NodeState::Yielding => "this node is no longer serving clients",
+    };
+    tracing::warn!(fault = fault.kind.name(), reason = fault.reason, "{message}");
+}

@@ -1,0 +1,162 @@
+//! Nodes exchange [reports](Report) of their health, each time on a new connection, because forwarded clients need new
+//! connections too. A replica reports to the leader every second, and a new leader reports to its predecessor.
+
+use super::health::{Event, Report};
+use super::monitor::Monitor;
+use crate::observe::node_health::NodeState;
+use crate::peers::network::{PeerListener, PeerStream};
+use crate::peers::requests::{self, LiveNodes, PeerRequest, in_time};
+use ottla_types::record::NodeAddress;
+use std::convert::Infallible;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+pub(super) const PURPOSE: &str = "health";
+const INTERVAL: Duration = Duration::from_secs(1);
+/// A report that takes longer is abandoned for a new one, so that the end of a cut is noticed soon.
+const TIMEOUT: Duration = Duration::from_secs(3);
+/// For how many intervals a new leader tries to reach its predecessor.
+const ANNOUNCEMENTS: usize = 20;
+/// The connections that a replica serves at once.
+const MAX_CONNECTIONS: usize = 64;
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct ReportMessage {
+    #[prost(string, tag = "1")]
+    address: String,
+    #[prost(bool, tag = "2")]
+    is_serving: bool,
+    #[prost(bool, tag = "3")]
+    is_leading: bool,
+    #[prost(uint32, tag = "4")]
+    epoch: u32,
+    #[prost(bool, tag = "5")]
+    lacks_bucket: bool,
+    #[prost(bool, tag = "6")]
+    has_wrong_clock: bool,
+    #[prost(bool, tag = "7")]
+    is_stalled: bool,
+    #[prost(bool, tag = "8")]
+    is_cut_off: bool,
+}
+
+impl From<Report> for ReportMessage {
+    fn from(report: Report) -> ReportMessage {
+        let Report { address, state, epoch, lacks_bucket, has_wrong_clock, is_stalled, is_cut_off } = report;
+        let is_serving = state == NodeState::Serving;
+        let is_leading = state == NodeState::Leading;
+        ReportMessage {
+            address,
+            is_serving,
+            is_leading,
+            epoch,
+            lacks_bucket,
+            has_wrong_clock,
+            is_stalled,
+            is_cut_off,
+        }
+    }
+}
+
+impl From<ReportMessage> for Report {
+    fn from(message: ReportMessage) -> Report {
+        let state = match (message.is_leading, message.is_serving) {
+            (true, _) => NodeState::Leading,
+            (false, true) => NodeState::Serving,
+            (false, false) => NodeState::StandingBy,
+        };
+        let ReportMessage { address, epoch, lacks_bucket, has_wrong_clock, is_stalled, is_cut_off, .. } =
+            message;
+        Report { address, state, epoch, lacks_bucket, has_wrong_clock, is_stalled, is_cut_off }
+    }
+}
+
+/// Sends this node's report to another node, and returns that of the other one. None if it is of an older version.
+pub(super) async fn exchange(monitor: &Monitor, address: &NodeAddress) -> io::Result<Option<Report>> {
+    let exchange = async {
+        let mut stream = requests::connect(&monitor.key, address).await?;
+        let own = ReportMessage::from(monitor.report());
+        let other = requests::call_optional::<ReportMessage>(&mut stream, PURPOSE, &own).await?;
+        Ok(other.map(Report::from))
+    };
+    timeout(TIMEOUT, exchange).await?
+}
+
+/// The other side of [`exchange`].
+pub(super) async fn respond(
+    monitor: &Monitor,
+    mut stream: PeerStream,
+    mut request: PeerRequest,
+) -> io::Result<()> {
+    let other = request.decode_private::<ReportMessage>()?.into();
+    if monitor.host.replica().is_none() {
+        monitor.observe(Event::Reported(other));
+    }
+    request.respond_private(&mut stream, &ReportMessage::from(monitor.report())).await
+}
+
+/// On a replica: reports to whichever node the log names as the leader.
+pub(super) async fn report_to_leader(monitor: &Monitor, nodes: &LiveNodes) -> Infallible {
+    loop {
+        let leader = requests::leader_address(&nodes.borrow());
+        if let Some(leader) = leader {
+            let outcome = tokio::select! {
+                biased;
+                _ = requests::leader_change(nodes.clone(), &leader) => continue,
+                outcome = exchange(monitor, &leader) => outcome,
+            };
+            let failed = |why: &dyn std::fmt::Display| {
+                Event::ConnectionFailed(format!(
+                    "the leader at {}:{} is unreachable: {why}",
+                    leader.host, leader.port
+                ))
+            };
+            monitor.observe(match outcome {
+                Ok(Some(report)) if report.state != NodeState::Leading => {
+                    failed(&"that node no longer leads")
+                }
+                Ok(report) => Event::Connected(report),
+                Err(error) => failed(&error),
+            });
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+/// Tells the previous leader that this node has taken over. Without the bucket, it has no other way to learn that.
+pub(super) async fn announce_takeover(monitor: &Monitor, predecessor: &NodeAddress) {
+    for _ in 0..ANNOUNCEMENTS {
+        match exchange(monitor, predecessor).await {
+            Err(error) if error.kind() != io::ErrorKind::ConnectionRefused => sleep(INTERVAL).await,
+            _ => return,
+        }
+    }
+}
+
+/// On a replica: responds to the nodes that are cut off from the leader, and look for each other.
+pub(super) async fn accept_reports(monitor: Arc<Monitor>, mut listener: PeerListener) -> Infallible {
+    let mut connections = JoinSet::new();
+    loop {
+        let Ok(socket) = listener.accept().await else {
+            // The process may have no file descriptor left.
+            sleep(INTERVAL).await;
+            continue;
+        };
+        while connections.try_join_next().is_some() {}
+        if connections.len() == MAX_CONNECTIONS {
+            continue;
+        }
+        let monitor = Arc::clone(&monitor);
+        connections.spawn(in_time(async move {
+            let mut stream = monitor.key.accept(socket).await?;
+            let request = PeerRequest::read(&mut stream).await?;
+            if request.header.client_id.as_deref() != Some(PURPOSE) {
+                return Ok(());
+            }
+            respond(&monitor, stream, request).await
+        }));
+    }
+}

@@ -1,0 +1,127 @@
+//! What a node of a cluster reports about its own health: to `/ready`, to its metrics, and to the code that changes
+//! its role. The module `cluster::health` decides it.
+
+use tokio::sync::watch;
+
+/// The part of the world that fails a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultKind {
+    /// The node cannot read the bucket.
+    Bucket,
+    /// The leader cannot write the log.
+    Log,
+    /// A replica has no session with the leader, or cannot open new connections to it.
+    Leader,
+    /// More nodes reach each other than reach the leader.
+    Isolation,
+    /// The node's clock differs from the store's.
+    Clock,
+    /// Another node has taken over from this leader.
+    Deposed,
+}
+
+impl FaultKind {
+    /// Every kind.
+    pub const ALL: [FaultKind; 6] = [
+        FaultKind::Bucket,
+        FaultKind::Log,
+        FaultKind::Leader,
+        FaultKind::Isolation,
+        FaultKind::Clock,
+        FaultKind::Deposed,
+    ];
+
+    /// The value of the metric's label.
+    pub fn name(self) -> &'static str {
+        match self {
+            FaultKind::Bucket => "bucket",
+            FaultKind::Log => "log",
+            FaultKind::Leader => "leader",
+            FaultKind::Isolation => "isolation",
+            FaultKind::Clock => "clock",
+            FaultKind::Deposed => "deposed",
+        }
+    }
+}
+
+/// What is wrong with a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeFault {
+    /// For programs.
+    pub kind: FaultKind,
+    /// For people.
+    pub reason: String,
+}
+
+impl NodeFault {
+    /// A fault of this kind.
+    pub fn new(kind: FaultKind, reason: impl ToString) -> NodeFault {
+        NodeFault { kind, reason: reason.to_string() }
+    }
+}
+
+/// What a node does.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum NodeState {
+    /// It serves no clients: it replays the log, waits for a store, or tries to join the leader.
+    #[default]
+    StandingBy,
+    /// It serves clients as a replica.
+    Serving,
+    /// It writes the log, and serves clients.
+    Leading,
+    /// It must release its clients, and start again.
+    Yielding,
+}
+
+/// The state of a node, and its most serious fault. A node keeps serving with a fault that the others share.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct NodeStatus {
+    /// What the node does.
+    pub(crate) state: NodeState,
+    /// Never none while it yields.
+    pub(crate) fault: Option<NodeFault>,
+}
+
+/// The status of one node, across all its roles. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub struct NodeHealth(watch::Sender<NodeStatus>);
+
+impl NodeHealth {
+    /// The current fault.
+    pub fn fault(&self) -> Option<NodeFault> {
+        self.0.borrow().fault.clone()
+    }
+
+    /// The reason why the node must end its role, if it must.
+    pub fn reason_to_yield(&self) -> Option<NodeFault> {
+        let status = self.0.borrow();
+        status.fault.clone().filter(|_| status.state == NodeState::Yielding)
+    }
+
+    /// Waits until there is a [reason to yield](NodeHealth::reason_to_yield).
+    pub async fn until_yielding(&self) -> NodeFault {
+        let mut changes = self.0.subscribe();
+        loop {
+            if let Some(fault) = self.reason_to_yield() {
+                return fault;
+            }
+            // The sender is in `self`, so the wait cannot fail.
+            let _ = changes.changed().await;
+        }
+    }
+
+    /// Call this when the role has ended. The last fault remains the reason, unless there is a newer one.
+    pub fn stand_by(&self, fault: Option<NodeFault>) {
+        self.publish(NodeStatus { state: NodeState::StandingBy, fault: fault.or_else(|| self.fault()) });
+    }
+
+    /// Returns the previous status.
+    pub(crate) fn publish(&self, mut status: NodeStatus) -> NodeStatus {
+        self.0.send_if_modified(|current| {
+            std::mem::swap(current, &mut status);
+            *current != status
+        });
+        status
+    }
+}

@@ -1,0 +1,98 @@
+//! The objects that a leader has released, until they are deleted. What a stop leaves here, the next leader finds
+//! again.
+
+use ottla_bucket::{Client, Undeleted};
+use ottla_sync::Mutex;
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+pub(crate) const MAX_KEYS_PER_DELETE: usize = 1000;
+/// How long the objects that could not be deleted are set aside.
+const RETRY_DELAY: Duration = Duration::from_secs(60);
+
+pub(crate) struct Deletions {
+    client: Client,
+    delay: Duration,
+    queues: Mutex<Queues>,
+}
+
+#[derive(Default)]
+struct Queues {
+    /// Keys with the time at which they are due.
+    scheduled: VecDeque<(Duration, String)>,
+    /// The same for the keys whose deletion has failed. They have their own queue, so that they delay no others.
+    retries: VecDeque<(Duration, String)>,
+    /// The keys of `retries`. Each sweep finds a data object again, and it must not be queued twice.
+    failed: BTreeSet<String>,
+}
+
+impl Deletions {
+    pub(super) fn new(client: Client, delay: Duration) -> Deletions {
+        Deletions { client, delay, queues: Mutex::default() }
+    }
+
+    /// The delay lets reads finish that have begun, here or in `ottla restore` (C-29).
+    pub(crate) fn schedule(&self, keys: impl IntoIterator<Item = String>) {
+        let due = self.client.clock.now() + self.delay;
+        self.queues.lock().scheduled.extend(keys.into_iter().map(|key| (due, key)));
+    }
+
+    /// The number of objects whose last deletion has failed.
+    pub(crate) fn failed_count(&self) -> u64 {
+        self.queues.lock().failed.len() as u64
+    }
+
+    /// The next keys for [`Deletions::delete`]. Only one thread calls the two.
+    pub(crate) fn due(&self) -> DueKeys {
+        let now = self.client.clock.now();
+        let due_in = |queue: &VecDeque<(Duration, String)>| {
+            let due = queue.iter().take_while(|(due, _)| *due <= now).take(MAX_KEYS_PER_DELETE);
+            Vec::from_iter(due.map(|(_, key)| key.clone()))
+        };
+        let queues = self.queues.lock();
+        match due_in(&queues.scheduled) {
+            keys if keys.is_empty() => DueKeys { keys: due_in(&queues.retries), is_retry: true },
+            keys => DueKeys { keys, is_retry: false },
+        }
+    }
+
+    /// Deletes the objects, and sets aside those that remain.
+    pub(crate) fn delete(&self, DueKeys { keys, is_retry }: DueKeys) {
+        if keys.is_empty() {
+            return;
+        }
+        let undeleted = self.client.delete_each(keys.clone());
+        let mut queues = self.queues.lock();
+        if is_retry {
+            queues.retries.drain(..keys.len());
+            keys.iter().for_each(|key| _ = queues.failed.remove(key));
+        } else {
+            queues.scheduled.drain(..keys.len());
+        }
+        let Some(Undeleted { keys, error }) = undeleted else { return };
+        tracing::warn!(
+            %error,
+            objects = keys.len(),
+            first = keys.first(),
+            "some objects could not be deleted; they are tried again every minute"
+        );
+        let due = self.client.clock.now() + RETRY_DELAY;
+        for key in keys {
+            if queues.failed.insert(key.clone()) {
+                queues.retries.push_back((due, key));
+            }
+        }
+    }
+}
+
+/// The keys at the head of one queue.
+pub(crate) struct DueKeys {
+    keys: Vec<String>,
+    is_retry: bool,
+}
+
+impl DueKeys {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.keys.is_empty()
+    }
+}

@@ -1,0 +1,90 @@
+//! Finds the objects of the log from before the time when this node began to follow or to lead it.
+//!
+//! With a history, `log/` has millions of keys. So a read lists only from the position that it needs, and the leader
+//! lists the rest in the background, one page at a time.
+
+use super::epoch::Epoch;
+use super::requests::{list_slots, parse_slots};
+use ottla_disk_format::slots::{Claim, Inventory, LOG_FOLDER, Slot};
+use std::io;
+use std::sync::atomic::Ordering::SeqCst;
+
+/// The object of a position is first looked for within this many bytes before it, which one page covers.
+const NEAR_BYTES: u64 = 1 << 20;
+/// The writer waits for the index while this many objects are added.
+const OBJECTS_PER_LOCK: usize = 1000;
+
+impl Epoch {
+    pub(crate) fn is_fully_indexed(&self) -> bool {
+        self.indexed_from.load(SeqCst) == 0
+    }
+
+    /// Makes sure that the index has the objects from a position on, as far as they exist.
+    pub(super) fn index_from(&self, position: u64) -> io::Result<()> {
+        let is_covered = || self.indexed_from.load(SeqCst) <= position;
+        if is_covered() {
+            return Ok(());
+        }
+        let _only_one = self.extending_index.lock();
+        // A database has no pages, so looking for the right epoch would take as long as listing everything.
+        if !self.client.bucket.has_database() {
+            // An object lies in one segment, and its slot may be named after a position in the segment before.
+            for distance in [NEAR_BYTES, 2 * self.identity.geometry.segment_size()] {
+                if !is_covered() {
+                    self.list_after(position.saturating_sub(distance))?;
+                }
+            }
+        }
+        while !is_covered() && !self.continue_full_listing()? {}
+        Ok(())
+    }
+
+    fn list_after(&self, position: u64) -> io::Result<()> {
+        let claim = self.earliest_claim_after(position)?;
+        let listing = list_slots(&self.client, LOG_FOLDER, &Slot { claim, position }.key())?;
+        let log = Inventory::of(&listing, self.first).log;
+        let start = log.first().map_or(u64::MAX, |first| first.start(self.identity.geometry));
+        log.chunks(OBJECTS_PER_LOCK).for_each(|objects| self.add(objects.iter().copied()));
+        self.indexed_from.fetch_min(start.max(1), SeqCst);
+        Ok(())
+    }
+
+    /// Keys begin with the claim, so a listing from a position has to know it. Seals are never deleted, so every epoch
+    /// shows how far it reaches. If a store's pages are unsorted, the result may be too late, which only costs time.
+    fn earliest_claim_after(&self, position: u64) -> io::Result<Claim> {
+        let mut earliest = self.first.claim;
+        while let Some(epoch) = earliest.epoch.checked_sub(1) {
+            let Some(any) =
+                self.next_slot_of_epoch(Slot { claim: Claim { epoch, nonce: 0 }, position: 0 })?
+            else {
+                break;
+            };
+            if any.position <= position && self.next_slot_of_epoch(Slot { position, ..any })?.is_none() {
+                break;
+            }
+            earliest = any.claim;
+        }
+        Ok(earliest)
+    }
+
+    /// The first slot after this one that has the same epoch, if one page shows it.
+    fn next_slot_of_epoch(&self, after: Slot) -> io::Result<Option<Slot>> {
+        let page = self.client.retry(|bucket| bucket.list_page(LOG_FOLDER, &after.key(), None))?;
+        let slots = parse_slots(page.objects).into_iter().map(|object| object.slot);
+        Ok(slots.filter(|slot| slot.claim.epoch == after.claim.epoch && *slot > after).min())
+    }
+
+    /// Requests the next page of all earlier objects, and returns whether the index is complete. After the last page,
+    /// it schedules the deletion of the orphans (C-32).
+    pub(crate) fn continue_full_listing(&self) -> io::Result<bool> {
+        let mut listing = self.full_listing.lock();
+        let Some(unfinished) = &mut *listing else { return Ok(true) };
+        let Some(objects) = self.client.advance(unfinished)? else { return Ok(false) };
+        let Inventory { log, orphans } = Inventory::of(&parse_slots(objects), self.first);
+        log.chunks(OBJECTS_PER_LOCK).for_each(|objects| self.add(objects.iter().copied()));
+        self.deletions.schedule(orphans.into_iter().map(Slot::key));
+        self.indexed_from.store(0, SeqCst);
+        *listing = None;
+        Ok(true)
+    }
+}

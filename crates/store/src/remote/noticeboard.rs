@@ -1,0 +1,86 @@
+//! What the nodes of a cluster learn from the bucket about themselves and each other. It is the channel that remains
+//! when they cannot reach each other.
+//!
+//! A *notice* is a small object below `notice/`. Its key begins with the log position that its writer had applied, so
+//! readers can tell its age without comparing clocks. Every call makes one attempt, because the callers repeat.
+
+use crate::names::IDENTITY;
+use bytes::Bytes;
+use ottla_bucket::{Client, ClockSkew};
+use std::io;
+
+const FOLDER: &str = "notice/";
+/// A cluster has a few notices for each node at most.
+const MAX_NOTICES: usize = 1000;
+
+/// The name of a notice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct NoticeId {
+    /// How far its writer had applied the log.
+    pub position: u64,
+    /// Tells the notices of one position apart.
+    pub nonce: u64,
+}
+
+impl NoticeId {
+    fn key(self) -> String {
+        format!("{FOLDER}{:020}.{:016x}", self.position, self.nonce)
+    }
+
+    fn parse_key(key: &str) -> Option<NoticeId> {
+        let (position, nonce) = key.strip_prefix(FOLDER)?.split_once('.')?;
+        Some(NoticeId { position: position.parse().ok()?, nonce: u64::from_str_radix(nonce, 16).ok()? })
+    }
+}
+
+/// One node's access to the notices. All methods except [`Noticeboard::clock_skew`] send a request and block.
+#[derive(Clone, Debug)]
+pub struct Noticeboard {
+    client: Client,
+}
+
+impl Noticeboard {
+    pub(crate) fn new(client: Client) -> Noticeboard {
+        Noticeboard { client }
+    }
+
+    /// Whether the log is in a WAL, so that its progress says nothing about the bucket.
+    pub fn has_wal(&self) -> bool {
+        self.client.bucket.has_wal()
+    }
+
+    /// How this machine's clock differs from the store's, as of the last response.
+    pub fn clock_skew(&self) -> Option<ClockSkew> {
+        self.client.clock_skew()
+    }
+
+    /// Reads a byte of the bucket.
+    pub fn probe(&self) -> io::Result<()> {
+        let size = self.client.bucket.size(IDENTITY)?;
+        size.map(drop).ok_or_else(|| io::Error::other("the bucket or its object `identity` does not exist"))
+    }
+
+    /// Creates a notice. It may be missing afterwards, if the store reports a conflict.
+    pub fn post(&self, id: NoticeId, content: &Bytes) -> io::Result<()> {
+        self.client.bucket.create(&id.key(), content).map(drop)
+    }
+
+    /// None if the notice does not exist.
+    pub fn read(&self, id: NoticeId) -> io::Result<Option<Bytes>> {
+        self.client.bucket.get(&id.key(), None)
+    }
+
+    /// The notices, oldest first.
+    pub fn list(&self) -> io::Result<Vec<NoticeId>> {
+        let objects = self.client.bucket.list_page(FOLDER, "", None)?.objects;
+        let mut ids = Vec::from_iter(objects.iter().filter_map(|object| NoticeId::parse_key(&object.key)));
+        ids.sort_unstable();
+        ids.truncate(MAX_NOTICES);
+        Ok(ids)
+    }
+
+    /// Deletes notices.
+    pub fn remove(&self, ids: &[NoticeId]) -> io::Result<()> {
+        self.client.bucket.delete(&Vec::from_iter(ids.iter().map(|id| id.key())))
+    }
+}
