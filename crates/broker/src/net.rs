@@ -107,8 +107,8 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
         session
     }
 
-    /// Whether the node may begin this request again in its next role, because it changes nothing.
-    fn may_repeat(&self, _session: &Self::Session, _frame: &[u8]) -> bool {
+    /// Whether the node may begin this request again in its next role, because that cannot repeat its effect.
+    fn may_repeat(&self, _session: &Self::Session, _frame: &Bytes) -> bool {
         false
     }
 

@@ -164,9 +164,9 @@ impl RequestHandler for Dispatch {
         self.context.open_connections.add(Session::clone(&detached.session))
     }
 
-    fn may_repeat(&self, listed: &ListedSession, frame: &[u8]) -> bool {
+    fn may_repeat(&self, listed: &ListedSession, frame: &Bytes) -> bool {
         matches!(self.context.role, Role::Replica(_))
-            && row(frame).is_some_and(ApiRow::survives_takeover)
+            && replica::may_begin_again(frame)
             && !listed.session.login().is_some_and(|login| login.expects_raw_token())
     }
 

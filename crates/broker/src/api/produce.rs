@@ -33,6 +33,7 @@ use ottla_core::partitions::{AppendResult, Produce, ProduceBatch, ProduceError};
 use ottla_core::transactions::TransactionCheck;
 use ottla_types::Millis;
 use ottla_types::acl::Operation;
+use ottla_wire::batch::BatchHeader;
 use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_wire::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
@@ -103,6 +104,16 @@ fn denied_topic(topic: DeniedTopic, error_code: i16) -> TopicProduceResponse {
 fn is_transactional(partition: &PartitionProduceData) -> bool {
     const TRANSACTIONAL: u8 = 1 << 4;
     attributes(partition.records.as_ref()).is_some_and(|low| low & TRANSACTIONAL != 0)
+}
+
+/// Whether the sequence numbers of all batches let the leader recognize a repetition of the request.
+pub(crate) fn is_idempotent(request: &ProduceRequest) -> bool {
+    let has_producer_id = |partition: &PartitionProduceData| {
+        let bytes = partition.records.as_ref().and_then(|records| records.chunks().first());
+        bytes.and_then(|bytes| BatchHeader::parse(bytes).ok()).is_some_and(|header| header.producer_id >= 0)
+    };
+    request.acks != 0
+        && request.topic_data.iter().flat_map(|topic| &topic.partition_data).all(has_producer_id)
 }
 
 /// The low byte of the attributes of the first batch.

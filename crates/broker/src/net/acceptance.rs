@@ -121,7 +121,8 @@ impl<H: RequestHandler> Acceptance<H> {
     {
         // A node that ends drops this future.
         self.reset.set_wanted(true);
-        let ending = self.open(origin, source, sink).serve_or_keep(self.stopping.clone()).await;
+        let connection = self.open(origin, source, sink).with_reset(self.reset.clone());
+        let ending = connection.serve_or_keep(self.stopping.clone()).await;
         self.reset.set_wanted(ending.as_ref().err().is_none_or(CloseReason::is_interruption));
         ending
     }

@@ -12,6 +12,7 @@
 mod suspension;
 
 use super::request_reader::{InboundRequest, NextRequest, ReadError, RequestReader};
+use super::reset::Reset;
 use super::response_writer::{ResponseWriter, WriteError};
 use super::takeover::Takeover;
 use super::{BeginError, ConnectionInfo, Reply, ReplyFuture, RequestBudget, RequestCharge, RequestHandler};
@@ -142,6 +143,7 @@ pub(crate) struct Connection<H: RequestHandler, R, W> {
     unmutes: u64,
     stopping: bool,
     takeover: Takeover,
+    reset: Reset,
 }
 
 impl<H, R, W> Connection<H, R, W>
@@ -184,7 +186,13 @@ where
             muted_until: None,
             unmutes: 0,
             stopping: false,
+            reset: Reset::default(),
         }
+    }
+
+    /// Lets the responses decide how the socket is closed.
+    pub(super) fn with_reset(self, reset: Reset) -> Self {
+        Connection { reset, ..self }
     }
 
     /// Serves until the client leaves or violates the protocol, or `stop` becomes true. Returns the reason.
@@ -379,6 +387,7 @@ where
 
     async fn send(&mut self, completed: Vec<CompletedRequest>) -> Result<(), CloseReason> {
         let mut refused = None;
+        let mut responses = 0;
         let mut recordings = Vec::new();
         for (reply, recording) in completed {
             let reply = self.unwrap_muted(reply);
@@ -386,6 +395,7 @@ where
                 note_reply(&mut recording, &reply);
                 recordings.push(recording);
             }
+            responses += usize::from(matches!(reply, Reply::Send(..) | Reply::SendPacked(..)));
             match reply {
                 Reply::Send(chunks, charge) => self.writer.push(chunks, charge),
                 Reply::SendPacked(response, charge) => {
@@ -404,6 +414,7 @@ where
             }
         }
         self.writer.flush(self.limits.write_stall).await?;
+        self.reset.count_responses(responses);
         recordings.into_iter().for_each(|recording| recording.written());
         match refused {
             Some(why) => Err(CloseReason::Refused(why)),

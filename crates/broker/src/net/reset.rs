@@ -1,17 +1,27 @@
-//! A node of a cluster resets the connections that it cuts, instead of closing them in the orderly way.
+//! A node of a cluster resets the young connections that it cuts, instead of closing them in the orderly way.
 //!
 //! During a takeover clients reconnect, and their first request can be one that the change of leader interrupts.
 //! franz-go takes an end of stream before the first response for a wrong security setting, and fails its buffered
-//! records. All clients retry after a reset.
+//! records. All clients retry after a reset. But TCP sends a reset only once, and a client that misses it waits for its
+//! timeout. So an established connection gets the end of the stream, which TCP repeats.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 
+/// The most responses before that to a client's first real request: two to ApiVersions, and three of a login.
+const MAX_GREETINGS: usize = 5;
+
 /// Decides how one socket is closed. Clones share the decision. The default never resets.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Reset(Option<Arc<AtomicBool>>);
+pub(super) struct Reset(Option<Arc<Decision>>);
+
+#[derive(Debug, Default)]
+struct Decision {
+    is_wanted: AtomicBool,
+    responses: AtomicUsize,
+}
 
 impl Reset {
     /// From here on, the kernel also resets the connection if the process is killed.
@@ -21,16 +31,23 @@ impl Reset {
 
     /// A reset discards unsent bytes, so it is not wanted after a response that the client must see.
     pub(super) fn set_wanted(&self, is_wanted: bool) {
-        if let Some(wanted) = &self.0 {
-            wanted.store(is_wanted, Relaxed);
+        if let Some(decision) = &self.0 {
+            decision.is_wanted.store(is_wanted, Relaxed);
+        }
+    }
+
+    pub(super) fn count_responses(&self, count: usize) {
+        if let Some(decision) = &self.0 {
+            decision.responses.fetch_add(count, Relaxed);
         }
     }
 
     /// Must be called before the socket is closed. Returns whether closing it resets the connection.
     pub(super) fn prepare_close(&self, socket: &TcpStream) -> bool {
-        let Some(wanted) = &self.0 else { return false };
+        let Some(decision) = &self.0 else { return false };
+        let is_young = decision.responses.load(Relaxed) <= MAX_GREETINGS;
         #[expect(deprecated, reason = "only a linger above zero blocks a thread")]
-        let is_reset = wanted.load(Relaxed) || socket.set_linger(None).is_err();
+        let is_reset = (is_young && decision.is_wanted.load(Relaxed)) || socket.set_linger(None).is_err();
         is_reset
     }
 }

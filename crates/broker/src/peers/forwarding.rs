@@ -5,11 +5,12 @@
 //!
 //! ```text
 //!   idle ──a request──▶ connecting ──▶ relaying ──the connection ends──┬─ all were answered ──▶ idle
-//!                           │ no leader in time                        └─ otherwise ──────────▶ ended
-//!                           └─────────────────────────────────────────────────────────────────▶ ended
+//!                           │                                          ├─ the others may be repeated ──▶ connecting
+//!                           │ no leader in time                        └─ otherwise ──▶ ended
+//!                           └─────────────────────────────────────────────────────────▶ ended
 //! ```
-//! A request is never sent twice (C-25). If its outcome is unknown, the replica closes the client's connection, as a
-//! broker that crashes does, and forwards no later request of it.
+//! A request is sent again only if that cannot repeat its effect (C-25). If the outcome of any other one is unknown, the
+//! replica closes the client's connection, as a broker that crashes does, and forwards no later request of it.
 
 use super::network::{ClusterKey, PeerStream};
 use super::requests::{self, PeerRequest};
@@ -34,8 +35,12 @@ use tokio::sync::{mpsc, oneshot};
 
 /// Operators set log levels by this name, so it does not follow the path of the module.
 const LOGGER: &str = "ottla_broker::forwarding";
-/// How long a request waits for a leader. A takeover takes about 3 s.
+/// How long a request of the registry waits for a leader. A takeover takes about 3 s.
 pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a Kafka request waits for a leader. A replica that lacks one for so long has usually yielded before.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(25);
+/// It ends the repetitions of a request for which the leader itself closes the connection.
+const MAX_ATTEMPTS: u8 = 3;
 /// The pause between two attempts to reach the leader.
 pub(crate) const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 /// A frame of up to this many bytes is copied, so that it leaves in one TLS record with its length prefix.
@@ -132,12 +137,25 @@ pub(crate) struct Upstream {
     pub(crate) has_token_login: bool,
 }
 
+/// How a request is forwarded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Delivery {
+    /// It has no response.
+    OneWay,
+    /// It must not run twice.
+    Once,
+    /// It is sent again if its response is lost.
+    Repeatable,
+}
+
 /// The request budget of the client's connection limits how many are queued.
 struct QueuedRequest {
     /// Without its length prefix.
     frame: Bytes,
     replacement: Option<Replacement>,
-    has_response: bool,
+    delivery: Delivery,
+    /// How often it has been sent.
+    attempts: u8,
     reply: oneshot::Sender<Reply>,
 }
 
@@ -162,17 +180,34 @@ impl Upstream {
         &self,
         frame: Bytes,
         replacement: Option<Replacement>,
-        has_response: bool,
+        delivery: Delivery,
     ) -> impl Future<Output = Reply> + use<> {
         let (reply, replied) = oneshot::channel();
         // If the task has ended, the sender of the reply is dropped here.
-        let _ = self.requests.send(QueuedRequest { frame, replacement, has_response, reply });
+        let _ = self.requests.send(QueuedRequest { frame, replacement, delivery, attempts: 0, reply });
         async { replied.await.unwrap_or_else(|_| Reply::Close(LEADER_LOST.to_owned())) }
     }
 }
 
-/// The sender of a reply that the leader still owes, and the object that its request refers to.
-type PendingReply = (oneshot::Sender<Reply>, Option<Arc<ObjectInUse>>);
+/// A reply that the leader still owes.
+struct PendingReply {
+    reply: oneshot::Sender<Reply>,
+    /// The request as the client has sent it, if it may be sent once more.
+    repeatable: Option<Bytes>,
+    attempts: u8,
+    /// The object that the request refers to.
+    object: Option<Arc<ObjectInUse>>,
+}
+
+impl PendingReply {
+    /// The repetition carries the batches themselves, because a new leader accepts no object of its predecessor.
+    fn into_repetition(self) -> Option<QueuedRequest> {
+        let PendingReply { reply, repeatable, attempts, .. } = self;
+        let delivery = Delivery::Repeatable;
+        Some(QueuedRequest { frame: repeatable?, replacement: None, delivery, attempts, reply })
+    }
+}
+
 /// Oldest first.
 type PendingReplies = Mutex<VecDeque<PendingReply>>;
 
@@ -182,25 +217,37 @@ async fn run(
     budget: &ResponseBudget,
     mut queue: mpsc::UnboundedReceiver<QueuedRequest>,
 ) -> io::Result<()> {
-    while let Some(first) = queue.recv().await {
+    // The requests that go before those in the queue.
+    let mut due = VecDeque::new();
+    loop {
+        if due.is_empty() {
+            let Some(first) = queue.recv().await else { return Ok(()) };
+            due.push_back(first);
+        }
         let (leader, stream) = connect(route, client).await?;
         let (source, sink) = tokio::io::split(stream);
         let pending = PendingReplies::default();
-        // The requests are polled first, so `first` is pending before the connection can count as idle.
+        // The requests are polled first, so one is pending before the connection can count as idle.
         let error = tokio::select! {
             biased;
-            result = relay_requests(sink, first, &mut queue, &pending) => return result,
+            result = relay_requests(sink, &mut due, &mut queue, &pending) => match result {
+                Ok(()) => return Ok(()),
+                Err(error) => error,
+            },
             Err(error) = relay_responses(source, &pending, budget) => error,
             error = requests::leader_change(route.nodes.clone(), &leader) => error,
         };
-        if !pending.lock().is_empty() {
-            return Err(error);
+        let unanswered = std::mem::take(&mut *pending.lock());
+        for request in unanswered.into_iter().rev() {
+            match request.into_repetition() {
+                Some(repetition) => due.push_front(repetition),
+                None => return Err(error),
+            }
         }
     }
-    Ok(())
 }
 
-/// Tries until a leader has accepted the client, or for [`LEADER_TIMEOUT`].
+/// Tries until a leader has accepted the client, or for [`CONNECT_TIMEOUT`].
 async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(NodeAddress, PeerStream)> {
     let mut error = io::Error::from(io::ErrorKind::TimedOut);
     let attempts = async {
@@ -212,7 +259,7 @@ async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(N
             tokio::time::sleep(RECONNECT_PAUSE).await;
         }
     };
-    if let Ok(connected) = tokio::time::timeout(LEADER_TIMEOUT, attempts).await {
+    if let Ok(connected) = tokio::time::timeout(CONNECT_TIMEOUT, attempts).await {
         return Ok(connected);
     }
     if let Some(suppressed) = route.warnings.admit(Instant::now()) {
@@ -250,30 +297,37 @@ async fn try_connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Resul
 /// Returns when the client has left.
 async fn relay_requests(
     mut sink: impl AsyncWrite + Unpin,
-    first: QueuedRequest,
+    due: &mut VecDeque<QueuedRequest>,
     queue: &mut mpsc::UnboundedReceiver<QueuedRequest>,
     pending: &PendingReplies,
 ) -> io::Result<()> {
-    let mut next = Some(first);
-    while let Some(QueuedRequest { mut frame, replacement, has_response, reply }) = next {
-        // It is pending during the upload too: if it is dropped then, no later request may follow it.
-        let mut reply = Some(reply);
-        pending.lock().extend(reply.take_if(|_| has_response).map(|reply| (reply, None)));
+    loop {
+        let next = if due.is_empty() { queue.recv().await } else { due.pop_front() };
+        let Some(QueuedRequest { mut frame, replacement, delivery, attempts, reply }) = next else {
+            return sink.shutdown().await;
+        };
+        let attempts = attempts + 1;
+        let repeatable = (delivery == Delivery::Repeatable && attempts < MAX_ATTEMPTS).then(|| frame.clone());
+        // It is pending during the upload and the write too: if it is dropped then, no later request may follow it.
+        pending.lock().push_back(PendingReply { reply, repeatable, attempts, object: None });
         if let Some(replacement) = replacement
             && let Some((addresses, object)) = replacement.await.filter(|(_, object)| object.is_open())
-            && let Some((_, held)) = pending.lock().back_mut()
+            && let Some(last) = pending.lock().back_mut()
         {
             frame = addresses;
-            *held = Some(object);
+            last.object = Some(object);
         }
         let (head, rest) = frame.split_at(frame.len().min(MAX_COPIED_BYTES));
         sink.write_all(&[&(frame.len() as u32).to_be_bytes(), head].concat()).await?;
         sink.write_all(rest).await?;
         sink.flush().await?;
-        drop((frame, reply.map(|reply| reply.send(Reply::Nothing))));
-        next = queue.recv().await;
+        if delivery == Delivery::OneWay
+            && let Some(last) = pending.lock().pop_back()
+        {
+            // A client that has left needs no reply.
+            let _ = last.reply.send(Reply::Nothing);
+        }
     }
-    sink.shutdown().await
 }
 
 async fn relay_responses(
@@ -285,8 +339,8 @@ async fn relay_responses(
         let len = source.read_u32().await?;
         let charge = if len > MAX_UNCHARGED_BYTES { Some(budget.charge(len.into()).await) } else { None };
         let response = requests::read_frame_of(&mut source, len).await?;
-        let (reply, _object) = pending.lock().pop_front().ok_or(io::ErrorKind::InvalidData)?;
+        let oldest = pending.lock().pop_front().ok_or(io::ErrorKind::InvalidData)?;
         // A client that has left needs no response.
-        let _ = reply.send(Reply::Send(vec![response], charge));
+        let _ = oldest.reply.send(Reply::Send(vec![response], charge));
     }
 }

@@ -1,6 +1,8 @@
 //! Requests that a replica does not answer from its own state.
 
-use crate::cluster::requests::{TOPIC, create, end_offset, fetch, fetched, latest_offset, produce, produced};
+use crate::cluster::requests::{
+    TOPIC, create, end_offset, fetch, fetched, latest_offset, produce, produce_in_sequence, produced,
+};
 use crate::cluster::world::{Cluster, eventually};
 use ottla_wire::messages::create_acls_request::AclCreation;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -10,8 +12,8 @@ use ottla_wire::messages::share_acknowledge_request::{
 use ottla_wire::messages::share_fetch_request::{FetchPartition, FetchTopic};
 use ottla_wire::messages::{
     ApiVersionsRequest, CreateAclsRequest, DescribeGroupsRequest, EndTxnRequest, FetchRequest,
-    ListGroupsRequest, OffsetCommitRequest, ProduceRequest, SaslHandshakeRequest, ShareAcknowledgeRequest,
-    ShareFetchRequest, ShareGroupHeartbeatRequest,
+    InitProducerIdRequest, ListGroupsRequest, OffsetCommitRequest, ProduceRequest, SaslHandshakeRequest,
+    ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
 };
 use ottla_wire::{ApiKey, ErrorCode, Text, frame};
 
@@ -239,5 +241,61 @@ async fn the_bytes_of_a_request_count_once_on_each_node_however_often_it_is_deco
     let sent = frame::request(1, Some(&Text::from_static("test")), &request, 9).unwrap().to_bytes().len();
     for node in [&leader, &replica] {
         assert_eq!(node.host.metrics().api(ApiKey::PRODUCE).unwrap().bytes_in.get(), sent as u64);
+    }
+}
+
+/// TCP repeats the end of a stream if it is lost, but not a reset.
+#[tokio::test]
+async fn an_established_connection_that_a_takeover_interrupts_ends_in_the_orderly_way() {
+    let cluster = Cluster::new(&[]);
+    let mut leader = cluster.node().await;
+    let mut peer = leader.connect().await;
+    create(&mut peer).await;
+    for _ in 0..5 {
+        peer.call(&produce(10), 9).await;
+    }
+    *leader.gate.prefix.lock().unwrap() = "log/";
+    leader.gate.close();
+    peer.send(&produce(10), 9).await;
+    peer.assert_silent().await;
+    drop(leader.server.take());
+    let error = peer.receive::<ProduceRequest>(9).await.unwrap_err();
+    assert_eq!(error.kind(), std::io::ErrorKind::UnexpectedEof);
+}
+
+/// librdkafka can hang if the replicas close their connections together with the leader.
+#[tokio::test]
+async fn c_25_idempotent_batches_that_a_takeover_interrupts_are_stored_once_and_keep_their_connection() {
+    for are_stored in [false, true] {
+        let cluster = Cluster::new(&[]);
+        let mut leader = cluster.node().await;
+        let mut successor = cluster.node().await;
+        let replica = cluster.node().await;
+        let mut peer = replica.connect().await;
+        create(&mut peer).await;
+        let init = InitProducerIdRequest { transactional_id: None, ..Default::default() };
+        let producer_id = leader.connect().await.call(&init, 4).await.producer_id;
+
+        *leader.gate.prefix.lock().unwrap() = "log/";
+        leader.gate.close();
+        for sequence in 0..3 {
+            peer.send(&produce_in_sequence(producer_id, sequence), 9).await;
+        }
+        eventually(async || leader.gate.waiting() > 0).await;
+        peer.assert_silent().await;
+        drop(leader.server.take());
+        if are_stored {
+            leader.gate.open();
+            leader.host.settled().await.unwrap();
+        }
+        replica.gate.close();
+        cluster.promote(&mut successor).await;
+        replica.gate.open();
+
+        for offset in 0..3 {
+            assert_eq!(produced(&peer.receive::<ProduceRequest>(9).await.unwrap()), Ok(offset));
+        }
+        assert_eq!(end_offset(&mut peer).await, 3);
+        leader.gate.open();
     }
 }

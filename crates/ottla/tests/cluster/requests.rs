@@ -38,7 +38,15 @@ pub(crate) async fn create_with(peer: &mut Peer, configs: &[(&str, &str)]) -> Uu
 
 /// One record of `bytes` bytes.
 pub(crate) fn produce(bytes: usize) -> ProduceRequest {
-    let mut builder = BatchBuilder::new(Compression::None);
+    produce_with(BatchBuilder::new(Compression::None), bytes)
+}
+
+/// One small record of an idempotent producer.
+pub(crate) fn produce_in_sequence(producer_id: i64, sequence: i32) -> ProduceRequest {
+    produce_with(BatchBuilder::new(Compression::None).producer(producer_id, 0, sequence), 1)
+}
+
+fn produce_with(mut builder: BatchBuilder, bytes: usize) -> ProduceRequest {
     builder.push(&NewRecord {
         key: Some(b"key"),
         value: Some(&vec![1; bytes]),

@@ -1,22 +1,40 @@
 //! Serves a request on a replica, as the last column of the dispatch table says.
 
-use super::Call;
 use super::any_api::AnyRequest;
 use super::serve::{finish, reply, serve};
-use crate::api::{OnReplica, Outcome, produce};
+use super::{Call, row};
+use crate::api::{OnReplica, Outcome, Repeat, produce};
 use crate::context::Role;
 use crate::host::HostError;
 use crate::net::{Reply, ReplyFuture};
 use crate::observe::metrics::{count_as_wait, with_wait_timer};
 use crate::peers::client_library::needs_forwarding;
+use crate::peers::forwarding::Delivery;
 use bytes::Bytes;
-use ottla_wire::ErrorCode;
+use ottla_wire::messages::ProduceRequest;
+use ottla_wire::{ApiKey, ErrorCode, Message, frame};
 use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a request whose host has ended waits for the node to suspend its connection.
 const SUSPENSION_WAIT: Duration = Duration::from_secs(1);
+
+/// The most memory for the arrays of a Produce that is decoded only to see whether it may be repeated.
+const INSPECTION_MEMORY: usize = 64 << 10;
+
+/// Whether the node may begin a request again when it has taken over.
+pub(super) fn may_begin_again(request: &Bytes) -> bool {
+    match row(request) {
+        Some(row) if row.key == ApiKey::PRODUCE => {
+            let decoded = frame::read_request_header(request).and_then(|(header, body)| {
+                ProduceRequest::decode(&mut body.with_memory_limit(INSPECTION_MEMORY), header.api_version)
+            });
+            decoded.is_ok_and(|request| produce::is_idempotent(&request))
+        }
+        row => row.is_some_and(|row| row.survives_takeover()),
+    }
+}
 
 /// Keeps a request pending for a moment if it fails because the replica has ended. If the node takes over, it answers
 /// the request as the leader, and the client keeps its connection.
@@ -48,7 +66,13 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) 
         let replacement = produce.zip(route.as_ref()).and_then(|(request, route)| {
             produce::upload(&call.ctx, &call.session, route, request, call.version, call.correlation_id)
         });
-        let forwarded = upstream.forward(frame, replacement, action == OnReplica::Forwarded);
+        let may_repeat = call.row.repeat == Repeat::Repeats || produce.is_some_and(produce::is_idempotent);
+        let delivery = match action {
+            OnReplica::ForwardedOneWay => Delivery::OneWay,
+            _ if may_repeat => Delivery::Repeatable,
+            _ => Delivery::Once,
+        };
+        let forwarded = upstream.forward(frame, replacement, delivery);
         return Box::pin(with_wait_timer(async move {
             let reply = count_as_wait(forwarded).await;
             drop(route);

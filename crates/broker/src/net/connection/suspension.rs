@@ -1,6 +1,6 @@
 //! Decides whether a connection survives a takeover, and takes it apart if it does.
 //!
-//! It survives unless it is receiving a large request, or waits for one that changes something. The outcome of the
+//! It survives unless it is receiving a large request, or waits for one that must not run twice. The outcome of the
 //! latter is unknown, so the client must learn of it as after a crash.
 
 use super::{CloseReason, Connection, ReadState};
