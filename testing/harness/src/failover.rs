@@ -6,7 +6,7 @@ mod http;
 mod progress;
 
 use crate::e2e::clients::{self, Client};
-use crate::launch::cluster::Cluster;
+use crate::launch::cluster::{Cluster, bootstrap};
 use crate::launch::{Node, Program, kafka, ottla};
 use crate::program::Running;
 use crate::{files, process};
@@ -143,11 +143,6 @@ fn observe(nodes: &mut [Node], fault: Fault, clients: &[&Client], folder: &Path)
         (client.title.clone(), progress.pauses(begun..Instant::now(), fed))
     };
     Ok(running.iter().map(pauses).collect())
-}
-
-fn bootstrap(nodes: &[Node]) -> String {
-    let running = nodes.iter().filter(|node| node.process().is_some());
-    running.map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
 }
 
 fn command(nodes: &[Node], words: &[&str]) -> Command {

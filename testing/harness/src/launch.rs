@@ -3,7 +3,7 @@
 
 use crate::process::{self, Guard, ReservedPort};
 use crate::{files, raw};
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
@@ -52,7 +52,7 @@ pub enum Storage {
     Folder,
     /// `--memory`.
     Memory,
-    /// The bucket of the store at this port of 127.0.0.1.
+    /// The bucket of the store at this port of [`Node::store_host`].
     Bucket(u16),
 }
 
@@ -86,6 +86,12 @@ pub struct Node {
     /// Under Kafka's names. They win over the settings of the launcher.
     pub(crate) settings: Vec<(String, String)>,
     pub(crate) environment: Vec<(&'static str, String)>,
+    /// The id of a process in whose network namespace the broker runs.
+    pub(crate) namespace: Option<u32>,
+    /// The address of the bucket's store, by default 127.0.0.1.
+    pub(crate) store_host: Ipv4Addr,
+    /// The address of the plaintext listener, by default 127.0.0.1.
+    pub(crate) host: Ipv4Addr,
     /// The port of the plaintext listener.
     pub(crate) port: u16,
     /// The `HOST:PORT` that its clients receive, if it is not the listener's own.
@@ -117,6 +123,9 @@ impl Node {
             flags: Vec::new(),
             settings: Vec::new(),
             environment: Vec::new(),
+            namespace: None,
+            store_host: Ipv4Addr::LOCALHOST,
+            host: Ipv4Addr::LOCALHOST,
             port: reserved.number,
             advertised: None,
             listeners: Vec::new(),
@@ -160,7 +169,7 @@ impl Node {
 
     /// The plaintext listener.
     pub fn address(&self) -> SocketAddr {
-        process::local(self.port)
+        (self.host, self.port).into()
     }
 
     /// The data folder.
@@ -185,6 +194,9 @@ impl Node {
             Program::Ottla(binary) => ottla::command(binary, self),
             Program::Kafka => kafka::command(self)?,
         };
+        if let Some(process_id) = self.namespace {
+            command = process::in_namespace(process_id, &command);
+        }
         command.envs(self.environment.clone()).stdin(Stdio::null());
         Ok(command)
     }

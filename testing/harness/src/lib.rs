@@ -19,6 +19,7 @@ pub mod launch;
 mod logins;
 mod machine;
 mod monitoring;
+mod network;
 mod pages;
 mod planted;
 pub mod process;
@@ -30,10 +31,12 @@ mod settings;
 mod sim;
 mod soak;
 mod streams;
+mod takeovers;
 mod tls;
 mod tools;
 mod torn;
 mod wal;
+mod workload;
 
 /// A test driver with its options.
 #[derive(clap::Subcommand)]
@@ -69,6 +72,11 @@ pub enum Driver {
     FalseAlarms(false_alarms_command::Action),
     /// Measure how long stock clients pause when nodes fail, and compare long pauses with Apache Kafka.
     Failover(failover::Options),
+    /// Drop packets and change clocks in network namespaces, and judge stock clients while the fault lasts.
+    Network(network::Options),
+    /// Check what takeovers and restarts cost clients, also on an old cluster.
+    #[command(subcommand)]
+    Takeovers(takeovers::Check),
     /// Cause lasting failures under Prometheus, and check the shipped alerts and dashboard.
     Monitoring(monitoring::Options),
     /// Let PostgreSQL fail, and configure it wrongly, under a cluster with `--wal`.
@@ -107,6 +115,8 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Eos(options) => eos::run(&options),
         Driver::FalseAlarms(action) => false_alarms_command::run(&action),
         Driver::Failover(options) => failover::run(&options),
+        Driver::Network(options) => network::run(&options),
+        Driver::Takeovers(check) => takeovers::run(&check),
         Driver::Monitoring(options) => monitoring::run(&options),
         Driver::Wal(options) => wal::run(&options),
         Driver::Torn(options) => torn::run(&options),

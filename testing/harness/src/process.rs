@@ -106,6 +106,25 @@ pub fn command<S: AsRef<OsStr>>(folder: &Path, words: &[S]) -> Result<Command, S
     Ok(command)
 }
 
+/// The same command in the network namespace of the process with this id.
+pub(crate) fn in_namespace(process_id: u32, command: &Command) -> Command {
+    let mut entered = Command::new("nsenter");
+    entered
+        .arg(format!("--net=/proc/{process_id}/ns/net"))
+        .arg(command.get_program())
+        .args(command.get_args());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => entered.env(name, value),
+            None => entered.env_remove(name),
+        };
+    }
+    if let Some(folder) = command.get_current_dir() {
+        entered.current_dir(folder);
+    }
+    entered
+}
+
 /// A running child whose whole process group is killed when this is dropped.
 pub struct Guard {
     child: Child,

@@ -12,6 +12,8 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+const KEYS_PER_PAGE: usize = 1000;
+
 /// Objects by key.
 pub type Objects = BTreeMap<String, Bytes>;
 
@@ -113,7 +115,7 @@ impl Store {
     fn list(&self, request: &Request) -> Response {
         let parameter = |name| request.query.get(name).map_or("", String::as_str);
         let prefix = parameter("prefix");
-        let after = parameter("start-after");
+        let after = parameter("start-after").max(parameter("continuation-token"));
         let first = if after < prefix { Included(prefix) } else { Excluded(after) };
         let row = |(key, content): (&String, &Bytes)| {
             let time = "<LastModified>2026-01-01T00:00:00Z</LastModified>";
@@ -121,7 +123,12 @@ impl Store {
         };
         let objects = self.objects();
         let later = objects.range::<str, _>((first, Unbounded));
-        let rows: String = later.take_while(|(key, _)| key.starts_with(prefix)).map(row).collect();
+        let mut matching = later.take_while(|(key, _)| key.starts_with(prefix));
+        let page: Vec<_> = matching.by_ref().take(KEYS_PER_PAGE).collect();
+        let continuation = page.last().filter(|_| page.len() == KEYS_PER_PAGE && matching.next().is_some());
+        let token =
+            continuation.map(|(key, _)| format!("<NextContinuationToken>{key}</NextContinuationToken>"));
+        let rows: String = page.into_iter().map(row).chain(token).collect();
         Response::ok(format!("<ListBucketResult>{rows}</ListBucketResult>"))
     }
 

@@ -60,6 +60,12 @@ pub fn nodes(program: &Program, folder: &Path, store_port: u16) -> Result<Vec<No
     (1..=3).map(node).collect()
 }
 
+/// The value of `bootstrap.servers` with the nodes that run.
+pub(crate) fn bootstrap(nodes: &[Node]) -> String {
+    let running = nodes.iter().filter(|node| node.process().is_some());
+    running.map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
+}
+
 /// The index of the running node that has announced the highest epoch.
 pub fn leader(nodes: &[Node]) -> Option<usize> {
     let epochs = nodes.iter().enumerate().filter_map(|(index, node)| Some((epoch(node)?, index)));

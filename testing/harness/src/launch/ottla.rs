@@ -2,6 +2,7 @@
 
 use super::{Node, Storage};
 use crate::process;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -27,7 +28,9 @@ pub(super) fn command(binary: &Path, node: &Node) -> Command {
     match node.storage {
         Storage::Folder => command.arg("--data").arg(node.data()),
         Storage::Memory => command.arg("--memory"),
-        Storage::Bucket(port) => use_store(command.args(["--bucket", &node.bucket]), port),
+        Storage::Bucket(port) => {
+            use_store_at(command.args(["--bucket", &node.bucket]), (node.store_host, port).into())
+        }
     };
     command.args(node.wal.iter().map(|url| format!("--wal={url}"))).env_remove("PGPASSWORD");
     // Each setting is given only if it is needed, because clients see which ones differ from the defaults.
@@ -52,7 +55,12 @@ pub(crate) fn use_bucket(command: &mut Command, port: u16) -> &mut Command {
 }
 
 pub(crate) fn use_store(command: &mut Command, port: u16) -> &mut Command {
-    use_credentials(command.args(["--bucket-endpoint", &format!("http://127.0.0.1:{port}")]))
+    use_store_at(command, process::local(port))
+}
+
+fn use_store_at(command: &mut Command, store: SocketAddr) -> &mut Command {
+    command.args(["--bucket-endpoint", &format!("http://{store}")]);
+    use_credentials(command).env("NO_PROXY", store.ip().to_string())
 }
 
 /// As [`use_store`], for a shell that runs commands of Ottla.

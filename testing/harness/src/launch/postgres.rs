@@ -126,6 +126,13 @@ impl Pair {
         self.set_login_rules(rules, authority)
     }
 
+    /// The primary also accepts logins that a router has passed on to its loopback interface.
+    pub(crate) fn accept_other_hosts(&self) -> Result<(), String> {
+        files::write(&self.primary.data.join("pg_hba.conf"), "host all,replication all all scram-sha-256\n")?;
+        // It makes the server read the file.
+        self.primary.set("log_connections", "off")
+    }
+
     /// Replaces pg_hba.conf of the primary. The authority signs the certificates of clients.
     pub(crate) fn set_login_rules(&self, rules: &str, authority: &Path) -> Result<(), String> {
         files::write(&self.primary.data.join("pg_hba.conf"), rules)?;
