@@ -74,6 +74,8 @@ pub(super) enum Event {
         epoch: u32,
         position: u64,
     },
+    /// On a replica: whether the log shows that most nodes have no session with the leader.
+    LeaderInMinority(bool),
     /// On a replica: the leader has answered within a session.
     SessionAlive,
     SessionFailed(NodeFault),
@@ -132,6 +134,7 @@ struct Following {
     /// Unlike the times, it lasts into a new epoch: the resignation of a leader is when the handicap matters.
     is_cut_off: bool,
     reached_others: usize,
+    is_leader_in_minority: bool,
 }
 
 impl Health {
@@ -180,11 +183,14 @@ impl Health {
                     self.reports.clear();
                 }
             }
+            Event::LeaderInMinority(is_in_minority) => following.is_leader_in_minority = is_in_minority,
             Event::SessionAlive => {
                 following.last_session = now;
                 following.session_fault = None;
                 if self.state == NodeState::StandingBy {
                     self.state = NodeState::Serving;
+                    // The session has just connected, however long the leader was unreachable before.
+                    following.last_connection = now;
                 }
             }
             Event::SessionFailed(fault) => following.session_fault = Some(fault),
@@ -283,8 +289,9 @@ impl Health {
         if self.has_long_been_worse_off(now) {
             return self.bucket_fault(now);
         }
-        // Nodes that reach each other expect the leader to hand over, and keep their clients for that.
-        let patience = if self.following.reached_others > 0 { 2 * MAX_ISOLATION } else { MAX_ISOLATION };
+        // If other nodes lack the leader too, it may hand over, and the clients have nowhere better to go meanwhile.
+        let expects_handover = self.following.reached_others > 0 || self.following.is_leader_in_minority;
+        let patience = if expects_handover { 2 * MAX_ISOLATION } else { MAX_ISOLATION };
         self.leader_fault(now, patience)
     }
 

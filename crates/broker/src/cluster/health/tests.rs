@@ -185,6 +185,21 @@ fn c_48_a_replica_keeps_its_clients_for_a_hand_over_and_for_a_new_leader() {
 }
 
 #[test]
+fn c_48_a_replica_keeps_its_clients_longer_if_the_leader_has_lost_most_nodes() {
+    for (is_in_minority, seconds) in [(false, 10.0), (true, 20.0)] {
+        let yielded = Node::replica(false).live(60, &[Event::LeaderInMinority(is_in_minority)]);
+        assert_eq!(yielded, Some((seconds, FaultKind::Leader)));
+    }
+}
+
+#[test]
+fn c_48_a_node_that_joins_after_a_long_cut_does_not_yield_for_that_cut() {
+    let mut node = Node { health: Health::new(false, EPOCH, false), now: Duration::ZERO };
+    assert_eq!(node.live(60, &[Event::ConnectionFailed("timed out".to_owned())]), None);
+    assert_eq!(node.live(60, &[Event::SessionAlive]), Some((10.0, FaultKind::Leader)));
+}
+
+#[test]
 fn c_48_only_a_node_that_is_cut_off_alone_from_a_living_leader_claims_late() {
     let mut orphan = Node::replica(false);
     orphan.live(9, &[]);
