@@ -24,6 +24,19 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "This node is not serving clients. /ready gives the reason."
+      # A node that keeps serving is still ready, as when its clock is wrong or when all nodes share the fault.
+      - alert: OttlaNodeFault
+        expr: ottla_node_fault == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "This node reports the fault {{ $labels.reason }}. Its log output gives the details."
+      - alert: OttlaObjectsNotDeleted
+        expr: ottla_bucket_undeleted_objects > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The bucket refuses to delete some objects. The leader's log output names one of them."
       # With service discovery, a node that is gone has no `up` series. Silence this for a day after scaling down.
       - alert: OttlaNodeMissing
         expr: max by (job, namespace) (kafka_brokers) < max by (job, namespace) (max_over_time(kafka_brokers[1d]))

@@ -95,7 +95,7 @@ pub(super) fn bucket_away_with_wal(program: &Program, name: &str) -> Result<Stri
     let mut deployment = Deployment::with_wal(program, name)?;
     let prometheus = deployment.start()?;
     deployment.cluster.store.guard.pause();
-    expect(&deployment, &prometheus, &["OttlaWalNotCopied"])
+    expect(&deployment, &prometheus, &["OttlaWalNotCopied", "OttlaNodeFault"])
 }
 
 pub(super) fn archive_away(program: &Program, name: &str) -> Result<String, String> {
