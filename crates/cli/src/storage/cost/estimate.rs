@@ -32,6 +32,8 @@ const CACHE_BYTES: f64 = 64.0 * MIB;
 const READS_PER_SLOT: f64 = 2.0;
 /// By half of `ottla.bucket.delete.delay.ms`.
 const SWEEPS_PER_SECOND: f64 = 1.0 / 30.0;
+/// With a WAL, each node reads from the bucket every 2 s, to learn whether it still can.
+const HEALTH_CHECKS_PER_SECOND: f64 = 0.5;
 /// A merge must leave a third of the parts, and a part has at most 64 MiB.
 const MAX_MERGED_PART_BYTES: f64 = 64.0 * MIB / 3.0;
 const MERGE_READ_BYTES: f64 = 2.0 * MIB;
@@ -96,6 +98,7 @@ impl Load {
             ("log", "put", groups),
             ("log, read by replicas", "get", groups * replicas),
             ("copy of the WAL", "put", bundles),
+            ("health checks", "get", if has_wal { nodes * HEALTH_CHECKS_PER_SECOND } else { 0.0 }),
             ("data objects", "put", objects),
             // In one zone, the consumers of a partition use the node of its producers, which has the object in memory.
             ("data objects, read in other zones", "get", objects * (nodes - nodes / zones.min(nodes))),
@@ -157,7 +160,8 @@ mod tests {
     #[test]
     fn with_a_wal_slots_cost_only_their_bundles_and_every_node_uploads_large_batches() {
         let idle = Load { has_wal: true, ..load(0.0, 3.0) };
-        assert_eq!((idle.requests().len(), rate("copy of the WAL", &idle)), (1, 1.0 / 3.0));
+        assert_eq!((idle.requests().len(), rate("copy of the WAL", &idle)), (2, 1.0 / 3.0));
+        assert_eq!(rate("health checks", &idle), 1.5);
         for (request_bytes, objects) in [(16_384.0, 0.0), (1e6, 12.0)] {
             let load = Load { has_wal: true, request_bytes, ..load(50.0, 3.0) };
             assert_eq!(
