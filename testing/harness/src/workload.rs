@@ -121,8 +121,14 @@ impl Workload {
         if let Some(failure) = self.journal.first_failure() {
             return Err(format!("{name} could not deliver a record: {failure}"));
         }
-        let with_first = |values: Vec<i64>| [vec![FIRST_VALUE], values].concat();
-        let expected = self.journal.values("produce").map(with_first);
+        // The numbers are sent in ascending order, but two nodes may acknowledge them in another one.
+        let in_order = |mut values: Vec<i64>| {
+            values.sort_unstable();
+            values.dedup();
+            values
+        };
+        let expected =
+            self.journal.values("produce").map(|values| in_order([vec![FIRST_VALUE], values].concat()));
         compare(&format!("the input of {name}"), &self.read("input")?, &expected)?;
 
         let count = |values: &[Vec<i64>]| values.iter().map(Vec::len).sum::<usize>();
@@ -131,12 +137,7 @@ impl Workload {
         compare(&format!("the output of {name}"), &self.read("output")?, &expected)?;
 
         // A consumer outside transactions may see a record twice.
-        let distinct = |mut values: Vec<i64>| {
-            values.sort_unstable();
-            values.dedup();
-            values
-        };
-        let has_seen_all = || Ok(self.journal.values("consume").map(distinct) == expected);
+        let has_seen_all = || Ok(self.journal.values("consume").map(in_order) == expected);
         process::wait_until(LIMIT, &format!("the consumer of {name} sees every record"), has_seen_all)?;
         Ok(count(&expected))
     }

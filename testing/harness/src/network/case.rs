@@ -23,12 +23,8 @@ const MIN_FAULT_TIME: Duration = Duration::from_secs(35);
 const REJOIN_LIMIT: Duration = Duration::from_secs(60);
 const HTTP_PORT: u16 = 9090;
 
-const SETTINGS: [(&str, &str); 2] = [
-    // Records move into runs within seconds, so older ones must be read from the bucket.
-    ("ottla.tail.max.batches", "200"),
-    // A wrong clock would delete records before the case ends.
-    ("log.retention.check.interval.ms", "2000"),
-];
+/// A wrong clock would delete records before the case ends.
+const RETENTION_CHECK: (&str, u32) = ("log.retention.check.interval.ms", 2000);
 /// Longer than a case, and shorter than the error of a wrong clock.
 const RETENTION: &str = "--config=retention.ms=540000";
 
@@ -36,9 +32,9 @@ const LIGHT_LOAD: Load = Load { workers: 1, record_bytes: 10, pause: Duration::f
 /// Together, two clients send each node more than a slow uplink carries.
 const HEAVY_LOAD: Load = Load { record_bytes: 120_000, ..LIGHT_LOAD };
 
-/// A client's request timeout, followed by its timeout for a new connection.
+/// A transactional producer has two connections to the leader, and may wait for a request on each of them in turn.
 fn own_timeouts(client: &str) -> Duration {
-    Duration::from_secs(if client == "java" { 30 + 30 } else { 60 + 30 })
+    2 * Duration::from_secs(if client == "java" { 30 } else { 60 })
 }
 
 /// The fields are dropped in their order: the clients first, and the network last.
@@ -81,7 +77,10 @@ impl Case {
             node.store_host = Host::Bucket.address();
             node.namespace = Some(topology.namespace(Host::Node(index)));
             node.flags.push(format!("--metrics={}:{HTTP_PORT}", node.host));
-            node.set(SETTINGS);
+            // Records move into runs within seconds, so a new client reads from the bucket. With the smaller tail,
+            // producers also wait for the flushes that a slow replica is given.
+            let tail_batches = if fault == Fault::SlowUplink { 200 } else { 1000 };
+            node.set([RETENTION_CHECK, ("ottla.tail.max.batches", tail_batches)]);
             if fault.changes_clocks() {
                 clocks::make_adjustable(node)?;
             }

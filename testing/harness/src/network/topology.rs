@@ -1,7 +1,7 @@
 //! Three nodes and the clients, each in a network namespace, around a router that drops packets silently.
 //!
-//! This process and the stores run on the router. The stores listen on its loopback interface, and the others reach them
-//! at addresses of their own, which the router translates. No cut affects this process.
+//! This process and the stores run on the router. The stores listen on its loopback interface, and the others reach
+//! them at addresses of their own, which the router translates. No cut affects this process.
 
 use crate::files;
 use crate::process::{self, Guard};
