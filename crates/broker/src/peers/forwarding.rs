@@ -9,8 +9,8 @@
 //!                           │ no leader in time                        └─ otherwise ──▶ ended
 //!                           └─────────────────────────────────────────────────────────▶ ended
 //! ```
-//! A request is sent again only if that cannot repeat its effect (C-25). If the outcome of any other one is unknown, the
-//! replica closes the client's connection, as a broker that crashes does, and forwards no later request of it.
+//! A request is sent again only if that cannot repeat its effect (C-25). If the outcome of any other one is unknown,
+//! the replica closes the client's connection, as a broker that crashes does, and forwards no later request of it.
 
 use super::network::{ClusterKey, PeerStream};
 use super::requests::{self, PeerRequest};

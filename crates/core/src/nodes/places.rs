@@ -1,8 +1,8 @@
 //! The places in a cluster, over which partitions are spread (decision 63).
 //!
 //! A node that becomes live without a place takes that of an absent node in its zone, and a new one only if there is
-//! none. So a cluster whose nodes are replaced under new addresses keeps its shape, and forgets the nodes that have left.
-//! No record names a place: they follow from the order of the nodes' records.
+//! none. So a cluster whose nodes are replaced under new addresses keeps its shape, and forgets the nodes that have
+//! left. No record names a place: they follow from the order of the nodes' records.
 
 use ottla_types::record::Node;
 use std::collections::BTreeMap;
