@@ -16,6 +16,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 const CASE_LIMIT: Duration = Duration::from_secs(900);
+/// Cases that began together would also start their new JVMs together, and slow each other down.
+const JOB_OFFSET: Duration = Duration::from_secs(30);
 
 /// What to run.
 #[derive(clap::Args)]
@@ -58,7 +60,10 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let next_case = || cases.lock().unwrap_or_else(PoisonError::into_inner).next();
     let failures = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
-        for _ in 0..options.jobs.max(1) {
+        for job in 0..options.jobs.max(1) {
+            if job > 0 {
+                std::thread::sleep(JOB_OFFSET);
+            }
             scope.spawn(|| {
                 while let Some((fault, log)) = next_case() {
                     let failure = run_in_namespace(fault, log).err();

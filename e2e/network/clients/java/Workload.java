@@ -107,6 +107,8 @@ public final class Workload {
         repeat("worker " + number, () -> {
             var producer = producer(Map.of("transactional.id", name + "-" + number));
             try {
+                // A client may first try a silent address. This lets the consumer do so while the producer does.
+                consumer.partitionsFor(name + "-input");
                 producer.initTransactions();
                 rewind(consumer);
                 int transactions = 0;
