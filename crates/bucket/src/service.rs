@@ -120,7 +120,13 @@ impl RequestError {
     }
 
     pub(crate) fn with_advice(&self) -> String {
-        format!("{} ({})", self.service.advice(self.kind), self.cause)
+        // S3 denies such a request, although its credentials are right.
+        let advice = if self.cause.contains("RequestTimeTooSkewed") {
+            "this machine's clock differs from the store's: synchronize the clocks"
+        } else {
+            self.service.advice(self.kind)
+        };
+        format!("{advice} ({})", self.cause)
     }
 }
 
@@ -136,5 +142,20 @@ impl fmt::Display for RequestError {
 impl From<RequestError> for io::Error {
     fn from(error: RequestError) -> io::Error {
         io::Error::new(error.kind, error)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_denial_for_a_wrong_clock_does_not_blame_the_credentials() {
+        let denial = |cause: &str| {
+            RequestError { service: Service::S3, kind: ErrorKind::PermissionDenied, cause: cause.to_owned() }
+                .to_string()
+        };
+        assert!(denial("AccessDenied: no").starts_with("access is denied"));
+        assert!(denial("RequestTimeTooSkewed: too large").starts_with("this machine's clock differs"));
     }
 }

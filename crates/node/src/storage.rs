@@ -11,6 +11,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ottla_broker::host::{self, ClusterHost, Host, HostOptions, RunningHost, SkippedTime, Snapshots};
 use ottla_broker::{ClusterKey, FaultKind, NodeFault, NodeHealth};
+use ottla_bucket::{ClockSkew, WalOutage};
 use ottla_core::config::Settings;
 use ottla_store::{DiskMedium, Location, Medium, MemoryMedium, OpenError, Options, RecoveryReport};
 use std::io;
@@ -103,11 +104,22 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
                 if config.is_cluster() =>
             {
                 tracing::warn!(target: LOG_TARGET, %error, "cannot follow the log; retrying");
-                environment.health.stand_by(Some(NodeFault::new(FaultKind::Bucket, error)));
+                environment.health.stand_by(Some(NodeFault::new(fault_kind(&location, &error), error)));
                 std::thread::sleep(Duration::from_secs(1));
             }
             Err(error) => return Err(refusal(config, error)),
         }
+    }
+}
+
+/// Why a node cannot follow the log. A wrong clock comes first, because the store then denies every request.
+fn fault_kind(location: &Location, error: &OpenError) -> FaultKind {
+    match (location, error) {
+        (Location::Bucket(bucket), _) if bucket.client.clock_skew().is_some_and(ClockSkew::is_excessive) => {
+            FaultKind::Clock
+        }
+        (_, OpenError::Bucket(cause)) if WalOutage::has_caused(cause) => FaultKind::Log,
+        _ => FaultKind::Bucket,
     }
 }
 

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 pub enum FaultKind {
     /// The node cannot read the bucket.
     Bucket,
-    /// The leader cannot write the log.
+    /// The leader cannot write the log, or the node cannot reach the WAL.
     Log,
     /// A replica has no session with the leader, or cannot open new connections to it.
     Leader,

@@ -13,8 +13,13 @@ impl WalOutage {
         if LostWrites::of(&error).is_some() { error } else { io::Error::new(error.kind(), WalOutage(error)) }
     }
 
+    /// Whether an error came from the WAL.
+    pub fn has_caused(error: &io::Error) -> bool {
+        error.get_ref().is_some_and(|inner| inner.is::<WalOutage>())
+    }
+
     /// The store that an error came from, for a message.
     pub fn store_of(error: &io::Error) -> &'static str {
-        if error.get_ref().is_some_and(|inner| inner.is::<WalOutage>()) { "the WAL" } else { "the bucket" }
+        if WalOutage::has_caused(error) { "the WAL" } else { "the bucket" }
     }
 }

@@ -186,18 +186,20 @@ impl Case {
             let ready = http(node).send("GET", "/ready", "")?;
             let metrics = http(node).get("/metrics")?;
             let has = |line: &str| metrics.as_str().unwrap_or_default().lines().any(|found| found == line);
+            let leads = has("ottla_is_leader 1");
             let is_as_expected = match symptom.as_ref().filter(|symptom| symptom.node == index) {
                 Some(symptom) => {
                     println!("  node {}: {} {}", index + 1, ready.status, ready.body);
                     let has_fault = |fault: &&str| has(&format!("ottla_node_fault{{reason=\"{fault}\"}} 1"));
-                    (ready.status == 200) == symptom.is_ready && symptom.faults.iter().any(has_fault)
+                    let is_out_of_the_way = !leads && (symptom.may_serve || ready.status != 200);
+                    is_out_of_the_way && symptom.faults.iter().any(has_fault)
                 }
                 None => ready.status == 200,
             };
             if !is_as_expected {
                 self.failures.push(format!("node {} reports {} {}", index + 1, ready.status, ready.body));
             }
-            leaders += usize::from(has("ottla_is_leader 1"));
+            leaders += usize::from(leads);
         }
         if leaders != 1 {
             self.failures.push(format!("{leaders} nodes report that they lead"));

@@ -75,7 +75,8 @@ pub(super) struct Symptom {
     pub(super) node: usize,
     /// The values of the label of `ottla_node_fault`, of which one must be set.
     pub(super) faults: &'static [&'static str],
-    pub(super) is_ready: bool,
+    /// A replica needs no clock, so it may serve with a wrong one.
+    pub(super) may_serve: bool,
 }
 
 impl Fault {
@@ -97,7 +98,8 @@ impl Fault {
 
     /// None if all nodes stay healthy.
     pub(super) fn symptom(self) -> Option<Symptom> {
-        let stands_by = |node, faults| Some(Symptom { node, faults, is_ready: false });
+        let stands_by = |node, faults| Some(Symptom { node, faults, may_serve: false });
+        let has_wrong_clock = |node| Some(Symptom { node, faults: &["clock"], may_serve: true });
         match self {
             Fault::LeaderWithoutBucket | Fault::OverlappingCuts => stands_by(0, &["bucket"]),
             Fault::LeaderWithoutWal => stands_by(0, &["log"]),
@@ -105,8 +107,8 @@ impl Fault {
             Fault::LeaderWithoutReplicas | Fault::DeafLeader | Fault::MuteLeader => stands_by(0, &["leader"]),
             Fault::ReplicaWithoutLeader | Fault::IsolatedSuccessor => stands_by(1, &["leader"]),
             Fault::ReplicaWithoutBucket => stands_by(1, &["bucket"]),
-            Fault::LeaderMinutesAhead | Fault::LeaderDaysAhead => stands_by(0, &["clock"]),
-            Fault::SuccessorMinutesAhead => stands_by(1, &["clock"]),
+            Fault::LeaderMinutesAhead | Fault::LeaderDaysAhead => has_wrong_clock(0),
+            Fault::SuccessorMinutesAhead => has_wrong_clock(1),
             Fault::SlowUplink | Fault::LostResponse => None,
         }
     }
