@@ -123,9 +123,7 @@ impl Collector for Scrape {
         let mut encoder = MetricsEncoder(encoder);
         broker::process(&self.app, &mut encoder)?;
         write_readiness(self.is_ready, &mut encoder)?;
-        if self.app.broker.reader().noticeboard().is_some() {
-            write_fault(self.app.broker.health(), &mut encoder)?;
-        }
+        write_fault(self.app.broker.health(), &mut encoder)?;
         broker::requests(self.app.broker.metrics(), &mut encoder)?;
         broker::connections(&self.app, &mut encoder)?;
         broker::log(&self.app, &mut encoder)?;
