@@ -95,6 +95,30 @@ impl Rows {
     }
 }
 
+/// The rows that sort after a key, without querying the tables of a long history. `list` gives those of one span, or
+/// none if its table has been dropped.
+///
+/// Keys sort by epoch first, and a later epoch may begin at a lower position than `after` has. Its slots have no gaps,
+/// so the search ends at the first lower span that has none of them.
+fn list_spans<T>(
+    spans: &BTreeSet<u64>,
+    after: &str,
+    mut list: impl FnMut(u64) -> io::Result<Option<Vec<T>>>,
+) -> io::Result<Vec<T>> {
+    let first = span_of(after);
+    let mut rows = Vec::new();
+    for span in spans.range(..first).rev() {
+        match list(*span)? {
+            Some(found) if found.is_empty() => break,
+            found => rows.extend(found.unwrap_or_default()),
+        }
+    }
+    for span in spans.range(first..) {
+        rows.extend(list(*span)?.unwrap_or_default());
+    }
+    Ok(rows)
+}
+
 /// For a request whose statements were all replicated.
 fn replicated<T>(value: T) -> Commit<T> {
     Commit { value, warning: None }
@@ -154,15 +178,11 @@ impl Database for Rows {
         let namespace = self.namespace()?;
         let list =
             |span, barrier| self.query(&namespace.list(server, span, barrier), &[(&after, Type::TEXT)]);
+        let mut rows = list_spans(&self.spans(server)?, after, |span| list(Some(span), Barrier::Without))?;
+        rows.extend(list(None, Barrier::With)?.ok_or_else(|| self.gone())?);
         let mut sizes = BTreeMap::<String, i32>::new();
-        for span in self.spans(server)?.into_iter().map(Some).chain([None]) {
-            let rows = match span {
-                Some(_) => list(span, Barrier::Without)?.unwrap_or_default(),
-                None => list(span, Barrier::With)?.ok_or_else(|| self.gone())?,
-            };
-            for row in rows {
-                sizes.insert(row.try_get(0).map_err(explain)?, row.try_get(1).map_err(explain)?);
-            }
+        for row in rows {
+            sizes.insert(row.try_get(0).map_err(explain)?, row.try_get(1).map_err(explain)?);
         }
         Ok(replicated(
             sizes.into_iter().map(|(key, size)| Object { key, size: size.unsigned_abs().into() }).collect(),
@@ -187,5 +207,34 @@ impl Database for Rows {
 
     fn highest_deleted(&self, server: ServerId) -> io::Result<String> {
         self.note(server, HIGHEST_DELETED)?.ok_or_else(|| self.gone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(epoch: u32, span: u64) -> String {
+        let key = format!("log/{epoch:010}/{:020}", span * (32 << 20));
+        assert_eq!(span_of(&key), span);
+        key
+    }
+
+    #[test]
+    fn a_listing_has_every_later_key_and_skips_the_tables_of_the_history() {
+        // The first leader has written beyond the position at which the second one took over.
+        let keys = (0..=998).map(|span| key(1, span)).chain((997..1000).map(|span| key(2, span)));
+        let keys = Vec::from_iter(keys);
+        for (after, expected_queries) in [(key(2, 998), 3), (key(1, 998), 4), ("log/".to_owned(), 1000)] {
+            let later = keys.iter().filter(|key| **key > after);
+            let mut queries = 0;
+            let list = |span| {
+                queries += 1;
+                Ok(Some(later.clone().filter(|key| span_of(key) == span).collect()))
+            };
+            let mut listed = list_spans(&(0..1000).collect(), &after, list).unwrap();
+            listed.sort();
+            assert_eq!((listed, queries), (later.collect(), expected_queries), "{after}");
+        }
     }
 }
