@@ -69,6 +69,8 @@ pub(super) enum Event {
     Reported(Report),
     /// On the leader: the largest number of nodes that reach each other and not the leader, by their notices.
     CutOffNodes(usize),
+    /// On a replica that starts: the fault for which the node has ended its last role.
+    Rejoined(FaultKind),
     /// On a replica: how far it has read the log.
     Followed {
         epoch: u32,
@@ -173,6 +175,9 @@ impl Health {
                 self.reports.insert(report.address.clone(), (now, report));
             }
             Event::CutOffNodes(count) => self.leading.cut_off_nodes = count,
+            Event::Rejoined(fault) => {
+                following.is_cut_off = matches!(fault, FaultKind::Leader | FaultKind::Isolation);
+            }
             Event::Followed { epoch, position } => {
                 if std::mem::replace(&mut following.position, position) < position {
                     following.last_growth = now;

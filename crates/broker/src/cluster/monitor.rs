@@ -59,6 +59,9 @@ impl Monitor {
             noticeboard,
             published,
         };
+        if let Some(fault) = monitor.published.fault().filter(|_| host.replica().is_some()) {
+            monitor.observe(Event::Rejoined(fault.kind));
+        }
         monitor.tick();
         Ok(monitor)
     }

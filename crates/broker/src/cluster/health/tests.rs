@@ -213,3 +213,18 @@ fn c_48_only_a_node_that_is_cut_off_alone_from_a_living_leader_claims_late() {
     replica.see(Event::ReachedOthers(1));
     assert_eq!(replica.verdict().handicap, Duration::ZERO);
 }
+
+#[test]
+fn c_48_a_node_that_has_yielded_for_a_cut_claims_late_until_it_reaches_a_leader() {
+    for (fault, handicap) in [
+        (FaultKind::Leader, HANDICAP),
+        (FaultKind::Isolation, HANDICAP),
+        (FaultKind::Deposed, Duration::ZERO),
+    ] {
+        let mut node = Node { health: Health::new(false, EPOCH, false), now: Duration::ZERO };
+        node.see(Event::Rejoined(fault));
+        assert_eq!(node.verdict().handicap, handicap, "{fault:?}");
+        node.see(Event::Connected(None));
+        assert_eq!(node.verdict().handicap, Duration::ZERO);
+    }
+}
