@@ -33,6 +33,8 @@ pub(super) enum Fault {
     LeaderWithoutReplicas,
     /// The leader reaches nothing but the clients
     LeaderWithOnlyClients,
+    /// The leader loses the stores, and the first packets with which it closes its clients' connections are dropped
+    LostClose,
     /// The packets from the replicas to the leader are dropped
     DeafLeader,
     /// The packets from the leader to the replicas and the clients are dropped
@@ -103,7 +105,9 @@ impl Fault {
         match self {
             Fault::LeaderWithoutBucket | Fault::OverlappingCuts => stands_by(0, &["bucket"]),
             Fault::LeaderWithoutWal => stands_by(0, &["log"]),
-            Fault::LeaderWithOnlyClients | Fault::VanishedLeader => stands_by(0, &["bucket", "log"]),
+            Fault::LeaderWithOnlyClients | Fault::LostClose | Fault::VanishedLeader => {
+                stands_by(0, &["bucket", "log"])
+            }
             Fault::LeaderWithoutReplicas | Fault::DeafLeader | Fault::MuteLeader => stands_by(0, &["leader"]),
             Fault::ReplicaWithoutLeader | Fault::IsolatedSuccessor => stands_by(1, &["leader"]),
             Fault::ReplicaWithoutBucket => stands_by(1, &["bucket"]),
@@ -119,6 +123,7 @@ impl Fault {
             Fault::LeaderWithoutWal => topology.cut(LEADER, &[Wal]),
             Fault::LeaderWithoutReplicas => topology.cut(LEADER, &REPLICAS),
             Fault::LeaderWithOnlyClients => topology.cut(LEADER, &[REPLICA, OTHER_REPLICA, Bucket, Wal]),
+            Fault::LostClose => topology.lose_closes(LEADER, || topology.cut(LEADER, &[Bucket, Wal])),
             Fault::DeafLeader => topology.mute(&REPLICAS, &[LEADER]),
             Fault::MuteLeader => topology.mute(&[LEADER], &[REPLICA, OTHER_REPLICA, Clients]),
             Fault::VanishedLeader => topology.cut(LEADER, &[REPLICA, OTHER_REPLICA, Bucket, Wal, Clients]),
