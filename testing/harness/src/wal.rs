@@ -12,6 +12,7 @@ use std::time::Instant;
 
 mod commands;
 mod connections;
+mod copy_lag;
 mod deployment;
 mod durability;
 mod guide;
@@ -26,7 +27,7 @@ mod tables;
 
 type Check = fn(&mut Deployment) -> Result<(), String>;
 
-const CASES: [(&str, Check); 29] = [
+const CASES: [(&str, Check); 31] = [
     ("stopped-standby", durability::stopped_standby),
     ("unreplicated-rows", durability::unreplicated_rows),
     ("asynchronous-failover", durability::asynchronous_failover),
@@ -51,6 +52,8 @@ const CASES: [(&str, Check); 29] = [
     ("blocked-commits", connections::blocked_commits),
     ("pgbouncer-cancellation", connections::pgbouncer_cancellation),
     ("slow-link", connections::slow_link),
+    ("slow-uploads", copy_lag::slow_uploads),
+    ("slow-bucket", copy_lag::slow_bucket),
     ("dropped-database", recovery::dropped_database),
     ("old-backup", recovery::old_backup),
     ("clone", recovery::clone),

@@ -19,6 +19,10 @@ const LONGEST: u64 = 5_000_000;
 const FIRST_RATE: u64 = 100 << 20;
 /// The least assumed rate, so that producers never stop.
 const LEAST_RATE: u64 = 1 << 20;
+/// The same for the copy of a WAL. Nothing else bounds its backlog, so this is below the rate of any working bucket.
+const LEAST_COPY_RATE: u64 = 128 << 10;
+/// A new leader soon measures the bucket, which is usually much faster than it assumes.
+const LONGEST_ON_A_GUESS: Millis = Millis(250);
 /// The backlog of a WAL's copy that counts like a full tail. Uploads that are in flight add some seconds to its lag.
 const MAX_COPY_MILLIS: u64 = 6000;
 
@@ -64,11 +68,17 @@ impl Throttle {
     /// As [`Throttle::mute`], for a producer that adds `bytes` to a WAL whose copy in the bucket is behind.
     pub(super) fn mute_for_copy(&mut self, now: Millis, backlog: CopyBacklog, bytes: u64) -> Millis {
         self.rate = backlog.bytes_per_second;
-        self.mute(now, backlog.time.as_millis() as u64 * 1000 / MAX_COPY_MILLIS, bytes)
+        let level = backlog.time.as_millis() as u64 * 1000 / MAX_COPY_MILLIS;
+        let mute = self.pace(now, level, bytes, LEAST_COPY_RATE);
+        if backlog.is_guess { mute.min(LONGEST_ON_A_GUESS) } else { mute }
     }
 
     /// How long to mute a producer that sends `bytes`, at this level of the tail.
     pub(super) fn mute(&mut self, now: Millis, level: u64, bytes: u64) -> Millis {
+        self.pace(now, level, bytes, LEAST_RATE)
+    }
+
+    fn pace(&mut self, now: Millis, level: u64, bytes: u64, least_rate: u64) -> Millis {
         let now = u64::try_from(now.0).unwrap_or(0).saturating_mul(1000);
         let Some(above) = level.checked_sub(750) else {
             self.through = 0;
@@ -76,7 +86,7 @@ impl Throttle {
         };
         // The rewriter's whole rate at three quarters, a quarter of it at the bound.
         let share = 1000 - above.min(250) * 3;
-        let rate = (self.rate / 1000 * share).max(LEAST_RATE);
+        let rate = (self.rate / 1000 * share).max(least_rate);
         let takes = bytes.saturating_mul(1_000_000) / rate;
         self.through = self.through.max(now).saturating_add(takes).min(now + LONGEST);
         Millis(i64::try_from((self.through - now) / 1000).unwrap_or(0))
@@ -91,11 +101,19 @@ mod tests {
     #[test]
     fn producers_bring_less_than_the_bucket_takes_before_the_copy_of_the_wal_is_ten_seconds_behind() {
         let mute = |seconds| {
-            let backlog = CopyBacklog { time: Duration::from_secs(seconds), bytes_per_second: 8_000_000 };
+            let backlog = CopyBacklog {
+                time: Duration::from_secs(seconds),
+                bytes_per_second: 8_000_000,
+                is_guess: false,
+            };
             Throttle::default().mute_for_copy(Millis(0), backlog, 1_000_000).0
         };
         assert_eq!([4, 6, 60].map(mute), [0, 500, 500]);
         assert!((126..500).contains(&mute(5)));
+        let slow = CopyBacklog { time: Duration::from_secs(6), bytes_per_second: 800_000, is_guess: false };
+        assert_eq!(Throttle::default().mute_for_copy(Millis(0), slow, 200_000), Millis(1000));
+        let guess = CopyBacklog { is_guess: true, ..slow };
+        assert_eq!(Throttle::default().mute_for_copy(Millis(0), guess, 200_000), LONGEST_ON_A_GUESS);
     }
 
     #[test]

@@ -61,7 +61,7 @@ impl Bundler {
     }
 
     pub(crate) fn backlog(&self) -> Option<CopyBacklog> {
-        self.pending.lock().backlog()
+        self.pending.lock().backlog(self.epoch.client.clock.now())
     }
 
     /// Everything before this position is in the bucket.
@@ -74,11 +74,11 @@ impl Bundler {
         self.is_listed.load(SeqCst)
     }
 
-    /// Returns true once in each interval.
+    /// Returns true once in each interval, and whenever much is waiting.
     pub(crate) fn begin_round(&self) -> bool {
         let now = self.epoch.client.clock.now();
         let mut next = self.next_round.lock();
-        let is_due = now >= *next;
+        let is_due = now >= *next || self.pending.lock().is_urgent();
         if is_due {
             *next = now + Timing::BUNDLE_INTERVAL;
         }
@@ -97,10 +97,10 @@ impl Bundler {
             if bundles.is_empty() {
                 return Ok(());
             }
-            let begun = client.clock.now();
+            self.pending.lock().note_begun(client.clock.now());
             self.store(&bundles, recent, &mut last_begun)
                 .inspect_err(|_| self.pending.lock().note_failure())?;
-            self.pending.lock().note_stored(&bundles, client.clock.now() - begun);
+            self.pending.lock().note_stored(&bundles, client.clock.now());
         }
     }
 

@@ -9,7 +9,9 @@ use ottla_wire::messages::create_topics_request::CreatableTopic;
 use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use ottla_wire::messages::{CreateTopicsRequest, FetchRequest, ListOffsetsRequest, ProduceRequest};
+use ottla_wire::messages::{
+    CreateTopicsRequest, FetchRequest, ListOffsetsRequest, ProduceRequest, ProduceResponse,
+};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -17,6 +19,7 @@ use std::time::Duration;
 pub(super) const TOPIC: &str = "orders";
 /// The longest time for anything that must happen.
 pub(super) const LIMIT: Duration = Duration::from_secs(60);
+pub(super) const PRODUCE_VERSION: i16 = 9;
 
 fn call<R: Request>(node: SocketAddr, request: &R, version: i16, limit: Duration) -> Option<R::Response> {
     BlockingConnection::open(node, "xtask", limit).ok()?.call(request, version).ok()
@@ -40,20 +43,27 @@ pub(super) struct Record {
     pub(super) value: String,
 }
 
-/// Sends a record until the node acknowledges it. An attempt that has failed may have stored a copy.
-pub(super) fn produce(node: SocketAddr, value: String) -> Result<Record, String> {
+/// A request of version [`PRODUCE_VERSION`] with one record.
+pub(super) fn produce_request(value: &str) -> Result<ProduceRequest, String> {
     let mut batch = BatchBuilder::new(Compression::None);
     let timestamp = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
     batch.push(&NewRecord { timestamp, key: None, value: Some(value.as_bytes()), headers: &[] });
     let records = Some(batch.build().map_err(|error| error.to_string())?.into());
     let partition_data = vec![PartitionProduceData { records, ..Default::default() }];
     let topic_data = vec![TopicProduceData { name: TOPIC.into(), partition_data, ..Default::default() }];
-    let request = ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data, ..Default::default() };
-    let attempt = || {
-        let response = call(node, &request, 9, LIMIT / 2)?;
-        let partition = response.responses.first()?.partition_responses.first()?;
-        (partition.error_code == 0).then_some(partition.base_offset)
-    };
+    Ok(ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data, ..Default::default() })
+}
+
+/// The offset of the record, unless the node has refused it.
+pub(super) fn acknowledged_offset(response: &ProduceResponse) -> Option<i64> {
+    let partition = response.responses.first()?.partition_responses.first()?;
+    (partition.error_code == 0).then_some(partition.base_offset)
+}
+
+/// Sends a record until the node acknowledges it. An attempt that has failed may have stored a copy.
+pub(super) fn produce(node: SocketAddr, value: String) -> Result<Record, String> {
+    let request = produce_request(&value)?;
+    let attempt = || acknowledged_offset(&call(node, &request, PRODUCE_VERSION, LIMIT / 2)?);
     let mut offset = -1;
     process::wait_until(LIMIT, &format!("an acknowledgement from {node}"), || {
         offset = attempt().unwrap_or(-1);
