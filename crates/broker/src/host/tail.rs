@@ -24,7 +24,7 @@ const LEAST_COPY_RATE: u64 = 128 << 10;
 /// A new leader soon measures the bucket, which is usually much faster than it assumes.
 const LONGEST_ON_A_GUESS: Millis = Millis(250);
 /// The backlog of a WAL's copy that counts like a full tail. Uploads that are in flight add some seconds to its lag.
-const MAX_COPY_MILLIS: u64 = 6000;
+const MAX_COPY_MILLIS: u64 = 5000;
 
 /// The bytes that a Produce adds to the log itself, and not to data objects.
 pub(super) fn inline_bytes(produce: &Produce) -> u64 {
@@ -108,8 +108,8 @@ mod tests {
             };
             Throttle::default().mute_for_copy(Millis(0), backlog, 1_000_000).0
         };
-        assert_eq!([4, 6, 60].map(mute), [0, 500, 500]);
-        assert!((126..500).contains(&mute(5)));
+        assert_eq!([3, 5, 60].map(mute), [0, 500, 500]);
+        assert!((126..500).contains(&mute(4)));
         let slow = CopyBacklog { time: Duration::from_secs(6), bytes_per_second: 800_000, is_guess: false };
         assert_eq!(Throttle::default().mute_for_copy(Millis(0), slow, 200_000), Millis(1000));
         let guess = CopyBacklog { is_guess: true, ..slow };
