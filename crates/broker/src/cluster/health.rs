@@ -263,7 +263,8 @@ impl Health {
         let Leading { stalled_since, sessions, cut_off_nodes } = self.leading;
         // A node on a copy of the bucket has later epochs too, but then the lease holds.
         if stalled_since.is_some() && self.reports.values().any(|(_, report)| report.epoch > self.epoch) {
-            return Some(NodeFault::new(FaultKind::Deposed, "another node has taken over"));
+            let reason = "another node has taken over, because this one could not write to the log";
+            return Some(NodeFault::new(FaultKind::Deposed, reason));
         }
         if stalled_since.is_none() && cut_off_nodes > 1 + sessions {
             let reason = "a majority of the other nodes are unreachable, and they reach each other";

@@ -105,9 +105,9 @@ impl Fault {
         match self {
             Fault::LeaderWithoutBucket | Fault::OverlappingCuts => stands_by(0, &["bucket"]),
             Fault::LeaderWithoutWal => stands_by(0, &["log"]),
-            Fault::LeaderWithOnlyClients | Fault::LostClose | Fault::VanishedLeader => {
-                stands_by(0, &["bucket", "log"])
-            }
+            // It learns of its successor first, and without both stores it needs long to close its log.
+            Fault::LostClose => stands_by(0, &["deposed", "bucket", "log"]),
+            Fault::LeaderWithOnlyClients | Fault::VanishedLeader => stands_by(0, &["bucket", "log"]),
             Fault::LeaderWithoutReplicas | Fault::DeafLeader | Fault::MuteLeader => stands_by(0, &["leader"]),
             Fault::ReplicaWithoutLeader | Fault::IsolatedSuccessor => stands_by(1, &["leader"]),
             Fault::ReplicaWithoutBucket => stands_by(1, &["bucket"]),

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 pub(super) const NODES: usize = 3;
 const LIMIT: Duration = Duration::from_secs(30);
-/// A takeover fits into this time.
-const CLOSES_LOST_FOR: Duration = Duration::from_secs(6);
+/// TCP repeats a FIN several times within this.
+const CLOSES_LOST_FOR: Duration = Duration::from_secs(2);
 
 /// Something that sends and receives packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,7 +110,7 @@ impl Topology {
         process::wait_until(LIMIT, "a response of the bucket is lost", is_lost)
     }
 
-    /// Drops the FINs and resets from a node to the clients for some seconds, in which `cause` must make it send some.
+    /// Drops the first FINs and resets from a node to the clients. `cause` must make it send some.
     pub(super) fn lose_closes(
         &self,
         node: Host,
@@ -119,10 +119,9 @@ impl Topology {
         let packets = format!("ip saddr {} ip daddr {}", node.address(), Host::Clients.address());
         nft(&format!("add rule ip faults losses {packets} tcp flags & (fin | rst) != 0 counter drop"))?;
         cause()?;
+        let is_lost = || Ok(!nft("list chain ip faults losses")?.contains("packets 0 "));
+        process::wait_until(LIMIT, "the node closes a connection", is_lost)?;
         std::thread::sleep(CLOSES_LOST_FOR);
-        if nft("list chain ip faults losses")?.contains("packets 0 ") {
-            return Err(format!("{node:?} has closed no connection within {CLOSES_LOST_FOR:?}"));
-        }
         nft("flush chain ip faults losses").map(drop)
     }
 
